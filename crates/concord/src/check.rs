@@ -5,7 +5,7 @@
 //! | `arguments`, `choices`, `options` | flags and help text; the plain options that they become |
 //! | `directory`, `input`, `encoding` | the histories in a directory; files and format detection; UTF-16 |
 //! | `models` | object models by name, and their detection |
-//! | `budget`, `memory` | limits on time, memory and threads |
+//! | `budget`, `memory`, `footprint` | limits on time, memory and threads; estimates of memory |
 //! | `interpretation`, `initial_state`, `isolation_hints` | ambiguous notation, unknown initial values, hints |
 //! | `file`, `job`, `objects` | the check of one file; histories of single operations |
 //! | `set_full`, `workload` | eventually consistent sets; workloads with checkers of their own |
@@ -23,6 +23,7 @@ mod directory;
 mod encoding;
 mod file;
 mod finding;
+mod footprint;
 mod initial_state;
 mod input;
 mod interpretation;

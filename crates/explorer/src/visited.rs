@@ -73,7 +73,9 @@ impl Visited {
 
     fn grow(&mut self) {
         let length = 2 * self.slots.len();
-        self.slots = vec![0; length];
+        // The old table is freed first, so that the two never add up.
+        self.slots = Vec::new();
+        self.slots.resize(length, 0);
         for place in 0..self.len() {
             let slot = self.slot(self.state(place));
             self.slots[slot] = place as u32 + 1;

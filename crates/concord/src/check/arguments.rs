@@ -148,7 +148,7 @@ pub(crate) struct Check {
     #[arg(long, value_enum)]
     model: Option<ModelName>,
     /// The consistency model to check; `all` finds the strongest that holds. Default: the strongest.
-    #[arg(long, value_name = "LEVEL", value_parser = property_named)]
+    #[arg(long, alias = "consistency-models", value_name = "LEVEL", value_parser = property_named)]
     consistency: Option<Property>,
     /// Format of the files. Default: detected from their content.
     #[arg(long, value_name = "FORMAT", value_parser = format_named)]
@@ -176,7 +176,8 @@ pub(crate) struct Check {
     #[arg(long, value_name = "SECONDS", default_value_t = 300.0, value_parser = positive_seconds)]
     timeout: f64,
     /// Memory limit for a history and its check. When it is exceeded, the verdict is unknown.
-    /// Default: three quarters of the free memory, of which the search uses at most 1024.
+    /// An event that is too long for it is rejected. Default: three quarters of the free memory, of
+    /// which the search uses at most 1024.
     #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..))]
     memory: Option<u32>,
     /// Number of keys to check in parallel. Default: the number of cores.
@@ -221,7 +222,22 @@ impl Check {
     }
 }
 
+/// The names that Elle and Adya give to some levels.
+const SYNONYMS: [(&str, &str); 9] = [
+    ("strong-serializable", "strict-serializable"),
+    ("causal-cerone", "causal-transactions"),
+    ("PL-SS", "strict-serializable"),
+    ("PL-3", "serializable"),
+    ("PL-2.99", "repeatable-read"),
+    ("PL-SI", "snapshot-isolation"),
+    ("PL-2+", "consistent-view"),
+    ("PL-2", "read-committed"),
+    ("PL-1", "read-uncommitted"),
+];
+
 fn property_named(name: &str) -> Result<Property, String> {
+    let synonym = SYNONYMS.iter().find(|(synonym, _)| synonym.eq_ignore_ascii_case(name));
+    let name = synonym.map_or(name, |(_, name)| name);
     for other in [Property::All, Property::Convergence, Property::Staleness] {
         if name == other.name() {
             return Ok(other);

@@ -10,8 +10,9 @@ use consistency::{
 use indicatif::{ProgressBar, ProgressStyle};
 use rayon::prelude::*;
 
-use super::memory::Memory;
+use super::memory::{Memory, Watch};
 use crate::exit::BadInput;
+use crate::progress::animate;
 
 /// A key's budget in the first round, in calls of the search's progress callback: about 250,000
 /// steps.
@@ -19,9 +20,6 @@ const FIRST_TURN: u64 = 1 << 12;
 
 /// The factor by which that budget grows in each round.
 const TURN_GROWTH: u64 = 8;
-
-/// The refresh interval of progress bars.
-const TICK: Duration = Duration::from_millis(100);
 
 /// The round in which a key runs alone, after all others.
 const TURN_ALONE: u8 = u8::MAX;
@@ -40,34 +38,38 @@ impl Default for Tried {
 }
 
 /// The limits on time and memory for one file.
+#[derive(Clone)]
 pub(super) struct Budget {
     deadline: Instant,
     seconds: f64,
     memory: Memory,
-    /// The memory for the check.
-    bytes: usize,
-    workers: Arc<rayon::ThreadPool>,
+    /// The memory that nothing has been charged for.
+    bytes_left: usize,
+    watch: Arc<Watch>,
+    /// `None` for a single job, which runs on the calling thread.
+    workers: Option<Arc<rayon::ThreadPool>>,
 }
 
 impl Budget {
-    /// Starts the clock. The history already uses `history_bytes` of the memory.
-    pub(super) fn new(
-        seconds: f64,
-        memory: Memory,
-        history_bytes: usize,
-        jobs: Option<u16>,
-    ) -> Result<Self, BadInput> {
-        let workers = rayon::ThreadPoolBuilder::new()
-            .num_threads(jobs.map_or(0, usize::from))
-            .build()
-            .map_err(BadInput::new)?;
+    /// Starts the clock.
+    pub(super) fn new(seconds: f64, memory: Memory, jobs: Option<u16>) -> Result<Self, BadInput> {
+        let jobs = jobs.or(memory.ceiling.limits_addresses().then_some(1));
+        let pool =
+            || rayon::ThreadPoolBuilder::new().num_threads(jobs.map_or(0, usize::from)).build();
+        let workers = (jobs != Some(1)).then(pool).transpose().map_err(BadInput::new)?;
         Ok(Self {
             deadline: Instant::now() + Duration::from_secs_f64(seconds),
             seconds,
             memory,
-            bytes: memory.beside(history_bytes),
-            workers: Arc::new(workers),
+            bytes_left: memory.bytes_max,
+            watch: Arc::new(Watch::new(memory)),
+            workers: workers.map(Arc::new),
         })
+    }
+
+    /// The budget that remains beside data of this size; `None` if that does not fit.
+    pub(super) fn beside(&self, bytes: usize) -> Option<Self> {
+        Some(Self { bytes_left: self.bytes_left.checked_sub(bytes)?, ..self.clone() })
     }
 
     /// A budget with the same memory and threads, and a new time limit.
@@ -75,9 +77,7 @@ impl Budget {
         Self {
             deadline: Instant::now() + Duration::from_secs_f64(seconds),
             seconds,
-            memory: self.memory,
-            bytes: self.bytes,
-            workers: Arc::clone(&self.workers),
+            ..self.clone()
         }
     }
 
@@ -87,33 +87,56 @@ impl Budget {
         Self { deadline: shorter.deadline.min(self.deadline), ..shorter }
     }
 
-    /// Whether there is time left.
-    fn has_time(&self) -> bool {
-        Instant::now() < self.deadline
+    /// The number of keys that are checked at once.
+    pub(super) fn jobs(&self) -> usize {
+        self.workers.as_ref().map_or(1, |workers| workers.current_num_threads())
+    }
+
+    /// The memory for searches.
+    fn search_bytes(&self) -> usize {
+        self.bytes_left.min(self.memory.search_bytes_max)
+    }
+
+    fn may_continue(&self) -> bool {
+        self.may_continue_until(self.deadline)
+    }
+
+    fn may_continue_until(&self, deadline: Instant) -> bool {
+        let now = Instant::now();
+        now < deadline && self.watch.allows(now)
     }
 
     /// Describes the limit that was reached in terms of the command line.
     pub(super) fn reason(&self, reason: UnknownReason) -> String {
         match reason {
+            UnknownReason::Interrupted if self.watch.has_stopped() => self.memory.reason(),
             UnknownReason::Interrupted => format!("timed out after {} s", self.seconds),
+            UnknownReason::MemoryBound if self.search_bytes() < self.bytes_left => {
+                self.memory.reason_of_search()
+            }
             UnknownReason::MemoryBound => self.memory.reason(),
             reason => reason.to_string(),
         }
     }
 
+    /// The reason for data that does not fit.
+    pub(super) fn lack_of_memory(&self) -> String {
+        self.memory.reason()
+    }
+
     /// Runs a single-threaded check.
     pub(super) fn alone<T>(&self, check: impl FnOnce(&Limits, &mut dyn FnMut() -> bool) -> T) -> T {
         let spinner = ProgressBar::new_spinner().with_message("checking");
-        spinner.enable_steady_tick(TICK);
-        let limits = Limits { bytes_max: self.bytes, ..Limits::default() };
-        let result = check(&limits, &mut || self.has_time());
+        animate(&spinner);
+        let limits = Limits { bytes_max: self.search_bytes(), ..Limits::default() };
+        let result = check(&limits, &mut || self.may_continue());
         spinner.finish_and_clear();
         result
     }
 
     /// Runs single-threaded checks that share the time limit.
     pub(super) fn shared<T>(&self, checks: impl FnOnce(&Limits, &mut dyn Timeout) -> T) -> T {
-        let mut shares = Shares { deadline: self.deadline, end_of_share: self.deadline };
+        let mut shares = Shares { budget: self, end_of_share: self.deadline };
         self.alone(|limits, _| checks(limits, &mut shares))
     }
 
@@ -140,7 +163,7 @@ impl Budget {
     pub(super) fn linearizable(&self, keys: &HistoryKeys<'_>, is_shard: bool) -> Vec<Tried> {
         let bar = progress(keys.len());
         let share = Limits {
-            bytes_max: self.bytes / self.workers.current_num_threads().min(keys.len()).max(1),
+            bytes_max: self.search_bytes() / self.jobs().min(keys.len()).max(1),
             ..Limits::default()
         };
         let mut results: Vec<Tried> = Vec::new();
@@ -159,13 +182,13 @@ impl Budget {
             open.retain(|index| is_interrupted(&results[*index].checked.verdict));
             bar.inc((before - open.len()) as u64);
             let is_done = refuted.is_some() || open.is_empty();
-            if is_done || !self.has_time() || questions == u64::MAX {
+            if is_done || !self.may_continue() || questions == u64::MAX {
                 break;
             }
             questions = questions.saturating_mul(TURN_GROWTH);
         }
-        let all = Limits { bytes_max: self.bytes, ..share };
-        let alone = |index| keys.check(index, &all, &mut || self.has_time());
+        let all = Limits { bytes_max: self.search_bytes(), ..share };
+        let alone = |index| keys.check(index, &all, &mut || self.may_continue());
         match refuted {
             // The round may have ended while the evidence was being minimized.
             Some(index) if !is_minimal(&results[index].checked.verdict) => {
@@ -176,7 +199,7 @@ impl Budget {
             }
             Some(_) => {}
             None => {
-                let has_more = share.bytes_max < self.bytes;
+                let has_more = share.bytes_max < self.search_bytes();
                 for (index, result) in results.iter_mut().enumerate() {
                     if has_more && is_short_of_memory(&result.checked.verdict) {
                         let checked = alone(index);
@@ -206,7 +229,7 @@ impl Budget {
             let mut left = questions;
             let mut wanted = || {
                 left = left.saturating_sub(1);
-                left > 0 && self.has_time() && *index <= refuted.load(Ordering::Relaxed)
+                left > 0 && self.may_continue() && *index <= refuted.load(Ordering::Relaxed)
             };
             let checked = keys.check(*index, limits, &mut wanted);
             if is_violated(&checked.verdict) {
@@ -214,25 +237,28 @@ impl Budget {
             }
             checked
         };
-        self.workers.install(|| open.par_iter().map(check).collect())
+        match &self.workers {
+            Some(workers) => workers.install(|| open.par_iter().map(check).collect()),
+            None => open.iter().map(check).collect(),
+        }
     }
 }
 
 /// The time until a deadline, divided among several checks.
-struct Shares {
-    deadline: Instant,
+struct Shares<'a> {
+    budget: &'a Budget,
     end_of_share: Instant,
 }
 
-impl Timeout for Shares {
+impl Timeout for Shares<'_> {
     fn share(&mut self, parts: usize) {
         let now = Instant::now();
         let parts = u32::try_from(parts.max(1)).unwrap_or(u32::MAX);
-        self.end_of_share = now + self.deadline.saturating_duration_since(now) / parts;
+        self.end_of_share = now + self.budget.deadline.saturating_duration_since(now) / parts;
     }
 
     fn keep_going(&mut self) -> bool {
-        Instant::now() < self.end_of_share
+        self.budget.may_continue_until(self.end_of_share)
     }
 }
 
@@ -260,6 +286,6 @@ fn progress(keys: usize) -> ProgressBar {
     {
         bar.set_style(style);
     }
-    bar.enable_steady_tick(TICK);
+    animate(&bar);
     bar
 }

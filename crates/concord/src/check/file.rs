@@ -5,8 +5,8 @@ use std::time::Instant;
 use consistency::report::Report;
 use consistency::transactions::{self, Transactions};
 use consistency::{
-    Consistency, EventKind, Format, Function, History, Judgement, Object, ObjectInput,
-    ObjectOutput, Operation, Recorded, UnknownReason, check_all_transactions_within,
+    Consistency, EventKind, Format, Function, History, Judgement, Object, Recorded, UnknownReason,
+    check_all_transactions_within,
 };
 
 use super::budget::Budget;
@@ -20,7 +20,9 @@ use super::models::{self, ModelName};
 use super::options::{Options, Property};
 use super::part::Part;
 use super::successes::{Functions, Shown};
-use super::{initial_state, interpretation, isolation_hints, set_full, vacuity, workload};
+use super::{
+    footprint, initial_state, interpretation, isolation_hints, set_full, vacuity, workload,
+};
 use crate::exit::{BadInput, Ending};
 
 /// The file under check, with its options and limits.
@@ -30,6 +32,8 @@ struct Context<'a> {
     title: &'a str,
     format: Format,
     budget: &'a Budget,
+    /// The memory of the file's content.
+    history_bytes: usize,
     part: Option<&'a Part>,
 }
 
@@ -44,7 +48,7 @@ pub(super) fn decide(
 ) -> Result<Finding, BadInput> {
     let Some(input) = input else {
         let reason = format!("{} while the history was read", memory.reason());
-        return Ok(unchecked(options, title, &reason));
+        return Ok(unchecked(options, title, 0, &reason));
     };
     // The report shows `node`, which the checks ignore.
     let ignored: Vec<String> =
@@ -81,37 +85,48 @@ fn decide_content(
     memory: Memory,
     part: Option<&Part>,
 ) -> Result<Finding, BadInput> {
-    let typed = match &input.recorded {
-        Recorded::Operations(history) => history.operations_count(),
-        _ => 0,
-    };
-    let typed = typed.saturating_mul(size_of::<Operation<ObjectInput, ObjectOutput>>());
-    let bytes = input.bytes.saturating_add(typed);
-    let budget = Budget::new(options.timeout, memory, bytes, options.jobs)?;
-    let context = Context { options, title, format: input.format, budget: &budget, part };
-    match input.recorded {
+    let budget = Budget::new(options.timeout, memory, options.jobs)?;
+    let history_bytes = input.bytes;
+    let context =
+        Context { options, title, format: input.format, budget: &budget, history_bytes, part };
+    let history = match input.recorded {
         Recorded::Operations(history) => {
             if part.map_or_else(|| history.operations_count(), Part::operations) == 0 {
                 let reason = "It contains no operation, so there is nothing to check.";
-                return Ok(unchecked(options, title, reason));
+                return Ok(unchecked(options, title, 0, reason));
             }
-            if bytes > memory.bytes_max {
-                let finding = unchecked(options, title, &memory.reason());
-                return Ok(Finding { operations: history.operations_count(), ..finding });
+            if options.model.is_some_and(ModelName::is_of_transactions) {
+                let message = "it is a workload of transactions, and these are single operations";
+                return Err(BadInput::at("--model", message));
             }
-            of_operations(context, history)
+            return of_operations(context, history);
         }
-        Recorded::Transactions(history) => {
-            if options.model == Some(ModelName::MultiRegister) && input.format.has_times() {
-                let operations = history.as_operations().map_err(BadInput::new)?;
-                let mut finding = of_operations(Context { part: None, ..context }, operations)?;
-                vacuity::of_steps(&mut finding, &history);
-                return Ok(finding);
-            }
-            of_all_transactions(context, history)
-        }
-        _ => Err(BadInput::new("this kind of history is not supported")),
+        Recorded::Transactions(history) => history,
+        _ => return Err(BadInput::new("this kind of history is not supported")),
+    };
+
+    let is_converted = options.model == Some(ModelName::MultiRegister) && input.format.has_times();
+    let needed = if is_converted {
+        footprint::of_conversion(&history)
+    } else {
+        let of_check = footprint::of_transactions(&history, history_bytes);
+        history_bytes + of_check.max(footprint::of_report(history.len()))
+    };
+    let Some(budget) = &budget.beside(needed) else {
+        let level = Property::One(strongest(input.format));
+        let consistency = options.consistency.unwrap_or(level).name();
+        let finding = Finding::unchecked(title, None, consistency, history.len(), &memory.reason());
+        return Ok(Finding { noun: "transaction", ..finding });
+    };
+
+    let context = Context { budget, ..context };
+    if is_converted {
+        let operations = history.as_operations().map_err(BadInput::new)?;
+        let mut finding = of_operations(Context { part: None, ..context }, operations)?;
+        vacuity::of_steps(&mut finding, &history);
+        return Ok(finding);
     }
+    of_all_transactions(context, history)
 }
 
 fn of_all_transactions(
@@ -124,10 +139,12 @@ fn of_all_transactions(
         assumed.push(interpretation::SORTED.to_owned());
     }
     if let Some(model) = options.model {
-        let model = model.name();
-        assumed.push(format!(
-            "these are transactions, checked for their isolation and not as a {model}"
-        ));
+        assumed.push(if model.is_of_transactions() {
+            "the steps show the kind of these transactions, so they need no --model".to_owned()
+        } else {
+            let model = model.name();
+            format!("these are transactions, checked for their isolation and not as a {model}")
+        });
     }
     match options.initial.as_deref() {
         Some(interpretation::UNKNOWN) => history = history.with_initial_unknown(),
@@ -165,14 +182,22 @@ fn of_all_transactions(
 }
 
 /// The finding on a file that was not checked.
-fn unchecked(options: &Options, title: &str, reason: &str) -> Finding {
+fn unchecked(options: &Options, title: &str, operations: usize, reason: &str) -> Finding {
     let consistency = options.consistency.map_or("linearizable", Property::name);
     let model = options.model.map(ModelName::name);
-    let report = Report::unchecked(title, reason);
-    Finding {
-        reason: Some(reason.to_owned()),
-        ..Finding::new(model.as_deref(), consistency, 0, 0.0, report)
-    }
+    Finding::unchecked(title, model.as_deref(), consistency, operations, reason)
+}
+
+/// The memory of a history of single operations, and of what every check of it builds.
+fn bytes_needed(context: Context<'_>, model: ModelName, history: &History) -> usize {
+    let Context { options, history_bytes, .. } = context;
+    let count = history.operations_count();
+    let is_unknown = options.initial.as_deref() == Some(interpretation::UNKNOWN);
+    let is_rewritten = is_unknown && !model.is_of_reads_and_writes() || history.has_drains();
+    let rewrite = if is_rewritten { count * footprint::REWRITE_BYTES } else { 0 };
+
+    let operations = count * footprint::OPERATION_BYTES;
+    history_bytes + operations + footprint::of_model(model, count, history_bytes) + rewrite
 }
 
 fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, BadInput> {
@@ -197,7 +222,13 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
         history.reject_nil_results();
     }
     let functions = Functions::of(&history);
-    let found = of_object(context, name, property, history);
+
+    let count = history.operations_count();
+    let budget = context.budget.beside(bytes_needed(context, name, &history));
+    let Some(budget) = budget.filter(|it| it.beside(footprint::of_report(count)).is_some()) else {
+        return Ok(unchecked(options, context.title, count, &context.budget.lack_of_memory()));
+    };
+    let found = of_object(Context { budget: &budget, ..context }, name, property, history);
     let mut finding = found.map_err(|error| match &suggested {
         Some(suggested) => BadInput::new(format!("{error}; {suggested}")),
         None => error,
@@ -219,7 +250,7 @@ fn of_object(
     property: Property,
     history: History,
 ) -> Result<Finding, BadInput> {
-    let Context { options, title, format, budget, part } = context;
+    let Context { options, title, format, budget, history_bytes, part } = context;
     if let Some(workload) = name.workload() {
         return workload::of_operations(options, title, name, workload, history);
     }
@@ -254,8 +285,12 @@ fn of_object(
         job.decide(&model)?
     };
     finding.assumed = assumed;
-    if finding.verdict == Ending::Violated {
-        finding.hint = hint(options, name, &model, job, &finding);
+    // A hint is tried on a copy of the history.
+    let copy_bytes = history_bytes + history.operations_count() * footprint::REWRITE_BYTES;
+    if finding.verdict == Ending::Violated
+        && let Some(budget) = &budget.beside(copy_bytes)
+    {
+        finding.hint = hint(options, name, &model, Job { budget, ..job }, &finding);
     }
     if part.is_some() {
         // Other parts may have succeeded.
@@ -357,7 +392,7 @@ fn all_of_transactions(
     let seconds = start.elapsed().as_secs_f64();
     let line = |id| history.line(id);
     let mut finding =
-        map::finding(&map, None, history.len(), seconds, &line, |level, judgement| {
+        map::finding(&map, budget, None, history.len(), seconds, &line, |level, judgement| {
             Report::transactions(title, history, level, judgement)
         });
     finding.notes.extend(isolation_hints::beside_strongest(&map));

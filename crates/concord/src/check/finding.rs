@@ -14,8 +14,10 @@ pub(super) struct Finding {
     pub(super) verdict: Ending,
     /// The first word of the output, if it is not the verdict: the strongest model that holds.
     pub(super) word: Option<String>,
-    /// `None` for transactions.
+    /// `None` for transactions, and for a file that was not read far enough to know.
     pub(super) model: Option<String>,
+    /// What `operations` counts, in the singular.
+    pub(super) noun: &'static str,
     pub(super) consistency: &'static str,
     /// Replaces `consistency` in the text output, where that would read as a verdict.
     pub(super) question: Option<&'static str>,
@@ -84,6 +86,7 @@ impl Finding {
             },
             word: None,
             model: model.map(str::to_owned),
+            noun: if model.is_some() { "operation" } else { "transaction" },
             consistency,
             question: None,
             operations,
@@ -105,6 +108,22 @@ impl Finding {
             delays_ms: BTreeMap::new(),
             faults: BTreeMap::new(),
             report,
+        }
+    }
+
+    /// The finding on single operations that were not checked, for this reason.
+    pub(super) fn unchecked(
+        title: &str,
+        model: Option<&str>,
+        consistency: &'static str,
+        operations: usize,
+        reason: &str,
+    ) -> Self {
+        let report = Report::unchecked(title, reason);
+        Self {
+            noun: "operation",
+            reason: Some(reason.to_owned()),
+            ..Self::new(model, consistency, operations, 0.0, report)
         }
     }
 

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{Cursor, ErrorKind, IsTerminal as _, Read};
 use std::path::Path;
 
-use consistency::{Annotations, EventKind, Format, Recorded, RecordedReader, Value};
+use consistency::{Annotations, Error, EventKind, Format, Recorded, RecordedReader, Value};
 use flate2::read::MultiGzDecoder;
 use indicatif::{ProgressBar, ProgressStyle};
 
@@ -12,6 +12,7 @@ use super::choices::Order;
 use super::encoding::{self, Decoded, Utf16};
 use super::options::Options;
 use super::part::Part;
+use super::{footprint, memory};
 use crate::exit::BadInput;
 use crate::say::log;
 
@@ -162,7 +163,9 @@ pub(super) fn read(
     let format = format
         .or_else(|| Format::detect(head))
         .ok_or_else(|| BadInput::at(&place, unknown(head)))?;
-    let mut reader = RecordedReader::new(format).counting_steps();
+    let event_bytes_max = memory::event_bytes_max(bytes_max);
+    let mut reader =
+        RecordedReader::new(format).counting_steps().with_element_limit(event_bytes_max);
     if options.order == Order::Lines {
         reader = reader.in_order_of_lines();
     }
@@ -172,11 +175,11 @@ pub(super) fn read(
     while read > 0 {
         let bytes = &piece[..read];
         let fed = match &mut part {
-            None => reader.feed(bytes).map_err(BadInput::new),
+            None => reader.feed(bytes).map_err(|error| rejection(&error, event_bytes_max)),
             Some(part) => part.feed(&mut reader, bytes, format),
         };
         fed.map_err(|error| BadInput::at(&place, error))?;
-        if reader.bytes() > bytes_max {
+        if footprint::of_reader(&reader) > bytes_max {
             // The shards of a file are known by its fingerprint.
             while let Some(part) = &mut part
                 && read > 0
@@ -218,6 +221,16 @@ pub(super) fn read(
         has_whole_operations,
         annotations,
     }))
+}
+
+/// The error of the reader. It names `--memory` if that is what limits an event.
+fn rejection(error: &Error, event_bytes_max: usize) -> BadInput {
+    match error {
+        Error::ElementTooLong { bytes_max, .. } if *bytes_max == event_bytes_max => {
+            BadInput::new(format!("{error} needs a higher memory limit (--memory)"))
+        }
+        _ => BadInput::new(error),
+    }
 }
 
 /// The most clients whose names are printed.

@@ -1,8 +1,8 @@
 //! Interpretation of ambiguous notation in a history, and hints about alternative interpretations.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use consistency::{EventKind, Function, History, KeyPlace, Object, OperationId, Value};
+use consistency::{Event, EventKind, Function, History, KeyPlace, Object, OperationId, Value};
 
 use super::choices::{Keys, NilReads};
 use super::models::ModelName;
@@ -117,7 +117,17 @@ pub(super) fn others(
         let because = "a read of the evidence answered nil";
         others.push(Other::new("--nil-reads unknown", because, Reading::NilIsUnknown));
     }
-    let (None, Some(value)) = (&options.initial, foreign_value(history, answers)) else {
+    if options.initial.is_some() {
+        return others;
+    }
+    let Some(value) = foreign_value(history, answers) else {
+        let early = name.is_of_reads_and_writes().then(|| seen_before_written(history, core));
+        if let Some(value) = early.flatten()
+            && let Some(text) = on_command_line(&value)
+        {
+            let because = "a value of the evidence was seen before any operation wrote it";
+            others.push(Other::new(format!("--initial {text}"), because, Reading::Initial(value)));
+        }
         return others;
     };
     if let Some(text) = on_command_line(&value).filter(|_| name.is_of_reads_and_writes()) {
@@ -180,6 +190,73 @@ fn foreign_value(
         answers.remove(&(call.key, put));
     }
     answers.into_iter().next().map(|(_, value)| value)
+}
+
+/// A value that the evidence saw, and that some operation saw before its first write was called.
+fn seen_before_written(history: &History, core: &[OperationId]) -> Option<Value> {
+    /// The first return of an operation that saw a value, and the first call of one that wrote it.
+    #[derive(Default)]
+    struct Firsts {
+        seen: Option<u64>,
+        written: Option<u64>,
+    }
+
+    let evidence = core.iter().filter_map(|id| history.call_and_end(*id));
+    let seen = evidence.filter_map(|(call, end)| Some((call.key.clone(), seen_by(&call, &end?)?)));
+    let mut values: BTreeMap<_, _> = seen.map(|value| (value, Firsts::default())).collect();
+
+    let mut calls = BTreeMap::new();
+    let lower = |first: &mut Option<u64>, moment: u64| {
+        *first = Some(first.map_or(moment, |first| first.min(moment)));
+    };
+    for (index, event) in (0..).zip(history.iter()) {
+        let moment = event.time_ns.filter(|_| history.is_sorted_by_time()).unwrap_or(index);
+        if event.kind == EventKind::Invoke {
+            calls.insert(event.process, (moment, event));
+            continue;
+        }
+        let Some((called, call)) = calls.remove(&event.process) else {
+            continue;
+        };
+        if let Some(value) = seen_by(&call, &event)
+            && let Some(firsts) = values.get_mut(&(call.key.clone(), value))
+        {
+            lower(&mut firsts.seen, moment);
+        }
+        if let Some(value) = written_by(&call, &event)
+            && let Some(firsts) = values.get_mut(&(call.key, value))
+        {
+            lower(&mut firsts.written, called);
+        }
+    }
+
+    let is_early =
+        |it: &Firsts| it.seen.is_some_and(|seen| it.written.is_none_or(|call| seen < call));
+    values.into_iter().find(|(_, firsts)| is_early(firsts)).map(|((_, value), _)| value)
+}
+
+/// The value other than nil that a read returned, or that a successful compare-and-set found.
+fn seen_by(call: &Event, end: &Event) -> Option<Value> {
+    let value = match (&call.function, &call.value) {
+        _ if end.kind != EventKind::Ok => return None,
+        (Function::Cas, Value::List(pair)) if end.value != Value::Bool(false) => pair.first()?,
+        (function, _) if asks(function) => &end.value,
+        _ => return None,
+    };
+    (*value != Value::Nil).then(|| value.clone())
+}
+
+/// The value that an operation wrote. A write counts even if it failed: its `fail` may be a timeout,
+/// which has a hint of its own.
+fn written_by(call: &Event, end: &Event) -> Option<Value> {
+    match (&call.function, &call.value) {
+        (Function::Cas, Value::List(pair)) => {
+            let has_swapped = end.kind == EventKind::Ok && end.value != Value::Bool(false);
+            pair.last().filter(|_| has_swapped).cloned()
+        }
+        (Function::Write | Function::Put, value) => Some(value.clone()),
+        _ => None,
+    }
 }
 
 /// Whether this function returns a value.

@@ -6,12 +6,14 @@ use consistency::{
     causal::Certificate,
 };
 
+use super::budget::Budget;
 use super::finding::{Answers, Finding};
 
 /// The finding for all models. Its report explains the most informative one: the weakest violated
 /// model, which refutes all stronger ones, or else the strongest that holds.
 pub(super) fn finding(
     map: &ModelMap,
+    budget: &Budget,
     model: Option<&str>,
     operations: usize,
     seconds: f64,
@@ -33,7 +35,8 @@ pub(super) fn finding(
             format!("It satisfies {}; {count} models are not decided.", names.join(", ")),
         ),
     };
-    let table: Vec<String> = map.with_lines(line).lines().map(str::to_owned).collect();
+    let table: Vec<String> =
+        map.with_lines(line).lines().map(|row| with_limit(row, budget)).collect();
     let telling = telling(map);
     let (mut report, is_minimal) = match telling {
         Some(row) => (
@@ -57,6 +60,16 @@ pub(super) fn finding(
         answers: Some(Answers { table, strongest, models: models.collect() }),
         ..Finding::new(model, "all", operations, seconds, report)
     }
+}
+
+/// A row of the table, with the limit that was reached in terms of the command line.
+fn with_limit(row: &str, budget: &Budget) -> String {
+    for reason in [UnknownReason::Interrupted, UnknownReason::MemoryBound] {
+        if let Some(head) = row.strip_suffix(&reason.to_string()) {
+            return format!("{head}{}", budget.reason(reason));
+        }
+    }
+    row.to_owned()
 }
 
 /// Makes each violation unknown that another initial state may explain (`is_open`). The weakest

@@ -1,9 +1,24 @@
 //! Memory limit for reading and checking one file.
+//!
+//! Three mechanisms keep it. Data whose size is known is charged before it is built (`footprint`).
+//! A search counts its own memory against the rest. The [`Watch`] stops what both underestimate.
 
-/// The part of the free memory that is used unless `--memory` says otherwise.
-const FREE_PARTS: (u64, u64) = (3, 4);
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Instant;
+
+use crate::memory::Ceiling;
+
 /// The memory of a search unless `--memory` says otherwise. A search that needs more seldom ends in time.
-const SEARCH_BYTES: u64 = 1 << 30;
+const SEARCH_BYTES: usize = 1 << 30;
+
+/// While an event is parsed, it takes up to this many times the memory of its text.
+const EVENT_GROWTH: usize = 48;
+const EVENT_BYTES_MIN: usize = 1 << 20;
+
+/// The watch ignores a lower limit, which the program alone may exceed.
+const WATCHED_BYTES_MIN: u64 = 100 << 20;
+/// The interval between two measurements.
+const POLL_MICROSECONDS: u64 = 2_000;
 
 /// How much memory may be used.
 #[derive(Clone, Copy, Debug)]
@@ -11,62 +26,73 @@ pub(super) struct Memory {
     /// For the history and the search together.
     pub(super) bytes_max: usize,
     /// For the search alone.
-    search_bytes_max: usize,
+    pub(super) search_bytes_max: usize,
+    pub(super) ceiling: Ceiling,
 }
 
 impl Memory {
     /// `megabytes` is that of `--memory`.
     pub(super) fn of(megabytes: Option<u32>) -> Self {
-        let bytes = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
-        if let Some(megabytes) = megabytes {
-            let all = bytes(u64::from(megabytes) << 20);
-            return Self { bytes_max: all, search_bytes_max: all };
-        }
-        let (part, parts) = FREE_PARTS;
-        Self {
-            bytes_max: bytes(free_bytes().map_or(u64::MAX, |free| free / parts * part)),
-            search_bytes_max: bytes(SEARCH_BYTES),
-        }
-    }
-
-    /// The memory left for a search, given the size of the history.
-    pub(super) fn beside(self, history_bytes: usize) -> usize {
-        let left = self.bytes_max.saturating_sub(history_bytes);
-        left.min(self.search_bytes_max)
+        let ceiling = Ceiling::of(megabytes.map(u64::from));
+        let bytes_max = usize::try_from(ceiling.bytes).unwrap_or(usize::MAX);
+        let search_bytes_max = if megabytes.is_some() { bytes_max } else { SEARCH_BYTES };
+        Self { bytes_max, search_bytes_max, ceiling }
     }
 
     /// The message for reaching this limit.
     pub(super) fn reason(self) -> String {
-        let megabytes = self.bytes_max >> 20;
-        format!("memory bound reached ({megabytes} MB, --memory)")
+        format!("memory bound reached ({} MB, --memory)", self.ceiling.megabytes())
+    }
+
+    /// The message for reaching the default limit of a search.
+    pub(super) fn reason_of_search(self) -> String {
+        format!(
+            "memory bound reached ({} MB for the search, --memory)",
+            self.search_bytes_max >> 20
+        )
     }
 }
 
-/// The memory available to this process: the machine's free memory, or the limit of its user or
-/// container.
-fn free_bytes() -> Option<u64> {
-    let limits = [free_of_machine(), limit_of_container(), limit_of_process()];
-    limits.into_iter().flatten().min()
+/// The length of the longest event that can be parsed in this much memory.
+pub(super) fn event_bytes_max(bytes_max: usize) -> usize {
+    (bytes_max / EVENT_GROWTH).max(EVENT_BYTES_MIN)
 }
 
-fn free_of_machine() -> Option<u64> {
-    let about = std::fs::read_to_string("/proc/meminfo").ok()?;
-    let line = about.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
-    let kilobytes: u64 = line.trim().strip_suffix(" kB")?.parse().ok()?;
-    Some(kilobytes << 10)
+/// Measures the memory of the process while searches run. All threads share it.
+pub(super) struct Watch {
+    ceiling: Ceiling,
+    start: Instant,
+    /// In microseconds since the start.
+    next_poll: AtomicU64,
+    has_stopped: AtomicBool,
 }
 
-fn limit_of_container() -> Option<u64> {
-    let limit = std::fs::read_to_string("/sys/fs/cgroup/memory.max").ok()?;
-    limit.trim().parse().ok()
-}
+impl Watch {
+    pub(super) fn new(memory: Memory) -> Self {
+        Self {
+            ceiling: memory.ceiling,
+            start: Instant::now(),
+            next_poll: AtomicU64::new(0),
+            has_stopped: AtomicBool::new(false),
+        }
+    }
 
-#[cfg(unix)]
-fn limit_of_process() -> Option<u64> {
-    rlimit::getrlimit(rlimit::Resource::AS).ok().map(|(soft, _)| soft)
-}
+    /// Whether a search may continue. Once it is `false`, it stays so.
+    pub(super) fn allows(&self, now: Instant) -> bool {
+        let elapsed = now.saturating_duration_since(self.start).as_micros() as u64;
+        if elapsed >= self.next_poll.load(Ordering::Relaxed) {
+            self.next_poll.store(elapsed + POLL_MICROSECONDS, Ordering::Relaxed);
 
-#[cfg(not(unix))]
-const fn limit_of_process() -> Option<u64> {
-    None
+            // The margin lets a search reach its own bound first, which does not depend on timing.
+            let watched = self.ceiling.bytes.max(WATCHED_BYTES_MIN);
+            if self.ceiling.is_exceeded(watched - self.ceiling.bytes + watched / 10) {
+                self.has_stopped.store(true, Ordering::Relaxed);
+            }
+        }
+        !self.has_stopped()
+    }
+
+    pub(super) fn has_stopped(&self) -> bool {
+        self.has_stopped.load(Ordering::Relaxed)
+    }
 }

@@ -54,6 +54,9 @@ pub(crate) enum ModelName {
     Kafka,
     /// echo: each reply repeats its request.
     Echo,
+    /// The workloads of transactions in elle-cli. They need no model, but its users name one.
+    #[value(hide = true, aliases = ["rw-register", "long-fork"])]
+    ListAppend,
 }
 
 impl ModelName {
@@ -91,6 +94,11 @@ impl ModelName {
             Object::Bank(bank) if is_overdraft_allowed => Object::Bank(bank.with_overdrafts()),
             object => object,
         })
+    }
+
+    /// Whether it names transactions, and no object.
+    pub(super) const fn is_of_transactions(self) -> bool {
+        matches!(self, Self::ListAppend)
     }
 
     /// Whether it holds the last value written.
@@ -133,6 +141,7 @@ impl ModelName {
             }
             Self::Mutex | Self::OwnedMutex => &[Function::Acquire, Function::Release],
             Self::Bank => &[Function::Transfer, Function::Read],
+            Self::ListAppend => &[],
             // These are never detected: their results differ in meaning from those of a register or
             // store.
             Self::Map | Self::CausalReverse | Self::UniqueIds | Self::Kafka | Self::Echo => &[],
@@ -191,7 +200,8 @@ pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInp
         function => function.clone(),
     };
     let used: BTreeSet<Function> = used.iter().map(plain).collect();
-    let all = ModelName::value_variants();
+    let objects = ModelName::value_variants().iter().filter(|model| !model.is_of_transactions());
+    let all: &[ModelName] = &objects.copied().collect::<Vec<_>>();
     let fits = |model: &ModelName| used.iter().all(|function| model.has(function));
     let mut fitting: Vec<ModelName> = all.iter().copied().filter(fits).collect();
     // These check reads, writes and compare-and-sets alike, and the first one has the fewest functions.

@@ -14,44 +14,76 @@ use consistency::{
 use super::finding::{Finding, witness_fault};
 use super::job::Job;
 use super::options::Property;
-use super::{convergence, map, shard, staleness};
+use super::{convergence, footprint, map, shard, staleness};
 use crate::exit::BadInput;
+
+/// The most operations for which a session guarantee is verified. It has no certificate, so the
+/// verifier applies the definition to each read, in quadratic time and without a deadline.
+const READ_BY_READ_MAX: usize = 3_000;
 
 impl Job<'_> {
     /// Checks the history against this object model.
     pub(super) fn decide(&self, model: &Object) -> Result<Finding, BadInput> {
+        let count = self.history.operations_count();
         if self.property == Property::One(Consistency::Linearizable) {
             let keys = model.split(self.history).map_err(BadInput::new)?;
-            return Ok(self.linearizable(model, &keys));
+            let bytes = footprint::of_keys(count, keys.len(), self.budget.jobs());
+            return self.beside(bytes, model, |job| Ok(job.linearizable(model, &keys)));
         }
-        let operations = self.history.operations(model).map_err(BadInput::new)?;
+        self.beside(footprint::of_property(self.property, count), model, |job| {
+            let operations = job.history.operations(model).map_err(BadInput::new)?;
+            job.decide_operations(model, &operations)
+        })
+    }
+
+    /// Runs a check with the memory that remains beside these bytes. If they do not fit, the verdict is unknown.
+    fn beside(
+        &self,
+        bytes: usize,
+        model: &Object,
+        check: impl FnOnce(Job<'_>) -> Result<Finding, BadInput>,
+    ) -> Result<Finding, BadInput> {
+        let Some(budget) = &self.budget.beside(bytes) else {
+            let count = self.history.operations_count();
+            let reason = self.budget.lack_of_memory();
+            let (name, property) = (Some(model.name()), self.property.name());
+            return Ok(Finding::unchecked(self.title, name, property, count, &reason));
+        };
+        check(Job { budget, ..*self })
+    }
+
+    fn decide_operations(
+        &self,
+        model: &Object,
+        operations: &Operations<Object>,
+    ) -> Result<Finding, BadInput> {
         match self.property {
-            Property::One(Consistency::Sequential) => Ok(self.sequential(model, &operations)),
+            Property::One(Consistency::Sequential) => Ok(self.sequential(model, operations)),
             Property::One(level) if model.has_reads_and_writes() => {
                 let start = Instant::now();
-                let (judgement, fault) = match model.reads_and_writes(&operations) {
+                let (judgement, fault) = match model.reads_and_writes(operations) {
                     Ok(flat) => self.causal(&flat, level),
                     Err(reason) => (Judgement::NotCheckable(reason), None),
                 };
-                Ok(self.weaker(model, &operations, level, &judgement, fault, start))
+                Ok(self.weaker(model, operations, level, &judgement, fault, start))
             }
             Property::One(level) => {
                 let message = "applies to reads and writes; this object supports linearizable, sequential, or all";
                 Err(BadInput::new(format!("{level} {message}")))
             }
-            Property::All => Ok(self.all(model, &operations, |_| {})),
+            Property::All => Ok(self.all(model, operations, |_| {})),
             Property::Staleness if model.has_reads_and_writes() => {
-                Ok(staleness::decide(self, model, &operations, model.reads_and_writes(&operations)))
+                Ok(staleness::decide(self, model, operations, model.reads_and_writes(operations)))
             }
             Property::Staleness => Err(BadInput::new(
                 "staleness is about reads and writes; for an eventually consistent set, use --model set-full",
             )),
             Property::Convergence => {
-                let flat = model.reads_and_writes(&operations).map_err(|_| {
+                let flat = model.reads_and_writes(operations).map_err(|_| {
                     BadInput::new("convergence is about reads and writes; for an eventually consistent set, use --model set-full")
                 })?;
                 let lines = |position| self.history.line(position);
-                Ok(convergence::decide(self.title, model, &operations, &flat, self.budget, &lines))
+                Ok(convergence::decide(self.title, model, operations, &flat, self.budget, &lines))
             }
         }
     }
@@ -62,9 +94,17 @@ impl Job<'_> {
         flat: &Transactions,
         level: Consistency,
     ) -> (Judgement<Vec<OperationId>>, Option<String>) {
+        let budget = self.budget.beside(footprint::of_flat_keys(flat));
+        let verifier_bytes = footprint::of_causal_verifier(flat.len());
+        let Some(budget) = budget.filter(|budget| budget.beside(verifier_bytes).is_some()) else {
+            let reason = Some(self.budget.lack_of_memory());
+            return (Judgement::Unknown(UnknownReason::MemoryBound), reason);
+        };
+
         let judgement =
-            self.budget.alone(|limits, keep_going| causal::check(flat, level, limits, keep_going));
+            budget.alone(|limits, keep_going| causal::check(flat, level, limits, keep_going));
         if let Judgement::Holds(certificate) = &judgement
+            && (*certificate != Certificate::ReadByRead || flat.len() <= READ_BY_READ_MAX)
             && let Err(error) = causal::verify(flat, level, certificate)
         {
             let fault = Some(witness_fault(&error));
@@ -89,9 +129,17 @@ impl Job<'_> {
         let lines = |position| self.history.line(position);
         let name = Some(model.name());
         let line = |id: OperationId| lines(operations.get(id.0)?.call.position);
-        map::finding(&map, name, operations.len(), seconds, &line, |level, judgement| {
-            Report::judged(self.title, model, operations, level, judgement, &lines)
-        })
+        map::finding(
+            &map,
+            self.budget,
+            name,
+            operations.len(),
+            seconds,
+            &line,
+            |level, judgement| {
+                Report::judged(self.title, model, operations, level, judgement, &lines)
+            },
+        )
     }
 
     fn linearizable(&self, model: &Object, keys: &HistoryKeys<'_>) -> Finding {

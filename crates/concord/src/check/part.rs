@@ -67,6 +67,7 @@ pub(super) fn of(options: &Options, files: usize) -> Result<Option<Part>, BadInp
         return refuse(&format!("needs --model, the object of each key; {TRANSACTIONS}"));
     };
     match model {
+        ModelName::ListAppend => refuse(TRANSACTIONS),
         ModelName::Bank => refuse("a bank is one object, since a read shows all accounts"),
         ModelName::MultiRegister => {
             refuse("a multi-register is one object, since a txn takes several keys at one moment")

@@ -25,9 +25,10 @@ pub(super) fn finding(
     let verdict = format!("{:<8}", word.unwrap_or(name_of(finding.verdict)));
     let plural = if finding.operations == 1 { "" } else { "s" };
     let question = finding.question.unwrap_or(finding.consistency);
+    let noun = finding.noun;
     let of_model = match &finding.model {
-        Some(model) => format!("operation{plural}, model {model}, {question}"),
-        None => format!("transaction{plural}, {question}"),
+        Some(model) => format!("{noun}{plural}, model {model}, {question}"),
+        None => format!("{noun}{plural}, {question}"),
     };
     say!(
         "{}  {}  ({} {of_model}, {:.3} s)",

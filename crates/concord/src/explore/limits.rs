@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::exit::BadInput;
+use crate::memory::Ceiling;
 
 #[derive(clap::Args, Clone, Copy, Debug)]
 pub(super) struct Limits {
@@ -15,7 +16,8 @@ pub(super) struct Limits {
     /// Stop with the verdict `unknown` after this many seconds.
     #[arg(long, value_name = "S", value_parser = clap::value_parser!(u64).range(1..))]
     seconds: Option<u64>,
-    /// Stop with the verdict `unknown` when the process uses this much memory.
+    /// Stop with the verdict `unknown` when the process uses this much memory. Default: three
+    /// quarters of the free memory.
     #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u64).range(16..))]
     memory: Option<u64>,
 }
@@ -24,6 +26,7 @@ pub(super) struct Limits {
 #[derive(Debug)]
 pub(super) struct Watch {
     limits: Limits,
+    ceiling: Ceiling,
     begun: Instant,
     is_interrupted: Arc<AtomicBool>,
     /// Why the command must stop, if it must.
@@ -39,35 +42,25 @@ impl Watch {
                 .and_then(|_| signal_hook::flag::register(signal, Arc::clone(&is_interrupted)))
                 .map_err(BadInput::new)?;
         }
-        Ok(Self { limits, begun: Instant::now(), is_interrupted, reason: None })
+        let ceiling = Ceiling::of(limits.memory);
+        Ok(Self { limits, ceiling, begun: Instant::now(), is_interrupted, reason: None })
     }
 
     /// Whether the search may continue.
     pub(super) fn may_continue(&mut self) -> bool {
-        let Limits { seconds, memory, .. } = self.limits;
         if self.reason.is_none() {
             self.reason = if self.is_interrupted.load(Ordering::Relaxed) {
                 Some("interrupted".to_owned())
-            } else if let Some(seconds) = seconds
+            } else if let Some(seconds) = self.limits.seconds
                 && self.begun.elapsed() >= Duration::from_secs(seconds)
             {
                 Some(format!("the limit of {seconds} s"))
-            } else if let Some(memory) = memory
-                && resident_megabytes().is_some_and(|used| used >= memory)
-            {
-                Some(format!("the limit of {memory} MB"))
+            } else if self.ceiling.is_exceeded(0) {
+                Some(format!("the limit of {} MB", self.ceiling.megabytes()))
             } else {
                 None
             };
         }
         self.reason.is_none()
     }
-}
-
-/// The resident memory of this process, if the system reports it.
-fn resident_megabytes() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kilobytes: u64 = line.trim().strip_suffix(" kB")?.parse().ok()?;
-    Some(kilobytes >> 10)
 }

@@ -1,7 +1,5 @@
 //! The searches that the command line selects, and their progress display.
 
-use std::time::Duration;
-
 use concord_testbed::explore::{Found, Run, System};
 use explorer::{Counts, ExploreError};
 use indicatif::ProgressBar;
@@ -9,6 +7,7 @@ use indicatif::ProgressBar;
 use super::bounds::BoundFlags;
 use super::limits::Watch;
 use crate::exit::BadInput;
+use crate::progress::animate;
 use crate::say::log;
 
 /// The options of `concord explore` that apply with and without `--weaken`.
@@ -56,7 +55,7 @@ impl Search {
         watch: &mut Watch,
     ) -> Result<Found, BadInput> {
         let bar = ProgressBar::new_spinner();
-        bar.enable_steady_tick(Duration::from_millis(100));
+        animate(&bar);
         let found = system.explore(run, self.states_max, &mut |counts| {
             let Counts { states, depth, .. } = counts;
             bar.set_message(format!("{}: {states} states, depth {depth}", system.name()));

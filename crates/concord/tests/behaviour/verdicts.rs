@@ -356,3 +356,67 @@ fn a_jepsen_run_does_not_hide_the_histories_beside_it() {
         expect(&concord(&here, &["check", "runs"]), 2, &["broken.jsonl: line 1"]);
     }
 }
+
+#[test]
+fn an_initial_value_that_is_written_later_gets_a_hint() {
+    let later = [update("write", "3", "ok"), update("write", "0", "ok"), answer(1, "read", "0")];
+    for first in [answer(1, "read", "0"), update("cas", "[0,1]", "ok")] {
+        let history = [update("cas", "[4,0]", "fail"), first, later.concat()];
+        expect(&check(&history, &[]), 1, &["it holds with --initial 0"]);
+    }
+}
+
+#[test]
+fn the_names_of_elle_are_accepted() {
+    let history = [transaction(0, "['append','x',1]"), transaction(1, "['r','x',[]]")];
+    for model in ["list-append", "rw-register"] {
+        let ran = check(&history, &["--model", model, "--consistency", "strong-serializable"]);
+        expect(&ran, 1, &["strict-serializable", "need no --model"]);
+        expect(&check(&[answer(0, "read", "1")], &["--model", model]), 2, &["single operations"]);
+    }
+    expect(&check(&history, &["--consistency-models", "PL-3"]), 0, &["serializable"]);
+}
+
+#[test]
+fn violations_with_compare_and_sets_and_appends_have_a_sentence() {
+    let swap = |pair| update("cas", pair, "ok");
+    let unwritten = "The cas in line 1 found 0, which no operation wrote.";
+    expect(&check(&[swap("[0,1]")], &["--model", "cas-register"]), 1, &[unwritten]);
+    let [one, other] = [swap("[0,1]"), swap("[0,2]").replace(":0,", ":1,")];
+    let lines = one.lines().zip(other.lines()).map(|(one, other)| format!("{one}\n{other}\n"));
+    let ran = check(&lines.collect::<Vec<_>>(), &["--model", "cas-register", "--initial", "0"]);
+    expect(&ran, 1, &["replaced 0, which was there only once."]);
+
+    let append = |piece: &str| {
+        let fields = format!("\"key\":1,\"value\":\"{piece}\"");
+        operation(0, "append", &fields, "ok", &fields)
+    };
+    for (text, sentence) in [
+        ("abz", "No sequence of the written pieces gives \"abz\"."),
+        ("b", "The get in line 5 lacks \"a\", although the append in line 1 had returned"),
+        ("abb", "has \"b\" twice"),
+        ("ba", "has \"b\" before \"a\""),
+    ] {
+        let get = operation(1, "get", "\"key\":1", "ok", &format!("\"value\":\"{text}\""));
+        expect(&check(&[append("a"), append("b"), get], &["--model", "kv"]), 1, &[sentence]);
+    }
+}
+
+#[test]
+fn what_does_not_fit_in_memory_is_unknown_before_it_is_built() {
+    let pairs = (0..2_000).map(|value| value.to_string());
+    let history: Vec<String> =
+        pairs.map(|value| update("write", &value, "ok") + &answer(1, "read", &value)).collect();
+    for level in ["linearizable", "sequential", "causal", "staleness", "convergence", "all"] {
+        let ran = check(&history, &["--consistency", level, "--memory", "2"]);
+        expect(&ran, 3, &["4000 operations", "memory bound reached (2 MB, --memory)"]);
+    }
+    expect(&check(&history, &["--consistency", "monotonic-reads", "--memory", "8"]), 0, &[]);
+
+    let writes: Vec<String> =
+        (0..4_000).map(|it| transaction(0, &format!("['w',1,{it}]"))).collect();
+    expect(&check(&writes, &["--memory", "1"]), 3, &["4000 transactions", "memory bound reached"]);
+
+    let oversized = answer(0, "read", &format!("\"{}\"", "x".repeat(3 << 20)));
+    expect(&check(&[oversized], &["--memory", "100"]), 2, &["line 2", "--memory"]);
+}

@@ -191,6 +191,35 @@ impl RecordedReader {
         self.gathering.bytes()
     }
 
+    /// The number of events of single operations so far; 0 for transactions.
+    #[must_use]
+    pub const fn events_count(&self) -> usize {
+        self.gathering.events_count()
+    }
+
+    /// The length of the longest event so far, in bytes. Events of simple values may not count.
+    #[must_use]
+    pub const fn longest_element(&self) -> usize {
+        self.pieces.state.longest_element
+    }
+
+    /// Lowers the maximum length of one event from 64 MiB. While it is parsed, an event can take
+    /// about 50 times the memory of its text.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Error, Format, RecordedReader};
+    ///
+    /// let mut reader = RecordedReader::new(Format::JepsenEdn).with_element_limit(16);
+    /// let fed = reader.feed(b"{:process 0, :type :invoke, :f :read}");
+    /// assert_eq!(fed, Err(Error::ElementTooLong { line: 1, bytes_max: 16 }));
+    /// ```
+    #[must_use]
+    pub fn with_element_limit(mut self, bytes_max: usize) -> Self {
+        self.pieces.state.element_bytes_max = bytes_max.min(ELEMENT_BYTES_MAX);
+        self
+    }
+
     /// The names of fields that events have and this crate ignores, at most 16. One of them may be a misspelled `key`.
     #[must_use]
     pub fn other_fields(&self) -> &[String] {
@@ -324,7 +353,7 @@ impl Pieces {
             }
             self.buffer.extend_from_slice(rest);
             let waiting = self.buffer.len().saturating_sub(rest.len());
-            let is_long = waiting > PROMPT_BYTES && waiting <= ELEMENT_BYTES_MAX;
+            let is_long = waiting > PROMPT_BYTES && waiting <= self.state.element_bytes_max;
             if !is_long || self.credit >= waiting {
                 self.advance(false, sink)?;
             }
@@ -371,6 +400,8 @@ struct State {
     skipped: u64,
     /// Whether the order of the lines counts, whatever the times say.
     is_in_order: bool,
+    element_bytes_max: usize,
+    longest_element: usize,
 }
 
 /// The state that an unsuccessful attempt must leave unchanged.
@@ -394,6 +425,8 @@ impl State {
             log: jepsen_log::Stage::default(),
             skipped: 0,
             is_in_order: false,
+            element_bytes_max: ELEMENT_BYTES_MAX,
+            longest_element: 0,
         }
     }
 
@@ -453,12 +486,20 @@ impl State {
     }
 
     /// Rejects an oversized element that extends from `start` to the cursor, or to `end`.
-    fn check_length(&self, cursor: &mut Cursor<'_>, start: usize, end: usize) -> Result<(), Error> {
+    fn check_length(
+        &mut self,
+        cursor: &mut Cursor<'_>,
+        start: usize,
+        end: usize,
+    ) -> Result<(), Error> {
         let end = end.max(cursor.offset());
-        if end.saturating_sub(start) <= ELEMENT_BYTES_MAX {
+        let bytes_max = self.element_bytes_max;
+        let length = end.saturating_sub(start);
+        self.longest_element = self.longest_element.max(length);
+        if length <= bytes_max {
             return Ok(());
         }
-        Err(Error::ElementTooLong { line: cursor.place(start).line, bytes_max: ELEMENT_BYTES_MAX })
+        Err(Error::ElementTooLong { line: cursor.place(start).line, bytes_max })
     }
 
     fn events_of_known_forms(

@@ -137,6 +137,13 @@ impl Gathering {
         }
     }
 
+    pub(super) const fn events_count(&self) -> usize {
+        match self {
+            Self::Operations(events) => events.table.len(),
+            _ => 0,
+        }
+    }
+
     pub(super) fn new(format: Format) -> Self {
         if format.has_times() {
             Self::Nothing { counts_steps: false }

@@ -475,6 +475,8 @@ pub struct Builder {
     history: Transactions,
     numbers: BTreeMap<ProcessId, u32>,
     scratch: Vec<u32>,
+    /// The memory of the lists, and of the texts of keys and values.
+    heap_bytes: usize,
 }
 
 impl Default for Builder {
@@ -505,17 +507,18 @@ impl Builder {
             },
             numbers: BTreeMap::new(),
             scratch: Vec::new(),
+            heap_bytes: 0,
         }
     }
 
-    /// The memory of the history so far, without the texts of its values.
+    /// The memory of the history so far.
     #[doc(hidden)]
     pub fn bytes(&self) -> usize {
         let history = &self.history;
         let headers = history.headers.capacity().saturating_mul(size_of::<Header>());
         let micros = history.micros.capacity().saturating_mul(size_of::<Micro>());
         let tables = history.keys.bytes().saturating_add(history.values.bytes());
-        headers.saturating_add(micros).saturating_add(tables)
+        headers.saturating_add(micros).saturating_add(tables).saturating_add(self.heap_bytes)
     }
 
     /// Whether no transaction was invoked yet.
@@ -617,8 +620,10 @@ impl Builder {
 
     #[inline]
     fn key(&mut self, key: Value) -> u32 {
+        let key_bytes = key.heap_bytes();
         let number = self.history.keys.intern_bounded(key);
         if self.history.spines.len() <= number as usize {
+            self.heap_bytes += key_bytes + size_of::<Vec<u32>>();
             self.history.spines.push(Vec::new());
         }
         number
@@ -626,7 +631,13 @@ impl Builder {
 
     #[inline]
     fn value(&mut self, value: Value) -> u32 {
-        self.history.values.intern_bounded(value)
+        let value_bytes = value.heap_bytes();
+        let known = self.history.values.len();
+        let number = self.history.values.intern_bounded(value);
+        if self.history.values.len() > known {
+            self.heap_bytes += value_bytes;
+        }
+        number
     }
 
     #[inline]
@@ -639,10 +650,12 @@ impl Builder {
         let mut micro = Micro { kind: MicroKind::ReadPrefix, key, value: length };
         if let Some(spine) = self.history.spines.get_mut(key as usize) {
             if numbers.starts_with(spine) {
+                self.heap_bytes += (numbers.len() - spine.len()) * size_of::<u32>();
                 spine.extend(numbers.iter().skip(spine.len()));
             } else if !spine.starts_with(&numbers) {
                 micro.kind = MicroKind::ReadStrange;
                 micro.value = self.history.strange.len() as u32;
+                self.heap_bytes += size_of::<Vec<u32>>() + size_of_val(numbers.as_slice());
                 self.history.strange.push(numbers.clone());
             }
         }

@@ -29,7 +29,7 @@ pub(super) fn replay(
     overwrites: Overwrites,
 ) -> Result<(), Error> {
     let mut placed = Placed::new(lines);
-    let mut replay = Replay::new(lines, overwrites)?;
+    let mut replay = Replay::new(lines, order, overwrites)?;
     for operation in order.iter().copied() {
         let line = lines.placed(operation)?;
         placed.place(operation, line.previous)?;
@@ -111,6 +111,8 @@ struct Replay {
     overwrites: Overwrites,
     /// The clock of the last committed operation of each session.
     sessions: Vec<Rc<Clock>>,
+    /// The number of committed operations that each session has yet to place.
+    remaining: Vec<usize>,
     operations: Vec<Entry>,
     keys: Vec<Key>,
     /// The session that the next indeterminate write gets.
@@ -125,15 +127,20 @@ fn joined(line: &Line) -> impl Iterator<Item = usize> {
 }
 
 impl Replay {
-    fn new(lines: &Lines, overwrites: Overwrites) -> Result<Self, Error> {
+    fn new(lines: &Lines, order: &[OperationId], overwrites: Overwrites) -> Result<Self, Error> {
         let mut operations = vec![Entry::default(); lines.all.len()];
-        let accesses = lines.all.iter().filter(|it| it.read.is_some() || it.written.is_some());
-        for other in accesses.flat_map(joined) {
-            operations.at_mut(other)?.joins_left += 1;
+        let mut remaining = vec![0; lines.sessions_count];
+        for operation in order {
+            let line = lines.placed(*operation)?;
+            for other in joined(line) {
+                operations.at_mut(other)?.joins_left += 1;
+            }
+            *remaining.at_mut(line.session)? += usize::from(line.ending == Ending::Committed);
         }
         Ok(Self {
             overwrites,
             sessions: vec![Rc::default(); lines.sessions_count],
+            remaining,
             operations,
             keys: vec![Key::default(); lines.keys_count],
             next_session: lines.sessions_count as u32,
@@ -175,7 +182,11 @@ impl Replay {
             entry.clock = Some(Rc::clone(&clock));
         }
         if is_committed {
-            *self.sessions.at_mut(line.session)? = clock;
+            let remaining = self.remaining.at_mut(line.session)?;
+            *remaining -= 1;
+            if *remaining > 0 {
+                *self.sessions.at_mut(line.session)? = clock;
+            }
         }
         Ok(())
     }

@@ -1,0 +1,81 @@
+//! Estimates of the memory that a check needs besides its history and its search.
+//!
+//! The figures are peaks measured on a 64-bit machine, rounded up. They are charged before the data
+//! is built, because building it cannot be interrupted.
+
+use consistency::transactions::Transactions;
+use consistency::{ObjectInput, ObjectOutput, Operation, RecordedReader};
+
+use super::models::ModelName;
+use super::options::Property;
+
+/// An operation in the types of its model.
+pub(super) const OPERATION_BYTES: usize = size_of::<Operation<ObjectInput, ObjectOutput>>();
+
+/// An operation while a history is rewritten: to expand drains, or for a hint.
+pub(super) const REWRITE_BYTES: usize = 400;
+
+/// An operation in the diagram of a report, and the most that it has.
+const BAR_BYTES: usize = 400;
+const BARS_MAX: usize = 50_000;
+
+/// The least that a history needs, judged by its beginning: room to parse another event as long as
+/// the longest, and later room for its operations.
+pub(super) fn of_reader(reader: &RecordedReader) -> usize {
+    let parsing = reader.longest_element() * 32;
+    let operations = reader.events_count() / 2 * OPERATION_BYTES;
+    reader.bytes() + parsing.max(operations)
+}
+
+/// The report on this many operations.
+pub(super) fn of_report(operations: usize) -> usize {
+    operations.min(BARS_MAX) * BAR_BYTES
+}
+
+/// What a model needs for every property. `history_bytes` is the memory of the history.
+pub(super) fn of_model(model: ModelName, operations: usize, history_bytes: usize) -> usize {
+    // These copy the lists and maps that reads return.
+    let copies_results = matches!(
+        model,
+        ModelName::Set
+            | ModelName::SetFull
+            | ModelName::Bank
+            | ModelName::MultiRegister
+            | ModelName::Kafka
+            | ModelName::CausalReverse
+    );
+    let copies = if copies_results { history_bytes } else { 0 };
+    let has_own_checker = model == ModelName::SetFull || model.workload().is_some();
+    copies + if has_own_checker { operations * 250 } else { 0 }
+}
+
+/// Linearizability, of which `jobs` keys are checked at once.
+pub(super) fn of_keys(operations: usize, keys: usize, jobs: usize) -> usize {
+    let at_once = operations / keys.max(1) * jobs.min(keys);
+    at_once * 150 + keys * 512
+}
+
+/// Any other property of single operations.
+pub(super) fn of_property(property: Property, operations: usize) -> usize {
+    operations * if property == Property::All { 350 } else { 200 }
+}
+
+/// The tables of the keys in checks of reads and writes.
+pub(super) fn of_flat_keys(flat: &Transactions) -> usize {
+    flat.keys_count() * 500
+}
+
+/// The verifier of a causal model, which runs after the search.
+pub(super) const fn of_causal_verifier(operations: usize) -> usize {
+    operations * 150
+}
+
+/// A check of transactions, with a copy of the history for a level without sessions or for a hint.
+pub(super) fn of_transactions(history: &Transactions, history_bytes: usize) -> usize {
+    history_bytes + history.len() * 100 + history.steps_count() * 50 + history.keys_count() * 100
+}
+
+/// The conversion of transactions to operations of a multi-register.
+pub(super) const fn of_conversion(history: &Transactions) -> usize {
+    history.len() * 400 + history.steps_count() * 600
+}
