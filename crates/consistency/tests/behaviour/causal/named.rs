@@ -397,6 +397,10 @@ fn the_past_of_an_indeterminate_write_has_the_earlier_operations_of_its_session_
         // The write of x stands first in both orders, and the reader of y misses it.
         let later = history(&[lost, other, r(1, 'y', 1), r(1, 'x', 0)]);
         assert_eq!(verify(&later, level, &order([1, 0, 2, 3])), Ok(()), "{level}");
+        // The same while the session goes on, so that the verifier still has its clock.
+        let longer = history(&[lost, other, r(1, 'y', 1), r(1, 'x', 0), w(0, 'z', 1)]);
+        let with_last = Certificate::Order([1, 0, 2, 3, 4].map(OperationId).to_vec());
+        assert_eq!(verify(&longer, level, &with_last), Ok(()), "{level}");
         let earlier = history(&[other, lost, r(1, 'y', 1), r(1, 'x', 0)]);
         let illegal = Error::WitnessIllegal { operation: OperationId(3) };
         assert_eq!(verify(&earlier, level, &order([0, 1, 2, 3])), Err(illegal), "{level}");
