@@ -1,5 +1,6 @@
 //! The client interface: requests to a node, and the events that it emits.
 
+use transport::environment::EncodingError;
 use transport::{Ends, RequestId};
 
 use crate::Ballot;
@@ -161,4 +162,9 @@ pub enum Refusal {
     /// The node was shut down.
     #[error("the node has stopped")]
     Stopped,
+    /// The value does not survive encoding and decoding, so a node that accepted it could not
+    /// restart. Only an environment that [verifies](transport::Limits::verified_by) records detects
+    /// this.
+    #[error("the value cannot be stored or sent: {0}")]
+    Undecodable(EncodingError),
 }

@@ -2,7 +2,8 @@
 //!
 //! An acceptor reports its accepted value in every promise. If that message were too large, the
 //! acceptor could never join a quorum again. So the proposing node checks each value by its
-//! [weight](Value::weight_bytes), and also measures it if the environment can.
+//! [weight](Value::weight_bytes), and also measures it if the environment can. The same check
+//! rejects a value that could not be decoded from the log.
 
 use core::hash::{Hash, Hasher};
 
@@ -24,7 +25,7 @@ impl<V: Value> Sizer<V> {
         Self(Some(limits))
     }
 
-    /// Checks that every record and message with this value keeps the limits.
+    /// Checks that every record and message with this value keeps the limits, and can be decoded.
     pub(super) fn check(&self, value: &V, weight_bytes_max: usize) -> Result<(), Refusal> {
         within(value.weight_bytes(), weight_bytes_max)?;
         let Some(limits) = &self.0 else {
@@ -33,7 +34,10 @@ impl<V: Value> Sizer<V> {
 
         let ballot = Ballot { round: Ballot::ROUND_MAX, node: NodeId(u32::MAX) };
         let accepted = Some(Proposal { ballot, value: value.clone() });
-        let Some(bytes) = limits.measure(&Record::State { promised: ballot, accepted }) else {
+        let record = Record::State { promised: ballot, accepted };
+        limits.verify(&record).map_err(Refusal::Undecodable)?;
+
+        let Some(bytes) = limits.measure(&record) else {
             return Ok(());
         };
         within(bytes.saturating_add(MESSAGE_EXTRA_BYTES), limits.bytes_max())

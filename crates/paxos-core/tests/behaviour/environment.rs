@@ -1,6 +1,7 @@
 //! The calls of an environment besides steps: size limits and shutdown.
 
 use paxos_core::{Config, Event, Message, Paxos, Refusal, Request, Value};
+use transport::environment::EncodingError;
 use transport::{Driver, Effect, LimitError, Limits, NodeId, Process, Recover, RequestId, Time};
 
 use crate::common::majority;
@@ -80,6 +81,13 @@ fn a_value_that_underestimates_its_size_is_measured() {
     let accepted = Some(paxos_core::Proposal { ballot, value: Text("x".repeat(largest)) });
     let message = Message::State { number: u64::MAX, promised: Some(ballot), accepted };
     assert!(encoded_bytes(&message) <= BYTES_MAX);
+}
+
+#[test]
+fn a_value_that_the_environment_cannot_decode_is_rejected_before_any_write() {
+    let mut node = node();
+    node.fit(Limits::new(BYTES_MAX).verified_by(|_| Err(EncodingError::Mismatch))).unwrap();
+    assert_eq!(rejection(node, 7_u64), Some(Refusal::Undecodable(EncodingError::Mismatch)));
 }
 
 #[test]
