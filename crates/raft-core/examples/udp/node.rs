@@ -5,13 +5,14 @@ use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, TryRecvError};
 
+use raft_core::transport::codec::{Bincode, Codec};
 use raft_core::transport::driver::{Driver, Output, SystemClock};
 use raft_core::transport::serde::Serialize;
 use raft_core::transport::serde::de::DeserializeOwned;
-use raft_core::transport::{Recover, Stored};
+use raft_core::transport::{Limits, Recover, Stored};
 
 use super::log::Log;
-use super::socket::Socket;
+use super::socket::{MESSAGE_BYTES_MAX, Socket};
 
 pub(crate) type Failure = Box<dyn Error + Send + Sync>;
 
@@ -39,10 +40,14 @@ where
         .map_err(|error| format!("{}: {error}", path.display()))?;
     let clock = SystemClock::new();
 
+    // `pump` would pass on the size limit alone. With the codec too, the process rejects a value
+    // that is larger than its weight claims, or that could not be read back from the log.
+    let limits = Limits::new(MESSAGE_BYTES_MAX as usize).chosen();
+    driver.fit(limits.measured_by(encoded_bytes).verified_by(Bincode::verify))?;
+
     let mut has_client = true;
     while has_client {
-        // Sleeps until a message, a deadline or the waker. The first call also passes the size limit
-        // of the socket to the process.
+        // Sleeps until a message, a deadline or the waker.
         driver.pump(&mut socket, || clock.now())?;
 
         while has_client && driver.has_room() {
@@ -75,4 +80,9 @@ where
     shutdown.warnings.iter().for_each(|warning| eprintln!("{node}: {warning}"));
     shutdown.events.into_iter().for_each(on_event);
     Ok(())
+}
+
+fn encoded_bytes<R: Serialize>(record: &R) -> usize {
+    let mut bytes = Vec::new();
+    Bincode.encode(record, &mut bytes, usize::MAX).map_or(usize::MAX, |()| bytes.len())
 }

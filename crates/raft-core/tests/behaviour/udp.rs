@@ -18,7 +18,10 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use paxos_core::{Config, Event, Paxos, QuorumSystem, Refusal, Request};
+use paxos_core::{Config, Event, Paxos, QuorumSystem, Refusal, Request, Value};
+use transport::environment::EncodingError;
+use transport::serde::de::DeserializeOwned;
+use transport::serde::{Deserialize, Serialize};
 use transport::{Ends, NodeId, RequestId, Stored, Token};
 
 use log::Log;
@@ -91,7 +94,10 @@ fn a_log_that_is_missing_in_use_or_of_another_protocol_is_rejected() {
 
 /// Starts three Paxos nodes from their logs, proposes `value` at one, and stops them after the
 /// response.
-fn propose(directory: &Path, proposer: NodeId, value: String) -> Event<String> {
+fn propose<V>(directory: &Path, proposer: NodeId, value: V) -> Event<V>
+where
+    V: Value + DeserializeOwned + Serialize + Send + 'static,
+{
     let ids = [0, 1, 2].map(NodeId);
     let sockets = ids.map(|id| (id, UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap()));
     let addresses = sockets.iter().map(|(id, socket)| (*id, socket.local_addr().unwrap()));
@@ -107,7 +113,7 @@ fn propose(directory: &Path, proposer: NodeId, value: String) -> Event<String> {
         let (client, requests) = mpsc::channel();
         let sender = sender.clone();
         let on_event = move |event| sender.send(event).unwrap();
-        let run = move || node::run::<Paxos<String>>(&config, &path, socket, &requests, on_event);
+        let run = move || node::run::<Paxos<V>>(&config, &path, socket, &requests, on_event);
         (client, waker, thread::spawn(run))
     });
 
@@ -140,4 +146,29 @@ fn the_same_loop_runs_paxos_which_keeps_the_size_limit_and_restarts_from_its_fil
     let decided = |is_own| Event::Decided { id: RequestId(1), value: largest.clone(), is_own };
     assert_eq!(propose(directory, NodeId(0), largest.clone()), decided(true));
     assert_eq!(propose(directory, NodeId(2), "too late".to_owned()), decided(false));
+}
+
+#[test]
+fn a_value_that_would_stop_the_node_or_its_restart_is_rejected() {
+    /// Its default weight ignores the text, and bincode cannot decode it without a text.
+    #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+    struct Note {
+        #[serde(skip_serializing_if = "String::is_empty")]
+        text: String,
+    }
+    impl Value for Note {}
+
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    ["n0", "n1", "n2"].iter().for_each(|name| fs::write(directory.join(name), []).unwrap());
+    let note = |bytes| Note { text: "x".repeat(bytes) };
+    let rejection = |value| match propose(directory, NodeId(0), value) {
+        Event::Refused { refusal, .. } => refusal,
+        other => panic!("{other:?}"),
+    };
+
+    assert!(matches!(rejection(note(10_000)), Refusal::TooLarge { .. }));
+    assert_eq!(rejection(note(0)), Refusal::Undecodable(EncodingError::Mismatch));
+    let decided = Event::Decided { id: RequestId(1), value: note(1), is_own: true };
+    assert_eq!(propose(directory, NodeId(0), note(1)), decided);
 }
