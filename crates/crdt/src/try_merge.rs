@@ -41,6 +41,9 @@ use crate::{ActorReused, Merge};
 ///   then is the reuse harmful.
 ///
 /// So it is a diagnostic, and no substitute for a new actor.
+///
+/// It compares values with `==`. So a floating-point value raises a false alarm if it is NaN, or if
+/// serialization has rounded it.
 #[doc(alias = "validate_merge")]
 pub trait TryMerge: Merge {
     /// The type that identifies a replica.
