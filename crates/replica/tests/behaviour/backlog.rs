@@ -72,7 +72,8 @@ impl Machine for Sum {
         if is_first {
             self.parts = vec![self.sum, 0, 0];
         }
-        Some((self.parts.pop().into_iter().collect(), self.parts.is_empty()))
+        let part = self.parts.pop().expect("the snapshot was not abandoned");
+        Some((vec![part], self.parts.is_empty()))
     }
     fn thaw(&mut self) {
         self.parts.clear();
@@ -279,6 +280,22 @@ fn a_busy_leader_sends_the_state_of_the_entry_that_it_has_reached() {
         assert!(test.node(LAST).machine().loads > 0, "{kind:?}");
         assert_eq!(test.sums(), [test.writes; 3], "{kind:?}");
     }
+}
+
+#[test]
+fn the_rejection_of_one_snapshot_does_not_abandon_the_next() {
+    let mut test = Test::new(Kind::Eager, MILLISECOND, BY_ENTRIES);
+    for _ in 0..10 {
+        // With a fast disk, the machine wants a second snapshot of the same entry.
+        test.load(10, |_| {});
+
+        // With a slow one, a snapshot is open while the backlog moves on.
+        test.cluster.sync_at_once(false);
+        test.load(20, |_| {});
+        test.cluster.sync_at_once(true);
+        IDS.into_iter().for_each(|id| test.cluster.sync(id).unwrap());
+    }
+    assert_eq!(test.sums(), [test.writes; 3]);
 }
 
 #[test]

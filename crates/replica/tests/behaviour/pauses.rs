@@ -105,6 +105,8 @@ enum Act {
 #[derive(Default)]
 struct Script {
     acts: Vec<(u64, Act)>,
+    /// Slow steps begin this much later than their milliseconds say.
+    slow_delay: Duration,
     leader: Option<NodeId>,
     grants: Vec<Time>,
     wall_times: Vec<Time>,
@@ -112,8 +114,9 @@ struct Script {
 
 impl Workload<Node> for Script {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Node>) {
-        for (timer, (ms, _)) in (0..).zip(&self.acts) {
-            cx.set_timer(BEGIN + Duration::from_millis(*ms), timer);
+        for (timer, (ms, act)) in (0..).zip(&self.acts) {
+            let delay = if let Act::Slow(..) = act { self.slow_delay } else { Duration::ZERO };
+            cx.set_timer(BEGIN + Duration::from_millis(*ms) + delay, timer);
         }
     }
 
@@ -144,12 +147,19 @@ struct Run {
     nodes: u32,
     lock: Lock,
     slow: SlowSteps,
+    slow_delay: Duration,
     seed: u64,
 }
 
 impl Run {
     fn new(nodes: u32) -> Self {
-        Self { nodes, lock: Lock::default(), slow: SlowSteps::new(LIMIT), seed: 1 }
+        Self {
+            nodes,
+            lock: Lock::default(),
+            slow: SlowSteps::new(LIMIT),
+            slow_delay: Duration::ZERO,
+            seed: 1,
+        }
     }
 
     fn play(self, acts: impl IntoIterator<Item = (u64, Act)>) -> Script {
@@ -161,7 +171,11 @@ impl Run {
         };
         let configs: Vec<_> = (0..self.nodes).map(config).collect();
         let settings = Settings { chaos_ns: 30_000_000_000, ..Settings::new(self.nodes) };
-        let mut script = Script { acts: acts.into_iter().collect(), ..Script::default() };
+        let mut script = Script {
+            acts: acts.into_iter().collect(),
+            slow_delay: self.slow_delay,
+            ..Script::default()
+        };
 
         let environment = Environment::new().slow_steps(self.slow);
         let outcome =
@@ -213,10 +227,13 @@ fn a_wait_for_a_busy_quorum_does_not_use_up_a_lease() {
 
 #[test]
 fn a_long_step_of_the_leader_between_the_timestamp_and_the_reply_does_not_use_up_a_lease() {
-    // One of these steps begins with the entry in flight, and one applies it.
-    for (nodes, ms) in [1, 3].into_iter().flat_map(|nodes| (0..12).map(move |ms| (nodes, ms))) {
-        let acts = contender(0, 0).take(120).chain([(ms, Act::Slow(0, STEP))]);
-        Run::new(nodes).play(acts).assert_no_lock_is_shared();
+    // A slow step defers the entry that it commits, so the second one applies it in some runs.
+    let slow = [(0, Act::Slow(0, Duration::from_millis(20))), (15, Act::Slow(0, STEP))];
+    for nodes in [1, 3] {
+        for slow_delay in (0..10).map(|power| Duration::from_micros(10 << power)) {
+            let acts = contender(0, 0).take(120).chain(slow);
+            Run { slow_delay, ..Run::new(nodes) }.play(acts).assert_no_lock_is_shared();
+        }
     }
 }
 
@@ -232,6 +249,13 @@ fn many_short_steps_do_not_use_up_a_lease() {
 fn a_reply_that_waits_at_a_busy_follower_does_not_use_up_a_lease() {
     let acts = [(0, Act::Ask(1, Ask::Acquire)), (1, Act::Slow(1, STEP))];
     Run::new(3).play(acts.into_iter().chain(contender(0, 100))).assert_no_lock_is_shared();
+}
+
+#[test]
+fn a_pause_that_is_noticed_late_does_not_set_the_clock_back() {
+    // The machine checks its timestamps.
+    let acts = [(0, Act::Ask(1, Ask::Acquire)), (95, Act::Slow(1, STEP))];
+    Run::new(3).play(acts.into_iter().chain(contender(0, 10))).assert_no_lock_is_shared();
 }
 
 #[test]
