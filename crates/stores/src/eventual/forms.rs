@@ -27,7 +27,6 @@ pub(super) fn is_deleted(versions: &Versions) -> bool {
 pub(super) enum Values {
     #[default]
     Opaque,
-    #[cfg_attr(not(feature = "codec"), expect(dead_code, reason = "only `typed` has them"))]
     Crdts,
 }
 
