@@ -1,7 +1,7 @@
 //! One node of a key-value store that may be larger than memory, with commands on standard input.
 //!
 //! ```console
-//! $ cargo run -p service --example store -- 1 data1 127.0.0.1:21501 1=127.0.0.1:21501
+//! $ cargo run -p service-examples --example store -- 1 data1 127.0.0.1:21501 1=127.0.0.1:21501
 //! started
 //! put colour red
 //! ok

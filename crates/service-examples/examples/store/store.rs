@@ -151,7 +151,7 @@ impl Iterator for View {
     }
 }
 
-#[cfg(all(test, feature = "simulate"))]
+#[cfg(test)]
 mod tests {
     use service::{Inspect, OnDisk, Simulation, Violation};
 

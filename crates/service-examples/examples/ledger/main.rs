@@ -1,4 +1,4 @@
-//! A ledger with an HTTP API, as three processes: `cargo run -p service --example ledger`.
+//! A ledger with an HTTP API, as three processes: `cargo run -p service-examples --example ledger`.
 //!
 //! `curl -X PUT localhost:21411/transfers/key-1 --json '{"to": "ann", "amount": 100}'`
 //! deposits once for each key, and `curl localhost:21412/balances` reads at another node.
