@@ -9,10 +9,10 @@
 //!
 //! These stores are not for production. Reads do not write back, so concurrent reads may disagree.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use objects::{Register, RegisterInput, RegisterOutput, Value};
+use transport::sorted::SortedMap;
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
 use crate::{Ask, CapError, Heard, Operation, Side, Subject};
@@ -117,7 +117,7 @@ impl Subject for SampleStore {
             peers: peers.collect(),
             rules: self.rules,
             kept: Kept::default(),
-            open: BTreeMap::new(),
+            open: SortedMap::new(),
         }
     }
 
@@ -171,7 +171,7 @@ pub struct SampleNode {
     peers: Vec<NodeId>,
     rules: SampleRules,
     kept: Kept,
-    open: BTreeMap<RequestId, Open>,
+    open: SortedMap<RequestId, Open>,
 }
 
 /// A value with its version: a number, and the node that assigned it.

@@ -31,9 +31,10 @@
 //! assert_eq!(checker.decided(), None);
 //! ```
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use transport::sorted::{SortedMap, SortedSet};
 use transport::{NodeId, Stored};
 
 use crate::{Ballot, Paxos, Phase, Proposal, Record, Value};
@@ -333,14 +334,14 @@ pub struct InvariantChecker<V> {
     proposed: Vec<V>,
     accepted: BTreeMap<Ballot, Accepted<V>>,
     decided: Option<(NodeId, V)>,
-    seen: BTreeMap<NodeId, Seen>,
+    seen: SortedMap<NodeId, Seen>,
 }
 
 /// The value accepted in a ballot, and every node that ever accepted it.
 #[derive(Clone, Debug)]
 struct Accepted<V> {
     value: V,
-    by: BTreeSet<NodeId>,
+    by: SortedSet<NodeId>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -358,7 +359,7 @@ impl<V: Value> InvariantChecker<V> {
             proposed: Vec::new(),
             accepted: BTreeMap::new(),
             decided: None,
-            seen: BTreeMap::new(),
+            seen: SortedMap::new(),
         }
     }
 
@@ -450,7 +451,7 @@ impl<V: Value> InvariantChecker<V> {
             None => {
                 self.is_valid(id, value)?;
                 let value = value.clone();
-                let by = BTreeSet::from([id]);
+                let by = SortedSet::from_iter([id]);
                 self.accepted.insert(*ballot, Accepted { value, by });
                 Ok(())
             }

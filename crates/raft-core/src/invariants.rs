@@ -21,6 +21,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use transport::NodeId;
+use transport::sorted::SortedMap;
 
 use crate::nodes::Nodes;
 use crate::{Batch, Command, Index, Log, Members, Raft, Role, Snapshot, Term};
@@ -338,7 +339,7 @@ pub struct InvariantChecker<T> {
     snapshots: BTreeMap<Index, Snapshot<T>>,
     /// Whether snapshots of one state may have different commands.
     has_any_layout: bool,
-    seen: BTreeMap<NodeId, Seen>,
+    seen: SortedMap<NodeId, Seen>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -365,7 +366,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
             members: BTreeMap::new(),
             snapshots: BTreeMap::new(),
             has_any_layout: false,
-            seen: BTreeMap::new(),
+            seen: SortedMap::new(),
         }
     }
 

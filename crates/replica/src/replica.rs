@@ -32,6 +32,7 @@ use core::mem;
 use core::time::Duration;
 
 use raft_core::{Command as _, Index, Outcome, Raft, Record, SnapshotSchedule, Term, Turn};
+use transport::sorted::SortedSet;
 use transport::{
     Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, RequestId,
     Rules, Standing, Time, Token,
@@ -112,7 +113,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     /// Only while this node leads a machine with a wall clock.
     wall_clocks: Option<WallClocks>,
     /// The voters that are known to run a release with clock probes.
-    answers_probes: BTreeSet<NodeId>,
+    answers_probes: SortedSet<NodeId>,
     /// The term of the last entry applied.
     applied_term: Term,
     pub(crate) agreement: Agreement,

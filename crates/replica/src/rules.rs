@@ -13,10 +13,10 @@
 //! entry of step 2 counts. A report from an earlier term may come from a node that has since been
 //! downgraded.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use raft_core::{Batch, Members, Term};
+use transport::sorted::SortedMap;
 use transport::{Context, NodeId, Rules};
 
 use crate::message::{Origin, Wire};
@@ -49,7 +49,7 @@ pub enum Rule {
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Agreement {
     /// The version that each node has reported, and the term of that entry.
-    known: BTreeMap<NodeId, (Term, u32)>,
+    known: SortedMap<NodeId, (Term, u32)>,
     /// The term in which this node reported its version.
     stated: Option<Term>,
     /// The term in which it proposed the next version, and that version.

@@ -254,11 +254,20 @@ impl<P: Process> Runtime<P> {
         timeout: Duration,
         look: impl FnOnce(&P) -> R + Send + 'static,
     ) -> Result<R, Unavailable> {
-        let (answer, answered) = bounded(1);
+        // A channel type for each `R` would cost thousands of lines of generated code, so the result
+        // is stored here, and the channel only signals that.
+        let result = Arc::new(Mutex::new(None));
+        let (signal, signalled) = bounded::<()>(1);
+        let slot = Arc::clone(&result);
         let look = move |process: &P| {
-            let _ = answer.send(look(process));
+            let value = look(process);
+            *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(value);
+            let _ = signal.send(());
         };
-        self.ask(Order::Inspect(Box::new(look)), &answered, timeout)
+
+        self.ask(Order::Inspect(Box::new(look)), &signalled, timeout)?;
+        let value = result.lock().unwrap_or_else(PoisonError::into_inner).take();
+        value.ok_or(Unavailable::Stopped)
     }
 
     /// The state of the write-ahead log and the links. `None`: the node has exited.

@@ -1,16 +1,16 @@
 //! Node configurations during a run.
 
-use std::collections::BTreeMap;
+use transport::sorted::SortedMap;
 
 /// Each node's initial configuration, or the one that replaced it at a restart.
 pub(crate) struct Configs<'a, C> {
     first: &'a [C],
-    replaced: BTreeMap<usize, C>,
+    replaced: SortedMap<usize, C>,
 }
 
 impl<'a, C> Configs<'a, C> {
     pub(crate) const fn new(first: &'a [C]) -> Self {
-        Self { first, replaced: BTreeMap::new() }
+        Self { first, replaced: SortedMap::new() }
     }
 
     pub(crate) fn replace(&mut self, node: usize, config: C) {

@@ -13,6 +13,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use transport::sorted::SortedMap;
 use transport::{NodeId, RequestId, Time};
 
 use crate::waiting::Pending;
@@ -32,7 +33,7 @@ struct Collection<S, M> {
     joined: Vec<NodeId>,
     id: SnapshotId,
     deadline: Time,
-    reports: BTreeMap<NodeId, (u64, LocalState<S, M>)>,
+    reports: SortedMap<NodeId, (u64, LocalState<S, M>)>,
 }
 
 /// The result of a snapshot.
@@ -63,7 +64,7 @@ impl<S, M> Collections<S, M> {
             joined: Vec::new(),
             id,
             deadline,
-            reports: BTreeMap::new(),
+            reports: SortedMap::new(),
         });
     }
 

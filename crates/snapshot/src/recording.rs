@@ -21,10 +21,10 @@
 //! 6. A recording is dropped if it waits longer than `timeout_ns`, or if its initiator has begun a
 //!    new incarnation.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::mem;
 
+use transport::sorted::SortedMap;
 use transport::{NodeId, Time, weakness};
 
 use crate::{AbortReason, ChannelState, LocalState, SnapshotId};
@@ -38,7 +38,7 @@ pub(crate) struct Recordings<S, M> {
     /// In the order in which they began.
     active: Vec<Recording<S, M>>,
     /// For each initiator the newest incarnation and number that began here.
-    begun: BTreeMap<NodeId, (u64, u64)>,
+    begun: SortedMap<NodeId, (u64, u64)>,
 }
 
 /// One open snapshot at one process.
@@ -75,7 +75,7 @@ impl<S, M: Clone> Recordings<S, M> {
             recordings_max,
             channel_messages_max,
             active: Vec::new(),
-            begun: BTreeMap::new(),
+            begun: SortedMap::new(),
         }
     }
 

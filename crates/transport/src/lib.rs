@@ -88,6 +88,9 @@ pub mod network;
 mod process;
 pub use process::{Input, Process, Recover, Stored};
 
+#[doc(hidden)]
+pub mod sorted;
+
 mod step_monitor;
 
 #[cfg(feature = "std")]

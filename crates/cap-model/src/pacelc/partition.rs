@@ -4,13 +4,13 @@
 //! [`pacelc`](crate::pacelc) defines the method.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 use core::mem::discriminant;
 
 use objects::Model;
 use transport::NodeId;
+use transport::sorted::SortedMap;
 
 use crate::client::Client;
 use crate::pacelc::Doubt;
@@ -112,7 +112,7 @@ pub(super) struct Splits<M: Model> {
 
 /// The responses to the clients of one split.
 struct Answers<O> {
-    updates: BTreeMap<NodeId, Answered<O>>,
+    updates: SortedMap<NodeId, Answered<O>>,
     observers: Side,
 }
 
@@ -146,7 +146,7 @@ impl<M: Model + Clone> Splits<M> {
         cut: &Laboratory<'_, S>,
         halves: [Side; 2],
     ) -> Result<Answers<OutputOf<S>>, CapError> {
-        let mut answers = Answers { updates: BTreeMap::new(), observers: Side::EMPTY };
+        let mut answers = Answers { updates: SortedMap::new(), observers: Side::EMPTY };
         for reach in halves {
             let mut alone = cut.clone();
             alone.keep_only(reach);

@@ -1,11 +1,10 @@
 //! Diagnostics about peers: initial members that have not connected, an outdated `--member` list,
 //! and clock skew.
 
-use std::collections::BTreeSet;
-
 use raft_core::{Index, Members};
 use redis_machine::{Member, Node, Server};
 use runtime::Status;
+use transport::sorted::SortedSet;
 use transport::{NodeId, Process as _};
 
 use crate::journal::{Journal, Level};
@@ -22,7 +21,7 @@ pub(super) struct Peers {
     /// Whether it had a log when it began to wait.
     had_log: bool,
     /// Peers whose clocks are skewed.
-    clocks: BTreeSet<NodeId>,
+    clocks: SortedSet<NodeId>,
     /// Whether this node's clock differs from the majority's.
     is_odd: bool,
 }
@@ -30,7 +29,13 @@ pub(super) struct Peers {
 impl Peers {
     pub(super) fn new(listed: &[Member]) -> Self {
         let listed = listed.iter().map(|member| member.id).collect();
-        Self { listed, awaited: Vec::new(), had_log: false, clocks: BTreeSet::new(), is_odd: false }
+        Self {
+            listed,
+            awaited: Vec::new(),
+            had_log: false,
+            clocks: SortedSet::new(),
+            is_odd: false,
+        }
     }
 
     pub(super) fn look(&mut self, server: &Server, status: &Status, journal: &Journal) {

@@ -1,13 +1,13 @@
 //! Monitoring of a running node: logs changes of its leader, membership, links, disk, clock and
 //! certificate.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant, SystemTime};
 
 use redis_machine::{Member, Server, Warning};
 use runtime::{Error, Tls};
 use transport::NodeId;
+use transport::sorted::SortedMap;
 
 use super::peers::Peers;
 use crate::journal::Journal;
@@ -29,7 +29,7 @@ pub(super) struct Watch<'a> {
     tls: Option<Tls>,
     refusals: Vec<Error>,
     /// Since when a peer has been out of reach, and the reason that was printed.
-    absent: BTreeMap<NodeId, (Instant, String)>,
+    absent: SortedMap<NodeId, (Instant, String)>,
     /// The IP address at which each host name was last reached.
     reached: Vec<(NodeId, IpAddr)>,
     looked: Option<Instant>,
@@ -47,7 +47,7 @@ impl<'a> Watch<'a> {
             journal,
             tls,
             refusals: Vec::new(),
-            absent: BTreeMap::new(),
+            absent: SortedMap::new(),
             reached: Vec::new(),
             looked: None,
             is_disk_full: false,

@@ -1,9 +1,9 @@
 //! Checker for the rule that a node completes each request exactly once, unless it crashes.
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 use simulator::Violation;
+use transport::sorted::SortedMap;
 use transport::{NodeId, RequestId};
 
 /// The pending requests, each with the node that holds it.
@@ -13,7 +13,7 @@ use transport::{NodeId, RequestId};
 /// [`none_open`](Self::none_open) when everything must have been answered.
 #[derive(Debug, Default)]
 pub(crate) struct Answers {
-    open: BTreeMap<RequestId, NodeId>,
+    open: SortedMap<RequestId, NodeId>,
 }
 
 impl Answers {

@@ -33,6 +33,7 @@ mod note;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use transport::sorted::SortedMap;
 use transport::{Bytes, Context, NodeId, RequestId, Time, Warning};
 
 use super::{Event, Node, Refusal, Request};
@@ -107,8 +108,8 @@ pub(super) struct Subscribers {
     /// The number of the last request.
     version: u64,
     requests: VecDeque<(u64, RequestId)>,
-    senders: BTreeMap<NodeId, Sender>,
-    receivers: BTreeMap<NodeId, Receiver>,
+    senders: SortedMap<NodeId, Sender>,
+    receivers: SortedMap<NodeId, Receiver>,
     tick_at: Option<Time>,
 }
 
@@ -167,7 +168,7 @@ impl Subscribers {
                 streams.for_each(|sender| sender.queue.push_back((self.version, count.clone())));
             }
         }
-        for (&peer, sender) in &mut self.senders {
+        for (&peer, sender) in self.senders.iter_mut() {
             if sender.in_flight.is_none() && !sender.queue.is_empty() {
                 sender.send_next(peer, cx);
             }
@@ -209,11 +210,11 @@ impl Subscribers {
     pub(super) fn on_tick(&mut self, peers: &[NodeId], cx: &mut Context<'_, Node>) {
         self.tick_at = None;
         self.senders.retain(|peer, _| peers.contains(peer));
-        for (&peer, sender) in &mut self.senders {
+        for (&peer, sender) in self.senders.iter_mut() {
             sender.on_tick(peer, cx);
         }
         self.follow_members(peers, cx);
-        for (&peer, receiver) in &mut self.receivers {
+        for (&peer, receiver) in self.receivers.iter_mut() {
             receiver.on_tick(peer, cx);
         }
         self.end_step(cx);

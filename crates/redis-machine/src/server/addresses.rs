@@ -16,13 +16,13 @@
 //! | is up at another address | none: a host may know itself by a name that others cannot use |
 //! | is down | try both addresses alternately |
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use redis_commands::internal::METERED;
 use transport::NodeId;
+use transport::sorted::SortedMap;
 
 use super::mailbox::INSPECTION_MAX;
 use super::shared::Shared;
@@ -58,7 +58,7 @@ pub(super) struct Addresses {
     /// When this node last announced its addresses.
     announced: Option<Instant>,
     /// Members that are out of reach: how often they named another address.
-    failed_attempts: BTreeMap<NodeId, u32>,
+    failed_attempts: SortedMap<NodeId, u32>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -1,9 +1,9 @@
 //! Failure detection for `SENTINEL`: the announcements that each member has missed.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use transport::NodeId;
+use transport::sorted::SortedMap;
 
 const MISSED_MAX: u32 = 5;
 /// Own announcements that end closer together have waited behind a long step, and count as one.
@@ -12,7 +12,7 @@ const ROUND_MIN: Duration = Duration::from_millis(500);
 /// How many announcements each member has missed. They are counted by this node's own, so that its long steps blame nobody.
 #[derive(Debug, Default)]
 pub(super) struct Liveness {
-    missed: BTreeMap<NodeId, u32>,
+    missed: SortedMap<NodeId, u32>,
     last_round: Option<Instant>,
 }
 

@@ -10,10 +10,11 @@
 //! | the log is empty, and the state is not | ignores its peers, so its log stays empty |
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use raft_core::{Index, Raft, Record, RecoverError, SnapshotSchedule, Term};
+use transport::sorted::SortedSet;
 use transport::{Context, Effects, Process, Recover, Stored, Time, Token, Warning};
 
 use super::{Identity, LagMax, Pauses, Replica, Storage, Waiting};
@@ -122,7 +123,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             clock: None,
             pauses: Pauses::default(),
             wall_clocks: None,
-            answers_probes: BTreeSet::new(),
+            answers_probes: SortedSet::new(),
             applied_term: Term(0),
             agreement: Agreement::default(),
             link_limits: Unhashed(None),

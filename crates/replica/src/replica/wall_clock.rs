@@ -16,11 +16,11 @@
 //!
 //! A probe travels as a `ReadIndexReply` of term 0. No node leads that term, so earlier releases drop it.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use raft_core::{Index, Term};
+use transport::sorted::{SortedMap, SortedSet};
 use transport::{Context, Input, NodeId, Process, Time, Token, Warning};
 
 use super::{ALARM, Around, Replica};
@@ -66,9 +66,9 @@ struct Poll {
     /// [`Replica::stalled`] at that time.
     stalled: Duration,
     /// How far each voter's clock is ahead of this one.
-    ahead_ms: BTreeMap<NodeId, i64>,
+    ahead_ms: SortedMap<NodeId, i64>,
     /// The nodes that sent other messages after the patience had ended, except those whose answer is only late.
-    silent: BTreeSet<NodeId>,
+    silent: SortedSet<NodeId>,
 }
 
 impl Poll {

@@ -6,10 +6,10 @@
 //! - Pulses that arrive together have waited, for example for a paused node. They are one reading: the last.
 //! - Pulses that have waited behind a long step are no reading.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use transport::NodeId;
+use transport::sorted::SortedMap;
 
 /// Half the interval of pulses.
 const BURST: Duration = Duration::from_millis(500);
@@ -17,7 +17,7 @@ const BURST: Duration = Duration::from_millis(500);
 #[derive(Default)]
 pub(super) struct Clocks {
     /// The readings of each peer, and when its last pulse came.
-    peers: BTreeMap<NodeId, ([i64; 3], Instant)>,
+    peers: SortedMap<NodeId, ([i64; 3], Instant)>,
     pub(super) has_backlog: bool,
 }
 

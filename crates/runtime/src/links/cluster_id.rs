@@ -16,9 +16,8 @@
 //! A member that said so can get an ID only from this leader or a later one, by 2. A later leader needs the same statement from this
 //! one, which has then drawn already or never will.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
+use transport::sorted::SortedMap;
 use transport::{NodeId, Standing};
 
 /// A term and its leader.
@@ -44,7 +43,7 @@ pub(super) struct Reported {
 pub(super) struct Agreement {
     pub(super) id: ClusterId,
     /// For each peer, the newest reign in which it had no random ID.
-    lacking: BTreeMap<NodeId, Reign>,
+    lacking: SortedMap<NodeId, Reign>,
 }
 
 impl ClusterId {
@@ -74,7 +73,7 @@ pub(super) fn checksum(members: &[NodeId]) -> u64 {
 
 impl Agreement {
     pub(super) const fn new(id: ClusterId) -> Self {
-        Self { id, lacking: BTreeMap::new() }
+        Self { id, lacking: SortedMap::new() }
     }
 
     /// Takes the view of the process of `node`, and draws the random ID if it is time.

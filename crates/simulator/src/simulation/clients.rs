@@ -1,9 +1,9 @@
 //! Clients of a campaign, and the history that they record.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consistency_linearizable::{OperationId, ProcessId, Recorder};
+use transport::sorted::SortedMap;
 use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
 
 use crate::{Simulated, Violation, Workload, WorkloadContext};
@@ -34,12 +34,12 @@ pub(super) struct Clients<'a, P: Simulated, I, O, A, H> {
 /// The source of a new configuration for each restart.
 pub(super) struct Reopen<'a, C> {
     open: &'a dyn Fn(NodeId, u32) -> C,
-    restarts: BTreeMap<NodeId, u32>,
+    restarts: SortedMap<NodeId, u32>,
 }
 
 impl<'a, C> Reopen<'a, C> {
     pub(super) fn new(open: &'a dyn Fn(NodeId, u32) -> C) -> Self {
-        Self { open, restarts: BTreeMap::new() }
+        Self { open, restarts: SortedMap::new() }
     }
 }
 

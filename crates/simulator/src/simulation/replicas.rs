@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 
 use transport::NodeId;
+use transport::sorted::SortedMap;
 
 use crate::{Cluster, Observer, Simulated, Violation};
 
@@ -34,7 +35,7 @@ pub(super) struct Replicas<'a, P, S> {
     comparison: &'a Comparison<'a, P, S>,
     /// The first state that was seen after each entry.
     states: BTreeMap<u64, (Replica, S)>,
-    nodes: BTreeMap<NodeId, Replica>,
+    nodes: SortedMap<NodeId, Replica>,
 }
 
 /// A node since its last start.
@@ -49,7 +50,7 @@ struct Replica {
 
 impl<'a, P, S> Replicas<'a, P, S> {
     pub(super) const fn new(comparison: &'a Comparison<'a, P, S>) -> Self {
-        Self { comparison, states: BTreeMap::new(), nodes: BTreeMap::new() }
+        Self { comparison, states: BTreeMap::new(), nodes: SortedMap::new() }
     }
 
     pub(super) fn has_states(&self) -> bool {

@@ -20,6 +20,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use clocks::{Dot, VectorClock};
+use transport::sorted::SortedMap;
 use transport::{Bytes, NodeId};
 
 use super::versions::fits;
@@ -205,7 +206,7 @@ pub fn converged<'a>(
 #[derive(Clone, Debug, Default)]
 pub struct InvariantChecker {
     keys: BTreeMap<Bytes, Known>,
-    seen: BTreeMap<NodeId, Seen>,
+    seen: SortedMap<NodeId, Seen>,
     keys_dropped: u64,
 }
 
@@ -293,7 +294,7 @@ impl InvariantChecker {
     /// Creates a checker for a new cluster.
     #[must_use]
     pub const fn new() -> Self {
-        Self { keys: BTreeMap::new(), seen: BTreeMap::new(), keys_dropped: 0 }
+        Self { keys: BTreeMap::new(), seen: SortedMap::new(), keys_dropped: 0 }
     }
 
     /// The number of tombstones that replicas have purged.

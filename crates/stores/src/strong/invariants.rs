@@ -21,6 +21,7 @@
 
 use alloc::collections::BTreeMap;
 
+use transport::sorted::SortedMap;
 use transport::{Bytes, NodeId};
 
 use super::{Event, Standing, Store, Timestamp, Version};
@@ -139,7 +140,7 @@ pub fn one_value_per_timestamp<'a>(
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct InvariantChecker {
-    replicas: BTreeMap<NodeId, Seen>,
+    replicas: SortedMap<NodeId, Seen>,
     /// Versions that left their writer, which sends them only when they are durable.
     settled: BTreeMap<(Bytes, Timestamp), Option<Bytes>>,
     written: BTreeMap<(Bytes, Timestamp), ()>,
@@ -161,7 +162,7 @@ impl InvariantChecker {
     #[must_use]
     pub const fn new() -> Self {
         Self {
-            replicas: BTreeMap::new(),
+            replicas: SortedMap::new(),
             settled: BTreeMap::new(),
             written: BTreeMap::new(),
             acknowledged: BTreeMap::new(),

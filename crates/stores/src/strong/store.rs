@@ -11,10 +11,10 @@
 //! | durable | releases the local replica's responses |
 //! | wake | retransmits, or times operations out |
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::mem;
 
+use transport::sorted::SortedMap;
 use transport::{
     Bytes, Context, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time, Token,
     weakness,
@@ -62,9 +62,9 @@ pub struct Store {
     is_returning: bool,
     pub(super) rejoin: Option<Rejoin>,
     /// The nonce of each peer's latest announced rejoin.
-    pub(super) losses: BTreeMap<NodeId, u64>,
+    pub(super) losses: SortedMap<NodeId, u64>,
     /// The nonce of each peer's latest rejoin for which this node has sent versions.
-    pub(super) returns: BTreeMap<NodeId, u64>,
+    pub(super) returns: SortedMap<NodeId, u64>,
     pub(super) changes: u64,
     ignored: u64,
 }
@@ -563,8 +563,8 @@ impl Recover for Store {
             purge: Purge::default(),
             is_returning,
             rejoin: None,
-            losses: BTreeMap::new(),
-            returns: BTreeMap::new(),
+            losses: SortedMap::new(),
+            returns: SortedMap::new(),
             changes: 0,
             ignored: 0,
         })

@@ -1,11 +1,12 @@
 //! Workload of the Raft scenarios: executes a script of proposals, partitions and membership changes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use consistency::space_time::SpaceTime;
 use raft_core::{Config, Event, Members, Outcome, Raft, Request};
 use simulator::{Workload, WorkloadContext};
+use transport::sorted::SortedMap;
 use transport::{NodeId, RequestId};
 
 use self::Act::{Change, CutOff, Elected, Heal, Propose, Wait};
@@ -65,7 +66,7 @@ pub(super) fn run(
 struct Driver {
     acts: VecDeque<Act>,
     /// The leader of each term, as reported by the leader.
-    leaders: BTreeMap<u64, NodeId>,
+    leaders: SortedMap<u64, NodeId>,
     /// The terms whose leader the script has waited for.
     terms_seen: usize,
     requests: u64,

@@ -10,7 +10,6 @@
 //! response after the run.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
@@ -19,6 +18,7 @@ use clocks::VectorClock;
 use consistency::eventual::invariants::InvariantChecker;
 use consistency::eventual::{CausalContext, Event, EventualStore, Request, Versions};
 use simulator::{Violation, WorkloadContext};
+use transport::sorted::SortedMap;
 use transport::{Bytes, NodeId, RequestId, Time};
 
 use super::history::{Checked, Log};
@@ -41,7 +41,7 @@ pub(crate) struct Questions {
     /// For each key every context that a node has shown, oldest first.
     contexts: Vec<Vec<CausalContext>>,
     /// The last context that each node showed of each key.
-    shown: BTreeMap<(NodeId, Bytes), VectorClock>,
+    shown: SortedMap<(NodeId, Bytes), VectorClock>,
     next_value: u64,
     /// How many values were as long as the store allows.
     pub(super) full_values: u64,
@@ -88,7 +88,7 @@ impl Questions {
         Self {
             ledger,
             contexts: (0..KEYS).map(|_| Vec::new()).collect(),
-            shown: BTreeMap::new(),
+            shown: SortedMap::new(),
             next_value: 0,
             full_values: 0,
             log: Vec::new(),

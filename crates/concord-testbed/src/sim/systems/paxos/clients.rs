@@ -7,7 +7,6 @@
 //! In the history, a proposal is a compare-and-set from nil, and a query is a read.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -15,6 +14,7 @@ use consistency::{KvInput, KvOutput, OperationId, Value};
 use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Event, Paxos, Phase, Request};
 use simulator::{Cluster, Violation, WorkloadContext};
+use transport::sorted::SortedSet;
 use transport::{NodeId, RequestId, Time};
 
 use crate::sim::case::{Case, nanos};
@@ -39,7 +39,7 @@ pub(crate) struct Proposals {
     chaos_ns: u64,
     next_value: u64,
     /// The nodes that have learned the decision since their last restart.
-    learned: BTreeSet<NodeId>,
+    learned: SortedSet<NodeId>,
     nodes: usize,
     pub(super) disks: LostDisks,
 }
@@ -62,7 +62,7 @@ impl Proposals {
             ledger,
             chaos_ns: nanos(chaos),
             next_value: 0,
-            learned: BTreeSet::new(),
+            learned: SortedSet::new(),
             nodes: case.nodes as usize,
             disks: LostDisks::default(),
         }

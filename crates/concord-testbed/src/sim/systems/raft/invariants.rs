@@ -8,8 +8,6 @@
 //! | a database holds the state of its position | after its start, and after an installation |
 //! | equal stores | at the end |
 
-use std::collections::BTreeMap;
-
 use kv::{Command, Kv};
 use raft_core::Position;
 use raft_core::invariants::{
@@ -17,6 +15,7 @@ use raft_core::invariants::{
 };
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
+use transport::sorted::SortedMap;
 
 use super::transfers::Transfers;
 use super::{KvConfig, KvNode};
@@ -27,9 +26,9 @@ use crate::sim::situations::Situations;
 pub(crate) struct Invariants {
     ledger: InvariantChecker<Command>,
     /// Where each node's log ended when it was last compared.
-    ends: BTreeMap<NodeId, Position>,
+    ends: SortedMap<NodeId, Position>,
     /// How many snapshots each node has taken and loaded since its last restart.
-    snapshots: BTreeMap<NodeId, (u64, u64)>,
+    snapshots: SortedMap<NodeId, (u64, u64)>,
     transfers: Transfers,
     situations: Situations,
     steps: u64,
@@ -39,8 +38,8 @@ impl Invariants {
     pub(crate) fn new() -> Self {
         Self {
             ledger: InvariantChecker::new(),
-            ends: BTreeMap::new(),
-            snapshots: BTreeMap::new(),
+            ends: SortedMap::new(),
+            snapshots: SortedMap::new(),
             transfers: Transfers::default(),
             situations: Situations::default(),
             steps: 0,

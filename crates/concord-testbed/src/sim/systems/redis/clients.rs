@@ -8,13 +8,13 @@
 //! | end | write until every member has taken another snapshot and applied the whole log, and blocked clients are served | |
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
 use raft_core::Index;
 use redis_machine::{Event, Node, NodeConfig, Request};
 use simulator::{Violation, Workload, WorkloadContext};
+use transport::sorted::SortedMap;
 use transport::{Ends, NodeId, RequestId, Time};
 
 use super::commands::{Call, Generator, SCRIPT_STEPS, call, calls};
@@ -67,7 +67,7 @@ pub(crate) struct Clients {
     healed_at: Option<Time>,
     operations_left: u64,
     /// The open `WATCH` requests, and their keys.
-    watching: BTreeMap<usize, &'static str>,
+    watching: SortedMap<usize, &'static str>,
     /// The open request that sets the budget of scripts.
     setting: Option<usize>,
 }
@@ -86,7 +86,7 @@ impl Clients {
             phase: Phase::Faults,
             healed_at: None,
             operations_left: case.operations,
-            watching: BTreeMap::new(),
+            watching: SortedMap::new(),
             setting: None,
         }
     }
@@ -330,7 +330,7 @@ impl Workload<Node> for Clients {
     fn on_crash(&mut self, node: NodeId, _: &mut Cx<'_>) {
         self.messages.forget(node);
         let model = &mut *self.model.borrow_mut();
-        for request in model.open.clone() {
+        for &request in model.open.clone().iter() {
             if model.asked[request].node == node {
                 model.forget(request);
             }

@@ -7,10 +7,9 @@
 //! | `revision` | 5 | a key whose value changes gets another revision, so that `WATCH` notices |
 //! | `atomicity` | 5 | a script or a transaction that our limits reject changes nothing, and no transaction continues after one |
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use redis_machine::{Calls, CallsBuilder, Command, Machine};
 use simulator::Violation;
+use transport::sorted::{SortedMap, SortedSet};
 
 use super::commands::{LOCKS, TYPES};
 use super::coverage;
@@ -23,16 +22,16 @@ pub(super) struct Effects {
     has_limit: bool,
     evicts_any_key: bool,
     /// The keys, and the time that each had left. `None`: it has no deadline.
-    keys: BTreeMap<&'static str, Option<u64>>,
+    keys: SortedMap<&'static str, Option<u64>>,
     /// The revision and the `DUMP` of each key, as of the last entry that named it.
-    values: BTreeMap<&'static str, (String, String)>,
+    values: SortedMap<&'static str, (String, String)>,
     time_ms: u64,
     /// The keys that the last entry named.
-    named: BTreeSet<&'static str>,
+    named: SortedSet<&'static str>,
     /// The keys that a client has deleted since their last blocking pop.
-    deleted: BTreeSet<&'static str>,
+    deleted: SortedSet<&'static str>,
     /// The keys that had a blocking pop without a receipt, whose elements may return unconditionally.
-    unchecked: BTreeSet<&'static str>,
+    unchecked: SortedSet<&'static str>,
 }
 
 fn all_keys() -> impl Iterator<Item = &'static str> {
@@ -61,7 +60,7 @@ impl Effects {
             has_limit: features.memory.is_some(),
             evicts_any_key: features.evicts_any_key(),
             keys,
-            values: BTreeMap::new(),
+            values: SortedMap::new(),
             time_ms: 0,
             named,
             deleted,
@@ -82,7 +81,7 @@ impl Effects {
             command.calls.iter().skip_while(|it| is_preamble(it)).collect();
         let names = |word: &str| calls.iter().flatten().any(|own| *own == word.as_bytes());
         let flushes = names("FLUSHALL") || names("FLUSHDB");
-        let named: BTreeSet<&str> = all_keys().filter(|key| flushes || names(key)).collect();
+        let named: SortedSet<&str> = all_keys().filter(|key| flushes || names(key)).collect();
         let left = |key| match read(after, &["PTTL", key]).trim_start_matches(':').trim_end() {
             "-2" => None,
             left_ms => Some((key, left_ms.parse().ok())),
@@ -128,7 +127,7 @@ impl Effects {
         situations.add(coverage::OUT_OF_MEMORY, reply.starts_with(b"-OOM").into());
         let outcome = match calls.first().map_or(&b""[..], |call| call[0]) {
             b"AWAIT" if reply.starts_with(b"*") => {
-                self.unchecked.extend(self.named.iter().filter(|_| !is_exact));
+                self.unchecked.extend(self.named.iter().copied().filter(|_| !is_exact));
                 self.deleted.retain(|key| !contains(reply, key.as_bytes()));
                 Ok(())
             }
@@ -164,7 +163,7 @@ impl Effects {
         after: &Machine,
         situations: &mut Situations,
     ) -> Result<(), String> {
-        for &key in &self.named {
+        for &key in self.named.iter() {
             let revision = |machine| read(machine, &["OBJECT", "REVISION", key]);
             let is_changed = self.keys.contains_key(key) && revision(before) != revision(after);
             situations.add(if is_changed { coverage::RETURNED } else { coverage::RETURN_VOID }, 1);

@@ -9,11 +9,10 @@
 //!
 //! Both allow for the drift of the clocks.
 
-use std::collections::BTreeMap;
-
 use raft_core::{Index, Term};
 use redis_machine::{Machine, Node};
 use simulator::{Cluster, Violation};
+use transport::sorted::SortedMap;
 use transport::{NodeId, Time};
 
 use super::coverage;
@@ -42,7 +41,7 @@ pub(super) struct Leases {
     busy_ms: f64,
     term: Term,
     /// Nodes whose clocks count on from an old entry, until they apply one after this index.
-    stale: BTreeMap<NodeId, Index>,
+    stale: SortedMap<NodeId, Index>,
 }
 
 fn ms(time: Time) -> f64 {

@@ -1,19 +1,20 @@
 //! Publish/subscribe: each node reports the messages of every entry that it applies, in order, and all report the same.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use redis_machine::News;
 use simulator::Violation;
 use transport::NodeId;
+use transport::sorted::{SortedMap, SortedSet};
 
 #[derive(Default)]
 pub(super) struct Messages {
     /// The messages of each entry, as its first node reported them.
     by_entry: BTreeMap<u64, Vec<News>>,
     /// The last entry that each node has reported since it started or loaded a snapshot.
-    last: BTreeMap<NodeId, u64>,
+    last: SortedMap<NodeId, u64>,
     /// Nodes whose next report may span the snapshot that they have loaded.
-    missed: BTreeSet<NodeId>,
+    missed: SortedSet<NodeId>,
 }
 
 impl Messages {

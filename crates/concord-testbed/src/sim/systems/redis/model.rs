@@ -10,11 +10,10 @@
 //! | `not-executed` | a request that was rejected, or that timed out, has no effect in the log, now or later |
 //! | `retry` | a request that can never fit is not rejected as one that may succeed later |
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use raft_core::Index;
 use redis_machine::{Calls, CallsBuilder, Command, Event, Machine, Refusal};
 use simulator::Violation;
+use transport::sorted::{SortedMap, SortedSet};
 use transport::{Bytes, NodeId, Time};
 
 use super::coverage;
@@ -60,15 +59,15 @@ pub(super) struct Model {
     pub(super) index: Index,
     pub(super) members: Vec<NodeId>,
     pub(super) asked: Vec<Asked>,
-    pub(super) open: BTreeSet<usize>,
+    pub(super) open: SortedSet<usize>,
     /// Responses whose entries the observer has not seen yet.
     responses: Vec<(usize, Event, Time)>,
     /// The clients in the log's wait queues, and their requests.
-    queued: BTreeMap<Bytes, usize>,
+    queued: SortedMap<Bytes, usize>,
     effects: Effects,
     has_small_limit: bool,
     /// For each member the index of its snapshot, and its applied index.
-    pub(super) progress: BTreeMap<NodeId, (Index, Index)>,
+    pub(super) progress: SortedMap<NodeId, (Index, Index)>,
     pub(super) last_commit: Time,
     /// Whether a node has loaded a snapshot without any command.
     pub(super) has_lost_time: bool,
@@ -125,12 +124,12 @@ impl Model {
             index: Index(0),
             members: Vec::new(),
             asked: Vec::new(),
-            open: BTreeSet::new(),
+            open: SortedSet::new(),
             responses: Vec::new(),
-            queued: BTreeMap::new(),
+            queued: SortedMap::new(),
             effects: Effects::new(features),
             has_small_limit: features.large_values,
-            progress: BTreeMap::new(),
+            progress: SortedMap::new(),
             last_commit: Time::ZERO,
             has_lost_time: false,
             tally: Tally::default(),
@@ -171,7 +170,7 @@ impl Model {
 
     /// Records that a node loads a snapshot.
     pub(super) fn on_load(&mut self, node: NodeId) {
-        for &request in &self.open {
+        for &request in self.open.iter() {
             let asked = &mut self.asked[request];
             asked.has_lost_queue |= asked.node == node && asked.waits_as.is_some();
         }
@@ -203,7 +202,7 @@ impl Model {
             _ => None,
         };
         self.allow_reads_within(index, command, &calls, before);
-        for &open in &self.open {
+        for &open in self.open.iter() {
             self.asked[open].allow_read(&self.machine);
         }
         let Some(asked) = request.map(|request| &mut self.asked[request]) else {
@@ -247,7 +246,7 @@ impl Model {
                 &Command { time_ms: command.time_ms, calls: prefix.finish(2) },
                 None,
             );
-            for &open in &self.open {
+            for &open in self.open.iter() {
                 if is_blocked_reader(&self.asked[open]) {
                     self.asked[open].allow_read(&state);
                 }

@@ -1,11 +1,11 @@
 //! Simulated operator: leader transfers, a join, a removal, upgrades and comparisons, during faults and shortly
 //! after.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
 use simulator::WorkloadContext;
+use transport::sorted::SortedSet;
 use transport::{NodeId, RequestId};
 
 use super::coverage;
@@ -23,12 +23,12 @@ pub(super) struct Operator {
     last_transfer: Option<RequestId>,
     /// The one node that is removed.
     removed: Option<NodeId>,
-    upgraded: BTreeSet<NodeId>,
+    upgraded: SortedSet<NodeId>,
 }
 
 impl Operator {
     pub(super) fn new(features: &Features, nodes: u32) -> Self {
-        let (features, upgraded) = (features.clone(), BTreeSet::new());
+        let (features, upgraded) = (features.clone(), SortedSet::new());
         Self { features, nodes, requests: 0, last_transfer: None, removed: None, upgraded }
     }
 

@@ -10,7 +10,6 @@
 //! | `false-alarm` | no node has a verdict against any node | after every step |
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use raft_core::invariants::{InvariantChecker, InvariantViolation};
@@ -18,6 +17,7 @@ use raft_core::{Index, Log, Members, Position, Term};
 use redis_machine::{Command, Digest, Machine, Node, Verdict};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
+use transport::sorted::SortedMap;
 
 use super::coverage;
 use super::features::Features;
@@ -36,7 +36,7 @@ pub(crate) struct Replicas {
     model: Rc<RefCell<Model>>,
     past: Past,
     leases: Leases,
-    nodes: BTreeMap<NodeId, Seen>,
+    nodes: SortedMap<NodeId, Seen>,
     is_old: bool,
 }
 

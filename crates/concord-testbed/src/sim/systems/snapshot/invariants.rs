@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use simulator::{Cluster, Observer, Violation};
 use snapshot::{InvariantViolation, JournalEntry, NodeCut, verify_channels};
+use transport::sorted::SortedMap;
 use transport::{NodeId, Time};
 
 use super::clients::Clients;
@@ -17,10 +18,10 @@ use super::node::{Cut, Money, Node};
 #[derive(Default)]
 pub(crate) struct Invariants {
     /// Of the nodes that never crashed.
-    journals: BTreeMap<NodeId, Vec<JournalEntry<Money>>>,
+    journals: SortedMap<NodeId, Vec<JournalEntry<Money>>>,
     markers: Vec<snapshot::SnapshotCounts>,
     /// How many markers each node has sent since its last restart.
-    sent: BTreeMap<NodeId, u64>,
+    sent: SortedMap<NodeId, u64>,
     /// When how many were sent in one step.
     sendings: Vec<(Time, u64)>,
 }
