@@ -3,6 +3,7 @@
 use std::io::{self, Error};
 use std::net::SocketAddr;
 
+use testkit::resp::encode;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
@@ -40,11 +41,10 @@ impl Client {
 
     /// The text of a reply; an error of the server is an error.
     pub(super) async fn ask(&mut self, words: &[&str]) -> io::Result<Option<String>> {
-        let mut request = format!("*{}\r\n", words.len());
-        for word in words {
-            request.push_str(&format!("${}\r\n{word}\r\n", word.len()));
-        }
-        self.stream.write_all(request.as_bytes()).await?;
+        let mut request = Vec::new();
+        encode(words, &mut request);
+        self.stream.write_all(&request).await?;
+
         let mut line = String::new();
         self.stream.read_line(&mut line).await?;
         let line = line.trim_end();

@@ -1,8 +1,10 @@
 //! A Redis client that pipelines `SET` over several connections.
 
-use std::io::{self, BufRead, BufReader, Error, Read, Write};
+use std::io::{self, BufReader, Error, Write};
 use std::net::TcpStream;
 use std::ops::Range;
+
+use testkit::resp::{Frame, Reply};
 
 use super::process::PATIENCE;
 
@@ -73,16 +75,9 @@ impl Client {
 }
 
 fn reply(stream: &mut BufReader<TcpStream>) -> io::Result<String> {
-    let mut line = String::new();
-    stream.read_line(&mut line)?;
-    match line.trim_end().split_at_checked(1) {
-        Some(("+" | ":", text)) => Ok(text.to_owned()),
-        Some(("$", len)) => {
-            let mut bytes = vec![0; len.parse::<usize>().map_err(Error::other)? + 2];
-            stream.read_exact(&mut bytes)?;
-            String::from_utf8(bytes).map_err(Error::other)
-        }
-        Some((_, text)) => Err(Error::other(text.to_owned())),
-        None => Err(Error::other("the server closed the connection")),
+    match Frame::read(stream)?.into() {
+        Reply::Text(text) => Ok(text),
+        Reply::Error(text) => Err(Error::other(text)),
+        Reply::List(_) => Err(Error::other("an unexpected array")),
     }
 }

@@ -3,7 +3,7 @@
 use clocks::itc::Stamp;
 use clocks::wire::Wire;
 
-/// A small generator that gives the same numbers everywhere (SplitMix64, Steele 2014).
+/// A generator of its own (SplitMix64), because the documented figures depend on its numbers.
 struct Random(u64);
 
 impl Random {

@@ -2,21 +2,24 @@
 
 mod client;
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
-use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Command;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use tempfile::TempDir;
+use testkit::process::poll;
 
-pub(crate) use client::{Client, Reply, ask, hear, send};
+pub(crate) use client::{ask, hear, send};
+pub(crate) use testkit::process::{Process, TIMEOUT as PATIENCE, expect, wait_for};
+pub(crate) use testkit::resp::{Client, Reply};
 
-pub(crate) const SERVER: &str = env!("CARGO_BIN_EXE_concord-server");
-/// The limit of every wait. Only a failing test reaches it.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+/// The binary under test. CI names the one that it ships.
+pub(crate) const SERVER: &str = match option_env!("TEST_CONCORD_SERVER") {
+    Some(path) => path,
+    None => env!("CARGO_BIN_EXE_concord-server"),
+};
 
 /// Reserves a client port until this process exits, and with it the ports at these distances:
 ///
@@ -29,65 +32,8 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 ///
 /// All are below 20,000, where those of the other crates' tests begin, and so are not ephemeral.
 pub(crate) fn reserve_port() -> u16 {
-    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let ports = (8_200..9_000).step_by(4);
-    let mut ports = ports.clone().cycle().skip(std::process::id() as usize % ports.len());
-    wait_for("a free port", || {
-        let port = ports.next()?;
-        // The UDP port of the same number is a lock among processes, also while a node is down.
-        let lock = UdpSocket::bind(("127.0.0.1", port)).ok()?;
-        [0, 1, 2, 1_000, 10_000].iter().all(|distance| is_free(port + distance)).then(|| {
-            std::mem::forget(lock);
-            port
-        })
-    })
-}
-
-/// Polls until `attempt` succeeds. Its last error explains a timeout.
-#[track_caller]
-fn poll<T>(mut attempt: impl FnMut() -> Result<T, String>) -> T {
-    let begin = Instant::now();
-    loop {
-        match attempt() {
-            Ok(result) => return result,
-            Err(what) => assert!(begin.elapsed() < PATIENCE, "timed out: {what}"),
-        }
-        std::thread::sleep(Duration::from_millis(30));
-    }
-}
-
-/// Polls until `attempt` has a result.
-#[track_caller]
-pub(crate) fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
-    poll(|| attempt().ok_or_else(|| what.to_owned()))
-}
-
-/// Polls until a text has all of these parts.
-#[track_caller]
-pub(crate) fn expect(parts: &[&str], mut text: impl FnMut() -> String) {
-    poll(|| match text() {
-        text if parts.iter().all(|part| text.contains(part)) => Ok(()),
-        text => Err(format!("expected {parts:?} in: {text}")),
-    });
-}
-
-/// A child process that is killed when it is dropped.
-pub(crate) struct Process(pub(crate) Child);
-
-impl Process {
-    /// Starts a command that writes both its outputs to a new file.
-    fn start(command: &mut Command, log: &Path) -> Self {
-        let log = File::create(log).expect("a file");
-        command.stdin(Stdio::null()).stdout(log.try_clone().expect("a file")).stderr(log);
-        Self(command.spawn().expect("the binary"))
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+    let candidates: Vec<u16> = (8_200..9_000).step_by(4).collect();
+    testkit::process::reserve_port(&candidates, &[0, 1, 2, 1_000, 10_000])
 }
 
 /// The exit code of a command, and both its outputs.

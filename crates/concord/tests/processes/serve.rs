@@ -1,4 +1,4 @@
-//! `concord serve`: real processes, real sockets, real disks, and `kill -9`.
+//! The server: real processes, real sockets, real disks, and `kill -9`.
 
 mod applications;
 mod care;
@@ -19,83 +19,40 @@ mod upgrade;
 mod wire;
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
+use testkit::process::{Process, TIMEOUT as PATIENCE, reserve_port};
+use testkit::resp::Client;
+
 use crate::common::tools::{NODE, PYTHON, REDIS_BENCHMARK, Tool};
-use crate::common::{concord, folder};
+use crate::common::{CONCORD, Ran, folder, run};
 
-const PATIENCE: Duration = Duration::from_secs(60);
-const CONCORD: &str = env!("CARGO_BIN_EXE_concord");
+/// The server under test. CI names the `concord-server` that it ships; `concord` has the same
+/// commands.
+const SERVER: &str = match option_env!("TEST_CONCORD_SERVER") {
+    Some(path) => path,
+    None => CONCORD,
+};
 
-/// A client of the Redis protocol.
-struct Client(BufReader<TcpStream>);
-
-impl Client {
-    fn connect(port: u16) -> Option<Self> {
-        let stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
-        stream.set_read_timeout(Some(PATIENCE)).ok()?;
-        Some(Self(BufReader::new(stream)))
-    }
-
-    fn send(&mut self, words: &[&str]) -> Option<()> {
-        let mut request = format!("*{}\r\n", words.len());
-        for word in words {
-            request.push_str(&format!("${}\r\n{word}\r\n", word.len()));
-        }
-        self.0.get_mut().write_all(request.as_bytes()).ok()
-    }
-
-    /// The lines of the reply; `None`: the connection broke.
-    fn ask(&mut self, words: &[&str]) -> Option<Vec<String>> {
-        self.send(words)?;
-        let first = self.line()?;
-        let count = match first.split_at(1) {
-            ("*", count) => 2 * count.parse::<usize>().ok()?,
-            ("$", len) => usize::from(len != "-1"),
-            _ => 0,
-        };
-        let mut lines = vec![first];
-        for _ in 0..count {
-            lines.push(self.line()?);
-        }
-        Some(lines)
-    }
-
-    /// A reply of several lines.
-    fn ask_bulk(&mut self, words: &[&str]) -> Option<String> {
-        let reply = self.ask(words)?;
-        let [header, first] = &reply[..] else {
-            return None;
-        };
-        let len: usize = header.strip_prefix('$')?.parse().ok()?;
-        // The first line had an end of two bytes, and so has the reply.
-        let mut rest = vec![0; len - first.len()];
-        self.0.read_exact(&mut rest).ok()?;
-        Some(format!("{first}\n{}", String::from_utf8(rest).ok()?))
-    }
-
-    fn line(&mut self) -> Option<String> {
-        let mut line = String::new();
-        self.0.read_line(&mut line).ok().filter(|&len| len > 0)?;
-        Some(line.trim_end().to_owned())
-    }
+/// Runs a command of the server's binary in `folder`.
+fn server(folder: &Path, arguments: &[&str]) -> Ran {
+    run(SERVER, folder, arguments)
 }
 
-/// A running `concord serve`, ended with the test.
+/// A running server, which is killed with the test. The nodes of a local cluster exit with it.
 struct Served {
-    process: Child,
+    process: Process,
     lines: Receiver<String>,
 }
 
 impl Served {
     fn start(folder: &Path, arguments: &[&str]) -> Self {
-        Self::start_binary(CONCORD.as_ref(), folder, arguments)
+        Self::start_binary(SERVER.as_ref(), folder, arguments)
     }
 
     fn start_binary(binary: &Path, folder: &Path, arguments: &[&str]) -> Self {
@@ -113,7 +70,7 @@ impl Served {
                 let _ = sender.send(line);
             }
         });
-        Self { process, lines }
+        Self { process: Process(process), lines }
     }
 
     /// The next line with this text.
@@ -133,30 +90,17 @@ impl Served {
     }
 }
 
-impl Drop for Served {
-    fn drop(&mut self) {
-        // The nodes of a local cluster end with the process that started them.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
 fn signal(signal: &str, process: &str) {
     let sent = Command::new("kill").args([signal, process]).status();
     assert!(sent.expect("`kill` runs").success());
 }
 
-/// The first of five ports that are free, and whose neighbours for the links are free as well.
+/// Reserves five client ports in a row, and their peer ports. Returns the first.
 fn free_ports() -> u16 {
-    // Tests side by side must not find the same ones before they use them.
-    static CALLS: AtomicUsize = AtomicUsize::new(0);
-    let call = CALLS.fetch_add(1, Ordering::Relaxed);
-    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let mut ports =
-        (20_000..30_000).step_by(10).skip((std::process::id() as usize + 37 * call) % 900);
-    let found =
-        ports.find(|&port| (0..5).all(|at| is_free(port + at) && is_free(port + 1_000 + at)));
-    found.expect("free ports")
+    // Peer ports are 1,000 above, so the candidates skip every second thousand.
+    let candidates = (20_000..30_000).step_by(10).filter(|port| port / 1_000 % 2 == 0);
+    let offsets: Vec<u16> = (0..5).chain(1_000..1_005).collect();
+    reserve_port(&candidates.collect::<Vec<u16>>(), &offsets)
 }
 
 /// A push of a client, or a read.
@@ -183,8 +127,8 @@ fn push_and_read(port: u16, next: &AtomicU64, stop: &AtomicBool) -> Vec<Operatio
         let element = (turn % 4 > 0).then(|| next.fetch_add(1, Ordering::Relaxed).to_string());
         let begin = Instant::now();
         let reply = match &element {
-            Some(element) => connected.ask(&["RPUSH", "list", element]),
-            None => connected.ask(&["LRANGE", "list", "0", "-1"]),
+            Some(element) => connected.call_lines(&["RPUSH", "list", element]),
+            None => connected.call_lines(&["LRANGE", "list", "0", "-1"]),
         };
         let end = Instant::now();
         let outcome = match reply.as_deref() {
@@ -268,8 +212,8 @@ fn clients_lose_nothing_while_nodes_are_killed() {
     });
     let begin = Instant::now();
     let last = loop {
-        let reply =
-            Client::connect(port).and_then(|mut client| client.ask(&["LRANGE", "list", "0", "-1"]));
+        let reply = Client::connect(port)
+            .and_then(|mut client| client.call_lines(&["LRANGE", "list", "0", "-1"]));
         match reply.as_deref() {
             Some([first, rest @ ..]) if first.starts_with('*') => {
                 break rest.iter().skip(1).step_by(2).cloned().collect::<Vec<_>>();
@@ -332,11 +276,13 @@ fn unmodified_clients_work() {
 fn a_stopped_node_continues() {
     let here = folder("serve-stop");
     let port = free_ports();
-    for life in 1..=3 {
-        let mut served = Served::start(&here, &["--port", &port.to_string()]);
+    // Both binaries serve, and from the same data directory.
+    for (life, binary) in [(1, SERVER), (2, CONCORD), (3, SERVER)] {
+        let mut served =
+            Served::start_binary(binary.as_ref(), &here, &["--port", &port.to_string()]);
         served.line("connect with");
         let mut client = Client::connect(port).expect("a connection");
-        assert_eq!(client.ask(&["INCR", "lives"]), Some(vec![format!(":{life}")]));
+        assert_eq!(client.call_lines(&["INCR", "lives"]), Some(vec![format!(":{life}")]));
         assert_eq!(served.terminate(), Some(0));
         let mut rest = Vec::new();
         assert_eq!(client.0.read_to_end(&mut rest).unwrap_or(0), 0, "{rest:?}");
@@ -346,7 +292,7 @@ fn a_stopped_node_continues() {
 #[test]
 fn an_open_address_needs_a_password() {
     let here = folder("serve-open");
-    let ran = concord(&here, &["serve", "--node", "1", "--member", "1=0.0.0.0:0"]);
+    let ran = server(&here, &["serve", "--node", "1", "--member", "1=0.0.0.0:0"]);
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(ran.err.contains("--password-file"), "{ran:?}");
 }
@@ -361,16 +307,16 @@ fn members_that_make_no_sense_are_refused() {
         (&["--node", "1", "--member", "1=127.0.0.1:65000"], "below 64536"),
         (&["--password-file", "absent"], "absent"),
     ] {
-        let ran = concord(&here, &[&["serve"], arguments].concat());
+        let ran = server(&here, &[&["serve"], arguments].concat());
         assert_eq!(ran.code, 2, "{arguments:?}: {ran:?}");
         assert!(ran.err.contains(hint), "{arguments:?}: {}", ran.err);
     }
 }
 
-/// The output of `concord ctl`, and its exit code.
+/// The output of `ctl`, and its exit code.
 fn ctl(port: u16, arguments: &[&str]) -> (String, i32) {
     let server = format!("127.0.0.1:{port}");
-    let ran = concord(Path::new("."), &[&["ctl", "--server", &server], arguments].concat());
+    let ran = server(Path::new("."), &[&["ctl", "--server", &server], arguments].concat());
     (ran.out + &ran.err, ran.code)
 }
 
@@ -382,7 +328,7 @@ fn nodes_join_and_leave_and_a_backup_restores_the_keys() {
     let mut one = Served::start(&folder, &["--port", &first, "--data", "one"]);
     one.line("connect with");
     let mut client = Client::connect(port).expect("a server");
-    client.ask(&["RPUSH", "list", "a", "b"]).expect("a reply");
+    client.call_lines(&["RPUSH", "list", "a", "b"]).expect("a reply");
     let contact = format!("127.0.0.1:{port}");
     let join = ["--join", &contact, "--port", &second, "--data", "two"];
     let mut two = Served::start(&folder, &join);
@@ -404,12 +350,12 @@ fn nodes_join_and_leave_and_a_backup_restores_the_keys() {
     assert!(text.contains("was removed") && code == 0, "{text}");
     assert_eq!(one.terminate(), Some(0));
     let mut client = Client::connect(port + 1).expect("a server");
-    let list = client.ask(&["LRANGE", "list", "0", "-1"]).expect("a reply");
+    let list = client.call_lines(&["LRANGE", "list", "0", "-1"]).expect("a reply");
     assert_eq!(list, ["*2", "$1", "a", "$1", "b"]);
     let (text, code) = ctl(port + 1, &["restore", backup]);
     assert!(text.contains("has 1 keys") && code == 2, "{text}");
-    client.ask(&["FLUSHALL"]).expect("a reply");
+    client.call_lines(&["FLUSHALL"]).expect("a reply");
     assert_eq!(ctl(port + 1, &["restore", backup]).1, 0);
-    assert_eq!(client.ask(&["LLEN", "list"]).expect("a reply"), [":2"]);
+    assert_eq!(client.call_lines(&["LLEN", "list"]).expect("a reply"), [":2"]);
     assert_eq!(two.terminate(), Some(0));
 }

@@ -108,7 +108,7 @@ fn clusters_of_every_small_size_hold() {
 fn the_same_seed_gives_the_same_hash_on_one_core_and_on_all() {
     let here = folder("hash");
     let hashes = |cores: &str, seeds: &str| -> Vec<String> {
-        let ran = std::process::Command::new(env!("CARGO_BIN_EXE_concord"))
+        let ran = std::process::Command::new(crate::common::CONCORD)
             .args(["sim", "--protocol", "core", "--json", "--seeds", seeds])
             .env("RAYON_NUM_THREADS", cores)
             .current_dir(&here)
@@ -210,7 +210,7 @@ fn a_fault_asked_for_by_name_that_never_happens_is_not_success() {
 
 #[test]
 fn a_reader_that_has_seen_enough_is_no_error() {
-    let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_concord"))
+    let mut child = std::process::Command::new(crate::common::CONCORD)
         .args(["sim", "--seeds", "2"])
         .stdout(std::process::Stdio::piped())
         .spawn()
@@ -232,7 +232,7 @@ fn the_table_names_the_verdict_and_the_faults() {
 #[test]
 fn each_result_is_printed_as_soon_as_its_protocol_is_done() {
     for (lines, arguments) in [(2, &["--seeds", "100"][..]), (1, &["--seeds", "100", "--json"])] {
-        let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_concord"))
+        let mut child = std::process::Command::new(crate::common::CONCORD)
             .arg("sim")
             .args(arguments)
             .stdout(std::process::Stdio::piped())

@@ -6,6 +6,7 @@ use consistency::{
     Limits, Method, Notation, Object, Operation, OperationId, ProcessId, Recorder, Shape, Value,
     Verdict, check_linearizable_in_full, parse, replay,
 };
+use testkit::Random;
 
 /// Checks both ways, and returns the verdict.
 fn both(object: &Object, history: &History) -> Checked<Option<Value>> {
@@ -44,13 +45,8 @@ fn both(object: &Object, history: &History) -> Checked<Option<Value>> {
 
 /// A store of three keys; one read in some hundred is stale.
 fn random_store(seed: u64) -> History {
-    let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
-    let mut below = |limit: u64| {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        (state >> 11) % limit
-    };
+    let mut random = Random::new(seed);
+    let mut below = |end| random.below(end);
     let mut recorder: Recorder<KvInput, KvOutput> = Recorder::new();
     let mut values = [const { Vec::new() }; 3];
     for time in 0..40 {

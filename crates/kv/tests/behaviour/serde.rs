@@ -7,7 +7,7 @@ use kv::{Ask, Command, Event, Operation, Refusal, Rejection, Reply, Request, Ses
 use raft_core::{Batch, Entries, Index, Message, Position, Record, Term};
 use transport::{Bincode, Bytes, Codec, NodeId, RequestId, Stored};
 
-use crate::world::{KvMessage, World, append, execute, get, put};
+use crate::world::{World, append, execute, get, put};
 
 const BYTES_MAX: usize = 1 << 20;
 
@@ -47,7 +47,7 @@ fn messages_and_records_round_trip() {
     let blank = Batch::blank(Term(2), Index(1));
     round_trips::<Record<Command>>(&Record::Append(batch.clone()));
     round_trips::<Record<Command>>(&Record::Append(blank.clone()));
-    round_trips::<KvMessage>(&Message::Append {
+    round_trips::<Message<Command>>(&Message::Append {
         term: Term(3),
         previous: Position::default(),
         entries: Entries::new([blank, batch]).unwrap(),

@@ -1,6 +1,7 @@
 //! Mutation fuzzing of plan files: each one parses, or is rejected with a position.
 
 use planner::Plan;
+use testkit::Random;
 
 const SEEDS: [&str; 5] = [
     include_str!("../../../concord/examples/plans/three-zones.toml"),
@@ -49,31 +50,19 @@ const PIECES: [&str; 28] = [
     "0x7fffffffffffffff",
 ];
 
-/// Marsaglia's xorshift.
-struct Xorshift(u64);
-
-impl Xorshift {
-    fn below(&mut self, bound: usize) -> usize {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 % bound.max(1) as u64) as usize
-    }
-}
-
 /// A few pieces taken out, put in, doubled or exchanged.
-fn mutated(text: &str, random: &mut Xorshift) -> String {
+fn mutated(text: &str, random: &mut Random) -> String {
     let mut text: Vec<char> = text.chars().collect();
-    for _ in 0..=random.below(4) {
-        let at = random.below(text.len() + 1);
-        let to = (at + 1 + random.below(12)).min(text.len());
-        let piece: Vec<char> = match random.below(5) {
+    for _ in 0..=random.index(4) {
+        let at = random.index(text.len() + 1);
+        let to = (at + 1 + random.index(12)).min(text.len());
+        let piece: Vec<char> = match random.index(5) {
             0 => Vec::new(),
-            1 => PIECES[random.below(PIECES.len())].chars().collect(),
+            1 => PIECES[random.index(PIECES.len())].chars().collect(),
             2 => text[at..to].repeat(2),
             3 => text[at..to].iter().rev().copied().collect(),
             _ => {
-                let from = random.below(text.len() + 1);
+                let from = random.index(text.len() + 1);
                 text[from..(from + 20).min(text.len())].to_vec()
             }
         };
@@ -84,7 +73,7 @@ fn mutated(text: &str, random: &mut Xorshift) -> String {
 
 #[test]
 fn two_thousand_spoilt_files_are_plans_or_are_refused_with_their_place() {
-    let mut random = Xorshift(0x9e37_79b9_7f4a_7c15);
+    let mut random = Random::new(0x9e37_79b9_7f4a_7c15);
     let (mut plans, mut refused) = (0, 0);
     for turn in 0..2_000 {
         let text = mutated(SEEDS[turn % SEEDS.len()], &mut random);

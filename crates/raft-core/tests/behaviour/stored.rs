@@ -1,34 +1,12 @@
 //! Format compatibility: messages and records of the first release, byte for byte.
 #![cfg(feature = "serde")]
 
-use std::fmt::Debug;
-
 use raft_core::{Message, Record};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use transport::{Bincode, Codec};
-
-/// Checks that each fixture of this kind decodes to the recorded value and encodes to the same
-/// bytes.
-fn opens<V: Debug + DeserializeOwned + Serialize>(kind: &str, lines: &str) {
-    let lines = lines.lines().filter_map(|line| line.strip_prefix(kind)?.strip_prefix(' '));
-    let mut count = 0;
-    for (hex, content) in lines.filter_map(|line| line.split_once(' ')) {
-        let byte = |place| u8::from_str_radix(&hex[place..place + 2], 16).unwrap();
-        let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
-        let value: V = Bincode.decode(&bytes).unwrap_or_else(|error| panic!("{content}: {error}"));
-        assert_eq!(format!("{value:?}"), content);
-        let mut again = Vec::new();
-        Bincode.encode(&value, &mut again, 1 << 20).unwrap();
-        assert_eq!(again, bytes, "{content}");
-        count += 1;
-    }
-    assert!(count > 1, "{count} of the kind {kind}");
-}
+use testkit::fixture::assert_unchanged;
 
 #[test]
 fn everything_that_the_first_release_wrote_opens_unchanged() {
     let stored = include_str!("../data/stored.txt");
-    opens::<Message<u64>>("message", stored);
-    opens::<Record<u64>>("record", stored);
+    assert_unchanged::<Message<u64>>("message", stored);
+    assert_unchanged::<Record<u64>>("record", stored);
 }

@@ -1,21 +1,8 @@
 //! Random scripts and commands for two nodes, of which one restarts from snapshots; deep recursions.
 
+use testkit::Random;
+
 use crate::store::Store;
-
-/// Numbers that depend on a seed alone.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        ((mixed ^ (mixed >> 27)) >> 33) as usize % end
-    }
-
-    fn pick<'a>(&mut self, all: &[&'a str]) -> &'a str {
-        all[self.below(all.len())]
-    }
-}
 
 const KEYS: &[&str] = &["'a'", "'b'", "'c'", "'list'", "KEYS[1]", "'hash'", "'set'"];
 
@@ -27,7 +14,7 @@ fn value(random: &mut Random, depth: usize) -> String {
     }
     let mut inner = || value(random, depth + 1);
     let (first, second) = (inner(), inner());
-    match random.below(24) {
+    match random.index(24) {
         0 => format!("redis.call('GET', {key})"),
         1 => format!("redis.pcall('INCR', {key})"),
         2 => format!("redis.pcall('SET', {key}, tostring({first}), 'PX', 1 + #tostring({second}))"),
@@ -52,18 +39,18 @@ fn value(random: &mut Random, depth: usize) -> String {
         21 => format!("table.concat({{tostring({first}), tostring({second})}}, ',')"),
         22 => format!("({first}) or ({second})"),
         _ => {
-            format!("string.format('%s %5.3g', tostring({first}), math.sin({}))", random.below(99))
+            format!("string.format('%s %5.3g', tostring({first}), math.sin({}))", random.index(99))
         }
     }
 }
 
 fn script(random: &mut Random) -> String {
     let mut text = "local t = {} ".to_owned();
-    for _ in 0..random.below(4) {
+    for _ in 0..random.index(4) {
         let (first, second) = (value(random, 1), value(random, 1));
-        text.push_str(&match random.below(5) {
+        text.push_str(&match random.index(5) {
             0 => format!("t[#t + 1] = {first} "),
-            1 => format!("for i = 1, {} do t[i] = {first} end ", random.below(5)),
+            1 => format!("for i = 1, {} do t[i] = {first} end ", random.index(5)),
             2 => format!("if {first} then t.x = {second} end "),
             3 => format!("t[tostring({first})] = {second} "),
             _ => format!(
@@ -71,7 +58,7 @@ fn script(random: &mut Random) -> String {
             ),
         });
     }
-    match random.below(60) {
+    match random.index(60) {
         0 => text + "while true do redis.call('APPEND', 'a', 'x') end",
         1..=5 => {
             text + "for k, v in pairs(t) do t[#t + 1] = tostring(k) .. tostring(v) end return t"
@@ -83,15 +70,15 @@ fn script(random: &mut Random) -> String {
 
 /// Sends the same calls to both nodes. Returns how often the one restarted.
 pub(crate) fn compare(seed: u64, calls: usize) -> usize {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let (mut steady, mut restarting) = (Store::with_budget(100_000), Store::with_budget(100_000));
     let (mut known, mut restarts) = (Vec::<String>::new(), 0);
     for _ in 0..calls {
         let text = script(&mut random);
-        let call = match random.below(10) {
+        let call = match random.index(10) {
             0 => vec!["SCRIPT".to_owned(), "LOAD".to_owned(), text],
             1 | 2 if !known.is_empty() => {
-                let at = random.below(known.len());
+                let at = random.index(known.len());
                 ["EVALSHA", &known[at], "1", "b", "7"].map(str::to_owned).to_vec()
             }
             3 => vec!["DEL".to_owned(), "a".to_owned(), "list".to_owned()],
@@ -103,7 +90,7 @@ pub(crate) fn compare(seed: u64, calls: usize) -> usize {
         if call[1] == "LOAD" && replies[0].starts_with('$') {
             known.extend(replies[0].lines().nth(1).map(str::to_owned));
         }
-        if random.below(10) == 0 {
+        if random.index(10) == 0 {
             restarting.restart();
             restarts += 1;
         }

@@ -2,6 +2,7 @@
 
 use raft_core::Command as _;
 use redis_machine::{Calls, Command, Machine};
+use testkit::Random;
 
 use crate::store::{REFUSED, Store};
 
@@ -110,11 +111,8 @@ const WRITES: [&[&str]; 16] = [
 #[test]
 fn nested_rollbacks_restore_the_state_exactly() {
     let mut store = Store::with_budget(10_000_000);
-    let mut state = 1_u64;
-    let mut write = || {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        WRITES[(state >> 33) as usize % WRITES.len()]
-    };
+    let mut random = Random::new(1);
+    let mut write = || random.pick(&WRITES[..]);
     let overlapping: [&[&str]; 3] = [
         &["APPEND", "a", "more"],
         &["EVAL", "redis.call('setrange', 'a', 0, 'other')", "0"],

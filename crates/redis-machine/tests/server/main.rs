@@ -1,11 +1,12 @@
 //! The server over real sockets, as clients see it.
 #![cfg(feature = "server")]
 
-use std::io::{Read, Write};
+use std::io::{BufReader, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
 use redis_machine::{Member, NodeConfig, Server, ServerConfig};
+use testkit::resp::{Body, Frame};
 use transport::NodeId;
 
 mod cluster;
@@ -80,22 +81,15 @@ impl Served {
         stream
     }
 
-    /// The reply to one command: the text of a bulk string, or the line.
+    /// The reply to one command: the text of a bulk string, or its lines.
     fn ask(&self, client: &mut TcpStream, command: &str) -> String {
         client.write_all(format!("{command}\r\n").as_bytes()).unwrap();
-        let mut line = String::new();
-        while !line.ends_with('\n') {
-            let mut byte = [0];
-            client.read_exact(&mut byte).expect(&line);
-            line.push(byte[0].into());
+        // A larger buffer could swallow the start of the next reply.
+        let frame = Frame::read(&mut BufReader::with_capacity(1, client)).unwrap();
+        match frame.body {
+            Body::Bytes(text) => String::from_utf8(text).unwrap(),
+            Body::None | Body::Frames(_) => frame.lines().join("\r\n") + "\r\n",
         }
-        let Some(len) = line.strip_prefix('$') else {
-            return line;
-        };
-        let mut text = vec![0; len.trim_end().parse::<usize>().unwrap() + 2];
-        client.read_exact(&mut text).unwrap();
-        text.truncate(text.len() - 2);
-        String::from_utf8(text).unwrap()
     }
 
     fn info(&self, section: &str) -> String {

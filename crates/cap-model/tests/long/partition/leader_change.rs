@@ -4,31 +4,20 @@ use cap_model::partition::{
     Election, LeaderChange, LeaderTiming, PartitionError, Protocol, Row, Succession, rows,
 };
 use cap_model::{Availability, Shape};
+use testkit::Random;
 use transport::NodeId;
 
 use super::{raft, side};
 
-/// A small generator: xorshift64*.
-struct Dice(u64);
-
-impl Dice {
-    fn share(&mut self) -> f64 {
-        self.0 ^= self.0 >> 12;
-        self.0 ^= self.0 << 25;
-        self.0 ^= self.0 >> 27;
-        (self.0.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 11) as f64 / (1_u64 << 53) as f64
-    }
-}
-
 /// One change, as the table at the top of the module says.
-fn played(timing: &LeaderTiming, succession: &Succession, dice: &mut Dice) -> f64 {
+fn played(timing: &LeaderTiming, succession: &Succession, dice: &mut Random) -> f64 {
     let [from, to] = timing.election_timeout_ms();
     let (interval, delay) = (timing.heartbeat_interval_ms(), timing.one_way_delay_ms());
-    let mut heard = -interval * dice.share();
+    let mut heard = -interval * dice.fraction();
     if succession.waits_for_step_down {
         // The old leader's checks: the first one that finds no response of the last timeout.
-        let last_answer = -interval * dice.share();
-        let mut check = from * dice.share();
+        let last_answer = -interval * dice.fraction();
+        let mut check = from * dice.fraction();
         while check - last_answer <= from {
             check += from;
         }
@@ -37,8 +26,9 @@ fn played(timing: &LeaderTiming, succession: &Succession, dice: &mut Dice) -> f6
     let lease_over = heard + succession.lease_ms;
     let mut start = heard;
     loop {
-        let mut waits: Vec<f64> =
-            (0..succession.candidates).map(|_| start + from + (to - from) * dice.share()).collect();
+        let mut waits: Vec<f64> = (0..succession.candidates)
+            .map(|_| start + from + (to - from) * dice.fraction())
+            .collect();
         waits.sort_by(f64::total_cmp);
         let rivals = waits.iter().skip(1).filter(|&&wait| wait < waits[0] + delay).count();
         if rivals <= succession.spare_votes as usize {
@@ -67,7 +57,7 @@ fn timing(range: [f64; 2], heartbeat: f64, delay: f64) -> LeaderTiming {
 }
 
 fn compared(trials: usize, sigmas: f64) {
-    let mut dice = Dice(0x5EED);
+    let mut dice = Random::new(0x5EED);
     let timings = [
         timing([150.0, 300.0], 30.0, 1.0),
         timing([150.0, 300.0], 30.0, 20.0),

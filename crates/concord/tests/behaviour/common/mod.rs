@@ -8,6 +8,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+/// The binary under test. CI names the release build for the process tests.
+pub(crate) const CONCORD: &str = match option_env!("TEST_CONCORD") {
+    Some(path) => path,
+    None => env!("CARGO_BIN_EXE_concord"),
+};
+
 /// What a run of `concord` came to.
 #[derive(Debug)]
 pub(crate) struct Ran {
@@ -42,11 +48,13 @@ pub(crate) fn folder(name: &str) -> PathBuf {
 
 /// Runs `concord` with these arguments in `folder`.
 pub(crate) fn concord(folder: &Path, arguments: &[&str]) -> Ran {
-    let output = Command::new(env!("CARGO_BIN_EXE_concord"))
-        .args(arguments)
-        .current_dir(folder)
-        .output()
-        .expect("the binary runs");
+    run(CONCORD, folder, arguments)
+}
+
+/// Runs a binary with these arguments in `folder`.
+pub(crate) fn run(binary: &str, folder: &Path, arguments: &[&str]) -> Ran {
+    let output =
+        Command::new(binary).args(arguments).current_dir(folder).output().expect("the binary runs");
     Ran {
         code: output.status.code().expect("an exit code"),
         out: String::from_utf8(output.stdout).expect("text"),

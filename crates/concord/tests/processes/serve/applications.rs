@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use super::{Client, PATIENCE, Served, free_ports};
+use super::{Client, PATIENCE, Process, Served, free_ports};
 use crate::common::folder;
 use crate::common::tools::{NODE, PYTHON, REDIS_SERVER, Tool};
 
@@ -67,7 +67,8 @@ fn redis_server(here: &Path, port: u16) -> Option<Served> {
     let mut command = REDIS_SERVER.command()?;
     command.args(["--bind", "127.0.0.1", "--port", &port.to_string(), "--save", ""]);
     let process = command.current_dir(here).stdout(Stdio::null()).spawn().expect("a server");
-    let (served, begin) = (Served { process, lines: std::sync::mpsc::channel().1 }, Instant::now());
+    let (served, begin) =
+        (Served { process: Process(process), lines: std::sync::mpsc::channel().1 }, Instant::now());
     while Client::connect(port).is_none() {
         assert!(begin.elapsed() < PATIENCE, "redis-server does not listen");
         std::thread::sleep(Duration::from_millis(20));

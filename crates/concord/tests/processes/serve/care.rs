@@ -6,8 +6,8 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::{CONCORD, Client, PATIENCE, Served, ctl, free_ports, signal};
-use crate::common::{concord, folder};
+use super::{Client, PATIENCE, Process, SERVER, Served, ctl, free_ports, signal};
+use crate::common::folder;
 
 #[test]
 fn a_server_outlives_its_log() {
@@ -15,7 +15,7 @@ fn a_server_outlives_its_log() {
     for name in ["a full disk", "a closed pipe"] {
         let full = || File::create("/dev/full").expect("a device without room");
         let port = free_ports();
-        let mut command = Command::new(CONCORD);
+        let mut command = Command::new(SERVER);
         command.args(["serve", "--port", &port.to_string()]).current_dir(&here);
         let process = match name {
             "a full disk" => command.stdout(full()).stderr(full()).spawn(),
@@ -23,7 +23,7 @@ fn a_server_outlives_its_log() {
         };
         let mut process = process.expect("the binary runs");
         drop((process.stdout.take(), process.stderr.take()));
-        let mut served = Served { process, lines: std::sync::mpsc::channel().1 };
+        let mut served = Served { process: Process(process), lines: std::sync::mpsc::channel().1 };
         let begin = Instant::now();
         let mut client = loop {
             match Client::connect(port) {
@@ -37,7 +37,7 @@ fn a_server_outlives_its_log() {
         let _ = page.read(&mut [0]);
         std::thread::sleep(Duration::from_millis(300));
         assert_eq!(
-            client.ask(&["SET", "k", "v"]).as_deref(),
+            client.call_lines(&["SET", "k", "v"]).as_deref(),
             Some(&["+OK".to_owned()][..]),
             "{name}"
         );
@@ -92,7 +92,7 @@ fn a_backup_right_after_a_start_has_all_keys() {
     };
     let mut served = start();
     let mut client = Client::connect(port).expect("a connection");
-    client.ask(&["MSET", "a", "1", "b", "2", "c", "3"]).expect("a reply");
+    client.call_lines(&["MSET", "a", "1", "b", "2", "c", "3"]).expect("a reply");
     let file = here.join("keys.resp");
     let file = file.to_str().expect("a path");
     assert_eq!(served.terminate(), Some(0));
@@ -112,7 +112,7 @@ fn a_reload_does_not_end_a_node() {
     signal("-HUP", &served.process.id().to_string());
     std::thread::sleep(Duration::from_millis(200));
     let mut client = Client::connect(port).expect("a server that goes on");
-    assert_eq!(client.ask(&["PING"]).as_deref(), Some(&["+PONG".to_owned()][..]));
+    assert_eq!(client.call_lines(&["PING"]).as_deref(), Some(&["+PONG".to_owned()][..]));
     assert_eq!(served.terminate(), Some(0));
 }
 
@@ -124,7 +124,7 @@ fn a_port_in_use_is_the_one_that_was_typed() {
         .map(|port| TcpListener::bind(("127.0.0.1", port)).expect("a free port"));
     let start = |port: u16| {
         let member = format!("1=127.0.0.1:{port}");
-        concord(&here, &["serve", "--node", "1", "--member", &member])
+        super::server(&here, &["serve", "--node", "1", "--member", &member])
     };
     let ran = start(port);
     assert!(ran.code == 2 && ran.err.contains(&format!("127.0.0.1:{port}: ")), "{ran:?}");

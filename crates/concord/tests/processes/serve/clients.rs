@@ -11,6 +11,7 @@ use consistency::{
     History, KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value, Verdict,
     check_linearizable, replay, write_json_lines,
 };
+use testkit::Random;
 
 use super::Client;
 
@@ -20,18 +21,6 @@ const KEYS: u64 = 4;
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
 /// Errors after which a command was not executed and never will be.
 const NOT_EXECUTED: [&str; 3] = ["-CLUSTERDOWN", "-MISCONF", "-TRYAGAIN"];
-
-/// A seeded row of choices (splitmix64). The faults of a seed are the same each time, their effects are not.
-pub(super) struct Choices(pub(super) u64);
-
-impl Choices {
-    pub(super) fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % end
-    }
-}
 
 /// The history of all clients.
 pub(super) struct Clients {
@@ -76,8 +65,8 @@ impl Clients {
         seed: u64,
     ) -> Stop<'scope> {
         for client in 0..CLIENTS {
-            let choices = Choices((seed << 8) + client + 1);
-            scope.spawn(|| self.run(choices));
+            let random = Random::new((seed << 8) + client + 1);
+            scope.spawn(|| self.run(random));
         }
         Stop(&self.stop)
     }
@@ -96,7 +85,7 @@ impl Clients {
     }
 
     /// One client: it asks, waits for the answer, and changes the node now and then.
-    fn run(&self, mut choices: Choices) {
+    fn run(&self, mut random: Random) {
         let mut process = self.process();
         let mut client = None;
         for turn in 0_u64.. {
@@ -104,18 +93,18 @@ impl Clients {
                 return;
             }
             std::thread::sleep(Duration::from_millis(3));
-            if client.is_none() || choices.below(50) == 0 {
-                client = Client::connect(self.port + choices.below(self.nodes) as u16);
+            if client.is_none() || random.below(50) == 0 {
+                client = Client::connect(self.port + random.below(self.nodes) as u16);
             }
             let Some(connected) = &mut client else {
                 continue;
             };
             // New keys each second, so that the checker has short histories.
             let second = self.begin.elapsed().as_secs();
-            let key = format!("{second}.{}", choices.below(KEYS));
+            let key = format!("{second}.{}", random.below(KEYS));
             let value = format!("{}.{turn};", process.0);
             // An append shows whether it was executed twice.
-            let (words, input) = match choices.below(8) {
+            let (words, input) = match random.below(8) {
                 0 => (vec!["SET", &key, &value], KvInput::put(&*key, &*value)),
                 1..5 => (vec!["APPEND", &key, &value], KvInput::append(&*key, &*value)),
                 _ => (vec!["GET", &key], KvInput::get(&*key)),
@@ -139,7 +128,7 @@ impl Clients {
         let recorder = || self.recorder.lock().expect("a recorder");
         let id = recorder().invoke(process, input, self.now());
         let id = id.expect("one operation at a time");
-        let reply = client.ask(words);
+        let reply = client.call_lines(words);
         let mut recorder = recorder();
         let now = self.now();
         let output = match reply.as_deref() {

@@ -13,9 +13,11 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use super::clients::{Choices, Clients};
+use testkit::Random;
+
+use super::clients::Clients;
 use super::wire::Wire;
-use super::{CONCORD, Client, Served, free_ports, signal};
+use super::{Client, SERVER, Served, free_ports, signal};
 use crate::common::folder;
 
 const KINDS: [&str; 4] = ["kill", "pause", "one-way cut", "cut"];
@@ -53,7 +55,7 @@ pub(super) struct Hosts {
 
 impl Hosts {
     pub(super) fn start(folder: PathBuf, count: u16) -> Self {
-        Self::start_binary(CONCORD.as_ref(), folder, count)
+        Self::start_binary(SERVER.as_ref(), folder, count)
     }
 
     pub(super) fn start_binary(binary: &Path, folder: PathBuf, count: u16) -> Self {
@@ -87,7 +89,7 @@ impl Hosts {
     /// The leader, as this node knows it.
     pub(super) fn leader(&self, node: usize) -> Option<usize> {
         let mut client = Client::connect(self.port + node as u16)?;
-        let info = client.ask_bulk(&["INFO", "raft"])?;
+        let info = client.call_bulk(&["INFO", "raft"])?;
         let (_, leader) = info.split_once("raft_leader_id:n")?;
         leader.lines().next()?.parse::<usize>().ok()?.checked_sub(1)
     }
@@ -115,7 +117,7 @@ struct Fault {
 
 /// Causes faults of all kinds in turn, up to two at a time.
 struct Faults {
-    choices: Choices,
+    random: Random,
     active: Vec<Fault>,
     /// The kinds that come next.
     deck: Vec<usize>,
@@ -127,7 +129,7 @@ impl Faults {
         while Instant::now() < end {
             // On average, the cluster has 160 ms without a fault, and a second fault comes after 800 ms.
             let pause = [8, 40, u64::MAX][self.active.len()];
-            if self.choices.below(pause) == 0 {
+            if self.random.below(pause) == 0 {
                 self.begin(hosts);
             }
             std::thread::sleep(Duration::from_millis(20));
@@ -138,9 +140,9 @@ impl Faults {
 
     fn begin(&mut self, hosts: &mut Hosts) {
         let count = hosts.nodes.len();
-        let mut node = self.choices.below(count as u64) as usize;
+        let mut node = self.random.below(count as u64) as usize;
         // A leader has more to lose.
-        if self.choices.below(2) == 0 {
+        if self.random.below(2) == 0 {
             let well = (0..count).find(|&node| self.active.iter().all(|fault| fault.node != node));
             node = well.and_then(|well| hosts.leader(well)).unwrap_or(node);
         }
@@ -150,15 +152,15 @@ impl Faults {
         if self.deck.is_empty() {
             self.deck = (0..KINDS.len()).collect();
         }
-        let place = self.choices.below(self.deck.len() as u64) as usize;
+        let place = self.random.below(self.deck.len() as u64) as usize;
         let kind = self.deck.swap_remove(place);
-        let leaves = self.choices.below(2) == 0;
+        let leaves = self.random.below(2) == 0;
         let mut fault = Fault {
             kind,
             node,
             directions: [[false; 2], [false; 2], [leaves, !leaves], [true; 2]][kind],
             held: 0,
-            end: Instant::now() + Duration::from_millis(200 + self.choices.below(1_300)),
+            end: Instant::now() + Duration::from_millis(200 + self.random.below(1_300)),
         };
         fault.held = hosts.wires_of(&fault).map(Wire::held).sum();
         let process = &mut hosts.nodes[node].process;
@@ -182,12 +184,12 @@ impl Faults {
         for fault in due {
             let mut is_delivered = true;
             match fault.kind {
-                0 => hosts.nodes[fault.node] = hosts.launch(CONCORD.as_ref(), fault.node),
+                0 => hosts.nodes[fault.node] = hosts.launch(SERVER.as_ref(), fault.node),
                 1 => signal("-CONT", &hosts.nodes[fault.node].process.id().to_string()),
                 _ => {
                     let held: u64 = hosts.wires_of(&fault).map(Wire::held).sum();
                     is_delivered = held > fault.held;
-                    let breaks = self.choices.below(2) == 0;
+                    let breaks = self.random.below(2) == 0;
                     hosts.wires_of(&fault).for_each(|wire| wire.mend(breaks));
                 }
             }
@@ -201,7 +203,7 @@ fn snapshots(hosts: &Hosts) -> [u64; 2] {
     let mut sums = [0; 2];
     for port in (hosts.port..).take(hosts.nodes.len()) {
         let mut client = Client::connect(port).expect("a connection");
-        let info = client.ask_bulk(&["INFO"]).expect("an answer");
+        let info = client.call_bulk(&["INFO"]).expect("an answer");
         for (sum, name) in sums.iter_mut().zip(["taken:", "loaded:"]) {
             let count = info.split(&format!("raft_snapshots_{name}")).nth(1);
             let count = count.and_then(|rest| rest.lines().next()?.parse::<u64>().ok());
@@ -216,7 +218,7 @@ fn run(settings: &Settings, seed: u64) -> [u64; KINDS.len()] {
     let mut hosts = Hosts::start(folder.clone(), settings.nodes);
     let clients = Clients::new(hosts.port, settings.nodes.into());
     let mut faults = Faults {
-        choices: Choices(seed),
+        random: Random::new(seed),
         active: Vec::new(),
         deck: Vec::new(),
         delivered: [0; KINDS.len()],

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::lost::{ask, caught_up, listed, start};
 use super::{Client, PATIENCE, Served, ctl, free_ports};
-use crate::common::{Ran, concord, folder};
+use crate::common::{Ran, folder};
 
 /// A node that is expected to end by itself, with everything that it says.
 fn expected_to_end(here: &Path, port: u16, node: u16, list: &[u16]) -> JoinHandle<Ran> {
@@ -16,7 +16,7 @@ fn expected_to_end(here: &Path, port: u16, node: u16, list: &[u16]) -> JoinHandl
     thread::spawn(move || {
         let options = options.iter().map(String::as_str);
         let options: Vec<&str> = ["serve"].into_iter().chain(options).collect();
-        concord(&here, &options)
+        super::server(&here, &options)
     })
 }
 
@@ -40,7 +40,8 @@ fn copy(source: &Path, target: &Path) {
 fn hear(port: u16, text: &str) {
     let begin = Instant::now();
     loop {
-        let reply = Client::connect(port).and_then(|mut client| client.ask(&["GET", "paid"]));
+        let reply =
+            Client::connect(port).and_then(|mut client| client.call_lines(&["GET", "paid"]));
         if reply.is_some_and(|reply| reply[0].contains(text)) {
             return;
         }
@@ -183,7 +184,7 @@ fn of_two_rescued_survivors_the_later_one_ends_before_it_takes_a_client() {
     caught_up(port);
     stop(nodes);
     for node in ["1", "2"] {
-        assert_eq!(concord(&here, &["ctl", "rescue", node, "--accept-loss"]).code, 0);
+        assert_eq!(super::server(&here, &["ctl", "rescue", node, "--accept-loss"]).code, 0);
     }
     let mut one = start(&here, port, 1);
     pay(port, "twice");

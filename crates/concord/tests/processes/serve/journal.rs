@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 
 use super::on_call::has_a_row_for_each;
 use super::tls::{FILES, certify};
-use super::{CONCORD, Client, PATIENCE, Served, free_ports, signal};
+use super::{Client, PATIENCE, Process, SERVER, Served, free_ports, signal};
 use crate::common::folder;
 
 /// Starts a node whose standard error goes to a file, or to another place.
 fn start(here: &Path, arguments: &[&str], log: impl Into<Stdio>) -> Served {
-    let mut command = Command::new(CONCORD);
+    let mut command = Command::new(SERVER);
     command.arg("serve").args(arguments).current_dir(here);
     let process = command.stdout(Stdio::null()).stderr(log).spawn().expect("the binary runs");
-    Served { process, lines: std::sync::mpsc::channel().1 }
+    Served { process: Process(process), lines: std::sync::mpsc::channel().1 }
 }
 
 fn wait(what: &str, condition: impl Fn() -> bool) {
@@ -28,7 +28,7 @@ fn wait(what: &str, condition: impl Fn() -> bool) {
 }
 
 fn answers(port: u16) -> bool {
-    let reply = Client::connect(port).and_then(|mut client| client.ask(&["SET", "k", "v"]));
+    let reply = Client::connect(port).and_then(|mut client| client.call_lines(&["SET", "k", "v"]));
     reply.is_some_and(|lines| lines[0] == "+OK")
 }
 
@@ -49,7 +49,8 @@ fn each_change_has_a_line_with_time_node_and_term() {
     // The other one has no majority, and says who is missing.
     let missing = format!("Out of reach: node 2 at 127.0.0.1:{}", port + 1);
     wait("an error that names the other one", || {
-        let reply = Client::connect(port).and_then(|mut client| client.ask(&["SET", "k", "v"]));
+        let reply =
+            Client::connect(port).and_then(|mut client| client.call_lines(&["SET", "k", "v"]));
         let reply = reply.expect("a reply");
         // The leader has to notice first that it is alone.
         assert!(reply[0].starts_with("-CLUSTERDOWN ") || reply[0].starts_with("-UNKNOWN "));
@@ -107,7 +108,7 @@ fn certificates_are_read_again() {
     let status = || {
         let arguments =
             ["ctl", "--server", &format!("127.0.0.1:{port}"), "--tls-ca", "ca.pem", "status"];
-        crate::common::concord(&here, &arguments).code
+        super::server(&here, &arguments).code
     };
     wait("a leader", || status() == 0);
     // Another authority: only the new files fit together.

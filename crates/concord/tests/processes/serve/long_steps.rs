@@ -13,7 +13,7 @@ const LONG: Duration = Duration::from_secs(2);
 const MEMBERS: usize = 50_000;
 
 fn term(port: u16) -> String {
-    let info = Client::connect(port).and_then(|mut client| client.ask_bulk(&["INFO", "raft"]));
+    let info = Client::connect(port).and_then(|mut client| client.call_bulk(&["INFO", "raft"]));
     let info = info.expect("a reply");
     info.lines().find(|line| line.starts_with("raft_current_term:")).expect("a term").to_owned()
 }
@@ -37,8 +37,8 @@ fn a_long_command_causes_no_election_and_fails_no_other_request() {
                 let mut client = Client::connect(port + node).expect("a server");
                 let key = format!("counter:{node}");
                 for count in (1..).take_while(|_| !stop.load(Ordering::Relaxed)) {
-                    assert_eq!(client.ask(&["INCR", &key]), Some(vec![format!(":{count}")]));
-                    assert_eq!(client.ask(&["EXISTS", &key]), Some(vec![":1".to_owned()]));
+                    assert_eq!(client.call_lines(&["INCR", &key]), Some(vec![format!(":{count}")]));
+                    assert_eq!(client.call_lines(&["EXISTS", &key]), Some(vec![":1".to_owned()]));
                     std::thread::sleep(Duration::from_millis(20));
                 }
             });
@@ -47,9 +47,9 @@ fn a_long_command_causes_no_election_and_fails_no_other_request() {
         // after the leader.
         let mut client = Client::connect(port).expect("a server");
         for count in (0..12).map(|doublings| 1 << doublings) {
-            client.ask(&["MULTI"]).expect("a reply");
+            client.call_lines(&["MULTI"]).expect("a reply");
             for _ in 0..count {
-                client.ask(&["ZUNIONSTORE", "union", "2", "set", "set"]).expect("a reply");
+                client.call_lines(&["ZUNIONSTORE", "union", "2", "set", "set"]).expect("a reply");
             }
             let begin = Instant::now();
             client.send(&["EXEC"]).expect("a server");

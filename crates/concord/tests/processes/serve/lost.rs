@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use super::{Client, Served, ctl, free_ports};
-use crate::common::{concord, folder};
+use crate::common::folder;
 
 /// The options of one of three members. Its data directory is named after its ID.
 fn member(port: u16, node: u16) -> Vec<String> {
@@ -33,7 +33,7 @@ pub(super) fn start(folder: &Path, port: u16, node: u16) -> Served {
 /// Asks until there is a leader.
 pub(super) fn ask(port: u16, words: &[&str]) -> Vec<String> {
     for _ in 0..300 {
-        let reply = Client::connect(port).and_then(|mut client| client.ask(words));
+        let reply = Client::connect(port).and_then(|mut client| client.call_lines(words));
         match reply {
             Some(lines) if !lines[0].starts_with("-CLUSTERDOWN") => return lines,
             _ => std::thread::sleep(std::time::Duration::from_millis(50)),
@@ -64,7 +64,7 @@ fn a_node_that_lost_its_folder_is_refused_and_the_printed_commands_replace_it() 
     let options = member(port, 3);
     let options = options.iter().map(String::as_str);
     let options: Vec<&str> = ["serve"].into_iter().chain(options).collect();
-    let refused = concord(&here, &options);
+    let refused = super::server(&here, &options);
     assert_eq!(refused.code, 2, "{refused:?}");
     let reason = "with another folder: its disk was lost or replaced";
     assert!(refused.err.contains(reason), "{refused:?}");
@@ -74,7 +74,7 @@ fn a_node_that_lost_its_folder_is_refused_and_the_printed_commands_replace_it() 
         panic!("two commands: {refused:?}");
     };
     let remove: Vec<&str> = remove.iter().map(String::as_str).collect();
-    assert_eq!(concord(&here, &remove).code, 0);
+    assert_eq!(super::server(&here, &remove).code, 0);
     let join: Vec<&str> = join.iter().map(String::as_str).skip(1).collect();
     let joined = Served::start(&here, &join);
     // The number of the lost node is not given again.
@@ -131,19 +131,19 @@ fn a_survivor_goes_on_alone_with_all_that_it_had() {
         assert!(reply[0].starts_with(':'), "{reply:?}");
     }
     caught_up(port);
-    let running = concord(&here, &["ctl", "rescue", "1"]);
+    let running = super::server(&here, &["ctl", "rescue", "1"]);
     assert!(running.code == 2 && running.err.contains("another process"));
     // Two of three are gone for good.
     nodes.truncate(1);
     nodes.clear();
 
-    let asked = concord(&here, &["ctl", "rescue", "1"]);
+    let asked = super::server(&here, &["ctl", "rescue", "1"]);
     assert_eq!(asked.code, 2, "{asked:?}");
     assert!(asked.out.contains("are lost") && asked.err.contains("--accept-loss"));
     assert!(!here.join("1-before-rescue").exists());
-    let done = concord(&here, &["ctl", "rescue", "1", "--accept-loss"]);
+    let done = super::server(&here, &["ctl", "rescue", "1", "--accept-loss"]);
     assert_eq!(done.code, 0, "{done:?}");
-    let copied = concord(&here, &["ctl", "rescue", "1-before-rescue"]);
+    let copied = super::server(&here, &["ctl", "rescue", "1-before-rescue"]);
     assert_eq!(copied.out, asked.out, "the folder as it was");
 
     let _one = start(&here, port, 1);
@@ -155,7 +155,7 @@ fn a_survivor_goes_on_alone_with_all_that_it_had() {
     let options = member(port, 2);
     let options = options.iter().map(String::as_str);
     let options: Vec<&str> = ["serve"].into_iter().chain(options).collect();
-    let refused = concord(&here, &options);
+    let refused = super::server(&here, &options);
     assert!(refused.code == 2 && refused.err.contains("given up"), "{refused:?}");
 
     let (contact, own) = (format!("127.0.0.1:{port}"), (port + 1).to_string());

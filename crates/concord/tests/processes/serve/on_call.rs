@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 use std::time::Instant;
 
-use super::{CONCORD, Client, PATIENCE, Served, free_ports};
+use super::{Client, PATIENCE, SERVER, Served, free_ports};
 use crate::common::folder;
 use crate::common::tools::SYSTEMD_ANALYZE;
 
@@ -60,7 +60,7 @@ fn the_unit_starts_reloads_and_stops_a_node() {
         .replace("10.0.0.2:6379", &format!("127.0.0.1:{}", port + 1))
         .replace("10.0.0.3:6379", &format!("127.0.0.1:{}", port + 2));
     fs::write(here.join("node.toml"), options).expect("a file");
-    let unit = block("ini").replace("/usr/local/bin/concord-server", CONCORD);
+    let unit = block("ini").replace("/usr/local/bin/concord-server", SERVER);
     let file = here.join("concord.service");
     fs::write(&file, &unit).expect("a file");
     if let Some(mut analyze) = SYSTEMD_ANALYZE.command() {

@@ -21,13 +21,14 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::clients::{Choices, Clients};
+use super::clients::Clients;
 use super::hosts::Settings;
-use super::{CONCORD, PATIENCE};
+use super::{PATIENCE, SERVER};
 use crate::common::folder;
 use leases::Leases;
 use site::{Node, PLACES, Site};
 use stories::STORIES;
+use testkit::Random;
 
 const FOUNDERS: u32 = 3;
 const PAUSE: Duration = Duration::from_millis(20);
@@ -35,7 +36,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// The person, and the member that is absent beside the work.
 struct Operator {
     site: Site,
-    choices: Choices,
+    random: Random,
     /// The member that is paused independently of the procedure, and until when.
     absent: Option<(usize, Instant)>,
     /// Former members, with the place of each.
@@ -50,7 +51,7 @@ impl Operator {
     fn new(site: Site, seed: u64) -> Self {
         let mut operator = Self {
             site,
-            choices: Choices(seed),
+            random: Random::new(seed),
             absent: None,
             attic: Vec::new(),
             folders: 0,
@@ -77,21 +78,21 @@ impl Operator {
     }
 
     fn coin(&mut self) -> bool {
-        self.choices.below(2) == 0
+        self.random.below(2) == 0
     }
 
     /// A member that is there.
     fn pick(&mut self) -> usize {
         let mut members = self.site.members();
         members.retain(|&place| self.absent.is_none_or(|(absent, _)| absent != place));
-        let at = self.choices.below(members.len() as u64) as usize;
+        let at = self.random.below(members.len() as u64) as usize;
         members[at]
     }
 
     /// Pauses a member during the next procedure.
     fn leave_one_out(&mut self) {
         let place = self.pick();
-        let pause = Duration::from_millis(300 + self.choices.below(3_000));
+        let pause = Duration::from_millis(300 + self.random.below(3_000));
         let node = self.site.node(place);
         node.signal("-STOP");
         let text = format!("node {} stands still for {pause:?}", node.number);
@@ -117,7 +118,7 @@ impl Operator {
 
     /// Lets a part of this time pass.
     fn pass_some(&mut self, most_ms: u64) {
-        let pause = self.choices.below(most_ms);
+        let pause = self.random.below(most_ms);
         self.pass(Duration::from_millis(pause));
     }
 
@@ -147,7 +148,7 @@ impl Operator {
 
     /// Runs `concord` to its end; its exit code, and all that it printed.
     fn run(&mut self, arguments: &[String]) -> (i32, String) {
-        let mut command = Command::new(CONCORD);
+        let mut command = Command::new(SERVER);
         command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = command.spawn().expect("the binary runs");
         self.until(&arguments.join(" "), |_| process.try_wait().expect("a state"));
@@ -206,7 +207,7 @@ fn run(settings: &Settings, seed: u64, done: &mut BTreeMap<&'static str, u32>) {
                 deck = STORIES.to_vec();
                 deck.retain(|(name, _)| wanted.as_ref().is_none_or(|wanted| wanted.contains(name)));
             }
-            let place = operator.choices.below(deck.len() as u64) as usize;
+            let place = operator.random.below(deck.len() as u64) as usize;
             let (name, story) = deck.swap_remove(place);
             if story(&mut operator) {
                 *done.entry(name).or_default() += 1;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::lost::{ask, caught_up, start};
 use super::{Client, Served, ctl, free_ports};
-use crate::common::{Ran, concord, folder};
+use crate::common::{Ran, folder};
 
 /// Runs the commands of the runbook's section on the data directory of node 1.
 fn follow_runbook(here: &Path, index: &str) -> Vec<Ran> {
@@ -14,7 +14,7 @@ fn follow_runbook(here: &Path, index: &str) -> Vec<Ran> {
     let commands = section.lines().filter_map(|line| line.trim().strip_prefix("$ concord-server "));
     let run = |command: &str| {
         let command = command.replace("/var/lib/concord", "1").replace("4711", index);
-        concord(here, &command.split(' ').collect::<Vec<_>>())
+        super::server(here, &command.split(' ').collect::<Vec<_>>())
     };
     commands.map(run).collect()
 }
@@ -44,7 +44,7 @@ fn the_runbook_recovers_the_state_before_an_entry() {
         assert!(ran.code == code && ran.out.contains(&dropped), "{ran:?}");
     }
     assert!(review.err.contains(&format!("--before {index} --accept-loss")), "{review:?}");
-    let copy = concord(&here, &["ctl", "rescue", "1-before-rescue", "--before", &index]);
+    let copy = super::server(&here, &["ctl", "rescue", "1-before-rescue", "--before", &index]);
     assert_eq!(copy.out, review.out, "the copy has the whole log");
 
     let has_earlier_state = |port| {
@@ -61,7 +61,7 @@ fn the_runbook_recovers_the_state_before_an_entry() {
     has_earlier_state(port + 1);
 
     let mut client = Client::connect(port).expect("a server");
-    assert_eq!(client.ask(&["FLUSHALL"]).expect("a reply"), ["+OK"]);
+    assert_eq!(client.call_lines(&["FLUSHALL"]).expect("a reply"), ["+OK"]);
     let (text, code) = ctl(port, &["restore", here.join("before.resp").to_str().expect("a path")]);
     assert_eq!(code, 0, "{text}");
     has_earlier_state(port);

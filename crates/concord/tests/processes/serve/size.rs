@@ -2,14 +2,14 @@
 
 use std::time::Instant;
 
-use super::{CONCORD, Client, PATIENCE, Served, free_ports};
+use super::{SERVER, Client, PATIENCE, Served, free_ports};
 use crate::common::folder;
 
 /// Asks again while there is no leader. Every command of this file can be repeated.
 fn ask(port: u16, words: &[&str]) -> String {
     for _ in 0..10 {
         let mut client = Client::connect(port).expect("a server");
-        let reply = client.ask(words).expect("a reply").swap_remove(0);
+        let reply = client.call_lines(words).expect("a reply").swap_remove(0);
         // The leader may be lost while it passes on a long reply, too.
         let is_lost = ["-CLUSTERDOWN", "-UNKNOWN", "-ERR the command was executed"];
         if !is_lost.iter().any(|code| reply.starts_with(code)) {
@@ -58,11 +58,11 @@ fn a_cache_keeps_the_keys_that_are_used() {
     served.line("stop all");
     let value = "x".repeat(10_000);
     let mut client = Client::connect(port).expect("a server");
-    let mut ask = |words: &[&str]| client.ask(words).expect("a reply").swap_remove(0);
+    let mut ask = |words: &[&str]| client.call_lines(words).expect("a reply").swap_remove(0);
     // All members must know how keys leave.
     let begin = Instant::now();
     let has_begun = || {
-        let info = Client::connect(port)?.ask_bulk(&["INFO", "raft"])?;
+        let info = Client::connect(port)?.call_bulk(&["INFO", "raft"])?;
         Some(info.contains(&format!(
             "raft_rules:{}",
             <redis_machine::Node as transport::Process>::RULES
@@ -78,7 +78,7 @@ fn a_cache_keeps_the_keys_that_are_used() {
     let kept: usize = ask(&["DBSIZE"])[1..].parse().expect("a number");
     assert!((15..120).contains(&kept), "{kept} of 200 values of 10 kB in 1 MB");
     // Every node has the same ones.
-    let keys = |at| Client::connect(port + at).and_then(|mut client| client.ask(&["KEYS", "*"]));
+    let keys = |at| Client::connect(port + at).and_then(|mut client| client.call_lines(&["KEYS", "*"]));
     assert_eq!(keys(0), keys(1));
 }
 
@@ -87,7 +87,7 @@ fn clients_leave_the_last_files_to_the_node() {
     let here = folder("serve-files");
     let port = free_ports();
     // The first argument is `serve`, here the name of a script.
-    let script = format!("ulimit -n 400; exec {CONCORD} serve --port {port}");
+    let script = format!("ulimit -n 400; exec {SERVER} serve --port {port}");
     std::fs::write(here.join("serve"), script).expect("a file");
     let served = Served::start_binary("sh".as_ref(), &here, &[]);
     served.line("at most 100 clients, because this process may open only 400 files");
@@ -96,7 +96,7 @@ fn clients_leave_the_last_files_to_the_node() {
     let mut clients: Vec<Client> = (0..400).map_while(|_| Client::connect(port)).collect();
     let value = "x".repeat(4 << 20);
     for at in 0..12 {
-        assert_eq!(clients[0].ask(&["SET", &at.to_string(), &value]).expect("a reply"), ["+OK"]);
+        assert_eq!(clients[0].call_lines(&["SET", &at.to_string(), &value]).expect("a reply"), ["+OK"]);
     }
     let refused = clients[150].line().expect("an error");
     assert!(refused.contains("max number of clients"), "{refused}");

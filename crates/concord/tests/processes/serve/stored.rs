@@ -11,7 +11,7 @@ use std::path::Path;
 use flate2::read::GzDecoder;
 
 use super::{Client, Served, ctl, free_ports};
-use crate::common::{concord, folder};
+use crate::common::folder;
 
 fn unpack(name: &str, target: &Path) {
     let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/serve-55605d8");
@@ -27,7 +27,7 @@ fn check_keys(port: u16) {
     let mut ask = |words: &str| {
         let words: Vec<&str> = words.split(' ').collect();
         for _ in 0..10 {
-            let reply = client.ask(&words).expect("a reply");
+            let reply = client.call_lines(&words).expect("a reply");
             if !reply[0].starts_with("-CLUSTERDOWN") {
                 return reply.join(" ");
             }
@@ -73,7 +73,7 @@ fn a_folder_and_a_backup_of_an_earlier_build_open_whole() {
 
     // The data directory of a stopped node gives a backup with the same keys.
     assert_eq!(served.terminate(), Some(0));
-    let backup = concord(&here, &["ctl", "backup", "--folder", "data", "new.resp"]);
+    let backup = super::server(&here, &["ctl", "backup", "--folder", "data", "new.resp"]);
     assert!(backup.code == 0 && backup.out.contains("all writes up to entry"), "{backup:?}");
     unpack("backup.resp", &here.join("old.resp"));
     let served = Served::start(&here, &["--data", "empty", "--port", &port.to_string()]);
@@ -85,7 +85,7 @@ fn a_folder_and_a_backup_of_an_earlier_build_open_whole() {
         assert_eq!(code, 0, "{text}");
         check_keys(port);
         let mut client = Client::connect(port).expect("a server");
-        assert_eq!(client.ask(&["FLUSHALL"]).expect("a reply"), ["+OK"]);
+        assert_eq!(client.call_lines(&["FLUSHALL"]).expect("a reply"), ["+OK"]);
     }
 }
 
@@ -100,7 +100,7 @@ fn a_restore_that_was_interrupted_is_marked_and_runs_again() {
     let file = file.to_str().expect("a path");
     let mut client = Client::connect(port).expect("a server");
     let mut tell = |words: &[&str]| {
-        let reply = client.ask(words).expect("a reply");
+        let reply = client.call_lines(words).expect("a reply");
         assert!(!reply[0].starts_with('-'), "{reply:?}");
     };
     // So far another restore came, and this one.

@@ -10,8 +10,8 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use runtime::{Stream, TlsClient};
 
 use super::{Client, Served, ctl, free_ports};
+use crate::common::folder;
 use crate::common::tools::REDIS_CLI;
-use crate::common::{concord, folder};
 
 /// Writes the files of an authority, and of a node at this address.
 pub(super) fn certify(folder: &Path, address: &str) {
@@ -70,7 +70,7 @@ fn a_cluster_with_tls_serves_its_clients_and_refuses_plain_text() {
     assert!(reply == expected.as_bytes(), "{} bytes", reply.len());
 
     let mut plain = Client::connect(port).expect("a connection");
-    let reply = plain.ask(&["PING"]).expect("a reply");
+    let reply = plain.call_lines(&["PING"]).expect("a reply");
     assert_eq!(reply, ["-ERR This port takes connections with TLS only"]);
     let (text, code) = ctl(port, &["status"]);
     assert!(code == 2 && text.contains("TLS only"), "{text}");
@@ -108,11 +108,11 @@ fn a_certificate_for_another_address_is_refused_at_the_start() {
     fs::write(here.join("node.toml"), options).expect("a file");
     // Should it start, it ends at once.
     let arguments = ["serve", "--until-eof", "--config", "node.toml", "--port", "0"];
-    let ran = concord(&here, &arguments);
+    let ran = super::server(&here, &arguments);
     assert!(
         ran.code == 2 && ran.err.contains("node.pem: ") && ran.err.contains("10.0.0.9"),
         "{ran:?}"
     );
-    let ran = concord(&here, &["serve", "--tls-ca", "ca.pem"]);
+    let ran = super::server(&here, &["serve", "--tls-ca", "ca.pem"]);
     assert!(ran.code == 2 && ran.err.contains("--tls-cert"), "{ran:?}");
 }

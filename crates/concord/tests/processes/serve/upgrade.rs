@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use super::clients::Stop;
 use super::hosts::Hosts;
 use super::lost::ask;
-use super::{CONCORD, Client, PATIENCE};
+use super::{Client, PATIENCE, SERVER};
 use crate::common::folder;
 
 const CLIENTS: usize = 64;
@@ -30,7 +30,7 @@ fn push(port: u16, client: usize, stop: &AtomicBool) -> usize {
         loop {
             let connection = connected.take().or_else(|| Client::connect(port + node));
             if let Some(mut connection) = connection
-                && let Some(reply) = connection.ask(&["RPUSH", "list", &element])
+                && let Some(reply) = connection.call_lines(&["RPUSH", "list", &element])
             {
                 assert!(reply[0].starts_with(':'), "{element}: {reply:?}");
                 connected = Some(connection);
@@ -66,7 +66,7 @@ fn lead(hosts: &Hosts, node: usize) {
     let begin = Instant::now();
     while hosts.leader(node) != Some(node) {
         let mut client = Client::connect(hosts.port).expect("a connection");
-        client.ask(&["FAILOVER", "TO", &(node + 1).to_string()]);
+        client.call_lines(&["FAILOVER", "TO", &(node + 1).to_string()]);
         assert!(begin.elapsed() < PATIENCE, "node {} does not lead", node + 1);
         std::thread::sleep(Duration::from_millis(100));
     }
@@ -75,7 +75,7 @@ fn lead(hosts: &Hosts, node: usize) {
 /// `CONCORD_OLD` names an earlier binary, with which the nodes run before they are restarted.
 #[test]
 fn a_rolling_restart_fails_no_request() {
-    let old = std::env::var_os("CONCORD_OLD").map_or(CONCORD.into(), PathBuf::from);
+    let old = std::env::var_os("CONCORD_OLD").map_or(SERVER.into(), PathBuf::from);
     let mut hosts = Hosts::start_binary(&old, folder("serve-upgrade"), NODES);
     for wire in hosts.wires.iter().flatten().flatten() {
         wire.delay(DELAY_MS);
@@ -98,7 +98,7 @@ fn a_rolling_restart_fails_no_request() {
             // which takes two more, and 100 ms for a slower peer.
             let least = Duration::from_millis(4 * DELAY_MS + 80);
             assert!(begin.elapsed() > least, "node {} left early", node + 1);
-            hosts.nodes[node] = hosts.launch(CONCORD.as_ref(), node);
+            hosts.nodes[node] = hosts.launch(SERVER.as_ref(), node);
             hosts.nodes[node].line("connect with");
         }
         std::thread::sleep(Duration::from_millis(700));
@@ -107,7 +107,7 @@ fn a_rolling_restart_fails_no_request() {
         clients.map(|client| client.join().expect("no failure")).sum()
     });
     let mut client = Client::connect(port).expect("a connection");
-    let list = client.ask(&["LRANGE", "list", "0", "-1"]);
+    let list = client.call_lines(&["LRANGE", "list", "0", "-1"]);
     let list = list.expect("a reply");
     let elements = list.iter().skip(2).step_by(2);
     let distinct: BTreeSet<&String> = elements.clone().collect();
@@ -125,7 +125,7 @@ fn write(port: u16, keys: &mut Vec<String>) {
         for turn in keys.len().. {
             // One of them may be off.
             let mut client = Client::connect(port + (turn % usize::from(NODES)) as u16);
-            let reply = client.as_mut().and_then(|client| client.ask(&["SET", &key, &key]));
+            let reply = client.as_mut().and_then(|client| client.call_lines(&["SET", &key, &key]));
             let reply = reply.map_or(String::new(), |lines| lines[0].clone());
             if reply == "+OK" {
                 break;
@@ -145,7 +145,7 @@ const BATCH: usize = 120;
 
 /// The active cluster version at this node. The earliest releases report none.
 fn rules(port: u16) -> u32 {
-    let info = Client::connect(port).and_then(|mut client| client.ask_bulk(&["INFO", "raft"]));
+    let info = Client::connect(port).and_then(|mut client| client.call_bulk(&["INFO", "raft"]));
     let info = info.unwrap_or_default();
     let mut lines = info.lines();
     lines.find_map(|line| line.strip_prefix("raft_rules:")?.trim().parse().ok()).unwrap_or(0)
@@ -210,7 +210,7 @@ fn upgrades_from_an_earlier_binary_lose_nothing_in_any_order() {
             }
             assert_eq!(rules(first), old_rules, "{order:?}: node {node} is old");
             assert_eq!(hosts.nodes[node].terminate(), Some(0));
-            hosts.nodes[node] = hosts.launch(CONCORD.as_ref(), node);
+            hosts.nodes[node] = hosts.launch(SERVER.as_ref(), node);
             hosts.nodes[node].line("connect with");
             write(port, &mut keys);
             if step == 1 {
@@ -219,7 +219,7 @@ fn upgrades_from_an_earlier_binary_lose_nothing_in_any_order() {
                 let mut refused = hosts.launch(&old, back);
                 assert_eq!(refused.process.wait().expect("an end").code(), Some(2), "{order:?}");
                 write(port, &mut keys);
-                hosts.nodes[back] = hosts.launch(CONCORD.as_ref(), back);
+                hosts.nodes[back] = hosts.launch(SERVER.as_ref(), back);
                 hosts.nodes[back].line("connect with");
             }
         }
@@ -242,8 +242,11 @@ fn upgrades_from_an_earlier_binary_lose_nothing_in_any_order() {
             let values = client.ask(&all).expect("a reply");
             let values = values.iter().skip(2).step_by(2);
             assert!(values.eq(&keys), "{order:?}: node {} has other keys", node + 1);
-            assert_eq!(client.ask(&["GET", "calls"]).expect("a reply")[1], calls.to_string());
-            assert_eq!(client.ask(&["EXISTS", "jobs", "later"]).expect("a reply"), [":0"]);
+            assert_eq!(
+                client.call_lines(&["GET", "calls"]).expect("a reply")[1],
+                calls.to_string()
+            );
+            assert_eq!(client.call_lines(&["EXISTS", "jobs", "later"]).expect("a reply"), [":0"]);
             assert_eq!(rules(port + node as u16), newest, "{order:?}: node {}", node + 1);
         }
         println!("{order:?}: {} keys", keys.len());

@@ -6,9 +6,10 @@ use consistency::{
     Consistency, Judgement, Limits, OperationId,
     transactions::{self, Transactions},
 };
+use testkit::Random;
 
 use super::proof;
-use crate::isolation::histories::{Plan, Random, Shape, built, random};
+use crate::isolation::histories::{Plan, Shape, built, random};
 
 fn levels() -> impl Iterator<Item = Consistency> {
     Consistency::every().filter(|level| level.is_transactional())

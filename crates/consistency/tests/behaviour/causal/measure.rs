@@ -4,21 +4,11 @@
 use consistency::causal::{check, verify};
 use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
 use consistency::{Consistency, Judgement, Limits, Moment, ProcessId, Value};
-
-struct Dice(u64);
-
-impl Dice {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 >> 11) % bound
-    }
-}
+use testkit::Random;
 
 /// Half reads, half writes, of one store that is always up to date.
 fn large(count: u64, sessions: u64, keys: u64) -> Transactions {
-    let mut dice = Dice(0x9e37_79b9_7f4a_7c15);
+    let mut dice = Random::new(0x9e37_79b9_7f4a_7c15);
     let mut builder = Builder::new();
     let mut store = vec![Value::Nil; keys as usize];
     for position in 0..count {

@@ -7,26 +7,7 @@ use consistency::{
     Moment, ProcessId, Value,
     transactions::{Builder, Ending, MicroOperation, Transactions},
 };
-
-/// A small generator of numbers (xorshift).
-pub(crate) struct Random(u64);
-
-impl Random {
-    pub(crate) fn new(seed: u64) -> Self {
-        Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
-    }
-
-    pub(crate) fn below(&mut self, bound: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 >> 11) % bound.max(1)
-    }
-
-    pub(crate) fn one_in(&mut self, chances: u64) -> bool {
-        self.below(chances) == 0
-    }
-}
+use testkit::Random;
 
 /// One transaction before it is given to a builder.
 #[derive(Clone, Debug)]

@@ -4,8 +4,9 @@ use consistency::{
     Consistency, Judgement, Limits, OperationId,
     transactions::{self, Ending, Transactions},
 };
+use testkit::Random;
 
-use super::histories::{Random, Shape, built, random};
+use super::histories::{Shape, built, random};
 
 /// Whether `accepts` some order that begins with `order`.
 fn has_order(

@@ -12,6 +12,7 @@ use consistency::{
     check_linearizable_in_full, generate, replay,
 };
 
+use testkit::Random;
 use transport::testing::times;
 
 /// Verdicts of the fast check, and how often it did not apply.
@@ -20,22 +21,6 @@ pub(crate) struct Tally {
     pub(crate) held: u64,
     pub(crate) violated: u64,
     pub(crate) searched: u64,
-}
-
-/// A deterministic source of small numbers.
-pub(crate) struct Dice(u64);
-
-impl Dice {
-    pub(crate) fn new(seed: u64) -> Self {
-        Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
-    }
-
-    pub(crate) fn below(&mut self, bound: usize) -> usize {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 >> 11) as usize % bound.max(1)
-    }
 }
 
 pub(crate) fn judge<M>(model: &M, history: &[Operation<M::Input, M::Output>], tally: &mut Tally)
@@ -106,8 +91,8 @@ fn check_core<M: Model<Key = Option<Value>>>(
 }
 
 /// Positions that now and then coincide: then the events are concurrent.
-fn blur<I, O>(history: &mut [Operation<I, O>], dice: &mut Dice) {
-    let shift = u64::from(dice.below(4) == 0);
+fn blur<I, O>(history: &mut [Operation<I, O>], dice: &mut Random) {
+    let shift = u64::from(dice.index(4) == 0);
     for operation in history {
         operation.call.position >>= shift;
         if let Completion::Ok { at, .. } = &mut operation.completion {
@@ -119,16 +104,16 @@ fn blur<I, O>(history: &mut [Operation<I, O>], dice: &mut Dice) {
 pub(crate) type History<I, O> = Vec<Operation<I, O>>;
 
 /// A history of these operations, each with an answer or none, whose calls and returns are shuffled.
-pub(crate) fn wild<I, O>(operations: Vec<(I, Option<O>)>, dice: &mut Dice) -> History<I, O> {
+pub(crate) fn wild<I, O>(operations: Vec<(I, Option<O>)>, dice: &mut Random) -> History<I, O> {
     let at = |position| Moment { position, time_ns: None };
     // Some histories are long and thin, some are all concurrent.
-    let reach = 1 + dice.below(8);
+    let reach = 1 + dice.index(8);
     let mut history = Vec::new();
     let mut position = 0_u64;
     for (place, (input, output)) in operations.into_iter().enumerate() {
-        position += dice.below(3) as u64;
+        position += dice.index(3) as u64;
         let call = at(position);
-        let end = at(position + dice.below(reach) as u64);
+        let end = at(position + dice.index(reach) as u64);
         let completion = match output {
             Some(output) => Completion::Ok { at: end, output },
             None => Completion::Info { at: None },
@@ -139,39 +124,39 @@ pub(crate) fn wild<I, O>(operations: Vec<(I, Option<O>)>, dice: &mut Dice) -> Hi
     history
 }
 
-pub(crate) fn shuffle<T>(items: &mut [T], dice: &mut Dice) {
+pub(crate) fn shuffle<T>(items: &mut [T], dice: &mut Random) {
     for last in (1..items.len()).rev() {
-        items.swap(last, dice.below(last + 1));
+        items.swap(last, dice.index(last + 1));
     }
 }
 
-fn wild_pool(dice: &mut Dice) -> History<PoolInput, PoolOutput> {
-    let values = 1 + dice.below(4);
+fn wild_pool(dice: &mut Random) -> History<PoolInput, PoolOutput> {
+    let values = 1 + dice.index(4);
     let mut operations = Vec::new();
     for value in 1..=values as i64 {
-        let heard = (dice.below(12) > 0).then_some(PoolOutput::Done);
+        let heard = (dice.index(12) > 0).then_some(PoolOutput::Done);
         operations.push((PoolInput::put(value), heard));
-        if dice.below(5) > 0 {
+        if dice.index(5) > 0 {
             let taken = PoolOutput::Taken(value.into());
             operations.push((PoolInput::take(), Some(taken)));
         }
     }
-    for _ in 0..dice.below(3) {
+    for _ in 0..dice.index(3) {
         operations.push((PoolInput::take(), Some(PoolOutput::Empty)));
     }
     // Half of the time puts come mostly before takes.
-    for _ in 0..dice.below(2) * 4 {
-        let (one, other) = (dice.below(operations.len()), dice.below(operations.len()));
+    for _ in 0..dice.index(2) * 4 {
+        let (one, other) = (dice.index(operations.len()), dice.index(operations.len()));
         operations.swap(one, other);
     }
-    if dice.below(2) == 0 {
+    if dice.index(2) == 0 {
         shuffle(&mut operations, dice);
     }
     wild(operations, dice)
 }
 
-fn wild_register(dice: &mut Dice) -> History<RegisterInput, RegisterOutput> {
-    let values = 1 + dice.below(3);
+fn wild_register(dice: &mut Random) -> History<RegisterInput, RegisterOutput> {
+    let values = 1 + dice.index(3);
     let mut operations = Vec::new();
     for value in 0..=values as i64 {
         let read = match value {
@@ -179,32 +164,32 @@ fn wild_register(dice: &mut Dice) -> History<RegisterInput, RegisterOutput> {
             _ => value.into(),
         };
         if value > 0 {
-            let heard = (dice.below(8) > 0).then_some(RegisterOutput::Done);
+            let heard = (dice.index(8) > 0).then_some(RegisterOutput::Done);
             operations.push((RegisterInput::write(value), heard));
         }
-        for _ in 0..dice.below(3) {
+        for _ in 0..dice.index(3) {
             let seen = RegisterOutput::Value(read.clone());
             operations.push((RegisterInput::read(), Some(seen)));
         }
     }
-    let swaps = dice.below(6);
+    let swaps = dice.index(6);
     for _ in 0..swaps {
-        let (one, other) = (dice.below(operations.len()), dice.below(operations.len()));
+        let (one, other) = (dice.index(operations.len()), dice.index(operations.len()));
         operations.swap(one, other);
     }
     wild(operations, dice)
 }
 
-fn wild_set(dice: &mut Dice) -> History<SetInput, SetOutput> {
+fn wild_set(dice: &mut Random) -> History<SetInput, SetOutput> {
     let mut operations = Vec::new();
-    for value in 1..=1 + dice.below(2) as i64 {
-        if dice.below(8) > 0 {
+    for value in 1..=1 + dice.index(2) as i64 {
+        if dice.index(8) > 0 {
             let heard = [Some(SetOutput::Done), Some(SetOutput::Truth(true)), None];
-            operations.push((SetInput::add(value), heard[dice.below(3)].clone()));
+            operations.push((SetInput::add(value), heard[dice.index(3)].clone()));
         }
-        for _ in 0..dice.below(5) {
-            let truth = Some(SetOutput::Truth(dice.below(2) == 0));
-            operations.push(match dice.below(6) {
+        for _ in 0..dice.index(5) {
+            let truth = Some(SetOutput::Truth(dice.index(2) == 0));
+            operations.push(match dice.index(6) {
                 0 => (SetInput::remove(value), truth),
                 1 => (SetInput::remove(value), Some(SetOutput::Done)),
                 2 => (SetInput::remove(value), None),
@@ -213,20 +198,20 @@ fn wild_set(dice: &mut Dice) -> History<SetInput, SetOutput> {
             });
         }
     }
-    if operations.is_empty() || dice.below(2) == 0 {
+    if operations.is_empty() || dice.index(2) == 0 {
         shuffle(&mut operations, dice);
     }
     wild(operations, dice)
 }
 
-fn settings(round: u64, dice: &mut Dice) -> generate::Settings {
+fn settings(round: u64, dice: &mut Random) -> generate::Settings {
     generate::Settings {
         seed: round,
-        operations: 1 + dice.below(10),
-        clients: 1 + dice.below(4),
-        unknown_per_mille: [0, 0, 200][dice.below(3)],
-        repeated_per_mille: [0, 0, 0, 100][dice.below(4)],
-        faults: dice.below(3),
+        operations: 1 + dice.index(10),
+        clients: 1 + dice.index(4),
+        unknown_per_mille: [0, 0, 200][dice.index(3)],
+        repeated_per_mille: [0, 0, 0, 100][dice.index(4)],
+        faults: dice.index(3),
         faults_from: 0,
     }
 }
@@ -236,14 +221,14 @@ fn campaign<M>(
     model: &M,
     rounds: u64,
     generated: fn(&generate::Settings) -> History<M::Input, M::Output>,
-    wild: fn(&mut Dice) -> History<M::Input, M::Output>,
+    wild: fn(&mut Random) -> History<M::Input, M::Output>,
 ) -> Tally
 where
     M: Model<Key = Option<Value>>,
     M::Output: PartialEq,
 {
     let mut tally = Tally::default();
-    let mut dice = Dice::new(7);
+    let mut dice = Random::new(7);
     for round in 0..rounds {
         let mut history = match round % 2 {
             0 => generated(&settings(round, &mut dice)),

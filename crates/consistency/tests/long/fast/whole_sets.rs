@@ -4,25 +4,26 @@ use consistency::{
     Limits, ProcessId, Recorder, Set, SetInput, SetOutput, Value, Verdict, check_linearizable,
 };
 
-use super::agreement::{Dice, History, Tally, judge, shuffle, wild};
+use super::agreement::{History, Tally, judge, shuffle, wild};
+use testkit::Random;
 use transport::testing::times;
 
-fn wild_whole_set(dice: &mut Dice) -> History<SetInput, SetOutput> {
-    let values = 1 + dice.below(3) as i64;
+fn wild_whole_set(dice: &mut Random) -> History<SetInput, SetOutput> {
+    let values = 1 + dice.index(3) as i64;
     let mut operations = Vec::new();
     for value in 1..=values {
-        if dice.below(10) > 0 {
+        if dice.index(10) > 0 {
             let heard = [Some(SetOutput::Done), Some(SetOutput::Truth(true)), None];
-            operations.push((SetInput::add(value), heard[dice.below(3)].clone()));
+            operations.push((SetInput::add(value), heard[dice.index(3)].clone()));
         }
     }
-    for _ in 0..1 + dice.below(4) {
-        let seen = (1..=values).filter(|_| dice.below(2) == 0);
+    for _ in 0..1 + dice.index(4) {
+        let seen = (1..=values).filter(|_| dice.index(2) == 0);
         let seen: Vec<Value> = seen.map(Value::Int).collect();
-        let output = (dice.below(12) > 0).then_some(SetOutput::Values(seen));
+        let output = (dice.index(12) > 0).then_some(SetOutput::Values(seen));
         operations.push((SetInput::read(), output));
     }
-    if dice.below(2) == 0 {
+    if dice.index(2) == 0 {
         shuffle(&mut operations, dice);
     }
     wild(operations, dice)
@@ -30,7 +31,7 @@ fn wild_whole_set(dice: &mut Dice) -> History<SetInput, SetOutput> {
 
 #[test]
 fn whole_reads_agree_with_the_search() {
-    let (mut dice, mut tally) = (Dice::new(11), Tally::default());
+    let (mut dice, mut tally) = (Random::new(11), Tally::default());
     for _ in 0..times(30_000) {
         judge(&Set, &wild_whole_set(&mut dice), &mut tally);
     }

@@ -9,8 +9,9 @@ use consistency::{
 
 use super::{
     definition::{is_kept, is_witness, keep_only},
-    histories::{Random, Shape, built, random},
+    histories::{Shape, built, random},
 };
+use testkit::Random;
 use transport::testing::times;
 
 const LEVELS: [Consistency; 5] = [

@@ -6,8 +6,7 @@ use consistency::{
     Consistency, Judgement, Limits, Moment, ProcessId, UnknownReason, Value,
     transactions::{self, Builder, Ending, MicroOperation, Transactions},
 };
-
-use super::histories::Random;
+use testkit::Random;
 
 /// A strictly serializable history of lists: `count` transactions of four steps in 20 sessions, keys of 100 appends.
 fn appends(count: u64) -> Transactions {

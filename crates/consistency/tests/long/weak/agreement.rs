@@ -4,22 +4,8 @@ use consistency::transactions::{Ending, check, verify};
 use consistency::{Consistency, Judgement, Limits, UnknownReason};
 
 use super::definition::{Op, Txn, WEAK, history, holds};
+use testkit::Random;
 use transport::testing::times;
-
-pub(crate) struct Random(u64);
-
-impl Random {
-    pub(crate) fn new(seed: u64) -> Self {
-        Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
-    }
-
-    pub(crate) fn below(&mut self, bound: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 >> 11) % bound.max(1)
-    }
-}
 
 /// Up to five transactions; every value is written once. Reads see what a simulated store held now or a little earlier,
 /// or, sometimes, anything.

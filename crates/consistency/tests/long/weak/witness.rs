@@ -3,8 +3,9 @@
 use consistency::transactions::{Ending, check, verify};
 use consistency::{Consistency, Error, Judgement, Limits, OperationId};
 
-use super::agreement::{Random, random};
+use super::agreement::random;
 use super::definition::{WEAK, explains, history, txns};
+use testkit::Random;
 use transport::testing::times;
 
 const ALL: [Consistency; 7] = [

@@ -1,20 +1,18 @@
 //! A `redis-server` process that the test starts, queries and stops.
 
-use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::io::Write;
+use std::process::{Command, Stdio};
 
 use redis_machine::VALUE_BYTES_MAX;
+use testkit::process::{Process, reserve_port, wait_for};
+use testkit::resp::{Client, encode};
 
 use super::grammar::Call;
 use super::reply::Value;
 
-const PATIENCE: Duration = Duration::from_secs(30);
-
 pub(super) struct Real {
-    process: Child,
-    stream: TcpStream,
+    process: Process,
+    client: Client,
     _folder: tempfile::TempDir,
 }
 
@@ -31,32 +29,27 @@ impl Real {
             println!("redis-server absent: {why}, so no reply was compared with a real one");
             return None;
         }
+
         // `PORT=21000` says where the ports begin.
-        let port = std::env::var("PORT").ok().and_then(|port| port.parse().ok());
-        let port: u16 = port.unwrap_or(22_000);
-        let first = std::process::id() as u16 % 900;
-        let is_free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
-        // Another process may take a free port first.
-        for port in (port + first..port + 1_000).filter(is_free) {
-            let folder = tempfile::tempdir().unwrap();
-            let mut process = Command::new("redis-server")
-                .args(["--bind", "127.0.0.1", "--port", &port.to_string()])
-                .args(["--save", "", "--appendonly", "no", "--loglevel", "warning"])
-                .args(["--proto-max-bulk-len", &VALUE_BYTES_MAX.to_string()])
-                .current_dir(&folder)
-                .stdout(Stdio::null())
-                .spawn()
-                .unwrap();
-            if let Some(stream) = connect(port, &mut process) {
-                let mut real = Self { process, stream, _folder: folder };
-                // The store of somebody else must not be emptied.
-                let own = format!("process_id:{}\r\n", real.process.id());
-                if real.info().contains(&own) {
-                    return Some(real);
-                }
-            }
-        }
-        panic!("no free port");
+        let first = std::env::var("PORT").ok().and_then(|port| port.parse().ok());
+        let first: u16 = first.unwrap_or(30_000);
+        let port = reserve_port(&(first..first + 1_000).collect::<Vec<_>>(), &[0]);
+
+        let folder = tempfile::tempdir().unwrap();
+        let mut command = Command::new("redis-server");
+        command
+            .args(["--bind", "127.0.0.1", "--port", &port.to_string()])
+            .args(["--save", "", "--appendonly", "no", "--loglevel", "warning"])
+            .args(["--proto-max-bulk-len", &VALUE_BYTES_MAX.to_string()])
+            .current_dir(&folder);
+        let process = Process::start(&mut command, &folder.path().join("log"));
+        let client = wait_for("redis-server to listen", || Client::connect(port));
+        let mut real = Self { process, client, _folder: folder };
+
+        // The store of somebody else must not be emptied.
+        let own = format!("process_id:{}\r\n", real.process.id());
+        assert!(real.info().contains(&own), "another server has taken port {port}");
+        Some(real)
     }
 
     pub(super) fn version(&mut self) -> String {
@@ -91,43 +84,11 @@ impl Real {
     pub(super) fn ask(&mut self, calls: &[&Call]) -> Vec<Value> {
         let mut request = Vec::new();
         for call in calls {
-            request.extend(format!("*{}\r\n", call.len()).into_bytes());
-            for word in *call {
-                request.extend(format!("${}\r\n", word.len()).into_bytes());
-                request.extend([word, &b"\r\n"[..]].concat());
-            }
+            encode(call, &mut request);
         }
-        self.stream.write_all(&request).unwrap();
-        let (mut input, mut replies, mut part) = (Vec::new(), Vec::new(), vec![0; 1 << 16]);
-        while replies.len() < calls.len() {
-            let len = self.stream.read(&mut part).unwrap();
-            assert!(len > 0, "redis-server closed the connection");
-            input.extend_from_slice(&part[..len]);
-            let mut rest = &input[..];
-            replies.extend(std::iter::from_fn(|| Value::read(&mut rest)));
-            input = rest.to_vec();
-        }
-        replies
-    }
-}
+        self.client.0.get_mut().write_all(&request).unwrap();
 
-impl Drop for Real {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        let receive = |_| self.client.receive().expect("a reply of redis-server").into();
+        calls.iter().map(receive).collect()
     }
-}
-
-/// A connection to the process; `None`: it has ended.
-fn connect(port: u16, process: &mut Child) -> Option<TcpStream> {
-    let begin = Instant::now();
-    while process.try_wait().unwrap().is_none() {
-        if let Ok(stream) = TcpStream::connect(("127.0.0.1", port)) {
-            stream.set_read_timeout(Some(PATIENCE)).unwrap();
-            return Some(stream);
-        }
-        assert!(begin.elapsed() < PATIENCE, "redis-server does not listen");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    None
 }

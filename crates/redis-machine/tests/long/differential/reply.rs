@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use testkit::resp::{Body, Frame};
+
 /// When a reply agrees with the one of `redis-server`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Compare {
@@ -33,35 +35,28 @@ pub(super) struct Value {
     pub(super) parts: Vec<Self>,
 }
 
+impl From<Frame> for Value {
+    fn from(frame: Frame) -> Self {
+        let kind = if frame.is_nil() { '_' } else { frame.kind };
+        let (text, parts) = match frame.body {
+            Body::None => (frame.header, Vec::new()),
+            Body::Bytes(bytes) => (bytes, Vec::new()),
+            Body::Frames(frames) => (Vec::new(), frames.into_iter().map(Self::from).collect()),
+        };
+
+        // A large sorted set of Redis keeps the sign of zero, and a small one loses it.
+        let text = if text == b"-0" { b"0".to_vec() } else { text };
+        Self { kind, text, parts }
+    }
+}
+
 impl Value {
     /// The next reply; `None`: it is not whole.
     pub(super) fn read(input: &mut &[u8]) -> Option<Self> {
-        let end = input.windows(2).position(|pair| pair == b"\r\n")?;
-        let (line, mut rest) = (&input[..end], &input[end + 2..]);
-        let (kind, text) = (char::from(*line.first()?), &line[1..]);
-        let len = || std::str::from_utf8(text).unwrap().parse::<usize>().ok();
-        let mut value = Self { kind, text: text.to_vec(), parts: Vec::new() };
-        match (kind, len()) {
-            ('$' | '=', Some(len)) => {
-                value.text = rest.get(..len)?.to_vec();
-                rest = rest.get(len + 2..)?;
-            }
-            ('*' | '~' | '%' | '>', Some(len)) => {
-                value.text.clear();
-                for _ in 0..if kind == '%' { 2 * len } else { len } {
-                    value.parts.push(Self::read(&mut rest)?);
-                }
-            }
-            // Absence.
-            ('$' | '*', None) => value.kind = '_',
-            _ => {}
-        }
-        // A large sorted set of Redis keeps the sign of zero, and a small one loses it.
-        if value.text == b"-0" {
-            value.text = b"0".to_vec();
-        }
+        let mut rest = *input;
+        let frame = Frame::read(&mut rest).ok()?;
         *input = rest;
-        Some(value)
+        Some(frame.into())
     }
 
     pub(super) fn agrees(&self, real: &Self, compare: Compare) -> bool {

@@ -60,12 +60,12 @@ fn no_key_is_dropped_while_a_member_has_not_seen_the_deletion() {
 fn a_write_that_was_under_way_since_before_the_purge_brings_nothing_back() {
     let mut world = world(2);
     let written = world.put(0, "fruit", "pear", &empty());
-    let late: Vec<_> = mem::take(&mut world.network).into_iter().collect();
+    let late: Vec<_> = mem::take(&mut world.in_flight).into_iter().collect();
     assert_eq!(late.len(), 1);
     world.run_until(World::converged);
     world.delete(0, "fruit", written.context());
     world.run_until(|world| len(world) == 0);
-    world.network.extend(late);
+    world.in_flight.extend(late);
     world.run_for(Duration::from_secs(1));
     assert_eq!(world.shown(1, "fruit"), [""; 0]);
     assert_eq!(world.store(1).messages_outdated(), 1);

@@ -131,7 +131,7 @@ fn a_late_message_after_the_delete_does_not_resurrect() {
     let mut world = World::new(2, 1);
     let seen = world.put(0, "fruit", "apple", &empty());
     // The write is on its way for a long time, and the delete overtakes it.
-    let late: Vec<_> = std::mem::take(&mut world.network).into_values().collect();
+    let late: Vec<_> = std::mem::take(&mut world.in_flight).into_values().collect();
     assert_eq!(late.len(), 1);
     world.delete(0, "fruit", seen.context());
     world.run_until(World::converged);

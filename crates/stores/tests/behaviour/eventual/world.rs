@@ -1,4 +1,4 @@
-//! The test cluster: a [`Cluster`] with delayed, lost and duplicated messages, and slow disks.
+//! The test cluster: clients and invariants on a faulty [`Network`].
 //!
 //! After every step it checks the store's invariants, and that no request completes twice. After
 //! every crash it checks that acknowledged writes are durable.
@@ -15,8 +15,9 @@ use stores::eventual::{
     CausalContext, Config, Event, EventualStore, KeyVersions, Message, Record, Refusal, Request,
     Versions,
 };
-use transport::cluster::{Cluster, ClusterError, Monitor, Node, Nodes};
-use transport::{Choose, Ends, Envelope, Input, NodeId, Recover, RequestId, Seeded, Time};
+use testkit::network::Network;
+use transport::cluster::{Cluster, Monitor, Node, Nodes};
+use transport::{Ends, Envelope, Input, NodeId, Recover, RequestId};
 
 /// The clients, the invariants, and what was sent.
 #[derive(Default)]
@@ -92,32 +93,21 @@ impl Monitor<EventualStore> for Watch {
 }
 
 pub(crate) struct World {
-    cluster: Cluster<EventualStore, Watch>,
-    /// The messages in flight, by arrival and number.
-    pub(crate) network: BTreeMap<(Time, u64), Envelope<Message>>,
-    messages_sent: u64,
-    /// When the syncs in flight end.
-    syncs: BTreeMap<NodeId, Time>,
+    network: Network<EventualStore, Watch>,
     requests: u64,
-    pub(crate) random: Seeded,
-    pub(crate) delay_max_ns: u64,
-    pub(crate) loss_per_mille: u64,
-    pub(crate) repeat_per_mille: u64,
-    /// Disks sync this long after a write; `None`: they hang.
-    pub(crate) sync_after: Option<Duration>,
 }
 
 impl Deref for World {
-    type Target = Cluster<EventualStore, Watch>;
+    type Target = Network<EventualStore, Watch>;
 
     fn deref(&self) -> &Self::Target {
-        &self.cluster
+        &self.network
     }
 }
 
 impl DerefMut for World {
     fn deref_mut(&mut self) -> &mut Self::Target {
-        &mut self.cluster
+        &mut self.network
     }
 }
 
@@ -161,36 +151,12 @@ impl World {
     /// Nodes numbered from 0, all started, with this change to their configurations.
     pub(crate) fn with(count: u32, seed: u64, change: impl Fn(Config) -> Config) -> Self {
         let cluster = Cluster::new((0..count).map(NodeId), |id| change(config(id.0, count)));
-        let mut cluster = cluster.with_seed(seed).with_monitor(Watch::default());
-        cluster.sync_at_once(false);
-        let mut world = Self {
-            cluster,
-            network: BTreeMap::new(),
-            messages_sent: 0,
-            syncs: BTreeMap::new(),
-            requests: 0,
-            random: Seeded::new(seed),
-            delay_max_ns: 2_000_000,
-            loss_per_mille: 0,
-            repeat_per_mille: 0,
-            sync_after: Some(Duration::from_micros(100)),
-        };
-        for id in world.ids() {
-            world.restart(id);
-        }
-        world
-    }
-
-    pub(crate) fn ids(&self) -> Vec<NodeId> {
-        self.nodes().keys().copied().collect()
+        let network = Network::start(cluster.with_monitor(Watch::default()), seed);
+        Self { network, requests: 0 }
     }
 
     pub(crate) fn store(&self, id: u32) -> &EventualStore {
         self.process(NodeId(id)).unwrap()
-    }
-
-    pub(crate) fn is_up(&self, id: NodeId) -> bool {
-        self.process(id).is_some()
     }
 
     pub(crate) fn disk_len(&self, id: u32) -> usize {
@@ -219,55 +185,6 @@ impl World {
 
     pub(crate) fn converged(&self) -> bool {
         converged(self.nodes().values().filter_map(Node::process)).is_ok()
-    }
-
-    /// Does something to the cluster. What is sent gets its delay, and what is written its sync.
-    fn act(
-        &mut self,
-        verb: impl FnOnce(&mut Cluster<EventualStore, Watch>) -> Result<(), ClusterError>,
-    ) {
-        verb(&mut self.cluster).unwrap();
-        for envelope in mem::take(&mut self.cluster.wire) {
-            for _ in 0..=u64::from(self.happens(self.repeat_per_mille)) {
-                if !self.happens(self.loss_per_mille) {
-                    let delay = 1 + self.random.choose(self.delay_max_ns);
-                    self.messages_sent += 1;
-                    let place = (self.now().plus_nanos(delay), self.messages_sent);
-                    self.network.insert(place, envelope.clone());
-                }
-            }
-        }
-        let Some(after) = self.sync_after else {
-            return;
-        };
-        for (&id, node) in self.cluster.nodes() {
-            if node.disk().unsynced() > 0 {
-                let end = self.cluster.now() + after;
-                self.syncs.entry(id).or_insert(end);
-            }
-        }
-    }
-
-    pub(crate) fn happens(&mut self, per_mille: u64) -> bool {
-        self.random.choose(1_000) < per_mille
-    }
-
-    pub(crate) fn restart(&mut self, id: NodeId) {
-        self.act(|cluster| cluster.restart(id));
-    }
-
-    /// The process dies. The disk keeps what is durable and some first part of the rest.
-    pub(crate) fn crash(&mut self, id: NodeId) {
-        let unsynced = self.nodes()[&id].disk().unsynced() as u64;
-        let kept = self.random.choose(unsynced + 1) as usize;
-        self.syncs.remove(&id);
-        self.act(|cluster| cluster.crash(id, kept));
-    }
-
-    /// Makes what was written durable, and lets go of what waited for it.
-    pub(crate) fn sync(&mut self, id: NodeId) {
-        self.syncs.remove(&id);
-        self.act(|cluster| cluster.sync(id));
     }
 
     pub(crate) fn step(&mut self, id: NodeId, input: Input<EventualStore>) {
@@ -327,10 +244,6 @@ impl World {
         }
     }
 
-    pub(crate) fn run_for(&mut self, duration: Duration) {
-        self.run_while(duration, |_| true);
-    }
-
     pub(crate) fn run_until(&mut self, holds: impl Fn(&Self) -> bool) {
         self.run_while(Duration::from_secs(60), |world| !holds(world));
         assert!(holds(self), "not within a minute");
@@ -339,52 +252,8 @@ impl World {
     /// Runs while the condition holds, for at most `duration`.
     pub(crate) fn run_while(&mut self, duration: Duration, condition: impl Fn(&Self) -> bool) {
         let end = self.now() + duration;
-        while condition(self) {
-            let Some((at, turn)) = self.next_turn().filter(|&(at, _)| at <= end) else {
-                self.advance_to(end);
-                break;
-            };
-            self.advance_to(at);
-            self.take_turn(turn);
-        }
+        while condition(self) && self.execute_next(end) {}
     }
-
-    fn advance_to(&mut self, time: Time) {
-        let duration = time.since(self.now());
-        self.advance(duration);
-    }
-
-    /// Messages and disks go before wake-ups of the same time.
-    fn next_turn(&self) -> Option<(Time, Turn)> {
-        let message = self.network.keys().next();
-        let message = message.map(|&(at, _)| (at, Turn::Message));
-        let syncs = self.syncs.iter().map(|(&id, &at)| (at, Turn::Sync(id)));
-        let wakes = self.nodes().iter().filter_map(|(&id, node)| {
-            let deadline = node.deadline()?;
-            Some((deadline.max(self.now()), Turn::Wake(id)))
-        });
-        let turns = message.into_iter().chain(syncs).chain(wakes);
-        turns.min_by_key(|&(at, _)| at)
-    }
-
-    fn take_turn(&mut self, turn: Turn) {
-        match turn {
-            Turn::Message => {
-                let (_, envelope) = self.network.pop_first().unwrap();
-                self.wire.push_back(envelope);
-                self.act(|cluster| cluster.deliver(0));
-            }
-            Turn::Sync(id) => self.sync(id),
-            Turn::Wake(id) => self.act(|cluster| cluster.wake(id)),
-        }
-    }
-}
-
-#[derive(Clone, Copy)]
-enum Turn {
-    Message,
-    Sync(NodeId),
-    Wake(NodeId),
 }
 
 fn done(event: Event) -> Versions {

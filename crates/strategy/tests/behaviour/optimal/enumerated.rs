@@ -6,7 +6,7 @@ use strategy::{
     Costs, Limits, Objective, Program, Question, ReadFractions, Strategy, StrategyError, optimize,
 };
 
-/// A small generator of our own: the same numbers in every build.
+/// A generator of its own, because the regression tests name its seeds.
 pub(crate) struct Dice(u64);
 
 impl Dice {

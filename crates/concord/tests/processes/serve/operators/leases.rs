@@ -87,7 +87,7 @@ impl Leases {
     fn ask(&self, turn: u16, words: &[&str]) -> Option<String> {
         let port = self.port + turn % PLACES as u16;
         match Client::connect(port) {
-            Some(mut client) => client.ask(words).map(|mut reply| reply.swap_remove(0)),
+            Some(mut client) => client.call_lines(words).map(|mut reply| reply.swap_remove(0)),
             None => {
                 std::thread::sleep(PAUSE);
                 Some("-CLUSTERDOWN no connection".into())

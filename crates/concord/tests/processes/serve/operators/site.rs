@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use super::super::{CONCORD, Client, free_ports, signal};
+use super::super::{Client, SERVER, free_ports, signal};
 
 /// So many machines there are. The place of one says its port.
 pub(super) const PLACES: usize = 5;
@@ -81,7 +81,7 @@ impl Site {
     /// Whether a client gets a write acknowledged there.
     pub(super) fn takes_writes(&self, place: usize) -> bool {
         let client = Client::connect(self.port_of(place));
-        let reply = client.and_then(|mut client| client.ask(&["SET", "probe", "1"]));
+        let reply = client.and_then(|mut client| client.call_lines(&["SET", "probe", "1"]));
         reply.is_some_and(|reply| reply[0] == "+OK")
     }
 }
@@ -117,7 +117,7 @@ impl Node {
     pub(super) fn start(&mut self) {
         assert!(self.process.is_none(), "node {} runs", self.number);
         let log = File::create(&self.log).expect("a log");
-        let mut command = Command::new(CONCORD);
+        let mut command = Command::new(SERVER);
         command.arg("serve").args(&self.options).arg("--data").arg(&self.data);
         // A log is replaced often.
         command.args(["--snapshot-entries", "100"]);

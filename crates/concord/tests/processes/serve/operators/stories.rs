@@ -395,7 +395,7 @@ impl Operator {
         // More than the log has room for.
         for _ in 0..40 {
             self.until("the others take large writes", |_| {
-                let reply = Client::connect(port)?.ask(&["SET", "bulk", &value])?;
+                let reply = Client::connect(port)?.call_lines(&["SET", "bulk", &value])?;
                 (reply[0] == "+OK").then_some(())
             });
         }

@@ -1,0 +1,12 @@
+#![doc = include_str!("../README.md")]
+
+pub mod fixture;
+
+pub mod network;
+
+pub mod process;
+
+mod random;
+pub use random::Random;
+
+pub mod resp;
