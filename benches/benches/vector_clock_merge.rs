@@ -1,4 +1,4 @@
-//! Criterion benchmark of vector clock merges: `cargo bench -p benches --bench vector_clock_merge`.
+//! Criterion benchmark of vector clock merges: `cargo bench`.
 //!
 //! It uses the same implementations, batches and result checks as `cargo xtask bench merge`, and
 //! ends with that command's table. Criterion measures the implementations sequentially in

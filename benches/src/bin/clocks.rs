@@ -68,7 +68,7 @@ fn run(options: Options, svg: Option<&Path>, targets: bool) -> Result<(), Error>
     let plot = svg.map(Plot::open).transpose()?;
     page.prose(METHOD)?;
     page.prose(&machine(&kernel, speed))?;
-    if cfg!(not(all(feature = "peers", feature = "minerva"))) {
+    if cfg!(not(all(feature = "peers", minerva))) {
         page.prose(
             "\nPEERS ARE MISSING IN THIS BUILD (minerva, treeclocks, uhlc): `cargo xtask bench clocks` \
              builds them all.",

@@ -102,7 +102,7 @@ pub fn contenders(n: usize, pair: Pair) -> Vec<Contender> {
             order,
         ),
         memcpy(&pairs),
-        #[cfg(feature = "minerva")]
+        #[cfg(minerva)]
         of(
             merge::MINERVA,
             &pairs,

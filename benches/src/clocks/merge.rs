@@ -94,7 +94,7 @@ pub(super) fn maps(chain: &Chain, ids: &[usize]) -> Vec<Contender> {
         crdts_by_value(chain, ids),
         crdts_by_reference(chain, ids),
         vclock(chain, ids),
-        #[cfg(feature = "minerva")]
+        #[cfg(minerva)]
         minerva(chain, ids),
     ]
 }
@@ -258,7 +258,7 @@ fn vclock(chain: &Chain, ids: &[usize]) -> Contender {
 }
 
 /// The clock of `minerva` with these counters.
-#[cfg(feature = "minerva")]
+#[cfg(minerva)]
 pub(super) fn minerva_clock(
     counters: impl Iterator<Item = (usize, u64)>,
 ) -> minerva::metis::VersionVector {
@@ -269,7 +269,7 @@ pub(super) fn minerva_clock(
     clock
 }
 
-#[cfg(feature = "minerva")]
+#[cfg(minerva)]
 fn minerva(chain: &Chain, ids: &[usize]) -> Contender {
     State::of(chain, |counters| minerva_clock(entries(ids, counters))).contender(
         MINERVA,

@@ -141,7 +141,7 @@ pub fn fresh(meetings: &[Meeting]) -> Vec<Contender> {
                 map.into_iter().collect()
             },
         ),
-        #[cfg(feature = "minerva")]
+        #[cfg(minerva)]
         fresh_of(
             merge::MINERVA,
             meetings,
