@@ -2,6 +2,7 @@
 //! libraries that they compare against.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::process::Command;
 
 use crate::workspace::{Target, Workspace};
@@ -76,12 +77,12 @@ pub(crate) fn run(args: &Args) -> Answer {
             command.env(MADSIM_PROGRAM, build_madsim(&workspace, &half)?);
         }
         if matches!(name, "serve" | "state") {
-            let server = build(&workspace, &["--package=concord"], "concord")?;
+            let server = build(&workspace, &["--bin=concord"], "concord")?;
             command.env(SERVER_PROGRAM, server);
         }
         if name == "state" {
-            let store =
-                build(&workspace, &["--package=service", "--example=store"], "examples/store")?;
+            let selection = ["--package=service-examples", "--example=store"];
+            let store = build(&workspace, &selection, "examples/store")?;
             command.env(STORE_PROGRAM, store);
         }
         succeeded &= shell::show(command)?;
@@ -103,7 +104,10 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
         "merge" => &mut command,
         "crdt" => command.args(["--features", "crdt"]),
         // One of its peers states a newer compiler than it needs.
-        "clocks" => command.args(["--features", "peers,minerva", "--ignore-rust-version"]),
+        "clocks" => {
+            enable_peer(workspace, &mut command, "minerva");
+            command.args(["--features", "peers", "--ignore-rust-version"])
+        }
         "raft" => command.args(["--features", "consensus"]),
         // Its one peer builds without the others.
         "cap-model" => command.args(["--features", "quoracle"]),
@@ -122,23 +126,27 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
 }
 
 /// Builds a program with the release profile that users run, and returns its path.
-fn build(
-    workspace: &Workspace,
-    selection: &[&str],
-    program: &str,
-) -> Result<std::path::PathBuf, String> {
+fn build(workspace: &Workspace, selection: &[&str], program: &str) -> Result<PathBuf, String> {
     if !shell::show(workspace.cargo(&[&["build", "--release"], selection].concat()))? {
         return Err(format!("{program} does not build"));
     }
     Ok(workspace.program("release", program))
 }
 
-fn build_madsim(workspace: &Workspace, name: &str) -> Result<std::path::PathBuf, String> {
-    let target = workspace.scratch().join("madsim");
-    let mut command = workspace.cargo(&["build", "--profile", "measured", "--package", "benches"]);
-    command.args(["--features", "suite", "--bin", name]).arg("--target-dir").arg(&target);
+/// Sets the cfg flag of a peer. The flag changes every crate of the build, so that gets its own
+/// target directory, which is returned.
+fn enable_peer(workspace: &Workspace, command: &mut Command, peer: &str) -> PathBuf {
+    let target = workspace.scratch().join(peer);
     let flags = std::env::var("RUSTFLAGS").unwrap_or_default();
-    command.env("RUSTFLAGS", format!("{flags} --cfg madsim").trim());
+    command.env("RUSTFLAGS", format!("{flags} --cfg {peer}").trim());
+    command.arg("--target-dir").arg(&target);
+    target
+}
+
+fn build_madsim(workspace: &Workspace, name: &str) -> Result<PathBuf, String> {
+    let mut command = workspace.cargo(&["build", "--profile", "measured", "--package", "benches"]);
+    command.args(["--features", "suite", "--bin", name]);
+    let target = enable_peer(workspace, &mut command, "madsim");
     if !shell::show(command)? {
         return Err(format!("{name} does not build"));
     }

@@ -55,17 +55,17 @@ pub(crate) enum Profile {
 
 /// Builds `concord`.
 pub(crate) fn build(workspace: &Workspace, profile: Profile) -> Result<Program, String> {
-    let mut command = workspace.cargo(&["build", "--quiet", "--bin", "concord"]);
-    let folder = match profile {
-        // Use the same flags as the tests, to reuse their build.
+    let (command, folder) = match profile {
+        // Cargo builds the binary for the tests of its package. `cargo build` would resolve other
+        // features, because it ignores dev-dependencies, and so compile every crate again.
         Profile::Debug => {
-            command.args(workspace.everything());
-            "debug"
+            let mut command = workspace.cargo(&["test", "--quiet", "--no-run", "--test=behaviour"]);
+            command.args(workspace.selection());
+            (command, "debug")
         }
-        // Use the same flags as the README's first command.
+        // The selection of the README's first command.
         Profile::Release => {
-            command.args(["--package", "concord", "--release"]);
-            "release"
+            (workspace.cargo(&["build", "--quiet", "--release", "--bin=concord"]), "release")
         }
     };
     shell::check(command)?;

@@ -1,7 +1,7 @@
 //! `cargo xtask ci`: the read-only CI steps, their scheduling, and the summary.
 //!
-//! The default steps are for every change, and take minutes once `concord` is built. `--all` adds
-//! other build configurations and the long tests.
+//! The default steps are for every change, and need only the build of `cargo test`. `--all` adds
+//! the release builds, other configurations and the long tests. `--package` checks one crate.
 //!
 //! A failing step does not stop the others, so one run shows every failure. A missing tool is
 //! reported with its step and again in the summary. A step that times out is killed and fails with
@@ -14,13 +14,16 @@
 pub(crate) mod alone;
 mod campaigns;
 mod cargo;
+mod defaults;
 mod examples;
 mod layers;
 mod no_std;
+mod processes;
 mod stop;
 mod tidy;
 
 pub(crate) use cargo::{PROGRAMS, ignored_tests};
+pub(crate) use processes::Shipped;
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
@@ -29,11 +32,12 @@ use std::{process, thread};
 use crate::findings::Findings;
 use crate::table::{Table, seconds};
 use crate::workspace::Workspace;
-use crate::{Answer, dist, mutants};
+use crate::{Answer, compat, dist, mutants};
 
 /// `cargo xtask ci`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Example: cargo xtask ci --only format,clippy,tests")]
+#[command(after_help = "Examples: cargo xtask ci --package clocks
+          cargo xtask ci --only format,clippy,tests")]
 pub(crate) struct Args {
     /// Run the long tests and all other builds too.
     #[arg(long, conflicts_with_all = ["rest", "only"])]
@@ -44,6 +48,9 @@ pub(crate) struct Args {
     /// Run only these steps, in their usual order.
     #[arg(long, value_delimiter = ',', value_name = "STEP")]
     only: Vec<String>,
+    /// Check only this crate: its format, lints, tests, doctests and examples.
+    #[arg(long, short, value_name = "NAME", conflicts_with_all = ["all", "rest"])]
+    package: Option<String>,
     /// Run N times as many seeds in the long tests.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     times: u32,
@@ -79,38 +86,42 @@ const fn step(name: &'static str, requires: &'static str, run: fn(&Workspace) ->
 /// Steps that run in parallel.
 type Group = &'static [Step];
 
+const FORMAT: Step = step("format", "rustfmt would change nothing", cargo::format);
+const CLIPPY: Step = step("clippy", "clippy has no warnings", cargo::clippy);
+const COMPILE: Step =
+    step("compile", "the ordinary tests compile, all features on", cargo::compile);
+const TESTS: Step = step("tests", "every ordinary test passes", cargo::tests);
+const DOCTESTS: Step = step("doctests", "every documented example runs", cargo::doctests);
+const EXAMPLES: Step = step("examples", "every example program runs", examples::step);
+
 /// What `cargo xtask ci` runs.
 const FIRST: &[Group] = &[
     &[
-        step("format", "rustfmt would change nothing", cargo::format),
+        FORMAT,
         step("floors", "each crate depends on lower layers only", layers::step),
+        step("defaults", "plain Cargo commands select all crates and features", defaults::step),
         step("tidy", "files follow the naming and text conventions", tidy::step),
         step("mutants-apply", "each mutant applies once, and its test exists", mutants::step),
     ],
-    &[
-        step("compile", "the ordinary tests compile, all features on", cargo::compile),
-        step("clippy", "clippy has no warnings", cargo::clippy),
-    ],
-    &[step("tests", "every ordinary test passes", cargo::tests)],
-    &[step("seeds", "every protocol holds in a short campaign", campaigns::short)],
+    &[COMPILE],
+    &[TESTS],
+    &[step("seeds", "every protocol holds in a short campaign", campaigns::short), CLIPPY],
 ];
 
 /// What `--all` adds.
 const REST: &[Group] = &[
     &[
-        step("docs", "the documentation builds, no warning", cargo::docs),
-        step("doctests", "every documented example runs", cargo::doctests),
-        step("examples", "every example program runs", examples::step),
-        step(
-            "clippy-rest",
-            "no warnings in long tests or without features",
-            cargo::clippy_of_the_rest,
-        ),
+        DOCTESTS,
+        EXAMPLES,
+        step("benches", "the tests of the benchmarks pass", cargo::benches),
         step("baseline", "clocks are right without vector instructions", cargo::baseline),
+        step("clippy-rest", "no warnings in other targets or features", cargo::clippy_of_the_rest),
+        step("docs", "the documentation builds, no warning", cargo::docs),
+        step("dist", "the archive for machines without Rust runs", dist::step),
     ],
     &[
         step("long-tests", "campaigns and exhaustive cases hold", cargo::long_tests),
-        step("processes", "real servers, clients and browsers work", cargo::processes),
+        step("processes", "real servers, clients and browsers work", processes::of_concord),
         step("picked-alone", "each crate builds standalone", alone::step),
         step("no-std", "the no_std crates compile without std", no_std::step),
     ],
@@ -120,8 +131,8 @@ const REST: &[Group] = &[
             "the main campaign passes, and matches the documented output",
             campaigns::step,
         ),
-        step("servers", "containers, host names and imports work", cargo::servers),
-        step("dist", "the archive for machines without Rust runs", dist::step),
+        step("servers", "containers, host names and imports work", processes::of_the_server),
+        step("compat", "the programs of the last release compile", compat::step),
         step(
             "determinism",
             "one seed, one hash: two processes, debug and release",
@@ -129,6 +140,9 @@ const REST: &[Group] = &[
         ),
     ],
 ];
+
+/// What `--package` runs.
+const PACKAGE: &[Group] = &[&[FORMAT, COMPILE], &[TESTS], &[DOCTESTS], &[EXAMPLES], &[CLIPPY]];
 
 pub(crate) fn run(args: &Args) -> Answer {
     if args.list {
@@ -138,7 +152,9 @@ pub(crate) fn run(args: &Args) -> Answer {
     let groups = chosen(args)?;
     let mut workspace = Workspace::load()?;
     workspace.times = args.times;
-    workspace.is_built_once = !args.incremental;
+    workspace.is_incremental = args.incremental;
+    workspace.focus = args.package.as_deref().map(|name| member(&workspace, name)).transpose()?;
+
     let limit = Duration::from_secs(60) * args.minutes_max.unwrap_or(MINUTES_MAX * args.times);
     let stop = || stop::descendants(process::id());
     let start = Instant::now();
@@ -149,6 +165,15 @@ pub(crate) fn run(args: &Args) -> Answer {
         results.extend(side_by_side(&group, &workspace, limit, &stop)?);
     }
     Ok(summary(&results, start.elapsed()))
+}
+
+/// Checks that the workspace has a package of this name.
+fn member(workspace: &Workspace, name: &str) -> Result<String, String> {
+    if workspace.package(name).is_none() {
+        let names: Vec<_> = workspace.packages.iter().map(|it| it.name.as_str()).collect();
+        return Err(format!("there is no package {name:?}: the packages are {}", names.join(", ")));
+    }
+    Ok(name.to_owned())
 }
 
 fn list() -> Table {
@@ -241,16 +266,25 @@ fn show(name: &str, elapsed: Duration, findings: &Findings) {
 
 /// The groups to run, with the steps of each.
 fn chosen(args: &Args) -> Result<Vec<Vec<&'static Step>>, String> {
-    let every = || FIRST.iter().chain(REST).copied().flatten();
-    if let Some(unknown) = args.only.iter().find(|name| every().all(|step| step.name != **name)) {
-        let names: Vec<_> = every().map(|step| step.name).collect();
+    let lists: &[&[Group]] = if args.package.is_some() {
+        &[PACKAGE]
+    } else if args.rest {
+        &[REST]
+    } else if args.all || !args.only.is_empty() {
+        &[FIRST, REST]
+    } else {
+        &[FIRST]
+    };
+    let groups = lists.concat();
+
+    let names: Vec<&str> = groups.iter().copied().flatten().map(|step| step.name).collect();
+    if let Some(unknown) = args.only.iter().find(|name| !names.contains(&name.as_str())) {
         return Err(format!("there is no step {unknown:?}: the steps are {}", names.join(", ")));
     }
+
     let is_chosen =
         |step: &&Step| args.only.is_empty() || args.only.iter().any(|name| name == step.name);
-    let first = FIRST.iter().filter(|_| !args.rest);
-    let rest = REST.iter().filter(|_| args.all || args.rest || !args.only.is_empty());
-    let groups = first.chain(rest).map(|group| group.iter().filter(is_chosen).collect());
+    let groups = groups.into_iter().map(|group| group.iter().filter(is_chosen).collect());
     Ok(groups.filter(|group: &Vec<_>| !group.is_empty()).collect())
 }
 
@@ -307,6 +341,30 @@ mod tests {
         assert!(first.contains(&"tests") && rest.contains(&"long-tests"));
         assert_eq!(names(&["--all"]).unwrap(), [first, rest].concat());
         assert!(names(&["--all", "--rest"]).is_err());
+    }
+
+    #[test]
+    fn one_package_gets_only_the_steps_that_can_check_it_alone() {
+        let steps = names(&["--package", "clocks"]).unwrap();
+        assert_eq!(steps, ["format", "compile", "tests", "doctests", "examples", "clippy"]);
+        assert_eq!(names(&["--package", "clocks", "--only", "tests"]).unwrap(), ["tests"]);
+        assert!(names(&["--package", "clocks", "--only", "dist"]).is_err());
+
+        let error = member(&Workspace::load().unwrap(), "clock").unwrap_err();
+        assert!(error.contains("\"clock\"") && error.contains("clocks"), "{error}");
+    }
+
+    #[test]
+    fn the_workflow_runs_every_step() {
+        let path = Workspace::load().unwrap().root.join(".github/workflows/ci.yml");
+        let workflow = crate::workspace::read(&path).unwrap();
+        assert!(workflow.contains("run: cargo xtask ci\n"));
+
+        let lists = workflow.lines().filter_map(|line| Some(line.split_once("--only ")?.1));
+        let listed: Vec<&str> = lists.flat_map(|list| list.split(',')).collect();
+        for step in names(&["--rest"]).unwrap() {
+            assert!(listed.contains(&step), "no job runs the step {step}");
+        }
     }
 
     #[test]

@@ -6,9 +6,12 @@
 
 mod amendments;
 mod earlier;
+mod examples;
 mod exceptions;
 mod programs;
 mod upgrades;
+
+pub(crate) use examples::step;
 
 use std::fs;
 use std::path::PathBuf;
@@ -25,6 +28,9 @@ use programs::Tree;
 /// The first release, from which on public items, flags and formats are stable.
 const PROMISED: &str = "5f63ea6";
 
+/// The newest release.
+const NEWEST: &str = "91fbe0d5";
+
 /// Puts the doctests of the earlier README into a module, so that they can be selected by name.
 const README_MODULE: &str =
     "#[cfg(doctest)]\nmod earlier_readme {\n    #![doc = include_str!(\"../README.md\")]\n}\n";
@@ -33,8 +39,8 @@ const README_MODULE: &str =
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example: cargo xtask compat --package quorum --package clocks")]
 pub(crate) struct Args {
-    /// The commit whose tests and README examples are run.
-    #[arg(default_value = PROMISED)]
+    /// The commit whose tests and README examples are run; by default the newest release.
+    #[arg(default_value = NEWEST)]
     revision: String,
     /// Test only this package. Can be repeated.
     #[arg(long, value_name = "NAME")]
@@ -66,7 +72,10 @@ pub(crate) fn run(args: &Args) -> Answer {
         } else {
             tree.run(member, &tree.root.join(member.folder(&earlier.root)))?
         };
-        let (open, idle) = settle(&outcome.breaks, &exceptions(&member.name));
+        // The newest release already has the changes that the exceptions describe.
+        let is_newest = earlier.commit.starts_with(NEWEST);
+        let accepted = if is_newest { Vec::new() } else { exceptions(&member.name) };
+        let (open, idle) = settle(&outcome.breaks, &accepted);
         for found in &open {
             println!("BROKEN {}: {}\n{}\n", member.name, found.place, found.evidence);
         }

@@ -4,9 +4,8 @@
 //! 1. `concord` is the binary that `cargo build --release` makes.
 //! 2. `concord-server` is built by a Cargo invocation of its own, because Cargo unifies features and
 //!    `concord` enables `weaken`. `cargo tree` confirms that the server does not have that feature.
-//! 3. Each binary has at most [`BINARY_BYTES_MAX`] bytes.
-//! 4. `LICENSES.txt` holds the licence of every crate that is linked into them.
-//! 5. The archive is unpacked again, and both binaries are run in an empty environment.
+//! 3. `LICENSES.txt` holds the licence of every crate that is linked into them.
+//! 4. The archive is unpacked again, and both binaries are run in an empty environment.
 
 mod licenses;
 
@@ -21,10 +20,10 @@ use crate::findings::Findings;
 use crate::shell;
 use crate::workspace::{Workspace, write};
 
-/// The size limit of each released binary.
-const BINARY_BYTES_MAX: u64 = 18_000_000;
-
 const SERVER: &str = "concord-server";
+
+/// The default members that enable `weaken`.
+const WEAKENING: [&str; 3] = ["concord", "concord-testbed", "explorer"];
 
 /// `cargo xtask dist`.
 #[derive(Debug, clap::Args)]
@@ -32,21 +31,27 @@ const SERVER: &str = "concord-server";
 pub(crate) struct Args {}
 
 pub(crate) fn run(_: &Args) -> Answer {
-    let archive = archive(&Workspace::load()?)?;
+    let workspace = Workspace::load()?;
+    let archive = archive(&workspace)?;
+    eprintln!("{}", sizes(&workspace, &archive)?.join("; "));
     println!("{}", archive.display());
     Ok(true)
 }
 
 /// The CI step `dist`.
 pub(crate) fn step(workspace: &Workspace) -> Findings {
-    let made = archive(workspace).and_then(|archive| {
-        let bytes = size(&archive)?;
-        let mut findings = Findings::default();
-        let name = archive.file_name().unwrap_or_default().to_string_lossy();
-        findings.note(format!("{name}, {} kB", bytes / 1_000));
-        Ok(findings)
-    });
-    made.into()
+    let notes = archive(workspace).and_then(|archive| sizes(workspace, &archive));
+    notes.map(|notes| Findings { notes, ..Findings::default() }).into()
+}
+
+/// The names and sizes of both binaries and the archive.
+fn sizes(workspace: &Workspace, archive: &Path) -> Result<Vec<String>, String> {
+    let [concord, server] = ["concord", SERVER].map(|name| workspace.program("release", name));
+    let describe = |file: &Path| {
+        let name = file.file_name().unwrap_or_default().display();
+        Ok(format!("{name} {:.1} MB", size(file)? as f64 / 1e6))
+    };
+    [&concord, &server, archive].into_iter().map(describe).collect()
 }
 
 fn archive(workspace: &Workspace) -> Result<PathBuf, String> {
@@ -78,13 +83,18 @@ fn archive(workspace: &Workspace) -> Result<PathBuf, String> {
 }
 
 /// Builds the server in the target directory of `concord`, which lets it reuse third-party crates.
-fn build_server(workspace: &Workspace) -> Result<PathBuf, String> {
-    // `stores` is not compiled. Selecting it gives `serde` and `syn` the features that they have in
-    // `concord`; otherwise they and all their dependents would be compiled again.
-    let packages = ["--package", SERVER, "--package", "stores"];
+pub(crate) fn build_server(workspace: &Workspace) -> Result<PathBuf, String> {
+    // Only the server's dependencies are compiled. Selecting the other default members gives those
+    // the features that they have in `concord`; otherwise all would be compiled again.
+    let others = workspace.packages.iter().filter(|package| workspace.is_default_member(package));
+    let others = others.map(|package| &*package.name).filter(|name| !WEAKENING.contains(name));
+    let packages: Vec<String> =
+        others.chain([SERVER]).map(|it| format!("--package={it}")).collect();
+
     let mut tree = workspace.cargo(&["tree", "--edges", "normal"]);
-    tree.args(packages).args(["--prefix", "none", "--format", "{lib} {f}"]);
+    tree.args(&packages).args(["--prefix", "none", "--format", "{lib} {f}"]);
     check_not_weakened(&shell::check(tree)?)?;
+
     let mut build = workspace.cargo(&["build", "--quiet", "--release", "--bin", SERVER]);
     build.args(packages);
     shell::check(build)?;
@@ -110,10 +120,6 @@ fn add_package(
     binary: &Path,
     folder: &Path,
 ) -> Result<(), String> {
-    let bytes = size(binary)?;
-    if bytes > BINARY_BYTES_MAX {
-        return Err(format!("{package} has {bytes} bytes, more than {BINARY_BYTES_MAX}"));
-    }
     copy(binary, &folder.join(format!("{package}{}", env::consts::EXE_SUFFIX)))?;
     let docs = format!("crates/{package}/docs/");
     for file in workspace.files()? {

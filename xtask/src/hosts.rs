@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use crate::ci::Shipped;
 use crate::workspace::Workspace;
 use crate::{Answer, shell};
 
@@ -45,14 +46,15 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> Answer {
     let workspace = Workspace::load()?;
     let test = if args.operators { OPERATORS } else { FAULTS };
-    let words = ["test", "--release", "--package", "concord", "--test", "processes"];
+    let shipped = Shipped::build(&workspace)?;
+
     // Build first, because the namespace has no network.
-    let mut build = workspace.cargo(&words);
+    let mut build = shipped.cargo_test(&workspace);
     build.arg("--no-run");
     if !shell::show(build)? {
         return Ok(false);
     }
-    let mut command = apart(workspace.cargo(&words));
+    let mut command = apart(shipped.cargo_test(&workspace));
     command.args(["--", "--exact", test, "--include-ignored", "--nocapture"]);
     let settings = [
         ("SEEDS", args.seeds),

@@ -44,6 +44,9 @@ pub(crate) struct Args {
     /// Only the mutants of this crate.
     #[arg(long, value_name = "NAME")]
     package: Option<String>,
+    /// Only part I of N, counted from 1, for runs on several machines.
+    #[arg(long, value_name = "I/N", value_parser = Shard::parse)]
+    shard: Option<Shard>,
     /// List each mutant with the safety check it removes and the test that must fail.
     #[arg(long)]
     list: bool,
@@ -58,13 +61,39 @@ pub(crate) struct Args {
     simulator: bool,
 }
 
+/// One of several consecutive parts of the list. Neighbours share a crate, and so most of a build.
+#[derive(Clone, Copy, Debug)]
+struct Shard {
+    index: usize,
+    count: usize,
+}
+
+impl Shard {
+    fn parse(text: &str) -> Result<Self, String> {
+        let numbers = text.split_once('/').map(|(index, count)| (index.parse(), count.parse()));
+        match numbers {
+            Some((Ok(index), Ok(count))) if (1..=count).contains(&index) => {
+                Ok(Self { index, count })
+            }
+            _ => Err("expected I/N with I from 1 to N, such as 2/12".to_owned()),
+        }
+    }
+
+    fn of<T>(self, all: &[T]) -> &[T] {
+        all.chunks(all.len().div_ceil(self.count).max(1)).nth(self.index - 1).unwrap_or_default()
+    }
+}
+
 pub(crate) fn run(args: &Args) -> Answer {
     let workspace = Workspace::load()?;
     let (all, errors) = files::all(&workspace);
     if !errors.is_empty() {
         return Err(errors.join("\n"));
     }
-    let mutants = chosen(&all, args.name.as_deref(), args.package.as_deref())?;
+    let mut mutants = chosen(&all, args.name.as_deref(), args.package.as_deref())?;
+    if let Some(shard) = args.shard {
+        mutants = shard.of(&mutants).to_vec();
+    }
     if args.list {
         list(&mutants);
         return Ok(true);
@@ -210,5 +239,17 @@ mod tests {
     #[test]
     fn an_unknown_mutant_is_refused() {
         assert!(chosen(&[], Some("no such mutant"), None).is_err());
+    }
+
+    #[test]
+    fn shards_cover_every_mutant_once() {
+        let all: Vec<u32> = (0..10).collect();
+        for count in 1..=12 {
+            let shard = |index| Shard::parse(&format!("{index}/{count}")).unwrap().of(&all);
+            assert_eq!((1..=count).map(shard).collect::<Vec<_>>().concat(), all, "{count}");
+        }
+        for wrong in ["0/3", "4/3", "1", "a/b"] {
+            assert!(Shard::parse(wrong).is_err(), "{wrong}");
+        }
     }
 }

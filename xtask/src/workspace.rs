@@ -9,6 +9,11 @@ use serde::Deserialize;
 
 use crate::shell;
 
+/// The package of the benchmarks.
+pub(crate) const BENCHES: &str = "benches";
+/// Enables all benchmarks, without their peers.
+const SUITE: &str = "--features=benches/suite";
+
 /// The packages of the workspace, as `cargo metadata` describes them.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Workspace {
@@ -16,12 +21,17 @@ pub(crate) struct Workspace {
     pub(crate) root: PathBuf,
     target_directory: PathBuf,
     pub(crate) packages: Vec<Package>,
+    /// The IDs of the packages that plain Cargo commands select.
+    workspace_default_members: Vec<String>,
     /// The multiplier for the number of seeds in the long tests.
     #[serde(default = "once")]
     pub(crate) times: u32,
-    /// Whether incremental compilation is disabled.
+    /// Whether to compile incrementally, which the `dev` profile does not.
     #[serde(default)]
-    pub(crate) is_built_once: bool,
+    pub(crate) is_incremental: bool,
+    /// The only package that the CI steps check, if they do not check all.
+    #[serde(default)]
+    pub(crate) focus: Option<String>,
 }
 
 const fn once() -> u32 {
@@ -76,8 +86,8 @@ impl Workspace {
     pub(crate) fn cargo(&self, words: &[&str]) -> Command {
         let mut command = shell::cargo();
         command.current_dir(&self.root).args(words).env("LONG_TIMES", self.times.to_string());
-        if self.is_built_once {
-            command.env("CARGO_PROFILE_DEV_INCREMENTAL", "false");
+        if self.is_incremental {
+            command.env("CARGO_PROFILE_DEV_INCREMENTAL", "true");
         }
         command
     }
@@ -97,19 +107,40 @@ impl Workspace {
         self.packages.iter().find(|package| package.name == name)
     }
 
-    /// Arguments that select the whole workspace with all features but those that build the peers of `benches`. All steps use the
-    /// same selection, so that every crate is built once.
-    pub(crate) fn everything(&self) -> Vec<String> {
-        let members = self.packages.iter();
-        let features: Vec<String> = members
-            .filter(|package| package.name != "benches")
-            .flat_map(|package| {
-                let names = package.features.keys();
-                names.map(|feature| format!("{}/{feature}", package.name))
-            })
-            .chain(["benches/suite".to_owned()])
-            .collect();
-        vec!["--workspace".to_owned(), "--features".to_owned(), features.join(",")]
+    /// Arguments that select the packages to check: the whole workspace, or the focus.
+    ///
+    /// The whole workspace gets no feature flags, so that it shares its build with a plain `cargo
+    /// test`. Dev-dependencies enable every feature, which the step `floors` checks.
+    pub(crate) fn selection(&self) -> Vec<String> {
+        match self.focus.as_deref() {
+            None => vec!["--workspace".to_owned()],
+            // Its other features only add peers.
+            Some(BENCHES) => vec![format!("--package={BENCHES}"), SUITE.to_owned()],
+            Some(name) => vec![format!("--package={name}"), "--all-features".to_owned()],
+        }
+    }
+
+    /// As [`selection`](Self::selection), with all benchmarks. Selecting only their package would
+    /// change the features of shared dependencies, and compile those again.
+    pub(crate) fn selection_with_benches(&self) -> Vec<String> {
+        match self.focus {
+            None => vec!["--workspace".to_owned(), SUITE.to_owned()],
+            Some(_) => self.selection(),
+        }
+    }
+
+    /// The packages of [`selection_with_benches`](Self::selection_with_benches).
+    pub(crate) fn selected(&self) -> impl Iterator<Item = &Package> {
+        let focus = self.focus.as_ref();
+        self.packages.iter().filter(move |package| focus.is_none_or(|name| package.name == *name))
+    }
+
+    /// Whether plain Cargo commands select this package.
+    pub(crate) fn is_default_member(&self, package: &Package) -> bool {
+        // An ID is the URL of the package's directory, `#` and its version.
+        let suffix = format!("/{}", package.name);
+        let mut urls = self.workspace_default_members.iter().filter_map(|id| id.split('#').next());
+        urls.any(|url| url.ends_with(&suffix))
     }
 
     /// The members that others can depend on: libraries below the tools.
@@ -140,6 +171,11 @@ impl Workspace {
 impl Package {
     pub(crate) fn folder(&self) -> &Path {
         self.manifest_path.parent().unwrap_or(&self.manifest_path)
+    }
+
+    /// Whether it has a test binary of this name.
+    pub(crate) fn has_test(&self, name: &str) -> bool {
+        self.targets.iter().any(|target| target.kind == ["test"] && target.name == name)
     }
 
     /// The source file of its library.

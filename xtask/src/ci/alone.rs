@@ -9,7 +9,6 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::cargo::checked;
 use crate::findings::Findings;
 use crate::shell;
 use crate::workspace::{Package, Workspace, read, write};
@@ -42,6 +41,12 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
     }
     findings.note(format!("{checks} consumers"));
     findings
+}
+
+/// The target directory for checks of temporary packages. Cargo locks a target directory, and tests
+/// compile at the same time.
+pub(crate) fn checked(workspace: &Workspace) -> PathBuf {
+    workspace.scratch().join("checked")
 }
 
 /// Counts the crates that a consumer compiles, excluding itself.
@@ -136,17 +141,15 @@ pub(super) fn crate_name(package: &Package) -> String {
     package.name.replace('-', "_")
 }
 
-/// The workspace's `dev` profile, so that clippy and all consumers share third-party builds.
+/// The cheapest profile for builds that are made once.
 const PROFILE: &str = "
 [profile.dev]
-debug = \"line-tables-only\"
-incremental = false
-[profile.dev.package.\"*\"]
 debug = false
+incremental = false
 ";
 
 /// Writes a temporary package that resolves to the versions of our lock file.
-pub(super) fn scratch(
+pub(crate) fn scratch(
     workspace: &Workspace,
     folder: &Path,
     manifest: &str,

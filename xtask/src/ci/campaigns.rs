@@ -17,13 +17,14 @@ const SEEDS_OF_OTHERS: u64 = 1_000;
 const REDIS: [(&str, &str); 4] = [("1", "150"), ("2", "150"), ("4", "200"), ("5", "700")];
 
 /// Seeds for each cluster size in the step `seeds`.
-const SEEDS_OF_SHORT: u64 = 500;
+const SEEDS_OF_SHORT: u64 = 50;
 
-/// The CI step `seeds`: a few seconds of simulation on five nodes and on two.
+/// The CI step `seeds`: some seconds of simulation on five nodes and on two, with debug assertions
+/// and overflow checks. The step `campaign` runs many more seeds of both sizes.
 pub(super) fn short(workspace: &Workspace) -> Findings {
     let run = || {
         let mut findings = Findings::default();
-        let program = build(workspace, Profile::Release)?;
+        let program = build(workspace, Profile::Debug)?;
         let seeds = SEEDS_OF_SHORT.to_string();
         for nodes in ["5", "2"] {
             let campaigns =

@@ -1,15 +1,12 @@
 //! CI steps that run Cargo: formatting, lints, tests and documentation.
 //!
-//! In `benches`, the steps enable the feature `suite`, but no third-party library.
-//!
 //! Each kind of test uses the profile that minimizes its build time plus run time:
 //!
 //! | kind | test binary | profile |
 //! |---|---|---|
 //! | ordinary | all others | unoptimized |
 //! | campaigns, exhaustive cases | `long` of a crate | optimized, with debug assertions and overflow checks |
-//! | servers, their clients, browsers | `processes` of `concord` | `release`, as shipped |
-//! | deployments of the server | `servers` of `concord-server` | unoptimized |
+//! | [real processes](super::processes) | `processes`, `servers` | unoptimized, starting the release binaries |
 
 use std::collections::BTreeSet;
 use std::env;
@@ -18,45 +15,57 @@ use std::process::Command;
 
 use crate::findings::Findings;
 use crate::shell;
-use crate::workspace::{Package, Workspace, read};
+use crate::workspace::{BENCHES, Workspace, read};
 
 const BASELINE: &str =
     "--package clocks --no-default-features --lib --test dense --test agreement --test laws";
-
-const SERVERS: &str = "--test=servers";
 
 pub(super) fn format(workspace: &Workspace) -> Findings {
     if !shell::works(workspace.cargo(&["fmt", "--version"])) {
         return idle("rustfmt: nothing checked the format");
     }
     let mut findings = Findings::default();
-    findings.expect(shell::check(workspace.cargo(&["fmt", "--all", "--check"])));
+    let packages = workspace.focus.as_ref().map_or("--all".to_owned(), |it| format!("-p={it}"));
+    findings.expect(shell::check(workspace.cargo(&["fmt", "--check", &packages])));
     findings
 }
 
-/// Lints all targets with all features, except the test binaries that `cargo test` skips.
+/// Lints the ordinary tests, and the code that they test. For one package, it lints all targets.
 pub(super) fn clippy(workspace: &Workspace) -> Findings {
-    let mut all = workspace.everything();
-    all.push("--all-targets".to_owned());
-    lint(workspace, &[all])
+    if workspace.focus.is_some() {
+        return lint(workspace, &all_targets(workspace));
+    }
+    lint(workspace, &[with(workspace.selection(), &["--tests"])])
 }
 
-/// Lints the skipped test binaries, and the libraries without features.
+/// Lints the targets that `cargo test` skips, and the libraries without features.
 pub(super) fn clippy_of_the_rest(workspace: &Workspace) -> Findings {
-    let mut programs = workspace.everything();
-    programs
-        .extend(PROGRAMS.iter().flat_map(|(name, _)| ["--test".to_owned(), (*name).to_owned()]));
-    programs.extend(super::examples::PROCESS_TESTS.iter().map(|&test| test.to_owned()));
-    programs.push(SERVERS.to_owned());
-    let mut none = vec!["--lib".to_owned(), "--no-default-features".to_owned()];
-    none.extend(workspace.libraries().map(|package| format!("--package={}", package.name)));
-    lint(workspace, &[programs, none])
+    let mut featureless = vec!["--lib".to_owned(), "--no-default-features".to_owned()];
+    featureless.extend(workspace.libraries().map(|package| format!("--package={}", package.name)));
+
+    let mut selections = all_targets(workspace);
+    selections.push(featureless);
+    lint(workspace, &selections)
 }
 
-/// A separate target directory for checks. Cargo locks a target directory, and the tests compile at
-/// the same time.
-pub(super) fn checked(workspace: &Workspace) -> PathBuf {
-    workspace.scratch().join("checked")
+/// Selections that together cover every target. `--all-targets` omits the test binaries that have
+/// `test = false`, and makes Cargo ignore their names.
+fn all_targets(workspace: &Workspace) -> Vec<Vec<String>> {
+    let targets = workspace.selected().flat_map(|package| &package.targets);
+    let skipped = targets.filter(|target| target.kind == ["test"] && !target.test);
+    let skipped: BTreeSet<String> = skipped.map(|it| format!("--test={}", it.name)).collect();
+
+    let mut selections = vec![with(workspace.selection_with_benches(), &["--all-targets"])];
+    if !skipped.is_empty() {
+        selections.push(workspace.selection_with_benches().into_iter().chain(skipped).collect());
+    }
+    selections
+}
+
+/// Appends arguments to a selection.
+pub(super) fn with(mut selection: Vec<String>, arguments: &[&str]) -> Vec<String> {
+    selection.extend(arguments.iter().map(|&argument| argument.to_owned()));
+    selection
 }
 
 /// The arguments that `cargo clippy -- -D warnings` passes to its compiler wrapper. With the same
@@ -90,7 +99,6 @@ fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
     let mut findings = Findings::default();
     for selection in selections {
         let mut command = compiling(workspace, &["clippy", "--quiet"]);
-        command.arg("--target-dir").arg(checked(workspace));
         command.args(selection).args(["--", "-D", "warnings"]);
         findings.expect(shell::check(command));
     }
@@ -101,12 +109,12 @@ fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
 pub(crate) const PROGRAMS: [(&str, &str); 2] = [("long", "long"), ("processes", "release")];
 
 /// The test runner: nextest if it is installed, otherwise `cargo test`.
-struct Runner {
+pub(super) struct Runner {
     has_nextest: bool,
 }
 
 impl Runner {
-    fn find(workspace: &Workspace, findings: &mut Findings) -> Self {
+    pub(super) fn find(workspace: &Workspace, findings: &mut Findings) -> Self {
         let has_nextest = shell::works(workspace.cargo(&["nextest", "--version"]));
         if !has_nextest {
             findings.absent.push("cargo-nextest: the tests ran with cargo test instead".to_owned());
@@ -126,13 +134,13 @@ impl Runner {
         shell::check(if profile == Some("long") { shell::patient(command) } else { command })
     }
 
-    fn command(
+    pub(super) fn command(
         &self,
         workspace: &Workspace,
         profile: Option<&str>,
         selection: &[String],
     ) -> Command {
-        // Keep the output of passing tests, which names the tools that they found: see `TOOLS`.
+        // Keep the output of passing tests, which names the tools that they found: see `Tool`.
         let (words, option, last): (&[&str], _, &[&str]) = if self.has_nextest {
             let words = &["nextest", "run", "--no-fail-fast", "--no-tests=pass"];
             // The end of the output is shown when a test fails.
@@ -149,7 +157,7 @@ impl Runner {
     }
 }
 
-/// Builds the ordinary tests in a separate step, so that clippy can run in parallel.
+/// Builds the ordinary tests in a separate step, so that the summary shows both times.
 pub(super) fn compile(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let mut command = compiling(workspace, &["test", "--quiet", "--no-run"]);
@@ -160,15 +168,34 @@ pub(super) fn compile(workspace: &Workspace) -> Findings {
 
 /// Selects the targets with a test harness; plain `cargo test` would include others.
 fn ordinary(workspace: &Workspace) -> Vec<String> {
-    let mut selection = workspace.everything();
-    selection.extend(["--lib", "--bins", "--tests"].map(str::to_owned));
-    selection
+    match workspace.focus.as_deref() {
+        Some(BENCHES) => with(workspace.selection(), &BENCHES_TESTS),
+        _ => with(workspace.selection(), &["--tests"]),
+    }
 }
 
 pub(super) fn tests(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let runner = Runner::find(workspace, &mut findings);
-    judge(runner.run(workspace, None, &ordinary(workspace)), &TOOLS[..1], &mut findings);
+    let has_clocks = workspace.selected().any(|package| package.name == "clocks");
+    let tools: &[Tool] = if has_clocks { &[KERNELS] } else { &[] };
+    judge(runner.run(workspace, None, &ordinary(workspace)), tools, &mut findings);
+    findings
+}
+
+/// The targets of `benches` with tests. All have `test = false`.
+const BENCHES_TESTS: [&str; 3] = ["--lib", "--bins", "--test=cpu_time"];
+
+/// Runs the tests of `benches`, without its peers.
+pub(super) fn benches(workspace: &Workspace) -> Findings {
+    let mut findings = Findings::default();
+    let runner = Runner::find(workspace, &mut findings);
+    let selection = if runner.has_nextest {
+        with(workspace.selection_with_benches(), &["--filterset=package(=benches)"])
+    } else {
+        with(Vec::new(), &["--package=benches", "--features=suite"])
+    };
+    judge(runner.run(workspace, None, &with(selection, &BENCHES_TESTS)), &[], &mut findings);
     findings
 }
 
@@ -186,14 +213,13 @@ pub(super) fn long_tests(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let runner = Runner::find(workspace, &mut findings);
     let outcome = runner.run(workspace, Some("long"), &long(workspace));
-    judge(outcome, &TOOLS[1..2], &mut findings);
+    judge(outcome, &[REDIS_SERVER], &mut findings);
     findings
 }
 
 fn long(workspace: &Workspace) -> Vec<String> {
     let mut selection = vec!["--all-features".to_owned(), "--test=long".to_owned()];
-    let has_some = |package: &&Package| package.targets.iter().any(|target| target.name == "long");
-    let packages = workspace.packages.iter().filter(has_some);
+    let packages = workspace.packages.iter().filter(|package| package.has_test("long"));
     selection.extend(packages.map(|package| format!("--package={}", package.name)));
     selection
 }
@@ -230,27 +256,7 @@ fn with_ignored_tests(workspace: &Workspace) -> Result<BTreeSet<&str>, String> {
     Ok(names)
 }
 
-/// Runs the process tests with default features, to reuse the build of `cargo run --release --
-/// sim`.
-pub(super) fn processes(workspace: &Workspace) -> Findings {
-    let mut findings = Findings::default();
-    let runner = Runner::find(workspace, &mut findings);
-    let selection = ["--package=concord", "--test=processes"].map(str::to_owned);
-    judge(runner.run(workspace, Some("release"), &selection), &TOOLS[2..], &mut findings);
-    findings
-}
-
-/// Runs the deployment tests of `concord-server`, on the libraries of the ordinary tests.
-pub(super) fn servers(workspace: &Workspace) -> Findings {
-    let mut findings = Findings::default();
-    let runner = Runner::find(workspace, &mut findings);
-    let mut selection = workspace.everything();
-    selection.push(SERVERS.to_owned());
-    judge(runner.run(workspace, None, &selection), &[], &mut findings);
-    findings
-}
-
-fn judge(outcome: Result<String, String>, tools: &[Tool], findings: &mut Findings) {
+pub(super) fn judge(outcome: Result<String, String>, tools: &[Tool], findings: &mut Findings) {
     match outcome {
         Ok(output) => {
             output.lines().filter_map(count).for_each(|count| findings.note(count));
@@ -268,33 +274,32 @@ fn absent_tools(output: &str) -> BTreeSet<&str> {
 
 /// An optional tool, without which some tests check less. They print a line `NAME tested: …`, a
 /// line `NAME absent: …`, or both.
-struct Tool {
+pub(super) struct Tool {
     name: &'static str,
     tested: &'static str,
     absent: &'static str,
 }
 
-const TOOLS: [Tool; 5] = [
-    Tool {
-        name: "kernels",
-        tested: "kernels of the clocks",
-        absent: "not in this processor, the tests ran the baseline instead",
-    },
-    Tool {
-        name: "redis-server",
-        tested: "replies of `redis-machine` beside redis-server",
-        absent: "redis-server",
-    },
+const KERNELS: Tool = Tool {
+    name: "kernels",
+    tested: "kernels of the clocks",
+    absent: "not in this processor, the tests ran the baseline instead",
+};
+
+const REDIS_SERVER: Tool = Tool {
+    name: "redis-server",
+    tested: "replies of `redis-machine` beside redis-server",
+    absent: "redis-server",
+};
+
+/// The tools of the test binary `processes`.
+pub(super) const PROCESS_TOOLS: [Tool; 3] = [
     Tool { name: "browser", tested: "the report's page opened in", absent: "chromium" },
-    Tool {
-        name: "clients",
-        tested: "clients of Redis",
-        absent: "not tested against `concord serve`",
-    },
+    Tool { name: "clients", tested: "clients of Redis", absent: "not tested against the server" },
     Tool {
         name: "applications",
-        tested: "applications on `concord serve`",
-        absent: "not tested on `concord serve`",
+        tested: "applications on the server",
+        absent: "not tested on the server",
     },
 ];
 
@@ -329,18 +334,22 @@ fn count(line: &str) -> Option<&str> {
 
 pub(super) fn doctests(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
+    if workspace.selected().all(|package| package.library().is_none()) {
+        findings.note("no library");
+        return findings;
+    }
     let mut command = workspace.cargo(&["test", "--quiet", "--doc", "--no-fail-fast"]);
-    command.args(workspace.everything());
+    command.args(workspace.selection_with_benches());
     findings.expect(shell::check(command));
     findings
 }
 
 pub(super) fn docs(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
-    let mut command = workspace.cargo(&["doc", "--quiet", "--no-deps"]);
-    command.arg("--target-dir").arg(checked(workspace));
-    // The same selection as for the lints: with another one, dependencies get other features and are read again.
-    command.args(workspace.everything());
+    // `--lib` includes the libraries that a plain `cargo doc` omits. Naming an example makes Cargo
+    // resolve the features of dev-dependencies too, so that all are on, as in clippy's build.
+    let mut command = workspace.cargo(&["doc", "--quiet", "--no-deps", "--lib"]);
+    command.args(workspace.selection_with_benches()).arg("--example=vector_clock");
     command.env("RUSTDOCFLAGS", "-D warnings");
     if let Some(driver) = clippy_driver() {
         command.env("RUSTC_WORKSPACE_WRAPPER", driver).env("CLIPPY_ARGS", CLIPPY_ARGS);
@@ -361,7 +370,9 @@ mod tests {
     fn a_tool_that_no_test_speaks_of_is_a_failure() {
         let output = "  PASS x\n    browser absent: no program of that name\n    kernels tested: AVX2, SSE4.2\n  redis-server tested: 7.0.15\n";
         let mut findings = Findings::default();
-        TOOLS.iter().for_each(|tool| tool.find(output, &mut findings));
+        for tool in [KERNELS, REDIS_SERVER].iter().chain(&PROCESS_TOOLS) {
+            tool.find(output, &mut findings);
+        }
         let expected = "replies of `redis-machine` beside redis-server: 7.0.15";
         assert_eq!(findings.notes, ["kernels of the clocks: AVX2, SSE4.2", expected]);
         assert_eq!(findings.absent, ["chromium: no program of that name"]);

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::findings::Findings;
 use crate::shell;
-use crate::workspace::{Workspace, read};
+use crate::workspace::{Package, Workspace, read};
 
 /// The package and the name of an example.
 type Example<'a> = (&'a str, &'a str);
@@ -18,20 +18,28 @@ type Example<'a> = (&'a str, &'a str);
 /// Only linted: a server, and a benchmark that simulates five hours.
 const NOT_RUN: &[Example<'static>] = &[("redis-machine", "serve"), ("simulator", "ping")];
 
-/// Test binaries with `test = false`, which are too slow for the ordinary tests.
-pub(super) const PROCESS_TESTS: &[&str] = &["--test=ledger"];
+/// The package of the examples that have large dependencies.
+const EXAMPLES: &str = "service-examples";
+/// Its tests, which the ordinary tests omit.
+const TESTS: [&str; 2] = ["--test=ledger", "--example=store"];
 
 const LIMIT: Duration = Duration::from_secs(300);
 
 pub(super) fn step(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
-    let mut examples = examples(workspace);
     let readme = read(&workspace.root.join("README.md"));
-    findings.expect(readme.and_then(|readme| check_names(&examples, NOT_RUN, &readme)));
+    let all = examples(workspace.packages.iter());
+    findings.expect(readme.and_then(|readme| check_names(&all, NOT_RUN, &readme)));
+
+    let mut examples = examples(workspace.selected());
     examples.retain(|example| !NOT_RUN.contains(example));
+    if examples.is_empty() {
+        findings.note("no examples");
+        return findings;
+    }
 
     let mut build = workspace.cargo(&["build", "--quiet"]);
-    build.args(workspace.everything());
+    build.args(workspace.selection());
     build.args(examples.iter().map(|(_, name)| format!("--example={name}")));
     if let Err(failure) = shell::check(build) {
         findings.failures.push(failure);
@@ -43,16 +51,19 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
         let outcome = shell::run(program, Some(LIMIT)).and_then(|run| judge(&run));
         findings.expect(outcome.map_err(|error| format!("example {name} of {package} {error}")));
     }
-    let mut tests = workspace.cargo(&["test", "--quiet"]);
-    tests.args(workspace.everything()).args(PROCESS_TESTS);
-    findings.expect(shell::check(tests));
+
+    if workspace.selected().any(|package| package.name == EXAMPLES) {
+        let mut tests = workspace.cargo(&["test", "--quiet"]);
+        tests.args(workspace.selection()).args(TESTS);
+        findings.expect(shell::check(tests));
+    }
     findings.note(format!("{} examples", examples.len()));
     findings
 }
 
-fn examples(workspace: &Workspace) -> Vec<Example<'_>> {
+fn examples<'a>(packages: impl Iterator<Item = &'a Package>) -> Vec<Example<'a>> {
     let mut examples = Vec::new();
-    for package in &workspace.packages {
+    for package in packages {
         let targets = package.targets.iter().filter(|target| target.kind == ["example"]);
         examples.extend(targets.map(|target| (package.name.as_str(), target.name.as_str())));
     }

@@ -32,6 +32,7 @@ const LAYERS: &[(u8, &str, Role)] = &[
     (6, "concord-server", Role::Other),
     (6, "concord-testbed", Role::Other),
     (5, "redis-machine", Role::Other),
+    (5, "service-examples", Role::Other),
     (4, "checker", Role::Other),
     (4, "kv", Role::Other),
     (4, "planner", Role::Environment),
@@ -43,6 +44,7 @@ const LAYERS: &[(u8, &str, Role)] = &[
     (3, "replica", Role::Other),
     (3, "runtime", Role::Environment),
     (3, "simulator", Role::Environment),
+    (3, "testkit", Role::Other),
     (2, "consistency-isolation", Role::Other),
     (2, "consistency-linearizable", Role::Other),
     (2, "stores", Role::Protocol),
@@ -106,7 +108,7 @@ fn check(packages: &[Package]) -> Vec<String> {
             violations.push(format!("{} is in no layer: add it to `LAYERS`", package.name));
             continue;
         };
-        for dependency in &package.dependencies {
+        for dependency in others(package) {
             let violation = foreign_package(packages, dependency)
                 .or_else(|| forbidden_edge(layer, role, dependency))
                 .map(|violation| format!("{} -> {}: {violation}", package.name, dependency.name));
@@ -115,6 +117,11 @@ fn check(packages: &[Package]) -> Vec<String> {
     }
     violations.extend(cycle(packages));
     violations
+}
+
+/// The dependencies on other packages. Tests depend on their own package to enable its features.
+fn others(package: &Package) -> impl Iterator<Item = &Dependency> {
+    package.dependencies.iter().filter(|it| it.path.as_deref() != Some(package.folder()))
 }
 
 fn foreign_package(packages: &[Package], dependency: &Dependency) -> Option<String> {
@@ -151,7 +158,7 @@ fn cycle(packages: &[Package]) -> Option<String> {
     let mut open: BTreeMap<&str, BTreeSet<&str>> = packages
         .iter()
         .map(|package| {
-            let names = package.dependencies.iter().map(|dependency| dependency.name.as_str());
+            let names = others(package).map(|dependency| dependency.name.as_str());
             let members = names.filter(|name| packages.iter().any(|p| p.name == *name));
             (package.name.as_str(), members.collect())
         })
@@ -263,6 +270,11 @@ mod tests {
         ];
         let violations = check(&members);
         assert_eq!(violations, ["a cycle of dependencies within simulator, transport"]);
+    }
+
+    #[test]
+    fn tests_may_enable_features_of_their_own_package() {
+        assert_eq!(check(&[package("service", &[("dev", "service")])]), Vec::<String>::new());
     }
 
     #[test]

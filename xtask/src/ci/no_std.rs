@@ -7,8 +7,8 @@
 
 use std::path::{Path, PathBuf};
 
+use super::alone::checked;
 use super::alone::{cargo, crate_name, manifest, scratch};
-use super::cargo::checked;
 use crate::findings::Findings;
 use crate::shell;
 use crate::workspace::{Package, Workspace, read, write};

@@ -28,21 +28,21 @@ pub(super) struct Earlier {
 pub(super) struct Member {
     pub(super) name: String,
     manifest_path: PathBuf,
-    dependencies: Vec<Dependency>,
-    features: BTreeMap<String, Vec<String>>,
-    targets: Vec<Target>,
+    pub(super) dependencies: Vec<Dependency>,
+    pub(super) features: BTreeMap<String, Vec<String>>,
+    pub(super) targets: Vec<Target>,
 }
 
 #[derive(Debug, Deserialize)]
-struct Dependency {
-    name: String,
+pub(super) struct Dependency {
+    pub(super) name: String,
     rename: Option<String>,
-    req: String,
+    pub(super) req: String,
     kind: Option<String>,
     optional: bool,
     uses_default_features: bool,
-    features: Vec<String>,
-    path: Option<PathBuf>,
+    pub(super) features: Vec<String>,
+    pub(super) path: Option<PathBuf>,
 }
 
 impl Earlier {

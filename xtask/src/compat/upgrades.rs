@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::ci::Shipped;
 use crate::workspace::Workspace;
 use crate::{Answer, shell};
 
@@ -10,8 +11,7 @@ const TEST: &str = "serve::upgrade::upgrades_from_an_earlier_binary_lose_nothing
 /// Runs the upgrade test. The binary must exist, because the test checks nothing without it.
 pub(super) fn run(workspace: &Workspace, binary: &Path) -> Answer {
     let binary = binary.canonicalize().map_err(|error| format!("{}: {error}", binary.display()))?;
-    let words = ["test", "--release", "--package", "concord", "--test", "processes"];
-    let mut command = workspace.cargo(&words);
+    let mut command = Shipped::build(workspace)?.cargo_test(workspace);
     command.args(["--", "--exact", TEST, "--ignored", "--nocapture"]);
     command.env("CONCORD_OLD", binary);
     shell::show(command)

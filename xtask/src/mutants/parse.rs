@@ -1,15 +1,35 @@
-//! The parser for mutant files. Errors name the file, line, mutant and key.
+//! The parser for mutant files. Errors name the file and the line.
 
+use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::path::{Component, Path};
 
+use serde::Deserialize;
 use toml::Spanned;
-use toml::de::{DeTable, DeValue};
 
 use super::table::{Expected, Mutant, Test};
 use crate::workspace::Package;
 
-const KEYS: &[&str] = &["guard", "file", "find", "replace", "test", "package", "simulator"];
-const SIMULATOR_KEYS: &[&str] = &["protocol", "nodes", "seeds"];
+/// A mutant as it is written. `xtask/README.md` explains the keys.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table")]
+struct Entry {
+    guard: Spanned<String>,
+    file: Spanned<String>,
+    find: Spanned<String>,
+    replace: String,
+    test: Spanned<String>,
+    package: Option<Spanned<String>>,
+    simulator: Option<Simulation>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table")]
+struct Simulation {
+    protocol: String,
+    nodes: NonZeroU64,
+    seeds: NonZeroU64,
+}
 
 /// A data file of the crate `home`.
 pub(super) struct Source<'a> {
@@ -25,17 +45,17 @@ pub(super) struct Source<'a> {
 impl Source<'_> {
     /// The mutants in the order of the file, and an error for each that cannot be read.
     pub(super) fn mutants(&self) -> (Vec<Mutant>, Vec<String>) {
-        // One syntax error causes others, so only the first is shown.
-        let file = match DeTable::parse(self.text) {
-            Ok(file) => file,
+        let entries: BTreeMap<Spanned<String>, Entry> = match toml::from_str(self.text) {
+            Ok(entries) => entries,
             Err(error) => return (Vec::new(), vec![self.refused(&error)]),
         };
-        let mut entries: Vec<_> = file.get_ref().iter().collect();
+        let mut entries: Vec<_> = entries.into_iter().collect();
         entries.sort_by_key(|(name, _)| name.span().start);
+
         let mut mutants = Vec::new();
         let mut errors = Vec::new();
-        for (name, value) in entries {
-            match self.mutant(name.get_ref(), name.span().start, value) {
+        for (name, entry) in entries {
+            match self.mutant(&name, entry) {
                 Ok(mutant) => mutants.push(mutant),
                 Err(error) => errors.push(error),
             }
@@ -52,43 +72,47 @@ impl Source<'_> {
         format!("{}: {}: `{line}`", self.place(at), error.message())
     }
 
-    fn mutant(
-        &self,
-        name: &str,
-        at: usize,
-        value: &Spanned<DeValue<'_>>,
-    ) -> Result<Mutant, String> {
-        let place = self.place(at);
-        let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-        if !name.chars().all(is_plain) {
-            return Err(format!(
-                "{place}: {name}: a name has lower-case letters, digits and hyphens"
-            ));
-        }
-        let fields = Fields::of(self, name.to_owned(), at, value, KEYS)?;
-        let file = fields.text("file")?;
-        let is_inside = |part: Component<'_>| matches!(part, Component::Normal(_));
-        if !Path::new(file).components().all(is_inside) {
-            return Err(fields.wrong("file", "expected a relative path inside the crate"));
-        }
-        let package = match fields.table.contains_key("package") {
-            true => {
-                let name = fields.text("package")?;
-                let package = self.packages.iter().find(|package| package.name == name);
-                package.ok_or_else(|| fields.wrong("package", "there is no such package"))?
-            }
-            false => self.home,
+    fn mutant(&self, name: &Spanned<String>, entry: Entry) -> Result<Mutant, String> {
+        let wrong = |key: &str, value: &Spanned<String>, message: &str| {
+            format!("{}: {name}: {key}: {message}", self.place(value.span().start))
         };
-        let test = Test::of(package, fields.text("test")?);
+
+        let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+        if !name.get_ref().chars().all(is_plain) {
+            return Err(wrong("name", name, "expected lower-case letters, digits and hyphens"));
+        }
+        for (key, text) in [("guard", &entry.guard), ("file", &entry.file), ("find", &entry.find)] {
+            if text.get_ref().is_empty() {
+                return Err(wrong(key, text, "expected a non-empty string"));
+            }
+        }
+        let is_inside = |part: Component<'_>| matches!(part, Component::Normal(_));
+        if !Path::new(entry.file.get_ref()).components().all(is_inside) {
+            return Err(wrong("file", &entry.file, "expected a relative path inside the crate"));
+        }
+
+        let package = match &entry.package {
+            None => self.home,
+            Some(wanted) => {
+                let found = self.packages.iter().find(|it| it.name == *wanted.get_ref());
+                found.ok_or_else(|| wrong("package", wanted, "there is no such package"))?
+            }
+        };
+        let test = Test::of(package, entry.test.get_ref());
+
         Ok(Mutant {
-            place,
-            name: name.to_owned(),
-            guard: fields.text("guard")?.to_owned(),
-            file: format!("{}/{file}", self.folder),
-            find: fields.text("find")?.to_owned(),
-            replace: fields.any_text("replace")?.to_owned(),
-            killed_by: test.map_err(|error| fields.wrong("test", &error))?,
-            simulator: fields.simulator()?,
+            place: self.place(name.span().start),
+            name: name.get_ref().clone(),
+            guard: entry.guard.into_inner(),
+            file: format!("{}/{}", self.folder, entry.file.get_ref()),
+            find: entry.find.into_inner(),
+            replace: entry.replace,
+            killed_by: test.map_err(|error| wrong("test", &entry.test, &error))?,
+            simulator: entry.simulator.map(|simulation| Expected {
+                protocol: simulation.protocol,
+                nodes: simulation.nodes.get(),
+                seeds_max: simulation.seeds.get(),
+            }),
         })
     }
 
@@ -97,83 +121,6 @@ impl Source<'_> {
         let before = self.text.bytes().take(at);
         let line = 1 + before.filter(|byte| *byte == b'\n').count();
         format!("{}:{line}", self.name)
-    }
-}
-
-/// A table whose keys are known.
-struct Fields<'a> {
-    source: &'a Source<'a>,
-    /// The mutant, and the key whose value the table is.
-    path: String,
-    at: usize,
-    table: &'a DeTable<'a>,
-}
-
-impl<'a> Fields<'a> {
-    fn of(
-        source: &'a Source<'a>,
-        path: String,
-        at: usize,
-        value: &'a Spanned<DeValue<'a>>,
-        keys: &[&str],
-    ) -> Result<Self, String> {
-        let Some(table) = value.get_ref().as_table() else {
-            let place = source.place(at);
-            return Err(format!("{place}: {path}: expected a table"));
-        };
-        let unknown = table.keys().find(|key| !keys.contains(&key.get_ref().as_ref()));
-        if let Some(key) = unknown {
-            return Err(format!(
-                "{}: {path}: there is no key `{}`: the keys are {}",
-                source.place(key.span().start),
-                key.get_ref(),
-                keys.join(", ")
-            ));
-        }
-        Ok(Self { source, path, at, table })
-    }
-
-    /// An error about the value of `key`, or about its absence.
-    fn wrong(&self, key: &str, message: &str) -> String {
-        let at = self.table.get(key).map_or(self.at, |value| value.span().start);
-        format!("{}: {}: {key}: {message}", self.source.place(at), self.path)
-    }
-
-    fn get(&self, key: &str) -> Result<&DeValue<'a>, String> {
-        let value = self.table.get(key).map(Spanned::get_ref);
-        value.ok_or_else(|| self.wrong(key, "this key is missing"))
-    }
-
-    fn any_text(&self, key: &str) -> Result<&str, String> {
-        let text = self.get(key)?.as_str();
-        text.ok_or_else(|| self.wrong(key, "expected a string"))
-    }
-
-    fn text(&self, key: &str) -> Result<&str, String> {
-        match self.any_text(key)? {
-            "" => Err(self.wrong(key, "expected a non-empty string")),
-            text => Ok(text),
-        }
-    }
-
-    fn count(&self, key: &str) -> Result<u64, String> {
-        let number = self.get(key)?.as_integer();
-        let number = number.and_then(|n| u64::from_str_radix(n.as_str(), n.radix()).ok());
-        let count = number.filter(|count| *count > 0);
-        count.ok_or_else(|| self.wrong(key, "expected a positive integer"))
-    }
-
-    fn simulator(&self) -> Result<Option<Expected>, String> {
-        let Some(value) = self.table.get("simulator") else {
-            return Ok(None);
-        };
-        let path = format!("{}: simulator", self.path);
-        let fields = Fields::of(self.source, path, value.span().start, value, SIMULATOR_KEYS)?;
-        Ok(Some(Expected {
-            protocol: fields.text("protocol")?.to_owned(),
-            nodes: fields.count("nodes")?,
-            seeds_max: fields.count("seeds")?,
-        }))
     }
 }
 
@@ -252,14 +199,14 @@ package = "other"
 
     #[test]
     fn a_misspelt_key_is_named_with_all_that_there_are() {
-        refused("find =", "fnd =", 5, &["votes-twice", "`fnd`", "guard, file, find"]);
-        refused("nodes =", "node =", 10, &["votes-twice: simulator", "`node`", "nodes"]);
+        refused("find =", "fnd =", 5, &["`fnd`", "`guard`, `file`, `find`"]);
+        refused("nodes =", "node =", 10, &["`node`", "`nodes`"]);
     }
 
     #[test]
     fn a_missing_key_is_named() {
-        refused("guard = \"one vote a term\"\n", "", 2, &["votes-twice: guard: ", "missing"]);
-        refused(", seeds = 2_000", "", 10, &["simulator: seeds: ", "missing"]);
+        refused("guard = \"one vote a term\"\n", "", 2, &["votes-twice", "missing field `guard`"]);
+        refused(", seeds = 2_000", "", 10, &["missing field `seeds`"]);
     }
 
     #[test]
@@ -270,10 +217,10 @@ package = "other"
 
     #[test]
     fn a_value_of_the_wrong_kind_is_refused() {
-        refused("\"one vote a term\"", "7", 3, &["votes-twice: guard", "a string"]);
+        refused("\"one vote a term\"", "7", 3, &["guard = 7", "a string"]);
         refused("\"one vote a term\"", "\"\"", 3, &["votes-twice: guard", "non-empty"]);
-        refused("2_000", "0", 10, &["simulator: seeds", "positive integer"]);
-        refused("2_000", "\"many\"", 10, &["simulator: seeds", "positive integer"]);
+        refused("2_000", "0", 10, &["seeds = ", "nonzero"]);
+        refused("2_000", "\"many\"", 10, &["seeds = ", "nonzero"]);
         refused("{ protocol = \"raft\", nodes = 5, seeds = 2_000 }", "true", 10, &["a table"]);
         refused("\n[votes-twice]", "votes = 1\n[votes-twice]", 1, &["votes", "a table"]);
     }

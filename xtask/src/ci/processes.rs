@@ -1,0 +1,59 @@
+//! Tests of real processes, on the release binaries that `dist` ships.
+//!
+//! The test binaries themselves are unoptimized, and share their libraries with the ordinary tests.
+//! They read the paths of the release binaries from the environment when they are compiled.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use super::cargo::{PROCESS_TOOLS, Runner, Tool, judge, with};
+use crate::campaign::{Profile, build};
+use crate::findings::Findings;
+use crate::workspace::Workspace;
+use crate::{dist, shell};
+
+/// The release binaries.
+pub(crate) struct Shipped {
+    concord: PathBuf,
+    server: PathBuf,
+}
+
+impl Shipped {
+    pub(crate) fn build(workspace: &Workspace) -> Result<Self, String> {
+        eprintln!("     the release binaries ...");
+        let concord = build(workspace, Profile::Release)?.path().to_owned();
+        Ok(Self { concord, server: dist::build_server(workspace)? })
+    }
+
+    /// `cargo test` for the test binary `processes`.
+    pub(crate) fn cargo_test(&self, workspace: &Workspace) -> Command {
+        let mut command = workspace.cargo(&["test", "--test=processes"]);
+        command.args(workspace.selection());
+        self.name_in(&mut command);
+        command
+    }
+
+    fn name_in(&self, command: &mut Command) {
+        command.env("TEST_CONCORD", &self.concord).env("TEST_CONCORD_SERVER", &self.server);
+    }
+}
+
+/// The CI step `processes`.
+pub(super) fn of_concord(workspace: &Workspace) -> Findings {
+    run(workspace, "--test=processes", &PROCESS_TOOLS).into()
+}
+
+/// The CI step `servers`.
+pub(super) fn of_the_server(workspace: &Workspace) -> Findings {
+    run(workspace, "--test=servers", &[]).into()
+}
+
+fn run(workspace: &Workspace, target: &str, tools: &[Tool]) -> Result<Findings, String> {
+    let mut findings = Findings::default();
+    let runner = Runner::find(workspace, &mut findings);
+    let mut command = runner.command(workspace, None, &with(workspace.selection(), &[target]));
+    Shipped::build(workspace)?.name_in(&mut command);
+
+    judge(shell::check(command), tools, &mut findings);
+    Ok(findings)
+}
