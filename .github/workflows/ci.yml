@@ -1,3 +1,4 @@
+# The checks of .ci/run as parallel jobs, and the minimum supported Rust version.
 name: CI
 
 on:
@@ -13,17 +14,51 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  ci:
+  check:
+    name: ${{ matrix.name }}
     runs-on: ubuntu-latest
-    # The script installs Debian packages as root, and compares replies with redis-server 7.0, which this image provides.
+    # The scripts install Debian packages as root, and compare replies with redis-server 7.0, which this image provides.
     container: rust:bookworm
-    timeout-minutes: 90
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        # A test of xtask requires every step of `--rest` to be listed here.
+        include:
+          - name: tests
+            run: cargo xtask ci
+          - name: docs
+            run: cargo xtask ci --only doctests,examples,benches,baseline,clippy-rest,docs
+          - name: standalone
+            run: cargo xtask ci --only picked-alone,no-std,compat
+          - name: long
+            run: .ci/install && cargo xtask ci --only long-tests
+          - name: simulation
+            run: cargo run --release -- sim && cargo xtask ci --only campaign,determinism
+          - name: binaries
+            run: .ci/install && .ci/with-clients --only dist,processes,servers
+          - name: scripts
+            run: .ci/lint
     steps:
       - uses: actions/checkout@v4
-      - name: Install the tools
-        run: |
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          apt-get update -qq
-          apt-get install -qq -y --no-install-recommends python3-venv nodejs npm procps
-          rustup component add clippy rustfmt
-      - run: .ci/run
+        with:
+          # `compat` needs the commit of the last release.
+          fetch-depth: 0
+      - uses: ./.github/actions/setup
+        with:
+          cache: ${{ matrix.name }}
+      - run: ${{ matrix.run }}
+        shell: bash
+
+  minimum-rust:
+    name: Rust 1.89
+    runs-on: ubuntu-latest
+    container: rust:1.89-bookworm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+        with:
+          cache: minimum-rust
+      - run: cargo test --locked --workspace --all-features
+      - run: cargo clippy --locked --workspace --all-features

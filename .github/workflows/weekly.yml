@@ -1,0 +1,52 @@
+# The checks that take hours: every mutant, and compatibility with every release.
+name: Weekly
+
+on:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  mutants:
+    runs-on: ubuntu-latest
+    container: rust:bookworm
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+        with:
+          cache: mutants
+      - run: .ci/install
+      - run: cargo xtask mutants --shard ${{ matrix.shard }}/12
+
+  compat:
+    runs-on: ubuntu-latest
+    container: rust:bookworm
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        release: ["5f63ea6", "55605d8", "b2d9a5f", "91fbe0d5"]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: ./.github/actions/setup
+        with:
+          cache: compat
+      - name: The tests and examples of the release
+        run: cargo xtask compat ${{ matrix.release }}
+      - name: Rolling upgrades from the release
+        # The first release has no server.
+        if: ${{ !cancelled() && matrix.release != '5f63ea6' }}
+        run: |
+          git worktree add ../earlier ${{ matrix.release }}
+          cargo build --release --bin concord --manifest-path ../earlier/Cargo.toml
+          cargo xtask compat --binary ../earlier/target/release/concord
