@@ -87,7 +87,8 @@ const fn step(name: &'static str, requires: &'static str, run: fn(&Workspace) ->
 type Group = &'static [Step];
 
 const FORMAT: Step = step("format", "rustfmt would change nothing", cargo::format);
-const CLIPPY: Step = step("clippy", "clippy has no warnings", cargo::clippy);
+const CLIPPY: Step =
+    step("clippy", "clippy has no warnings for libraries and programs", cargo::clippy);
 const COMPILE: Step =
     step("compile", "the ordinary tests compile, all features on", cargo::compile);
 const TESTS: Step = step("tests", "every ordinary test passes", cargo::tests);
@@ -115,7 +116,7 @@ const REST: &[Group] = &[
         EXAMPLES,
         step("benches", "the tests of the benchmarks pass", cargo::benches),
         step("baseline", "clocks are right without vector instructions", cargo::baseline),
-        step("clippy-rest", "no warnings in other targets or features", cargo::clippy_of_the_rest),
+        step("clippy-rest", "no warnings in tests or without features", cargo::clippy_of_the_rest),
         step("docs", "the documentation builds, no warning", cargo::docs),
         step("dist", "the archive for machines without Rust runs", dist::step),
     ],

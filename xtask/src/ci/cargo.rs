@@ -20,6 +20,10 @@ use crate::workspace::{BENCHES, Workspace, read};
 const BASELINE: &str =
     "--package clocks --no-default-features --lib --test dense --test agreement --test laws";
 
+/// Naming an example makes Cargo resolve the features of dev-dependencies too. All features are then
+/// on, and the command shares its build with those that select tests.
+const WITH_DEV_FEATURES: &str = "--example=vector_clock";
+
 pub(super) fn format(workspace: &Workspace) -> Findings {
     if !shell::works(workspace.cargo(&["fmt", "--version"])) {
         return idle("rustfmt: nothing checked the format");
@@ -30,15 +34,16 @@ pub(super) fn format(workspace: &Workspace) -> Findings {
     findings
 }
 
-/// Lints the ordinary tests, and the code that they test. For one package, it lints all targets.
+/// Lints the libraries and programs. For one package, it lints all targets.
 pub(super) fn clippy(workspace: &Workspace) -> Findings {
     if workspace.focus.is_some() {
         return lint(workspace, &all_targets(workspace));
     }
-    lint(workspace, &[with(workspace.selection(), &["--tests"])])
+
+    lint(workspace, &[with(workspace.selection(), &["--lib", "--bins", WITH_DEV_FEATURES])])
 }
 
-/// Lints the targets that `cargo test` skips, and the libraries without features.
+/// Lints the tests, examples and benchmarks, and the libraries without features.
 pub(super) fn clippy_of_the_rest(workspace: &Workspace) -> Findings {
     let mut featureless = vec!["--lib".to_owned(), "--no-default-features".to_owned()];
     featureless.extend(workspace.libraries().map(|package| format!("--package={}", package.name)));
@@ -346,10 +351,9 @@ pub(super) fn doctests(workspace: &Workspace) -> Findings {
 
 pub(super) fn docs(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
-    // `--lib` includes the libraries that a plain `cargo doc` omits. Naming an example makes Cargo
-    // resolve the features of dev-dependencies too, so that all are on, as in clippy's build.
+    // `--lib` includes the libraries that a plain `cargo doc` omits.
     let mut command = workspace.cargo(&["doc", "--quiet", "--no-deps", "--lib"]);
-    command.args(workspace.selection_with_benches()).arg("--example=vector_clock");
+    command.args(workspace.selection_with_benches()).arg(WITH_DEV_FEATURES);
     command.env("RUSTDOCFLAGS", "-D warnings");
     if let Some(driver) = clippy_driver() {
         command.env("RUSTC_WORKSPACE_WRAPPER", driver).env("CLIPPY_ARGS", CLIPPY_ARGS);

@@ -215,7 +215,7 @@ fn every_node_counts_the_subscribers_of_the_cluster() {
     let mut nodes = serve_three();
     let subscribe = |node: &Served, command: &str| {
         let mut client = node.connect();
-        assert_eq!(node.ask(&mut client, command), "*3\r\n");
+        assert!(node.ask(&mut client, command).starts_with("*3\r\n"));
         client
     };
     let mut first = subscribe(&nodes[0], "SUBSCRIBE a");

@@ -64,8 +64,8 @@ fn a_transaction_that_is_rolled_back_publishes_nothing() {
     let served = serve(None, 10);
     served.wait_for_rules();
     let mut listener = served.connect();
-    served.ask(&mut listener, "PSUBSCRIBE *");
-    super::cluster::read(&mut listener, "$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n");
+    let confirmation = served.ask(&mut listener, "PSUBSCRIBE *");
+    assert_eq!(confirmation, "*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n");
     let request =
         format!("MULTI\r\nSET k v\r\nPUBLISH c early\r\n{ENDLESS}EXEC\r\nPUBLISH c late\r\n");
     served.gather(request.as_bytes());
