@@ -103,7 +103,7 @@ fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
     }
     let mut findings = Findings::default();
     for selection in selections {
-        let mut command = compiling(workspace, &["clippy", "--quiet"]);
+        let mut command = compiling(workspace, &["clippy", "--quiet", "--keep-going"]);
         command.args(selection).args(["--", "-D", "warnings"]);
         findings.expect(shell::check(command));
     }

@@ -19,7 +19,8 @@ use crate::shell;
 use crate::workspace::{Workspace, read, write};
 
 /// The third-party crates that the programs import.
-const IMPORTED: [&str; 7] = ["axum", "bincode", "redb", "serde", "serde_json", "tempfile", "tokio"];
+const IMPORTED: [&str; 8] =
+    ["axum", "bincode", "ciborium", "redb", "serde", "serde_json", "tempfile", "tokio"];
 
 /// The packages whose libraries have no stable API.
 const BINARIES: [&str; 3] = ["concord", "concord-server", "concord-testbed"];

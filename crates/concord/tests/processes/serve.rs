@@ -315,8 +315,8 @@ fn members_that_make_no_sense_are_refused() {
 
 /// The output of `ctl`, and its exit code.
 fn ctl(port: u16, arguments: &[&str]) -> (String, i32) {
-    let server = format!("127.0.0.1:{port}");
-    let ran = server(Path::new("."), &[&["ctl", "--server", &server], arguments].concat());
+    let address = format!("127.0.0.1:{port}");
+    let ran = server(Path::new("."), &[&["ctl", "--server", &address], arguments].concat());
     (ran.out + &ran.err, ran.code)
 }
 

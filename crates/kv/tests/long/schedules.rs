@@ -9,7 +9,7 @@ use quickcheck::{Arbitrary, Gen, QuickCheck};
 use raft_core::{Batch, Entries, Index, Message, Position, Term, Verdict};
 use transport::{Bytes, Choose, Input, NodeId, RequestId};
 
-use crate::world::{KvMessage, World, append, get};
+use crate::world::{World, append, get};
 use transport::testing::times;
 
 /// One fault, and how long the cluster runs after it.
@@ -260,7 +260,7 @@ fn every_request_ends_once_and_every_write_counts_once() {
 }
 
 #[derive(Clone, Debug)]
-struct Hostile(u8, KvMessage);
+struct Hostile(u8, Message<Command>);
 
 impl Arbitrary for Hostile {
     fn arbitrary(g: &mut Gen) -> Self {

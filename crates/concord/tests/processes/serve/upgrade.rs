@@ -239,7 +239,7 @@ fn upgrades_from_an_earlier_binary_lose_nothing_in_any_order() {
         for node in 0..hosts.nodes.len() {
             lead(&hosts, node);
             let mut client = Client::connect(port + node as u16).expect("a connection");
-            let values = client.ask(&all).expect("a reply");
+            let values = client.call_lines(&all).expect("a reply");
             let values = values.iter().skip(2).step_by(2);
             assert!(values.eq(&keys), "{order:?}: node {} has other keys", node + 1);
             assert_eq!(

@@ -20,7 +20,7 @@ use std::ops::Range;
 use redis_machine::{Access, commands};
 
 use commands::{NOT_COMPARED, PATTERNS};
-use grammar::{Call, Grammar, Random};
+use grammar::{Call, Grammar};
 use ours::Ours;
 use real::Real;
 use reply::Value;

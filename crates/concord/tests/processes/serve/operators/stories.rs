@@ -71,7 +71,7 @@ impl Operator {
         self.site.nodes.iter_mut().flatten().for_each(Node::kill);
         let mut places = self.site.members();
         while !places.is_empty() {
-            let at = self.choices.below(places.len() as u64) as usize;
+            let at = self.random.below(places.len() as u64) as usize;
             self.site.node(places.swap_remove(at)).start();
             self.pass_some(1_500);
         }
@@ -89,10 +89,10 @@ impl Operator {
         if others.is_empty() {
             return false;
         }
-        let at = others[self.choices.below(others.len() as u64) as usize];
+        let at = others[self.random.below(others.len() as u64) as usize];
         self.folders += 1;
         let new = format!("{}={}", 100 + self.folders, self.site.address(PLACES - 1));
-        let kind = self.choices.below(3);
+        let kind = self.random.below(3);
         let options = &mut self.site.node(place).options;
         let old = options[at].clone();
         match kind {
@@ -358,7 +358,7 @@ impl Operator {
             return false;
         }
         let place = self.pick();
-        let clock = CLOCKS[self.choices.below(CLOCKS.len() as u64) as usize];
+        let clock = CLOCKS[self.random.below(CLOCKS.len() as u64) as usize];
         self.stop(place);
         let node = self.site.node(place);
         node.clock = clock;
@@ -420,7 +420,7 @@ impl Operator {
         let Some(silence) = Silence::begin(place.map(|place| self.site.port_of(place))) else {
             return false;
         };
-        let pause = Duration::from_millis(2_000 + self.choices.below(18_000));
+        let pause = Duration::from_millis(2_000 + self.random.below(18_000));
         self.say(&format!("the packets {target} are dropped for {pause:?}"));
         if place.is_some() {
             // A majority is left.
@@ -497,7 +497,7 @@ impl Operator {
         self.accept_loss(best);
         // Some operators repair every machine that is left.
         if self.coin() {
-            let (.., second) = logs[self.choices.below(logs.len() as u64) as usize];
+            let (.., second) = logs[self.random.below(logs.len() as u64) as usize];
             self.accept_loss(second);
         }
         self.site.node(best).start();
