@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use super::{SERVER, Client, PATIENCE, Served, free_ports};
+use super::{Client, PATIENCE, SERVER, Served, free_ports};
 use crate::common::folder;
 
 /// Asks again while there is no leader. Every command of this file can be repeated.
@@ -78,7 +78,8 @@ fn a_cache_keeps_the_keys_that_are_used() {
     let kept: usize = ask(&["DBSIZE"])[1..].parse().expect("a number");
     assert!((15..120).contains(&kept), "{kept} of 200 values of 10 kB in 1 MB");
     // Every node has the same ones.
-    let keys = |at| Client::connect(port + at).and_then(|mut client| client.call_lines(&["KEYS", "*"]));
+    let keys =
+        |at| Client::connect(port + at).and_then(|mut client| client.call_lines(&["KEYS", "*"]));
     assert_eq!(keys(0), keys(1));
 }
 
@@ -96,7 +97,10 @@ fn clients_leave_the_last_files_to_the_node() {
     let mut clients: Vec<Client> = (0..400).map_while(|_| Client::connect(port)).collect();
     let value = "x".repeat(4 << 20);
     for at in 0..12 {
-        assert_eq!(clients[0].call_lines(&["SET", &at.to_string(), &value]).expect("a reply"), ["+OK"]);
+        assert_eq!(
+            clients[0].call_lines(&["SET", &at.to_string(), &value]).expect("a reply"),
+            ["+OK"]
+        );
     }
     let refused = clients[150].line().expect("an error");
     assert!(refused.contains("max number of clients"), "{refused}");
