@@ -3,9 +3,8 @@
 use std::convert::Infallible;
 
 use redis_machine::RestoreScan;
-use testkit::Random;
 
-use super::grammar::{Call, line};
+use super::grammar::{Call, Random, line};
 use super::ours::Ours;
 use super::real::Real;
 use super::reply::{Compare, Value};
@@ -14,7 +13,7 @@ use super::{Grammar, PATTERNS, is_snapshot};
 
 /// The state after random calls on all types, and more of them on streams.
 fn random_state(seed: u64) -> Ours {
-    let (grammar, mut random, mut ours) = (Grammar::new(PATTERNS), Random::new(seed), Ours::new(2));
+    let (grammar, mut random, mut ours) = (Grammar::new(PATTERNS), Random(seed), Ours::new(2));
     let sequences = (0..3).flat_map(|_| grammar.sequence(120, &mut random));
     for call in streams(seed * 4).into_iter().chain(sequences).chain(streams(seed + 1)) {
         if !is_snapshot(&call) && !call[0].starts_with(b"FLUSH") {

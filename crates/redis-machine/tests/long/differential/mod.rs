@@ -20,11 +20,10 @@ use std::ops::Range;
 use redis_machine::{Access, commands};
 
 use commands::{NOT_COMPARED, PATTERNS};
-use grammar::{Call, Grammar};
+use grammar::{Call, Grammar, Random};
 use ours::Ours;
 use real::Real;
 use reply::Value;
-use testkit::Random;
 
 mod backup;
 mod commands;
@@ -123,7 +122,7 @@ fn campaign(seeds: Range<u64>, real: &mut Real) -> Found {
     let grammar = Grammar::new(PATTERNS);
     let mut found = Found::default();
     for seed in seeds {
-        let calls = grammar.sequence(CALLS, &mut Random::new(seed));
+        let calls = grammar.sequence(CALLS, &mut Random(seed));
         let mode = Mode { protocol: 2 + (seed % 2) as u8 };
         found.calls_len += calls.len();
         let Some(difference) = first_difference(&calls, mode, real) else {

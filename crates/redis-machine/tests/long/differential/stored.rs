@@ -1,8 +1,6 @@
 //! Values that move between `redis-server` and the machine: by `DUMP` and `RESTORE`, by a backup, and as texts that both write.
 
-use testkit::Random;
-
-use super::grammar::{Call, line};
+use super::grammar::{Call, Random, line};
 use super::ours::Ours;
 use super::real::Real;
 use super::reply::{Compare, Value};
@@ -18,7 +16,7 @@ const WHOLE: &str = "XINFO STREAM stream1 FULL COUNT 0";
 /// Random calls on streams, so that one has groups, gaps and entries with other fields.
 pub(super) fn streams(seed: u64) -> Vec<Call> {
     let grammar = Grammar::new(PATTERNS);
-    let mut random = Random::new(seed);
+    let mut random = Random(seed);
     let mut calls: Vec<Call> = Vec::new();
     while calls.len() < 150 {
         let more = grammar.sequence(200, &mut random).into_iter();
