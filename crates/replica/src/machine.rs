@@ -153,7 +153,7 @@ pub trait Machine: Sized {
     ///   up, and the age of that command for a node that has restarted or caught up since.
     ///
     /// Log time pauses while requests wait behind long steps, so that the wait does not use up the leases that they take: see
-    /// the [guide](crate::docs::guide#timers-and-leases). It never makes up a pause.
+    /// the [guide](crate::docs::guide#timers-and-leases). A leader never makes up its pauses.
     ///
     /// To bound the age of the last command, let [`due`](Self::due) ask for a command every few seconds while leases run.
     fn time(&self) -> Option<Time> {
