@@ -52,7 +52,8 @@
 //! In a session, a remove, a clear, a multi-value write or a delete cancels only what the client
 //! has read. If Alice and Bob read a draft and then both write, the register keeps both edits, even
 //! if they write at the same node. Every response contains the value, so the response to an update
-//! counts as a read too.
+//! counts as a read too. A `Counter` or `LwwRegister` has a context only inside an `OrMap`;
+//! elsewhere, also in a tuple, a delete discards whatever its node holds of it.
 //!
 //! A token keeps the contexts of its latest [`Config::session_contexts_max`] keys; fewer if they
 //! are large, as those of maps with thousands of counters are. **Without a context for its key, an
@@ -100,8 +101,9 @@
 //! | `Counter`, `LwwRegister`, your own type without a reset | the whole state that the update's node had seen: a counter at 10 that is deleted and concurrently incremented ends at 11 |
 //! | a tuple or `BTreeMap` | each part as its type says; an `OrMap` inside a `BTreeMap` as if it had no reset |
 //!
-//! A deleted key keeps the version vector of its reset until the purge. If updates that the session
-//! has not read survive a delete, the key stays, and the response has its value.
+//! A deleted key keeps the version vector of its reset until the purge, and a map its markers of
+//! removed counters. If the key has updates that the session has not read, it stays, and the
+//! response has its value, which may be empty.
 //!
 //! A session never sees a value again after it has deleted it or seen it deleted, unless a
 //! concurrent update keeps it. A deleted key stores no token, however: its reader does not inherit
@@ -117,6 +119,10 @@
 //! An update is rejected if its result exceeds `value_bytes_max`. Concurrent updates can still
 //! merge to members × that. Up to that size, a value accepts the updates that add nothing, such as
 //! removes, until it is within the limit again.
+//!
+//! A counter that is removed from a map leaves a marker for each other node that added to it, until
+//! that node next updates the key. Markers count towards the limit, so a full map that was cleared or
+//! deleted may at first accept updates only at the nodes that had filled it.
 //!
 //! If all members write such a value at once, a message has members² × `value_bytes_max` bytes.
 //! [`Process::fit`](transport::Process::fit) keeps a `value_bytes_max` of which a message holds one

@@ -3,11 +3,12 @@
 //! <https://github.com/akka/akka-core/pull/27429>
 
 use stores::crdt::{Counter, MapUpdate, MvRegister, OrMap, OrSet, SetUpdate};
+use stores::eventual;
 use stores::eventual::typed::{Event, Request};
 use transport::NodeId;
 
-use super::contexts::{Mixed, in_set, upgraded};
-use super::world::{ID, Storable};
+use super::contexts::{Mixed, in_set, reader, upgraded};
+use super::world::{ID, Storable, World};
 
 /// Applies `before` everywhere. During a long partition node 0 then applies `removal` and deletes
 /// the key, while node 1 applies `concurrent`.
@@ -97,4 +98,36 @@ fn a_deleted_value_is_reported_once_survives_a_restart_and_is_purged() {
 
     world.pass(30);
     assert_eq!([0, 1, 2].map(|node| world.store(node).store().keys_len()), [0; 3]);
+}
+
+#[test]
+fn a_delete_keeps_a_key_with_unread_updates_even_if_nothing_remains() {
+    let mut world = upgraded::<OrSet<u8>>();
+    world.update(0, "x", SetUpdate::Insert(1));
+    let mut session = reader(&mut world, 0);
+    world.update(0, "x", SetUpdate::Insert(2));
+    world.update(0, "x", SetUpdate::Remove(2));
+
+    assert!(world.run(0, Request::delete(ID, "x"), &mut session).unwrap().is_empty());
+    assert_eq!(world.run(0, Request::delete(ID, "x"), &mut session), None);
+}
+
+#[test]
+fn the_markers_of_deleted_counters_take_room_until_their_node_updates_the_key() {
+    let limited = |store: eventual::Config| store.value_bytes_max(500).unwrap().into();
+    let mut world = World::<OrMap<u8, Counter>>::with(limited);
+    let add = |name| Request::update(ID, "x", MapUpdate::Update(name, 1));
+    world.0.settle().unwrap();
+    assert!((0..=u8::MAX).any(|name| world.send(1, add(name)).unwrap().is_err()), "it is full");
+    world.0.settle().unwrap();
+
+    world.delete(0, "x");
+    world.0.settle().unwrap();
+    let too_long = eventual::Refusal::ValueTooLong { bytes_max: 500 };
+    assert_eq!(world.send(0, add(1)), Some(Err(too_long.into())));
+
+    world.send(1, add(1)).unwrap().unwrap();
+    world.0.settle().unwrap();
+    world.send(0, add(1)).unwrap().unwrap();
+    assert_eq!(world.converged("x").unwrap().to_string(), "{1: 2}");
 }
