@@ -245,6 +245,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
+        let was_write = self.open.get(&ticket).is_some_and(|it| matches!(it.stage, Stage::Write));
         let Some((open, was_read)) = self.unplan(ticket) else {
             return;
         };
@@ -257,7 +258,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         };
         let event = match (origin, fate) {
             (Origin::Peer(node, attempt), fate) => {
-                if !was_read && matches!(fate, Fate::Done(_)) {
+                // Only a command can begin a lease. The machine's time may be old for other replies.
+                if was_write && matches!(fate, Fate::Done(_)) {
                     self.note_reply(node, cx.now());
                 }
                 let outcome = match fate {

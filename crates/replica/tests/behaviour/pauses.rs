@@ -29,6 +29,8 @@ struct Lock {
 enum Ask {
     Acquire,
     WallTime,
+    /// The leader responds without a log entry.
+    Ping,
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -52,7 +54,10 @@ impl Machine for Lock {
     type Reply = Reply;
 
     fn plan(&self, ask: &Ask, now: Time, _: &Raft<Entry>) -> Plan<Self> {
-        Plan::Write(Entry::Ask(now, *ask))
+        match ask {
+            Ask::Ping => Plan::Answer(Reply::Denied),
+            Ask::Acquire | Ask::WallTime => Plan::Write(Entry::Ask(now, *ask)),
+        }
     }
     fn apply(&mut self, _: Index, entry: &Entry) -> Option<Reply> {
         let (Entry::Ask(now, _) | Entry::WallAhead(now, _)) = *entry;
@@ -63,7 +68,7 @@ impl Machine for Lock {
                 self.held_until = now + LEASE;
                 Reply::Granted
             }
-            Entry::Ask(_, Ask::Acquire) => Reply::Denied,
+            Entry::Ask(_, Ask::Acquire | Ask::Ping) => Reply::Denied,
             Entry::Ask(_, Ask::WallTime) => Reply::WallTime(now + self.wall_ahead?),
             Entry::WallAhead(_, ahead) => {
                 self.wall_ahead = Some(ahead);
@@ -263,6 +268,17 @@ fn a_busy_follower_that_holds_no_reply_does_not_prolong_a_lease() {
     let acts = [(0, Act::Ask(1, Ask::Acquire)), (500, Act::Slow(1, STEP))];
     let gaps = Run::new(3).play(acts.into_iter().chain(contender(0, 100))).gaps();
     assert!(gaps.len() > 9 && gaps.iter().all(|&gap| gap < LEASE * 11 / 10), "{gaps:?}");
+}
+
+#[test]
+fn a_reply_without_an_entry_does_not_prolong_a_lease() {
+    let acts = [
+        (0, Act::Ask(0, Ask::Acquire)),
+        (800, Act::Ask(1, Ask::Ping)),
+        (801, Act::Slow(1, STEP)),
+        (1_200, Act::Ask(0, Ask::Acquire)),
+    ];
+    assert_eq!(Run::new(3).play(acts).grants.len(), 2);
 }
 
 #[test]
