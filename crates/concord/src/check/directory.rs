@@ -163,8 +163,10 @@ impl Search<'_> {
         // A history with an error in its first line must not pass for another kind of file. The
         // logs of a run's servers may have the same extension.
         let is_named_so = !is_in_run && path.extension().is_some_and(|it| it == "jsonl");
-        // Reading a pipe would block, or consume it.
-        if is_named_so || path.is_file() && input::is_history(&path, self.format) {
+
+        // Reading a pipe would block, or consume it. A broken link is an error, and not skipped.
+        let is_special = path.metadata().is_ok_and(|metadata| !metadata.is_file());
+        if !is_special && (is_named_so || input::is_history(&path, self.format)) {
             self.found.push(Candidate { path, log: None });
         } else {
             self.skip(Cause::NoHistory, path);

@@ -180,9 +180,12 @@ impl Report {
     /// Prints the row of the table; see [`print_header`].
     pub(crate) fn print_row(&self) {
         let campaign = &self.campaign;
+
+        // A long name takes its room from the next column, so that the table fits 80 columns.
+        let name = self.scenario.protocol.name();
+        let nodes_width = 13_usize.saturating_sub(name.len());
         say!(
-            "{:<8} {:>5} {:>5} {:>7} {:>6} {:>7} {:>8} {:>8} {:>8}  {}",
-            self.scenario.protocol.name(),
+            "{name} {:>nodes_width$} {:>5} {:>7} {:>6} {:>7} {:>8} {:>8} {:>8}  {}",
             self.scenario.nodes,
             campaign.seeds,
             campaign.tally.ok,

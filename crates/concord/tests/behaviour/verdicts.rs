@@ -270,6 +270,18 @@ fn a_result_is_read_from_result_or_output_if_there_is_no_value() {
 }
 
 #[test]
+fn a_status_beside_the_result_of_a_read_is_no_violation() {
+    for (value, code) in [(1, 0), (99, 1)] {
+        let status = format!("\"result\":\"ok\",\"output\":{value}");
+        let flag = format!("\"value\":{value},\"output\":false");
+        for (fields, ignored) in [(status, "result"), (flag, "output")] {
+            let history = [update("write", "1", "ok"), operation(1, "read", "", "ok", &fields)];
+            expect(&check(&history, &[]), code, &[&format!("the field {ignored} says nothing")]);
+        }
+    }
+}
+
+#[test]
 fn reads_without_any_result_are_unknown_and_name_the_ignored_fields() {
     let words = ["No read has a recorded result", "the field val says nothing"];
     let misnamed = |function, value| operation(1, function, "", "ok", value);

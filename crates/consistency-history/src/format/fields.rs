@@ -141,8 +141,8 @@ impl<'a> Fields<'a> {
         let uses_result = self.used_result(is_json, is_whole).is_some();
         let is_used = |name| match name {
             "client" => is_json && self.process.is_none(),
-            "result" => uses_result,
-            "output" => uses_result && self.result.is_none(),
+            "result" => uses_result && !self.prefers_output(),
+            "output" => uses_result && self.prefers_output(),
             _ => is_whole,
         };
         let extra = [
@@ -163,9 +163,23 @@ impl<'a> Fields<'a> {
         self.last.as_ref().is_some_and(|node| matches!(node.tree, Tree::Bool(true)))
     }
 
+    /// Whether the function only reads.
+    fn is_read(&self) -> bool {
+        let function = self.function.as_ref().and_then(Node::name);
+        function.is_some_and(|name| asks(&Function::from_name(name)))
+    }
+
+    /// Whether `output` stands for `result`: that is absent, or only the status of a read.
+    fn prefers_output(&self) -> bool {
+        let is_status =
+            |node: &Node<'_>| node.name().is_some_and(|it| it.eq_ignore_ascii_case("ok"));
+        self.output.is_some()
+            && self.result.as_ref().is_none_or(|it| is_status(it) && self.is_read())
+    }
+
     /// The field `result`, or else `output`, if it holds the result of the operation.
     pub(super) fn used_result(&self, is_json: bool, is_whole: bool) -> Option<&Node<'a>> {
-        let result = self.result.as_ref().or(self.output.as_ref())?;
+        let result = if self.prefers_output() { &self.output } else { &self.result }.as_ref()?;
         let function = self.function.as_ref().and_then(Node::name);
         let is_ok = self.kind.as_ref().and_then(Node::name) == Some("ok");
         let is_rejection = is_json && is_ok && matches!(result.tree, Tree::Bool(false));
@@ -181,10 +195,10 @@ impl<'a> Fields<'a> {
             None => is_ok || is_whole,
             // In a whole operation `value` is the argument, unless a read has its result there.
             Some(value) if is_whole => {
-                let has_argument = !function.is_some_and(|name| asks(&Function::from_name(name)));
-                self.result.is_some() || has_argument || matches!(value.tree, Tree::Nil)
+                self.result.is_some() || !self.is_read() || matches!(value.tree, Tree::Nil)
             }
-            Some(_) => is_rejection,
+            // Beside the value of a read, an `output` of false is no rejection.
+            Some(_) => is_rejection && !(self.prefers_output() && self.is_read()),
         };
         is_used.then_some(result)
     }
