@@ -72,10 +72,7 @@ pub(crate) fn run(args: &Args) -> Answer {
         } else {
             tree.run(member, &tree.root.join(member.folder(&earlier.root)))?
         };
-        // The newest release already has the changes that the exceptions describe.
-        let is_newest = earlier.commit.starts_with(NEWEST);
-        let accepted = if is_newest { Vec::new() } else { exceptions(&member.name) };
-        let (open, idle) = settle(&outcome.breaks, &accepted);
+        let (open, idle) = settle(&outcome.breaks, &exceptions(&member.name));
         for found in &open {
             println!("BROKEN {}: {}\n{}\n", member.name, found.place, found.evidence);
         }

@@ -110,7 +110,7 @@ impl Workspace {
     /// Arguments that select the packages to check: the whole workspace, or the focus.
     ///
     /// The whole workspace gets no feature flags, so that it shares its build with a plain `cargo
-    /// test`. Dev-dependencies enable every feature, which the step `floors` checks.
+    /// test`. Dev-dependencies enable every feature, which the step `defaults` checks.
     pub(crate) fn selection(&self) -> Vec<String> {
         match self.focus.as_deref() {
             None => vec!["--workspace".to_owned()],

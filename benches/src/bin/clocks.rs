@@ -13,8 +13,7 @@ use clocks::kernel::Kernel;
 
 /// Benchmarks logical clocks against other libraries: time, allocations and encoded size
 ///
-/// Some libraries are built only with `--features peers,minerva`, which `cargo xtask bench clocks`
-/// enables.
+/// Some libraries are built only by `cargo xtask bench clocks`.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench clocks -- --samples 3 --svg merge.svg")]
 struct Command {

@@ -38,7 +38,8 @@ fn same_features(workspace: &Workspace) -> Result<(), String> {
     let plain = resolve(workspace, Vec::new())?;
     let mut all = workspace.selection();
     for package in workspace.libraries() {
-        all.extend(package.features.keys().map(|it| format!("--features={}/{it}", package.name)));
+        // Without the `?`, this would also enable optional dependencies of that name.
+        all.extend(package.features.keys().map(|it| format!("--features={}?/{it}", package.name)));
     }
 
     let differences = differences(&plain, &resolve(workspace, all)?);
