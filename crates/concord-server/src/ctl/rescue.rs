@@ -27,10 +27,8 @@ pub(super) fn run(
 ) -> Result<Ending, BadInput> {
     let here = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
     if let Some(node) = node_of_local(data) {
-        let hint = format_args!(
-            "this directory holds several nodes: name one, such as {}",
-            node.display()
-        );
+        let hint =
+            format!("this directory holds several nodes: name one, such as {}", node.display());
         return Err(here(&hint));
     }
     let opened = StoppedLog::open::<Record>(data);
