@@ -169,14 +169,19 @@ mod tests {
 
     #[test]
     fn replicas_agree_through_crashes_and_transfers() -> Result<(), Violation> {
-        let report = Simulation::<OnDisk<Store>>::new().run(3..4, |random| {
-            let key = random.below(8).to_string();
-            match random.below(4) {
-                0 => Command::Delete(key),
-                _ => Command::Put(key, random.below(100).to_string()),
+        // A seed takes seconds on a real database, so the test ends with the first transfer.
+        for seed in 0..20 {
+            let report = Simulation::<OnDisk<Store>>::new().run(seed..seed + 1, |random| {
+                let key = random.below(8).to_string();
+                match random.below(4) {
+                    0 => Command::Delete(key),
+                    _ => Command::Put(key, random.below(100).to_string()),
+                }
+            })?;
+            if report.snapshots_loaded > 0 {
+                return Ok(());
             }
-        })?;
-        assert!(report.snapshots_loaded > 0, "{report}");
-        Ok(())
+        }
+        panic!("no seed transferred a snapshot");
     }
 }
