@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | replies that this node has not sent, during its own long step | [`Context::busy_time`] | loses the length of the step beyond [`WAIT_COUNTED`] |
 //! | the leader's commands, after a long step of the leader or its quorum | [`Replica::stalled`] | stays within [`WAIT_COUNTED`] of the oldest one, until an entry from after that step is applied |
-//! | a reply, at a follower that is in a long step | its keepalives | stays within [`WAIT_COUNTED`] of that command |
+//! | a reply, at a follower that is in a long step | a series of its keepalives | stays within [`WAIT_COUNTED`] of that command |
 //!
 //! The second row also covers the followers, which apply a slow command after their leader, and a
 //! backlog of many short commands. The allowance keeps log time from standing still under a load
@@ -31,6 +31,9 @@ use crate::Machine;
 
 /// How much of a wait behind long steps counts as log time.
 const WAIT_COUNTED: Duration = Duration::from_millis(100);
+
+/// Keepalives that arrive closer together are copies of one.
+const KEEPALIVE_GAP_MIN: Duration = Duration::from_millis(5);
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Pauses {
@@ -55,6 +58,16 @@ struct Waits {
 struct Reply {
     stamp: Time,
     sent: Time,
+    keepalives: Keepalives,
+}
+
+/// What a follower has sent since its last other message. An idle follower sends one keepalive too,
+/// whenever it accepts a leader.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+enum Keepalives {
+    None,
+    One(Time),
+    Series,
 }
 
 impl<M: Machine, W> Replica<M, W> {
@@ -96,7 +109,9 @@ impl<M: Machine, W> Replica<M, W> {
         if waits.oldest_stamp.is_some() {
             waits.oldest_stamp = waits.oldest_stamp.max(self.machine.time()).filter(|_| !is_idle);
         }
-        let unsent = waits.replies.iter().filter(|(peer, _)| self.raft.is_peer_busy(**peer, now));
+        let unsent = waits.replies.iter().filter(|(peer, reply)| {
+            reply.keepalives == Keepalives::Series && self.raft.is_peer_busy(**peer, now)
+        });
         let oldest_reply = unsent.map(|(_, reply)| reply.stamp).min();
         earlier(waits.oldest_stamp.filter(|_| is_stalled), oldest_reply)
     }
@@ -112,7 +127,9 @@ impl<M: Machine, W> Replica<M, W> {
     /// Notes that a follower is sent the reply to the command that was applied last.
     pub(crate) fn note_reply(&mut self, follower: NodeId, now: Time) {
         if let Some(stamp) = self.machine.time() {
-            self.pauses.leader.replies.insert(follower, Reply { stamp, sent: now });
+            let replies = &mut self.pauses.leader.replies;
+            let keepalives = replies.get(&follower).map_or(Keepalives::None, |it| it.keepalives);
+            replies.insert(follower, Reply { stamp, sent: now, keepalives });
         }
     }
 
@@ -120,10 +137,20 @@ impl<M: Machine, W> Replica<M, W> {
     #[inline]
     pub(crate) fn note_heard(&mut self, follower: NodeId, now: Time) {
         let replies = &mut self.pauses.leader.replies;
-        if replies.get(&follower).is_some_and(|reply| reply.sent + WAIT_COUNTED <= now)
-            && !self.raft.is_peer_busy(follower, now)
-        {
+        let Some(reply) = replies.get_mut(&follower) else {
+            return;
+        };
+
+        if self.raft.is_peer_busy(follower, now) {
+            reply.keepalives = match reply.keepalives {
+                Keepalives::None => Keepalives::One(now),
+                Keepalives::One(first) if now < first + KEEPALIVE_GAP_MIN => Keepalives::One(first),
+                Keepalives::One(_) | Keepalives::Series => Keepalives::Series,
+            };
+        } else if reply.sent + WAIT_COUNTED <= now {
             replies.remove(&follower);
+        } else {
+            reply.keepalives = Keepalives::None;
         }
     }
 

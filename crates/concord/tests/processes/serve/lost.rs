@@ -44,7 +44,10 @@ pub(super) fn ask(port: u16, words: &[&str]) -> Vec<String> {
 
 /// The arguments of the printed commands.
 fn commands(text: &str) -> Vec<Vec<String>> {
-    let lines = text.lines().filter_map(|line| line.strip_prefix("  concord "));
+    // The advice names the binary that printed it.
+    let name = Path::new(super::SERVER).file_stem().expect("a binary").display();
+    let prefix = format!("  {name} ");
+    let lines = text.lines().filter_map(|line| line.strip_prefix(&prefix));
     lines.map(|line| line.split(' ').map(str::to_owned).collect()).collect()
 }
 
