@@ -377,7 +377,7 @@ state, or an operation that must arrive in order and cannot be recomputed after 
 
 const ELEMENTS: u64 = 1_000;
 
-/// What each library sends for one change.
+/// The bytes that each library sends for one change.
 struct Sizes {
     case: &'static str,
     delta: usize,

@@ -71,7 +71,7 @@ struct Subject<P: Recover> {
     request: fn(&P, u64) -> P::Request,
 }
 
-/// What the nodes did between a restart and the next crash.
+/// The activity of the nodes between a restart and the next crash.
 struct Run<R> {
     events: Vec<String>,
     written: [Vec<Written<R>>; 3],

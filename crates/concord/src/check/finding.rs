@@ -16,7 +16,7 @@ pub(super) struct Finding {
     pub(super) word: Option<String>,
     /// `None` for transactions, and for a file that was not read far enough to know.
     pub(super) model: Option<String>,
-    /// What `operations` counts, in the singular.
+    /// The unit of `operations`, in the singular.
     pub(super) noun: &'static str,
     pub(super) consistency: &'static str,
     /// Replaces `consistency` in the text output, where that would read as a verdict.

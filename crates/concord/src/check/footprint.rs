@@ -32,7 +32,7 @@ pub(super) fn of_report(operations: usize) -> usize {
     operations.min(BARS_MAX) * BAR_BYTES
 }
 
-/// What a model needs for every property. `history_bytes` is the memory of the history.
+/// The memory that a model needs for every property. `history_bytes` is the memory of the history.
 pub(super) fn of_model(model: ModelName, operations: usize, history_bytes: usize) -> usize {
     // These copy the lists and maps that reads return.
     let copies_results = matches!(

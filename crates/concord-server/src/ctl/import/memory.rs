@@ -58,7 +58,7 @@ impl Run {
     }
 }
 
-/// What `maxmemory` will count for a key: its name and a string twice, and elements four and a half times.
+/// The estimated weight of a key: its name and a string twice, and elements four and a half times.
 fn weight_bytes(key: &Key<'_>) -> u64 {
     // Without `MEMORY USAGE`, only the number of elements is known.
     let bytes = key.bytes.unwrap_or(key.len);

@@ -62,7 +62,7 @@ pub(super) fn external_reads(
     Ok(reads)
 }
 
-/// What a read returned.
+/// The result of a read.
 enum Seen {
     /// A write of its own transaction. That constrains no other.
     OwnWrite,

@@ -25,7 +25,7 @@ pub(super) enum End {
     Unknown,
 }
 
-/// What a client, or the set of all clients, knows about a key.
+/// The knowledge of a client, or of all clients, about a key.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Knowledge {
     /// The additions that have been in effect.
@@ -47,7 +47,7 @@ pub(super) struct Ledger {
     blind_open: usize,
     /// A blind operation may have cancelled the numbers below this.
     blind_below: u64,
-    /// What the replicas must contain when they have converged.
+    /// The required contents of the replicas when they have converged.
     everyone: Knowledge,
 }
 
