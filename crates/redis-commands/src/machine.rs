@@ -105,19 +105,19 @@ type Done = Result<(), Error>;
 type Args<'a> = &'a [&'a [u8]];
 
 /// Cluster version 3: hashes, sets and scripts, and corrected results of some commands.
-pub(crate) const TYPES: u32 = 3;
+pub(crate) const V3: u32 = 3;
 
 /// Cluster version 4: streams, geospatial commands, HyperLogLog, and further corrected results.
-pub const STREAMS: u32 = 4;
+pub const V4: u32 = 4;
 
 /// Cluster version 5: commands report their work, transactions are atomic, and settings and blocked clients are replicated.
-pub const METERED: u32 = 5;
+pub const V5: u32 = 5;
 
 /// Cluster version 6: Lua has the global `server`, as in Valkey.
-pub(crate) const VERSION_6: u32 = 6;
+pub(crate) const V6: u32 = 6;
 
 /// The newest cluster version that this build knows.
-pub const NEWEST: u32 = VERSION_6;
+pub const NEWEST: u32 = V6;
 
 /// The error reply to a command that needs a later cluster version than the one in force.
 pub const NOT_BEGUN: Error =
@@ -173,16 +173,16 @@ impl Machine {
         let before = self.keys.meter.used();
         for mut call in calls.iter() {
             let steps = self.keys.meter.used() - before;
-            if steps > entry::ENTRY_STEPS && self.rules().0 >= METERED {
+            if steps > entry::ENTRY_STEPS && self.rules().0 >= V5 {
                 replies.extend_from_slice(POSTPONED);
                 continue;
             }
             let mut out = Replies::new(replies, calls.protocol());
-            if call[0] == b"POSITION" && self.rules().0 >= TYPES {
+            if call[0] == b"POSITION" && self.rules().0 >= V3 {
                 out.integer(self.applied.0 as i64);
                 continue;
             }
-            if call == [SETTINGS] && self.rules().0 >= METERED {
+            if call == [SETTINGS] && self.rules().0 >= V5 {
                 self.keys.settings.report(&mut out);
                 continue;
             }
@@ -336,14 +336,14 @@ impl Machine {
 /// inside the log entry, so a script may pass its own buffers.
 fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
     let Some(spec) = find_command(call[0]) else {
-        if call[0] == SETTINGS && keys.rules() >= METERED {
+        if call[0] == SETTINGS && keys.rules() >= V5 {
             return keys.settings.execute(&call[1..], out);
         }
         return out.error("ERR not a command of the log");
     };
     let outcome = check(spec, call, keys).and_then(|()| {
         // Earlier builds compare some names as the client wrote them, and take `ExpireAt` for `EXPIRE`.
-        if keys.rules() >= TYPES {
+        if keys.rules() >= V3 {
             call[0] = spec.name.as_bytes();
         }
         keys.begin_command(spec, call)?;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use transport::NodeId;
 
-use crate::machine::METERED;
+use crate::machine::V5;
 use crate::{Calls, Command, Endpoint};
 
 /// The ID and the addresses of a cluster member.
@@ -104,7 +104,7 @@ impl AddressBook {
         let id = NodeId(id);
         let endpoint = Endpoint::new(id, str::from_utf8(client).ok()?, str::from_utf8(peer).ok()?)?;
         let member = endpoint.member();
-        if member.is_none() && self.rules < METERED {
+        if member.is_none() && self.rules < V5 {
             return None;
         }
         self.named.retain(|other| other.id() != id);
@@ -188,10 +188,10 @@ mod tests {
 
     #[test]
     fn names_are_recorded_from_cluster_version_5_on() {
-        let mut book = AddressBook { rules: METERED - 1, cluster: 9, ..AddressBook::default() };
+        let mut book = AddressBook { rules: V5 - 1, cluster: 9, ..AddressBook::default() };
         let meet: [&[u8]; 4] = [b"MEET", b"Store-3:1", b"store-3:2", b"3"];
         assert_eq!(book.apply(&meet), None);
-        book.rules = METERED;
+        book.rules = V5;
         assert_eq!([book.apply(&meet), book.apply(&meet)], [Some(4), Some(5)]);
         assert_eq!(book.apply(&[b"MEMBER", b"1", b"a b:1", b"a:2"]), None);
         let before = book.fingerprint;

@@ -3,17 +3,17 @@
 use super::keyspace::Keyspace;
 use super::notifications::classes::STRING;
 use super::table::{CommandSpec, ONE, REST, read, write};
-use super::{Args, Done, Error, METERED, SYNTAX, TYPES, VALUE_BYTES_MAX, is, number};
+use super::{Args, Done, Error, SYNTAX, V3, V5, VALUE_BYTES_MAX, is, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    read("BITCOUNT", -2, ONE, bitcount).since(TYPES),
-    write("BITFIELD", -2, ONE, bitfield).growing().since(TYPES),
-    read("BITFIELD_RO", -2, ONE, bitfield_ro).since(TYPES),
-    write("BITOP", -4, REST, bitop).growing().since(TYPES),
-    read("BITPOS", -3, ONE, bitpos).since(TYPES),
-    read("GETBIT", 3, ONE, getbit).since(TYPES),
-    write("SETBIT", 4, ONE, setbit).growing().since(TYPES),
+    read("BITCOUNT", -2, ONE, bitcount).since(V3),
+    write("BITFIELD", -2, ONE, bitfield).growing().since(V3),
+    read("BITFIELD_RO", -2, ONE, bitfield_ro).since(V3),
+    write("BITOP", -4, REST, bitop).growing().since(V3),
+    read("BITPOS", -3, ONE, bitpos).since(V3),
+    read("GETBIT", 3, ONE, getbit).since(V3),
+    write("SETBIT", 4, ONE, setbit).growing().since(V3),
 ];
 
 const NO_OFFSET: Error = "ERR bit offset is not an integer or out of range";
@@ -231,7 +231,7 @@ fn bitop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     keys.meter.copy(replaced)?;
     keys.meter.grow(len - replaced)?;
     let result = operator.apply(sources[0], &sources[1..], len);
-    if keys.rules() >= METERED {
+    if keys.rules() >= V5 {
         // The value takes the buffer over. Under older versions, that would change the cost of a later script.
         keys.put_text(args[2], b"", None);
         keys.change_text(args[2], |text| {

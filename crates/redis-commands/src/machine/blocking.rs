@@ -4,15 +4,15 @@
 use super::keyspace::Keyspace;
 use super::list::{List, lmove, lmpop, take};
 use super::table::{BUT_LAST, CommandSpec, NONE, TWO, write};
-use super::{Args, Done, TYPES};
+use super::{Args, Done, V3};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("BLMOVE", 6, TWO, move_one).since(TYPES).growing(),
-    write("BLMPOP", -5, NONE, pop_many).since(TYPES),
-    write("BLPOP", -3, BUT_LAST, pop_one).since(TYPES),
-    write("BRPOP", -3, BUT_LAST, pop_one).since(TYPES),
-    write("BRPOPLPUSH", 4, TWO, move_one).since(TYPES).growing(),
+    write("BLMOVE", 6, TWO, move_one).since(V3).growing(),
+    write("BLMPOP", -5, NONE, pop_many).since(V3),
+    write("BLPOP", -3, BUT_LAST, pop_one).since(V3),
+    write("BRPOP", -3, BUT_LAST, pop_one).since(V3),
+    write("BRPOPLPUSH", 4, TWO, move_one).since(V3).growing(),
 ];
 
 /// `BLPOP` and `BRPOP`.

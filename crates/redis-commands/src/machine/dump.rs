@@ -17,12 +17,12 @@ use super::keyspace::Keyspace;
 use super::notifications::classes::GENERIC;
 use super::stream::Stream;
 use super::table::{CommandSpec, ONE, read as reader, write};
-use super::{Args, Done, Error, STREAMS, SYNTAX, TYPES, is, number, stream, strings};
+use super::{Args, Done, Error, SYNTAX, V3, V4, is, number, stream, strings};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    reader("DUMP", 2, ONE, dump).since(TYPES),
-    write("RESTORE", -4, ONE, restore).growing().since(TYPES),
+    reader("DUMP", 2, ONE, dump).since(V3),
+    write("RESTORE", -4, ONE, restore).growing().since(V3),
 ];
 
 const NOT_WHOLE: Error = "ERR DUMP payload version or checksum are wrong";
@@ -223,7 +223,7 @@ enum Restored<'a> {
 
 impl<'a> Restored<'a> {
     fn read(content: &'a [u8], keys: &Keyspace) -> Option<Self> {
-        if keys.rules() >= STREAMS && stream::dump::FORMS.contains(content.first()?) {
+        if keys.rules() >= V4 && stream::dump::FORMS.contains(content.first()?) {
             let stream =
                 stream::dump::read(content, keys.wall_ahead_ms(), keys.rules(), &keys.meter)?;
             return Some(Self::Stream(Box::new(stream)));

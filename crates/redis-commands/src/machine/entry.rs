@@ -10,7 +10,7 @@
 use super::keyspace::{Evictor, Keyspace};
 use super::table::{CommandSpec, find_command};
 use super::transaction::{self, Transaction};
-use super::{METERED, Machine, STREAMS};
+use super::{Machine, V4, V5};
 use crate::{Calls, Replies};
 
 /// One or two seconds. An entry takes at most this and one more command.
@@ -51,18 +51,18 @@ impl Machine {
                         None => out.error("ERR not two addresses"),
                     }
                 }
-                b"MEMBER" if rules >= METERED => match self.members.apply(&call) {
+                b"MEMBER" if rules >= V5 => match self.members.apply(&call) {
                     Some(_) => out.ok(),
                     None => out.error("ERR not two addresses"),
                 },
                 // These four stand before other calls, and have no replies.
-                b"EVICT" if rules >= STREAMS => self.keys.evict(&call[1..]),
-                b"FULL" if rules >= STREAMS => {
+                b"EVICT" if rules >= V4 => self.keys.evict(&call[1..]),
+                b"FULL" if rules >= V4 => {
                     (admission.is_declared_full, self.keys.scripts.is_memory_full) = (true, true);
                 }
-                b"CANDIDATES" if rules >= METERED => admission.room.offer(&call[1..]),
-                b"LIMIT" if rules >= METERED => self.keys.settings.load(&call),
-                b"RETURN" if rules >= METERED => self.keys.return_elements(&call, &mut out),
+                b"CANDIDATES" if rules >= V5 => admission.room.offer(&call[1..]),
+                b"LIMIT" if rules >= V5 => self.keys.settings.load(&call),
+                b"RETURN" if rules >= V5 => self.keys.return_elements(&call, &mut out),
                 b"LEAVE" => {
                     self.keys.leave(&call);
                     out.ok();
@@ -81,7 +81,7 @@ impl Machine {
                     let transaction = Transaction { exec: &call, queued };
                     transaction.execute(&mut self.keys, &mut admission, &mut out);
                 }
-                _ if rules < METERED => super::call(&mut self.keys, &mut call, &mut out),
+                _ if rules < V5 => super::call(&mut self.keys, &mut call, &mut out),
                 _ if self.keys.scripts.spent > ENTRY_STEPS => replies.extend_from_slice(POSTPONED),
                 name => {
                     if admission.admits(&mut self.keys, name, &mut out) {

@@ -11,26 +11,26 @@ use super::scan::{self, Scan};
 use super::strings::{NOT_FINITE, OVERFLOW, charge_floats, float};
 use super::table::{CommandSpec, ONE, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, TYPES, WRONG_COUNT, is, number, random};
+use super::{Args, Done, Error, SYNTAX, V3, WRONG_COUNT, is, number, random};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("HDEL", -3, ONE, hdel).since(TYPES),
-    read("HEXISTS", 3, ONE, hexists).since(TYPES),
-    read("HGET", 3, ONE, hget).since(TYPES),
-    read("HGETALL", 2, ONE, hgetall).since(TYPES),
-    write("HINCRBY", 4, ONE, hincrby).growing().since(TYPES),
-    write("HINCRBYFLOAT", 4, ONE, hincrbyfloat).growing().since(TYPES),
-    read("HKEYS", 2, ONE, hkeys).since(TYPES),
-    read("HLEN", 2, ONE, hlen).since(TYPES),
-    read("HMGET", -3, ONE, hmget).since(TYPES),
-    write("HMSET", -4, ONE, hset).growing().since(TYPES),
-    read("HRANDFIELD", -2, ONE, hrandfield).since(TYPES),
-    read("HSCAN", -3, ONE, hscan).since(TYPES),
-    write("HSET", -4, ONE, hset).growing().since(TYPES),
-    write("HSETNX", 4, ONE, hsetnx).growing().since(TYPES),
-    read("HSTRLEN", 3, ONE, hstrlen).since(TYPES),
-    read("HVALS", 2, ONE, hvals).since(TYPES),
+    write("HDEL", -3, ONE, hdel).since(V3),
+    read("HEXISTS", 3, ONE, hexists).since(V3),
+    read("HGET", 3, ONE, hget).since(V3),
+    read("HGETALL", 2, ONE, hgetall).since(V3),
+    write("HINCRBY", 4, ONE, hincrby).growing().since(V3),
+    write("HINCRBYFLOAT", 4, ONE, hincrbyfloat).growing().since(V3),
+    read("HKEYS", 2, ONE, hkeys).since(V3),
+    read("HLEN", 2, ONE, hlen).since(V3),
+    read("HMGET", -3, ONE, hmget).since(V3),
+    write("HMSET", -4, ONE, hset).growing().since(V3),
+    read("HRANDFIELD", -2, ONE, hrandfield).since(V3),
+    read("HSCAN", -3, ONE, hscan).since(V3),
+    write("HSET", -4, ONE, hset).growing().since(V3),
+    write("HSETNX", 4, ONE, hsetnx).growing().since(V3),
+    read("HSTRLEN", 3, ONE, hstrlen).since(V3),
+    read("HVALS", 2, ONE, hvals).since(V3),
 ];
 
 /// A hash with more fields, or with a longer field or value, has the order of a large map for ever: `hash-max-listpack-entries` and

@@ -8,13 +8,13 @@ use redis_types::registers::{self, DAMAGED, REGISTERS};
 use super::keyspace::Keyspace;
 use super::notifications::classes::STRING;
 use super::table::{ALL, CommandSpec, ONE, read, write};
-use super::{Args, Done, Error, STREAMS};
+use super::{Args, Done, Error, V4};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("PFADD", -2, ONE, pfadd).growing().since(STREAMS),
-    read("PFCOUNT", -2, ALL, pfcount).since(STREAMS),
-    write("PFMERGE", -2, ALL, pfmerge).growing().since(STREAMS),
+    write("PFADD", -2, ONE, pfadd).growing().since(V4),
+    read("PFCOUNT", -2, ALL, pfcount).since(V4),
+    write("PFMERGE", -2, ALL, pfmerge).growing().since(V4),
 ];
 
 /// The bits of a hash that choose its register, and the others.

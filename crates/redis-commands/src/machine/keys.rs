@@ -6,13 +6,11 @@ use super::meter::{SEARCH, VISIT};
 use super::notifications::classes::GENERIC;
 use super::scan::Scan;
 use super::table::{ALL, CommandSpec, NONE, ONE, SECOND, TWO, read, write};
-use super::{
-    Args, Done, Error, METERED, STREAMS, SYNTAX, TYPES, WRONG_COUNT, is, number, scan, strings,
-};
+use super::{Args, Done, Error, SYNTAX, V3, V4, V5, WRONG_COUNT, is, number, scan, strings};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("COPY", -3, TWO, copy).growing().since(TYPES),
+    write("COPY", -3, TWO, copy).growing().since(V3),
     read("DBSIZE", 1, NONE, dbsize),
     write("DEL", -2, ALL, del),
     read("EXISTS", -2, ALL, exists),
@@ -22,18 +20,18 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("FLUSHALL", -1, NONE, flush),
     write("FLUSHDB", -1, NONE, flush),
     read("KEYS", 2, NONE, all),
-    read("MEMORY", -2, SECOND, memory).since(TYPES),
-    read("OBJECT", -2, SECOND, object).since(TYPES),
+    read("MEMORY", -2, SECOND, memory).since(V3),
+    read("OBJECT", -2, SECOND, object).since(V3),
     write("PERSIST", 2, ONE, persist),
     write("PEXPIRE", -3, ONE, expire),
     write("PEXPIREAT", -3, ONE, expire),
     read("PEXPIRETIME", 2, ONE, ttl),
     read("PTTL", 2, ONE, ttl),
-    read("RANDOMKEY", 1, NONE, random_key).since(TYPES),
+    read("RANDOMKEY", 1, NONE, random_key).since(V3),
     write("RENAME", 3, TWO, rename),
     write("RENAMENX", 3, TWO, rename),
     read("SCAN", -2, NONE, scan),
-    read("TOUCH", -2, ALL, exists).since(TYPES),
+    read("TOUCH", -2, ALL, exists).since(V3),
     read("TTL", 2, ONE, ttl),
     read("TYPE", 2, ONE, type_of),
     write("UNLINK", -2, ALL, del),
@@ -114,7 +112,7 @@ fn type_of(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 fn random_key(keys: &Keyspace, _: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let found = if keys.rules() >= METERED { keys.draw_key()? } else { keys.any() };
+    let found = if keys.rules() >= V5 { keys.draw_key()? } else { keys.any() };
     keys.meter.optional(found.map(Entry::key), out)
 }
 
@@ -150,7 +148,7 @@ fn object(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             // Redis keeps one copy of each of these numbers, and counts so.
             let number = entry.as_text().and_then(|text| number(text).ok());
             let is_shared = number.is_some_and(|number| (0..10_000).contains(&number));
-            out.integer(if is_shared && keys.rules() >= STREAMS { i32::MAX.into() } else { 1 });
+            out.integer(if is_shared && keys.rules() >= V4 { i32::MAX.into() } else { 1 });
         }
         // It increases with every change, so it can serve as a fencing token.
         () if is(subcommand, "REVISION") => out.integer(entry.revision() as i64),
@@ -225,7 +223,7 @@ fn expire(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     }
     let has = |word| options.iter().any(|option| is(option, word));
     let (is_new, is_old, is_later, is_earlier) = (has("NX"), has("XX"), has("GT"), has("LT"));
-    if keys.rules() >= TYPES {
+    if keys.rules() >= V3 {
         if is_new && (is_old || is_later || is_earlier) {
             return Err("ERR NX and XX, GT or LT options at the same time are not compatible");
         }
@@ -302,7 +300,7 @@ fn rename(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let only_new = is(args[0], "RENAMENX");
     let is_wanted = !only_new || keys.get(target).is_none();
     // Renaming a key to itself is no change, but counts as one before cluster version 3.
-    if is_wanted && (source != target || keys.rules() < TYPES) {
+    if is_wanted && (source != target || keys.rules() < V3) {
         // A string is stored with its key.
         keys.meter.copy(keys.text(source).ok().flatten().map_or(0, <[u8]>::len))?;
         keys.notify_replaced(target);
@@ -320,7 +318,7 @@ fn rename(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 /// `FLUSHALL` and `FLUSHDB`.
 fn flush(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    if args.len() > 2 && keys.rules() >= TYPES {
+    if args.len() > 2 && keys.rules() >= V3 {
         return Err(SYNTAX);
     }
     if let Some(option) = args.get(1)

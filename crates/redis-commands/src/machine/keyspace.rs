@@ -27,7 +27,7 @@ use super::settings::Settings;
 use super::statistics::Statistics;
 use super::values::{Elements, Typed};
 use super::waits::Waits;
-use super::{Done, Error, METERED, TYPES, WRONG_TYPE};
+use super::{Done, Error, V3, V5, WRONG_TYPE};
 pub(super) use deadlines::{Deadline, WALL, wall_deadline};
 pub(super) use memory::Evictor;
 use undo::Undo;
@@ -303,7 +303,7 @@ impl Keyspace {
         let entry = self.buckets[place].get(key);
         match entry.map(|entry| (self.is_live(entry), entry.revision() as i64)) {
             Some((true, revision)) => revision,
-            _ if self.rules < TYPES => 0,
+            _ if self.rules < V3 => 0,
             // An expired key may have left the memory or not.
             expired => -expired.map_or(0, |entry| entry.1).max(self.removals.latest(place) as i64),
         }
@@ -397,7 +397,7 @@ impl Keyspace {
             return Ok(result);
         }
         // An undo record would share a string, whose next change would then be copied without a charge.
-        if self.rules >= METERED {
+        if self.rules >= V5 {
             self.value::<T>(key)?;
         }
         self.save(key);
@@ -445,7 +445,7 @@ impl Keyspace {
     pub(super) fn remove(&mut self, key: &[u8]) -> Option<Entry> {
         self.save(key);
         let entry = self.replace(key, None)?;
-        if self.rules >= TYPES {
+        if self.rules >= V3 {
             self.removals.note(bucket(key), entry.revision());
         }
         if !self.is_live(&entry) {
@@ -495,7 +495,7 @@ impl Keyspace {
 
     pub(super) fn clear(&mut self) {
         let removals = (!self.undo.is_empty()).then(|| self.removals.clone());
-        if self.rules >= TYPES {
+        if self.rules >= V3 {
             let full = self
                 .buckets
                 .iter()
@@ -533,7 +533,7 @@ impl Keyspace {
             let result;
             (result, is_changed) = change(entry);
             // Earlier builds count an attempt as a change.
-            if is_changed || rules < TYPES {
+            if is_changed || rules < V3 {
                 entry.set_revision(revision);
             }
             result

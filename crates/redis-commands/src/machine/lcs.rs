@@ -3,10 +3,10 @@
 use super::keyspace::Keyspace;
 use super::meter::REPLY;
 use super::table::{CommandSpec, TWO, read};
-use super::{Args, Done, SYNTAX, TYPES, VALUE_BYTES_MAX, is, number};
+use super::{Args, Done, SYNTAX, V3, VALUE_BYTES_MAX, is, number};
 use crate::Replies;
 
-pub(super) const COMMANDS: &[CommandSpec] = &[read("LCS", -3, TWO, lcs).since(TYPES)];
+pub(super) const COMMANDS: &[CommandSpec] = &[read("LCS", -3, TWO, lcs).since(V3)];
 
 /// A part that both strings have: where it begins in each, and its length.
 type Match = (usize, usize, usize);

@@ -10,17 +10,17 @@ use super::notifications::classes::LIST;
 use super::strings::range;
 use super::table::{CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, TYPES, WRONG_COUNT, is, number, positive};
+use super::{Args, Done, Error, SYNTAX, V3, WRONG_COUNT, is, number, positive};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     read("LINDEX", 3, ONE, lindex),
-    write("LINSERT", 5, ONE, linsert).growing().since(TYPES),
+    write("LINSERT", 5, ONE, linsert).growing().since(V3),
     read("LLEN", 2, ONE, llen),
     write("LMOVE", 5, TWO, lmove).growing(),
-    write("LMPOP", -4, NONE, lmpop).since(TYPES),
+    write("LMPOP", -4, NONE, lmpop).since(V3),
     write("LPOP", -2, ONE, pop),
-    read("LPOS", -3, ONE, lpos).since(TYPES),
+    read("LPOS", -3, ONE, lpos).since(V3),
     write("LPUSH", -3, ONE, push).growing(),
     write("LPUSHX", -3, ONE, push).growing(),
     read("LRANGE", 4, ONE, lrange),
@@ -248,7 +248,7 @@ fn linsert(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 /// `LPOP` and `RPOP`, with or without a count.
 fn pop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    if args.len() > 3 && keys.rules() >= TYPES {
+    if args.len() > 3 && keys.rules() >= V3 {
         return Err(WRONG_COUNT);
     }
     let count = args.get(2).map(|count| positive(count)).transpose()?;
@@ -367,7 +367,7 @@ pub(super) fn lmove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) 
     keys.meter.bulk(element, out)?;
     let element = element.to_vec();
     // A list of one element that is rotated stays, with its deadline. Earlier builds made a new one.
-    let is_rotated = args[1] == args[2] && keys.rules() >= TYPES;
+    let is_rotated = args[1] == args[2] && keys.rules() >= V3;
     keys.change_value(args[1], |list: &mut List| {
         list.remove_ends(from_left, 1);
         if is_rotated {

@@ -15,14 +15,12 @@ use transport::Bytes;
 use super::keyspace::Keyspace;
 use super::table::{CommandSpec, NONE, ONE, write};
 use super::values::Typed;
-use super::{Args, Done, Ready, TYPES};
+use super::{Args, Done, Ready, V3};
 use crate::Replies;
 use classes::GENERIC;
 
-pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("PUBLISH", 3, NONE, publish).since(TYPES),
-    write("SPUBLISH", 3, ONE, publish).since(TYPES),
-];
+pub(super) const COMMANDS: &[CommandSpec] =
+    &[write("PUBLISH", 3, NONE, publish).since(V3), write("SPUBLISH", 3, ONE, publish).since(V3)];
 
 /// A Pub/Sub message for the subscribers of a node.
 ///

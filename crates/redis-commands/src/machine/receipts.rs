@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::keyspace::Keyspace;
 use super::waits::{self, Client, unsigned};
-use super::{Args, METERED, hash};
+use super::{Args, V5, hash};
 use crate::{Calls, CallsBuilder, CommandSpec, Replies, find_command};
 
 /// How long a receipt is valid: longer than a long step on the leader and one on a follower.
@@ -111,7 +111,7 @@ impl Keyspace {
     /// The receipt for a command that is about to pop from this key.
     pub(super) fn draft_receipt(&self, client: Client, name: &[u8], key: &[u8]) -> Option<Receipt> {
         let is_pop = find_command(name).is_some_and(|spec| POPS.contains(&spec.name));
-        let deadline = self.deadline(key).filter(|_| is_pop && self.rules() >= METERED)?;
+        let deadline = self.deadline(key).filter(|_| is_pop && self.rules() >= V5)?;
         Some(Receipt { client, key_hash: hash(key), time_ms: self.now_ms(), deadline })
     }
 

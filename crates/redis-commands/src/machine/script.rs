@@ -23,9 +23,7 @@ use redis_lua::{CHUNK, Chunk, Dialect, Run, Stop, Value, Vm};
 
 use super::keyspace::Keyspace;
 use super::table::{CommandSpec, NONE, write};
-use super::{
-    Args, Done, Error, METERED, OUT_OF_MEMORY, STREAMS, SYNTAX, TYPES, VERSION_6, is, number,
-};
+use super::{Args, Done, Error, OUT_OF_MEMORY, SYNTAX, V3, V4, V5, V6, is, number};
 use crate::Replies;
 use budget::{Budget, Failure};
 use commands::Commands;
@@ -35,14 +33,14 @@ pub(super) use store::Scripts;
 use store::{Script, Sha1, Usage, parse_sha1, sha1};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("EVAL", -3, NONE, eval).since(TYPES),
-    write("EVALSHA", -3, NONE, eval).since(TYPES),
-    write("EVALSHA_RO", -3, NONE, eval).since(TYPES),
-    write("EVAL_RO", -3, NONE, eval).since(TYPES),
-    write("FCALL", -3, NONE, functions::call).since(STREAMS),
-    write("FCALL_RO", -3, NONE, functions::call).since(STREAMS),
-    write("FUNCTION", -2, NONE, functions::function).since(STREAMS),
-    write("SCRIPT", -2, NONE, script).since(TYPES),
+    write("EVAL", -3, NONE, eval).since(V3),
+    write("EVALSHA", -3, NONE, eval).since(V3),
+    write("EVALSHA_RO", -3, NONE, eval).since(V3),
+    write("EVAL_RO", -3, NONE, eval).since(V3),
+    write("FCALL", -3, NONE, functions::call).since(V4),
+    write("FCALL_RO", -3, NONE, functions::call).since(V4),
+    write("FUNCTION", -2, NONE, functions::function).since(V4),
+    write("SCRIPT", -2, NONE, script).since(V3),
 ];
 
 const NO_SCRIPT: Error = "NOSCRIPT No matching script. Please use EVAL.";
@@ -75,7 +73,7 @@ fn eval(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 const fn dialect(version: u32) -> Dialect {
-    if version >= METERED { Dialect::Current } else { Dialect::Legacy }
+    if version >= V5 { Dialect::Current } else { Dialect::Legacy }
 }
 
 /// How many forms a compiled source can have: see [`form`].
@@ -84,16 +82,16 @@ const FORMS: usize = 3;
 /// Cluster versions with the same form compile a source alike, and may share its chunk.
 const fn form(version: u32) -> usize {
     match version {
-        ..METERED => 0,
-        METERED => 1,
-        VERSION_6.. => 2,
+        ..V5 => 0,
+        V5 => 1,
+        V6.. => 2,
     }
 }
 
 /// Compiles a script or a library as this cluster version does.
 fn compile_chunk(name: &str, text: &[u8], version: u32) -> Result<Chunk, String> {
     let chunk = Chunk::compile(name, text, dialect(version))?;
-    Ok(chunk.with_alias((version >= VERSION_6).then_some("server")))
+    Ok(chunk.with_alias((version >= V6).then_some("server")))
 }
 
 /// Splits the keys of a script from its other arguments.
@@ -119,7 +117,7 @@ fn load(
 
 /// Rejects a script that declares itself a writer before it starts, if it could not write.
 fn admit(keys: &mut Keyspace, flags: Flags, is_read_only: bool) -> Done {
-    if keys.rules() < METERED || !flags.is_declared || flags.is_read_only {
+    if keys.rules() < V5 || !flags.is_declared || flags.is_read_only {
         return Ok(());
     }
     if keys.scripts.is_memory_full && !flags.allows_oom {

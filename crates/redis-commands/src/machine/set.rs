@@ -11,27 +11,27 @@ use super::notifications::classes::SET;
 use super::scan::{self, Scan};
 use super::table::{ALL, CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, TYPES, is, number, random};
+use super::{Args, Done, Error, SYNTAX, V3, is, number, random};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("SADD", -3, ONE, sadd).growing().since(TYPES),
-    read("SCARD", 2, ONE, scard).since(TYPES),
-    read("SDIFF", -2, ALL, combined).since(TYPES),
-    write("SDIFFSTORE", -3, ALL, store).growing().since(TYPES),
-    read("SINTER", -2, ALL, combined).since(TYPES),
-    read("SINTERCARD", -3, NONE, sintercard).since(TYPES),
-    write("SINTERSTORE", -3, ALL, store).growing().since(TYPES),
-    read("SISMEMBER", 3, ONE, sismember).since(TYPES),
-    read("SMEMBERS", 2, ONE, smembers).since(TYPES),
-    read("SMISMEMBER", -3, ONE, smismember).since(TYPES),
-    write("SMOVE", 4, TWO, smove).since(TYPES),
-    write("SPOP", -2, ONE, spop).since(TYPES),
-    read("SRANDMEMBER", -2, ONE, srandmember).since(TYPES),
-    write("SREM", -3, ONE, srem).since(TYPES),
-    read("SSCAN", -3, ONE, sscan).since(TYPES),
-    read("SUNION", -2, ALL, combined).since(TYPES),
-    write("SUNIONSTORE", -3, ALL, store).growing().since(TYPES),
+    write("SADD", -3, ONE, sadd).growing().since(V3),
+    read("SCARD", 2, ONE, scard).since(V3),
+    read("SDIFF", -2, ALL, combined).since(V3),
+    write("SDIFFSTORE", -3, ALL, store).growing().since(V3),
+    read("SINTER", -2, ALL, combined).since(V3),
+    read("SINTERCARD", -3, NONE, sintercard).since(V3),
+    write("SINTERSTORE", -3, ALL, store).growing().since(V3),
+    read("SISMEMBER", 3, ONE, sismember).since(V3),
+    read("SMEMBERS", 2, ONE, smembers).since(V3),
+    read("SMISMEMBER", -3, ONE, smismember).since(V3),
+    write("SMOVE", 4, TWO, smove).since(V3),
+    write("SPOP", -2, ONE, spop).since(V3),
+    read("SRANDMEMBER", -2, ONE, srandmember).since(V3),
+    write("SREM", -3, ONE, srem).since(V3),
+    read("SSCAN", -3, ONE, sscan).since(V3),
+    read("SUNION", -2, ALL, combined).since(V3),
+    write("SUNIONSTORE", -3, ALL, store).growing().since(V3),
 ];
 
 /// A set of integers has their order until it has more members, or another one: `set-max-intset-entries` of Redis.

@@ -31,7 +31,7 @@ use super::keyspace::{BUCKETS, Deadline, WALL};
 use super::removals::Removals;
 use super::stream::{Requests, Stream};
 use super::values::{Elements, Kind};
-use super::{Command, METERED, Machine, TYPES, number};
+use super::{Command, Machine, V3, V5, number};
 use crate::{Calls, CallsBuilder};
 pub use digest::{Digest, DigestScan};
 
@@ -121,10 +121,10 @@ impl Machine {
             index: self.applied,
             members: self.members.calls(self.keys.wall_ahead_ms()),
             wall_ahead_ms: self.keys.wall_ahead_ms(),
-            removals: (self.keys.rules() >= TYPES).then(|| {
+            removals: (self.keys.rules() >= V3).then(|| {
                 let mut builder = CallsBuilder::default();
                 builder.push([&b"GONE"[..], &self.keys.removals().bytes()]);
-                if self.keys.rules() >= METERED {
+                if self.keys.rules() >= V5 {
                     self.keys.settings.write(&mut builder);
                 }
                 builder.finish(2)
@@ -133,7 +133,7 @@ impl Machine {
             scripts: self.keys.scripts.all(),
             streams: Requests::default(),
             libraries: self.keys.functions.all(),
-            can_cut: self.keys.rules() >= METERED,
+            can_cut: self.keys.rules() >= V5,
             pieces: Vec::new(),
             exceeded_limit_bytes: (1..self.weight_bytes())
                 .contains(&limit_bytes)

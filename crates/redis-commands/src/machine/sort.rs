@@ -11,12 +11,12 @@ use super::notifications::classes::LIST;
 use super::set::Set;
 use super::table::{CommandSpec, ONE, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, METERED, STREAMS, SYNTAX, TYPES, is, number};
+use super::{Args, Done, Error, SYNTAX, V3, V4, V5, is, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("SORT", -2, ONE, sort).growing().since(TYPES),
-    read("SORT_RO", -2, ONE, sort_ro).since(TYPES),
+    write("SORT", -2, ONE, sort).growing().since(V3),
+    read("SORT_RO", -2, ONE, sort_ro).since(V3),
 ];
 
 const NOT_NUMBERS: Error = "ERR One or more scores can't be converted into double";
@@ -87,7 +87,7 @@ impl<'a> Order<'a> {
             if self.is_text {
                 let weighed = elements.drain(..).map(|one| Ok((by(&one)?, one)));
                 let mut weighed: Vec<_> = weighed.collect::<Result<_, Error>>()?;
-                let is_whole = self.target.is_some() || keys.rules() < STREAMS;
+                let is_whole = self.target.is_some() || keys.rules() < V4;
                 weighed.sort_by(|a, b| {
                     self.directed(compared(&a.0, is_whole).cmp(&compared(&b.0, is_whole)))
                 });
@@ -180,7 +180,7 @@ fn sorted<'a>(
         elements.iter().try_for_each(|element| charge_sorting(len, element.len(), &keys.meter))?;
         elements.sort();
     }
-    let is_in_script = keys.scripts.is_running && keys.rules() >= METERED;
+    let is_in_script = keys.scripts.is_running && keys.rules() >= V5;
     if is_set && is_in_script && order.keeps_order() {
         Order { by: None, is_text: true, ..order.clone() }.apply(keys, &mut elements)?;
     } else {

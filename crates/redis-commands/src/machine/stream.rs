@@ -22,7 +22,7 @@ use super::meter::{CHANGE, Meter, REPLY, SEARCH, VISIT};
 use super::notifications::classes::STREAM;
 use super::table::{CommandSpec, NONE, ONE, SECOND, read as reader, write};
 use super::values::Kind;
-use super::{Args, Done, Error, STREAMS, SYNTAX, is, number};
+use super::{Args, Done, Error, SYNTAX, V4, is, number};
 use crate::Replies;
 
 mod claim;
@@ -40,21 +40,21 @@ use trim::Trim;
 pub(super) use value::{Requests, Stream};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("XACK", -4, ONE, groups::xack).since(STREAMS).costing(2 * CHANGE),
-    write("XADD", -5, ONE, xadd).growing().since(STREAMS),
-    write("XAUTOCLAIM", -6, ONE, claim::xautoclaim).since(STREAMS),
-    write("XCLAIM", -6, ONE, claim::xclaim).since(STREAMS),
-    write("XDEL", -3, ONE, xdel).since(STREAMS),
-    write("XGROUP", -2, SECOND, groups::xgroup).since(STREAMS),
-    reader("XINFO", -2, SECOND, info::xinfo).since(STREAMS),
-    reader("XLEN", 2, ONE, xlen).since(STREAMS),
-    reader("XPENDING", -3, ONE, groups::xpending).since(STREAMS),
-    reader("XRANGE", -4, ONE, xrange).since(STREAMS),
-    reader("XREAD", -4, NONE, read::xread).since(STREAMS),
-    write("XREADGROUP", -7, NONE, read::xreadgroup).since(STREAMS),
-    reader("XREVRANGE", -4, ONE, xrange).since(STREAMS),
-    write("XSETID", -3, ONE, xsetid).since(STREAMS),
-    write("XTRIM", -4, ONE, xtrim).since(STREAMS),
+    write("XACK", -4, ONE, groups::xack).since(V4).costing(2 * CHANGE),
+    write("XADD", -5, ONE, xadd).growing().since(V4),
+    write("XAUTOCLAIM", -6, ONE, claim::xautoclaim).since(V4),
+    write("XCLAIM", -6, ONE, claim::xclaim).since(V4),
+    write("XDEL", -3, ONE, xdel).since(V4),
+    write("XGROUP", -2, SECOND, groups::xgroup).since(V4),
+    reader("XINFO", -2, SECOND, info::xinfo).since(V4),
+    reader("XLEN", 2, ONE, xlen).since(V4),
+    reader("XPENDING", -3, ONE, groups::xpending).since(V4),
+    reader("XRANGE", -4, ONE, xrange).since(V4),
+    reader("XREAD", -4, NONE, read::xread).since(V4),
+    write("XREADGROUP", -7, NONE, read::xreadgroup).since(V4),
+    reader("XREVRANGE", -4, ONE, xrange).since(V4),
+    write("XSETID", -3, ONE, xsetid).since(V4),
+    write("XTRIM", -4, ONE, xtrim).since(V4),
 ];
 
 const SMALLER_THAN_TOP: Error =

@@ -7,7 +7,7 @@ use super::meter::Meter;
 use super::notifications::classes::{GENERIC, STRING};
 use super::table::{ALL, CommandSpec, ONE, PAIRS, read, write};
 use super::{
-    Args, Done, Error, METERED, SYNTAX, TOO_LONG, TYPES, VALUE_BYTES_MAX, WRONG_COUNT, is, number,
+    Args, Done, Error, SYNTAX, TOO_LONG, V3, V5, VALUE_BYTES_MAX, WRONG_COUNT, is, number,
 };
 use crate::Replies;
 
@@ -32,7 +32,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("SETNX", 3, ONE, setnx).growing(),
     write("SETRANGE", 4, ONE, setrange).growing(),
     read("STRLEN", 2, ONE, strlen),
-    read("SUBSTR", 4, ONE, getrange).since(TYPES),
+    read("SUBSTR", 4, ONE, getrange).since(V3),
 ];
 
 pub(super) const OVERFLOW: Error = "ERR increment or decrement would overflow";
@@ -154,7 +154,7 @@ impl<'a> Lifetime<'a> {
         keys: &Keyspace,
     ) -> Result<(), Error> {
         let next = Self::new(option, amount.ok_or(SYNTAX)?);
-        let is_free = self.unit.is_none() || self.unit == next.unit && keys.rules() >= TYPES;
+        let is_free = self.unit.is_none() || self.unit == next.unit && keys.rules() >= V3;
         if next.unit.is_none() || !is_free {
             return Err(SYNTAX);
         }
@@ -187,12 +187,12 @@ pub(super) fn deadline(
 ) -> Result<u64, Error> {
     let (amount, origin) =
         (amount.checked_mul(scale).ok_or(INVALID_EXPIRY)?, origin(is_relative, keys));
-    if !is_relative && keys.rules() >= METERED {
+    if !is_relative && keys.rules() >= V5 {
         return Ok(wall_deadline(amount));
     }
     let deadline = match amount.checked_add(origin) {
         // The last moments of wall clocks may have no time in the log.
-        None if !is_relative && keys.rules() >= TYPES => amount.saturating_add(origin),
+        None if !is_relative && keys.rules() >= V3 => amount.saturating_add(origin),
         deadline => deadline.ok_or(INVALID_EXPIRY)?,
     };
     Ok(u64::try_from(deadline).unwrap_or(0))
@@ -243,7 +243,7 @@ fn getex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             lifetime.take(option, options.next(), keys)?;
         }
     }
-    if persists && args.len() > 3 && keys.rules() < TYPES {
+    if persists && args.len() > 3 && keys.rules() < V3 {
         return Err(SYNTAX);
     }
     let Some(text) = keys.text(args[1])? else {
@@ -252,13 +252,12 @@ fn getex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     };
     let deadline = lifetime.deadline(keys)?;
     keys.meter.bulk(text, out)?;
-    if keys.rules() >= METERED
-        && deadline.is_some_and(|deadline| keys.due_ms(deadline) <= keys.now_ms())
+    if keys.rules() >= V5 && deadline.is_some_and(|deadline| keys.due_ms(deadline) <= keys.now_ms())
     {
         keys.delete(args[1]);
         return Ok(());
     }
-    let had_deadline = keys.rules() < TYPES || keys.deadline(args[1]).flatten().is_some();
+    let had_deadline = keys.rules() < V3 || keys.deadline(args[1]).flatten().is_some();
     if persists && had_deadline || deadline.is_some() {
         keys.set_deadline(args[1], deadline);
         keys.notify(GENERIC, if persists { "persist" } else { "expire" }, args[1]);
@@ -329,7 +328,7 @@ fn setrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done 
 fn incr(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let amount = args.get(2).map_or(Ok(1), |amount| number(amount))?;
     let is_negative = args[0].get(..4).is_some_and(|name| is(name, "DECR"));
-    if is_negative && amount == i64::MIN && keys.rules() >= TYPES {
+    if is_negative && amount == i64::MIN && keys.rules() >= V3 {
         return Err("ERR decrement would overflow");
     }
     let old = keys.text(args[1])?.map_or(Ok(0), number)?;
@@ -347,7 +346,7 @@ fn incr(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn incrbyfloat(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let old = keys.text(args[1])?;
     charge_floats(old, args[2], &keys.meter)?;
-    let sum = if keys.rules() < TYPES {
+    let sum = if keys.rules() < V3 {
         early_float_sum(old, args[2])?
     } else {
         let old = old.map_or(Ok(Some(Float::default())), float)?;

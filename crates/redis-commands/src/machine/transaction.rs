@@ -14,7 +14,7 @@
 use super::entry::{Admission, OUT_OF_MEMORY, call_metered};
 use super::keyspace::Keyspace;
 use super::table::find_command;
-use super::{Args, METERED, call, number};
+use super::{Args, V5, call, number};
 use crate::Replies;
 
 /// A transaction that runs scripts may take so many times the steps of one script.
@@ -43,7 +43,7 @@ impl Transaction<'_> {
         out: &mut Replies<'_>,
     ) {
         let (mut grows, mut runs_scripts, mut loads_scripts) = (false, false, false);
-        if keys.rules() >= METERED {
+        if keys.rules() >= V5 {
             for spec in self.queued.iter().filter_map(|call| find_command(call[0])) {
                 grows |= spec.grows();
                 runs_scripts |= spec.runs_scripts();

@@ -28,7 +28,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use raft_core::{Index, Term};
-use redis_commands::internal::{DigestScan, METERED};
+use redis_commands::internal::{DigestScan, V5};
 use transport::{Context, Input, NodeId, RequestId, Time, Warning};
 
 use super::service::Ask;
@@ -304,7 +304,7 @@ impl Node {
         let has_use = self.is_diverged() || !self.peers().is_empty();
         let is_wanted = is_periodic && self.routed.leads() && has_use || self.wants_recheck();
         self.comparisons.request_at = (is_periodic || is_wanted).then(|| now + RETRY_PAUSE);
-        let is_possible = self.machine().rules().0 >= METERED && self.raft().leader().is_some();
+        let is_possible = self.machine().rules().0 >= V5 && self.raft().leader().is_some();
         if is_wanted && is_possible && !self.is_comparing() {
             self.blocked.submit_own(calls());
         }

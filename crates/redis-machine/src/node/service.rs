@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use raft_core::{Index, Raft, Refusal};
 use redis_commands::internal::{
-    LocalNode, METERED, Memory, NEWEST, NOT_BEGUN, OUT_OF_MEMORY, Ready, SETTINGS, STREAMS,
-    Settings, needs_memory,
+    LocalNode, Memory, NEWEST, NOT_BEGUN, OUT_OF_MEMORY, Ready, SETTINGS, Settings, V4, V5,
+    needs_memory,
 };
 use replica::{Plan, Rule};
 use serde::{Deserialize, Serialize};
@@ -35,8 +35,8 @@ impl raft_core::Command for Ask {
     }
 }
 
-/// From this cluster version on, timestamps are log time and not wall-clock time.
-const OWN_TIME: u32 = 2;
+/// Cluster version 2: timestamps are log time and not wall-clock time.
+const V2: u32 = 2;
 
 /// Without writes, the leader adds an entry so often while keys have deadlines: a node that restarts counts on from the
 /// last one.
@@ -138,9 +138,7 @@ impl Service {
         let is_lru = self.limit().eviction.is_lru();
         self.machine.take_uses(is_lru);
         self.machine.apply(index, command, replies.as_deref_mut());
-        if command.calls.first_name() == Some(COMPARE.as_bytes())
-            && self.machine.rules().0 >= METERED
-        {
+        if command.calls.first_name() == Some(COMPARE.as_bytes()) && self.machine.rules().0 >= V5 {
             self.progress.get_mut().begin(&self.machine);
             // The machine has no such command: for it the entry only advances the time.
             replies.into_iter().for_each(|replies| *replies = index_reply(index).to_vec());
@@ -176,13 +174,11 @@ impl Service {
     fn answer_internal(&self, calls: &Calls) -> Option<Bytes> {
         match calls.first_name()? {
             b"PART" => Some(self.long.borrow_mut().part(calls)),
-            SETTINGS | b"RETURN" if self.machine.rules().0 < METERED => {
+            SETTINGS | b"RETURN" if self.machine.rules().0 < V5 => {
                 Some("-ERR not a command of the log\r\n".into())
             }
             name if name != COMPARE.as_bytes() => None,
-            _ if self.machine.rules().0 < METERED => {
-                Some(format!("-{NOT_BEGUN}\r\n").as_str().into())
-            }
+            _ if self.machine.rules().0 < V5 => Some(format!("-{NOT_BEGUN}\r\n").as_str().into()),
             _ => self.progress.borrow().scan.as_ref().map(|scan| index_reply(scan.index())),
         }
     }
@@ -199,7 +195,7 @@ impl Service {
 
     /// The calls that must stand before a request because of the memory limit, often none. `None`: all its calls are rejected.
     fn make_room(&self, calls: &Calls, now: Time) -> Option<CallsBuilder> {
-        if self.machine.rules().0 < METERED {
+        if self.machine.rules().0 < V5 {
             return self.make_room_alone(calls, now);
         }
         let (limit, weight) = (self.limit(), self.machine.weight_bytes());
@@ -263,7 +259,7 @@ impl Service {
         if !grows && !has_scripts {
             return Some(first);
         }
-        let knows_how = self.machine.rules().0 >= STREAMS;
+        let knows_how = self.machine.rules().0 >= V4;
         if knows_how && eviction != Eviction::None {
             let is_under_way = |since: Time| now < since + EVICTION_MAX + 2 * self.step_limit;
             if self.evicting.get().is_some_and(is_under_way) {
@@ -351,18 +347,18 @@ impl replica::Machine for Service {
     }
 
     fn time(&self) -> Option<Time> {
-        (self.rules() >= OWN_TIME).then(|| Time::from_millis(self.machine.time_ms()))
+        (self.rules() >= V2).then(|| Time::from_millis(self.machine.time_ms()))
     }
 
     fn clock(&self, now: Time, wall: Time) -> Option<Command> {
         let (time_ms, ahead_ms) = (ms(now), ms(wall) as i64 - ms(now) as i64);
         let lead_ms = self.machine.wall_ahead_ms().saturating_sub(ahead_ms);
-        let (is_wrong, ahead_ms) = match self.rules() >= METERED {
+        let (is_wrong, ahead_ms) = match self.rules() >= V5 {
             // Both times are rounded down, so their difference varies by one.
             true => (!(0..=CLOCK_LEAD_MAX_MS).contains(&lead_ms), ahead_ms + 1),
             false => (lead_ms.unsigned_abs() > CLOCK_ERROR_MS, ahead_ms),
         };
-        (self.rules() >= OWN_TIME && is_wrong).then(|| {
+        (self.rules() >= V2 && is_wrong).then(|| {
             let calls = Calls::new([&["CLOCK", &ahead_ms.to_string()][..]]);
             Command { time_ms, calls }
         })

@@ -20,7 +20,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
-use redis_commands::internal::METERED;
+use redis_commands::internal::V5;
 use transport::NodeId;
 use transport::sorted::SortedMap;
 
@@ -212,7 +212,7 @@ impl Shared {
         let logged = find(&self.addresses.logged, own.id());
         let is_unlisted = own.member().is_none() || self.addresses.naming.ignores_log;
         let is_due = logged.map_or(is_unlisted, |logged| logged != own);
-        let takes_names = |node: &Node| node.machine().rules().0 >= METERED;
+        let takes_names = |node: &Node| node.machine().rules().0 >= V5;
         if is_due
             && self.leader.is_some()
             && self.runtime.inspect_within(INSPECTION_MAX, takes_names) == Ok(true)

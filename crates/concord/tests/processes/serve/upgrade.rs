@@ -152,7 +152,7 @@ fn rules(port: u16) -> u32 {
 }
 
 /// The first cluster version in which a script may make [`LONG_SCRIPT`]'s calls.
-const METERED: u32 = 5;
+const V5: u32 = 5;
 const LONG_SCRIPT: &str = "for i = 1, 10000 do redis.call('INCR', 'calls') end return 1";
 
 /// A client that is blocked on a list at the node with this port.
@@ -175,15 +175,15 @@ fn serve(port: u16, mut blocked: Client, key: &str) {
 /// Puts scripts and blocked clients at the end of the log, where the next restart replays them. Returns how many calls counted.
 fn run_scripts(port: u16, rules: u32) -> u64 {
     // Scripts and blocking pops began with cluster version 4 at the latest.
-    if rules < METERED - 1 {
+    if rules < V5 - 1 {
         return 0;
     }
     for node in 0..NODES {
         serve(port + (node + 1) % NODES, block(port + node, "jobs"), "jobs");
     }
     let reply = ask(port, &["EVAL", LONG_SCRIPT, "0"]);
-    assert_eq!(reply == [":1"], rules >= METERED, "{reply:?}");
-    if rules >= METERED { 10_000 } else { 0 }
+    assert_eq!(reply == [":1"], rules >= V5, "{reply:?}");
+    if rules >= V5 { 10_000 } else { 0 }
 }
 
 /// Upgrades in every order, with a snapshot between any two steps. The first upgraded node is
@@ -204,7 +204,7 @@ fn upgrades_from_an_earlier_binary_lose_nothing_in_any_order() {
         let (mut calls, mut blocked) = (0, None);
         for (step, node) in order.into_iter().enumerate() {
             calls += run_scripts(port, old_rules);
-            if step == 2 && old_rules >= METERED - 1 {
+            if step == 2 && old_rules >= V5 - 1 {
                 // This client is blocked while the new cluster version takes effect.
                 blocked = Some(block(first, "later"));
             }

@@ -196,7 +196,7 @@ pub(super) fn unpack(mut packed: &[u8], len: usize) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::{NEWEST, STREAMS, TYPES, VALUE_BYTES_MAX};
+    use super::super::super::{NEWEST, V3, V4, VALUE_BYTES_MAX};
     use super::super::{STRING, read, write_len, write_text};
     use super::*;
 
@@ -231,8 +231,8 @@ mod tests {
             let meter = Meter::default();
             let len_at = |rules| read::value(&content, rules, &meter).map(|value| value.1.len());
             let is_odd = matches!(len, 16_378 | 2_097_146);
-            assert_eq!(len_at(STREAMS), Some(2), "{len}");
-            assert_eq!(len_at(TYPES).is_none(), is_odd, "{len}");
+            assert_eq!(len_at(V4), Some(2), "{len}");
+            assert_eq!(len_at(V3).is_none(), is_odd, "{len}");
         }
     }
 }

@@ -16,7 +16,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::super::meter::{Meter, SEARCH};
-use super::super::{METERED, STREAMS, VALUE_BYTES_MAX};
+use super::super::{V4, V5, VALUE_BYTES_MAX};
 use super::lists::{self, ELEMENT};
 use super::ziplist::ziplist;
 
@@ -37,7 +37,7 @@ pub(super) fn value<'a>(
 ) -> Option<(&'static str, Vec<Text<'a>>)> {
     let (&form, rest) = content.split_first()?;
     let mut reader = Reader::new(rest, meter);
-    let is_exact = rules >= STREAMS;
+    let is_exact = rules >= V4;
     let (name, mut arguments) = match form {
         0 => ("SET", vec![reader.text()?]),
         1 => ("RPUSH", reader.texts(1)?),
@@ -49,7 +49,7 @@ pub(super) fn value<'a>(
         17 => ("ZADD", swapped(lists::listpack(&reader.text()?, is_exact, meter)?)),
         18 => ("RPUSH", reader.nodes(is_exact)?),
         20 => ("SADD", lists::listpack(&reader.text()?, is_exact, meter)?),
-        _ if rules < METERED => return None,
+        _ if rules < V5 => return None,
         10 => ("RPUSH", ziplist(&reader.text()?, meter)?),
         12 => ("ZADD", swapped(ziplist(&reader.text()?, meter)?)),
         13 => ("HSET", ziplist(&reader.text()?, meter)?),
@@ -60,7 +60,7 @@ pub(super) fn value<'a>(
     if !reader.rest.is_empty() || arguments.is_empty() || arguments.len() % width != 0 {
         return None;
     }
-    if rules >= METERED {
+    if rules >= V5 {
         validate(name, &mut arguments, meter)?;
     }
     Some((name, arguments))

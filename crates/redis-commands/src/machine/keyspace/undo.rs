@@ -19,9 +19,7 @@ use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::{
-    BUCKETS, Bucket, Deadline, Done, Entry, Error, Keyspace, METERED, Removals, Value, bucket,
-};
+use super::{BUCKETS, Bucket, Deadline, Done, Entry, Error, Keyspace, Removals, V5, Value, bucket};
 
 /// The cost of a record.
 const RECORD_STEPS: u64 = 10;
@@ -97,7 +95,7 @@ impl Keyspace {
         if let Some(table) = level.table {
             (self.buckets, self.deadlines) = (table.buckets, table.deadlines);
             (self.len, self.weight_bytes) = (table.len, table.weight_bytes);
-            if self.rules >= METERED {
+            if self.rules >= V5 {
                 self.removals = table.removals;
             }
         }
@@ -121,7 +119,7 @@ impl Keyspace {
         let Some(level) = self.undo.last_mut() else { return };
         let mut steps = RECORD_STEPS;
         match entry.as_ref().map(|entry| &entry.value) {
-            Some(Value::Changed(text)) if self.rules < METERED => level.copied_bytes += text.len(),
+            Some(Value::Changed(text)) if self.rules < V5 => level.copied_bytes += text.len(),
             Some(Value::Elements(_)) => steps += PATH_STEPS,
             _ => {}
         }
@@ -140,7 +138,7 @@ impl Keyspace {
             self.save(key);
             return Ok(());
         };
-        let Some(ranges) = ranges.filter(|_| self.rules >= METERED) else {
+        let Some(ranges) = ranges.filter(|_| self.rules >= V5) else {
             // The record shares the string, so the change copies it.
             self.meter.copy(text.len())?;
             self.save(key);
@@ -160,7 +158,7 @@ impl Keyspace {
 
     /// Records the deadline of a key before it changes.
     pub(super) fn save_deadline(&mut self, key: &[u8]) {
-        if self.rules < METERED {
+        if self.rules < V5 {
             self.save(key);
         } else if self.needs_record(key) {
             self.patch(key, None);
@@ -171,7 +169,7 @@ impl Keyspace {
     pub(super) fn save_table(&mut self, removals: Removals) {
         let Some(mut level) = self.undo.pop() else { return };
         if level.table.is_none() {
-            if self.rules < METERED {
+            if self.rules < V5 {
                 self.restore(std::mem::take(&mut level.keys));
             }
             level.table = Some(Box::new(Table {
@@ -204,7 +202,7 @@ impl Keyspace {
             let changed = self.replace(&key, None);
             let mut entry = match (whole, changed) {
                 (None, changed) => changed,
-                (Some(whole), _) if self.rules >= METERED => {
+                (Some(whole), _) if self.rules >= V5 => {
                     self.removals.rewind(bucket(&key), whole.removal);
                     whole.entry
                 }

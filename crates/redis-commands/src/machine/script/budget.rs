@@ -5,7 +5,7 @@
 
 use redis_lua::{Allowance, Dialect, Run, Vm};
 
-use super::super::METERED;
+use super::super::V5;
 use super::super::keyspace::Keyspace;
 use super::legacy;
 use crate::Replies;
@@ -76,7 +76,7 @@ pub(super) fn within(
     out: &mut Replies<'_>,
     act: impl FnOnce(&mut Keyspace, &mut Budget, &mut Replies<'_>) -> Result<(), Failure>,
 ) {
-    let is_metered = keys.rules() >= METERED;
+    let is_metered = keys.rules() >= V5;
     let granted = match is_metered {
         true => keys
             .settings

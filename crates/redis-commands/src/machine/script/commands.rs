@@ -4,7 +4,7 @@ use redis_lua::Host;
 
 use super::super::keyspace::Keyspace;
 use super::super::table::{Access, CommandSpec, find_command};
-use super::super::{Args, Error, METERED, OUT_OF_MEMORY, call, is, number};
+use super::super::{Args, Error, OUT_OF_MEMORY, V5, call, is, number};
 use super::flags::Flags;
 use super::legacy;
 use crate::Replies;
@@ -27,7 +27,7 @@ pub(super) struct Commands<'a> {
 
 impl<'a> Commands<'a> {
     pub(super) fn new(keys: &'a mut Keyspace, flags: Flags) -> Self {
-        let is_exempt = flags.allows_oom && keys.rules() >= METERED;
+        let is_exempt = flags.allows_oom && keys.rules() >= V5;
         let rejects_growth = keys.scripts.is_memory_full && !is_exempt;
         Self { keys, is_read_only: flags.is_read_only, rejects_growth }
     }
@@ -40,7 +40,7 @@ impl<'a> Commands<'a> {
         out: &mut Replies<'_>,
         steps_left: u64,
     ) -> Result<u64, Error> {
-        let is_metered = self.keys.rules() >= METERED;
+        let is_metered = self.keys.rules() >= V5;
         if spec.access() == Access::Connection {
             self.answer(spec, arguments, out)?;
             return Ok(if is_metered { CALL_STEPS } else { 0 });
@@ -95,7 +95,7 @@ impl<'a> Commands<'a> {
             }
             ("PING", [_]) => out.status("PONG"),
             ("PING" | "ECHO", [_, text, ..]) => out.bulk(text),
-            ("SELECT", [_, database]) if self.keys.rules() >= METERED => match number(database)? {
+            ("SELECT", [_, database]) if self.keys.rules() >= V5 => match number(database)? {
                 0 => out.ok(),
                 _ => return Err("ERR DB index is out of range"),
             },

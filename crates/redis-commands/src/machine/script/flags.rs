@@ -1,6 +1,6 @@
 //! Script flags, and the shebang line that declares them: `#!lua flags=no-writes`.
 
-use super::super::METERED;
+use super::super::V5;
 
 /// All flags. Those that [`Flags`] does not hold concern Redis Cluster and stale replicas, and have no effect.
 pub(super) const NAMES: [&str; 5] =
@@ -41,7 +41,7 @@ impl Flags {
             let Some(list) = word.strip_prefix("flags=") else {
                 return Err(format!("ERR Unknown lua shebang option: {word}"));
             };
-            if list.is_empty() && version >= METERED {
+            if list.is_empty() && version >= V5 {
                 continue;
             }
             for name in list.split(',') {
@@ -59,7 +59,7 @@ impl Flags {
 pub(super) fn words(line: &[u8], version: u32) -> Option<Vec<String>> {
     let line = String::from_utf8_lossy(line);
     let unquoted = |word: &str| match word.find(['"', '\'']) {
-        Some(at) if version >= METERED => {
+        Some(at) if version >= V5 => {
             let (before, quoted) = word.split_at(at);
             let (quote, rest) = quoted.split_at(1);
             Some(format!("{before}{}", rest.strip_suffix(quote)?))

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use redis_lua::{Function, Host, Registry, Run, Stop, Vm};
 
 use super::super::keyspace::Keyspace;
-use super::super::{Args, Done, METERED, SYNTAX, dump, glob, is, number};
+use super::super::{Args, Done, SYNTAX, V5, dump, glob, is, number};
 use super::budget::{self, Budget, Failure, Limit};
 use super::flags::{self, Flags};
 use super::libraries::{Functions, Library, PLACE};
@@ -72,7 +72,7 @@ fn compile(version: u32, budget: &mut Budget, text: &[u8]) -> Result<(Box<str>, 
     let before = budget.left;
     budget.compile(text)?;
     let chunk = super::compile_chunk(PLACE, text, version).map_err(|fault| {
-        if version < METERED {
+        if version < V5 {
             budget.left = before;
         }
         format!("ERR Error compiling function: {fault}")
@@ -248,7 +248,7 @@ fn list(keys: &Keyspace, options: Args<'_>, out: &mut Replies<'_>) -> Done {
             out.optional(description.as_ref().map(|text| text.as_bytes()));
             out.bulk(b"flags");
             let listed = || LISTED_FLAGS.into_iter().filter(|flag| flags.contains(flag)).collect();
-            let flags = if keys.rules() >= METERED { listed() } else { flags.clone() };
+            let flags = if keys.rules() >= V5 { listed() } else { flags.clone() };
             out.set(flags.len());
             flags.iter().for_each(|flag| out.status(flag));
         }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use redis_lua::{Chunk, Function};
 
-use super::super::METERED;
+use super::super::V5;
 use super::budget::{Failure, Limit};
 use super::flags::{NAMES as FLAGS, canonical};
 
@@ -125,14 +125,14 @@ impl Functions {
             }
             first = first.or(Some((library, function)));
         }
-        first.filter(|_| version >= METERED)
+        first.filter(|_| version >= V5)
     }
 
     /// Checks that a library can be added, or can replace the one of its name.
     pub(super) fn admit(&self, name: &str, library: &Library, version: u32) -> Result<(), Failure> {
         let is_taken = |new: &&Function| {
             let mut others = self.alike(new.name.as_bytes()).filter(|(owner, ..)| *owner != name);
-            others.any(|(_, _, old)| version >= METERED || old.name == new.name)
+            others.any(|(_, _, old)| version >= V5 || old.name == new.name)
         };
         if let Some(taken) = library.functions.iter().find(is_taken) {
             return Err(format!("ERR Function {} already exists", taken.name).into());

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use redis_lua::{CHUNK, Chunk};
 
-use super::super::METERED;
+use super::super::V5;
 use super::super::keyspace::Keyspace;
 use super::budget::{Failure, Limit};
 use super::flags::Flags;
@@ -220,7 +220,7 @@ impl Usage {
     }
 
     const fn rank(self) -> u64 {
-        if self.is_load && self.version >= METERED { self.entry | LOADED } else { self.entry }
+        if self.is_load && self.version >= V5 { self.entry | LOADED } else { self.entry }
     }
 }
 
@@ -243,7 +243,7 @@ impl Cache {
     fn victim(&self, version: u32) -> Option<Sha1> {
         let ranks = || self.known.iter().map(|(sha1, (rank, _))| (*rank, sha1));
         let evaluated = ranks().filter(|(rank, _)| *rank < LOADED).count();
-        let lowest = if version >= METERED && evaluated <= EVALUATED_MIN { LOADED } else { 0 };
+        let lowest = if version >= V5 && evaluated <= EVALUATED_MIN { LOADED } else { 0 };
         ranks().filter(|(rank, _)| *rank >= lowest).min().map(|(_, sha1)| *sha1)
     }
 }

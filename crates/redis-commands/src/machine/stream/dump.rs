@@ -16,7 +16,7 @@ use redis_types::stream::group::{Group, Pending};
 use super::super::dump::{Listpack, Reader, Text, listpack, write_len, write_text};
 use super::super::meter::{CHANGE, Meter};
 use super::super::values::Kind;
-use super::super::{METERED, VALUE_BYTES_MAX};
+use super::super::{V5, VALUE_BYTES_MAX};
 use super::{Entry, Id, Stream};
 
 const OLD: u8 = 15;
@@ -137,7 +137,7 @@ pub(in super::super) fn read(
         let bytes: usize = fields.iter().map(|field| field.len()).sum();
         expanded_bytes += bytes;
         meter.charge(CHANGE).and_then(|()| meter.grow(bytes)).is_ok()
-            && (rules < METERED || bytes <= ENTRY_BYTES_MAX && expanded_bytes <= EXPANDED_BYTES_MAX)
+            && (rules < V5 || bytes <= ENTRY_BYTES_MAX && expanded_bytes <= EXPANDED_BYTES_MAX)
     };
     for _ in 0..reader.number()? {
         let id = reader.text()?;
@@ -278,7 +278,7 @@ mod tests {
     }
 
     fn restore(bytes: &[u8]) -> Option<Stream> {
-        read(bytes, 70, METERED, &Meter::default())
+        read(bytes, 70, V5, &Meter::default())
     }
 
     #[test]

@@ -4,7 +4,7 @@ use redis_types::stream::group::{Group, Pending};
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{CHANGE, Meter, REPLY, SEARCH, VISIT};
-use super::super::{Args, Done, METERED, SYNTAX, is, number};
+use super::super::{Args, Done, SYNTAX, V5, is, number};
 use super::{Id, Stream, count, notify};
 use crate::Replies;
 
@@ -133,7 +133,7 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
     }
     let last = || match args[4] {
         b"$" => Ok(stream.map_or(Id::MIN, |stream| stream.last)),
-        b"-" | b"+" if name == "SETID" && keys.rules() >= METERED => Id::first(args[4]),
+        b"-" | b"+" if name == "SETID" && keys.rules() >= V5 => Id::first(args[4]),
         id => Id::parse(id, 0),
     };
     match name {

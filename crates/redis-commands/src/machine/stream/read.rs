@@ -176,7 +176,7 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
     let mut found = Vec::new();
     for (key, id) in query.pairs() {
         let stream = match keys.value::<Stream>(key) {
-            Err(_) if keys.has_waited() && keys.rules() >= super::super::METERED => None,
+            Err(_) if keys.has_waited() && keys.rules() >= super::super::V5 => None,
             stream => stream?,
         };
         let Some((stream, known)) = stream.and_then(|stream| Some((stream, stream.group(group)?)))

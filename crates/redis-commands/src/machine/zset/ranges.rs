@@ -11,7 +11,7 @@ use super::super::meter::{SEARCH, VISIT};
 use super::super::notifications::classes::ZSET;
 use super::super::strings;
 use super::super::values::Kind;
-use super::super::{Args, Done, Error, METERED, SYNTAX, is, number};
+use super::super::{Args, Done, Error, SYNTAX, V5, is, number};
 use super::{SortedSet, score, scored};
 use crate::Replies;
 
@@ -195,7 +195,7 @@ impl<'a> Ends<'a> {
                 first.place(len, |score, is_included| set.below(score, !is_included)),
                 last.place(len, |score, is_included| set.below(score, is_included)),
             ),
-            Self::Texts(first, last) if keys.rules() < METERED || set.has_equal_scores() => (
+            Self::Texts(first, last) if keys.rules() < V5 || set.has_equal_scores() => (
                 first.place(len, |text, is_included| set.before(text, !is_included)),
                 last.place(len, |text, is_included| set.before(text, is_included)),
             ),

@@ -16,7 +16,7 @@
 
 use std::time::{Duration, Instant};
 
-use redis_commands::internal::{METERED, SETTINGS};
+use redis_commands::internal::{SETTINGS, V5};
 use runtime::Runtime;
 use transport::{NodeId, Process, RequestId};
 
@@ -129,7 +129,7 @@ impl StartupQueue {
 /// The first cluster version that has all commands of a request.
 fn needed_version(request: &Request) -> u32 {
     let needed = request.calls.names().filter_map(|name| match name {
-        SETTINGS => Some(METERED),
+        SETTINGS => Some(V5),
         _ => find_command(name).map(CommandSpec::rules),
     });
     needed.max().unwrap_or(0)
