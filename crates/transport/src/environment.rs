@@ -10,7 +10,8 @@
 //! | randomness | [`Choose`], implemented by [`Seeded`] and [`Scripted`] |
 //! | timers | [`is_wake_due`] |
 //! | long steps | [`StepMonitor`], [`Keepalives`] |
-//! | what a process reports of its cluster | [`Rules`], [`Standing`], [`Founding`] |
+//! | what a process reports of its cluster | [`Rules`], [`Standing`], [`Founding`], [`Peers`] |
+//! | admitting a node | [`Change`] |
 
 pub use crate::choice::{Choose, Scripted, Seeded};
 pub use crate::cluster_identity::{Founding, Standing};
@@ -20,5 +21,6 @@ pub use crate::effect::EffectOf;
 pub use crate::encoding::EncodingError;
 pub use crate::gate::{Gate, GateError};
 pub use crate::keepalive::Keepalives;
+pub use crate::peers::{Change, Peer, Peers};
 pub use crate::process::{INPUTS_PER_WAKE, is_wake_due};
 pub use crate::step_monitor::StepMonitor;

@@ -85,6 +85,8 @@ pub use limits::{LimitError, Limits};
 
 pub mod network;
 
+mod peers;
+
 mod process;
 pub use process::{Input, Process, Recover, Stored};
 

@@ -2,8 +2,10 @@
 //!
 //! The documentation of [`Process`] is the authoritative text of the rules.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::peers::{Change, Peers};
 use crate::{Context, Effects, Founding, LimitError, Limits, NodeId, Rules, Standing, Time, Token};
 
 /// The maximum number of inputs that an environment steps before it wakes a process whose deadline
@@ -184,6 +186,35 @@ pub trait Process: Sized {
     /// both calls.
     fn founding(&self) -> Founding {
         Founding::default()
+    }
+
+    /// The members and their addresses. An environment with real links dials them.
+    ///
+    /// The environment calls this together with [`standing`](Self::standing). With `None`, the
+    /// program decides whom to dial. A wrapper forwards the call.
+    fn peers(&self) -> Option<Peers> {
+        None
+    }
+
+    /// The request that commits a membership change, for an environment that admits new nodes.
+    /// `None`: the process has no such request.
+    ///
+    /// The environment steps the request at the leader, and makes no other until
+    /// [`change_outcome`](Self::change_outcome) has recognized its final event. So one fixed
+    /// request ID suffices.
+    fn change_request(&self, change: &Change) -> Option<Self::Request> {
+        let _ = change;
+        None
+    }
+
+    /// The outcome in the final event of a [`change_request`](Self::change_request), or `None` for
+    /// any other event. The environment keeps that event from the client.
+    ///
+    /// The outcome is the new ID for [`Change::Reserve`] and any ID otherwise, or the reason why
+    /// the change is not known to be committed.
+    fn change_outcome(event: &Self::Event) -> Option<Result<NodeId, String>> {
+        let _ = event;
+        None
     }
 }
 
