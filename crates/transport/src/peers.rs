@@ -47,10 +47,19 @@ pub struct Peer {
 pub enum Change {
     /// Allocates an ID that was never used, for a node at this address.
     Reserve(String),
-    /// Removes a member.
-    Remove(NodeId),
     /// Adds a learner at this address.
     Learn(NodeId, String),
+    /// Removes a member and adds a learner at its address, in one configuration.
+    Replace {
+        /// The member that is gone.
+        old: NodeId,
+        /// Its successor.
+        new: NodeId,
+        /// The address of both.
+        address: String,
+    },
+    /// Removes a member.
+    Remove(NodeId),
     /// Promotes the learner at this address. It never adds a member.
     Promote(NodeId, String),
 }
