@@ -10,6 +10,8 @@
 //!    (otherwise `DOES NOT COMPILE`).
 //! 4. The named test must fail within a minute (`KILLED`; otherwise `SURVIVED`, `TIMED OUT` or
 //!    `CRASHED`).
+//!
+//! A mutant that names no test must be found by its campaign.
 
 mod apply;
 mod copy;
@@ -31,7 +33,7 @@ use crate::workspace::Workspace;
 use copy::Copy;
 use fit::misfits;
 use kill::Verdict;
-use table::Mutant;
+use table::{Mutant, Test};
 
 /// `cargo xtask mutants`.
 #[derive(Debug, clap::Args)]
@@ -39,8 +41,9 @@ use table::Mutant;
                         cargo xtask mutants sends-do-not-wait\n         \
                         cargo xtask mutants --simulator --package raft-core")]
 pub(crate) struct Args {
-    /// Only the mutants whose name contains this.
-    name: Option<String>,
+    /// Only the mutants whose name contains one of these.
+    #[arg(value_name = "NAME")]
+    names: Vec<String>,
     /// Only the mutants of this crate.
     #[arg(long, value_name = "NAME")]
     package: Option<String>,
@@ -90,7 +93,7 @@ pub(crate) fn run(args: &Args) -> Answer {
     if !errors.is_empty() {
         return Err(errors.join("\n"));
     }
-    let mut mutants = chosen(&all, args.name.as_deref(), args.package.as_deref())?;
+    let mut mutants = chosen(&all, &args.names, args.package.as_deref())?;
     if let Some(shard) = args.shard {
         mutants = shard.of(&mutants).to_vec();
     }
@@ -109,8 +112,14 @@ pub(crate) fn run(args: &Args) -> Answer {
     if args.simulator {
         return hunt::run(&workspace, &mutants);
     }
-    let rows = kill_all(&workspace, &mutants, args.jobs)?;
-    Ok(report(&rows))
+
+    let tested = mutants.iter().filter_map(|mutant| Some((*mutant, mutant.killed_by.as_ref()?)));
+    let tested: Vec<_> = tested.collect();
+    let are_killed = tested.is_empty() || report(&kill_all(&workspace, &tested, args.jobs)?);
+
+    mutants.retain(|mutant| mutant.killed_by.is_none());
+    let are_found = mutants.is_empty() || hunt::run(&workspace, &mutants)?;
+    Ok(are_killed && are_found)
 }
 
 /// The CI step: every mutant applies exactly once, and its test exists.
@@ -123,32 +132,41 @@ pub(crate) fn step(workspace: &Workspace) -> Findings {
     findings
 }
 
+/// The mutants of `package` that match a name, or all if there is no name. Every name must match.
 fn chosen<'a>(
     all: &'a [Mutant],
-    name: Option<&str>,
+    names: &[String],
     package: Option<&str>,
 ) -> Result<Vec<&'a Mutant>, String> {
-    let name = name.unwrap_or_default();
-    let folder = package.map(|package| format!("crates/{package}/"));
-    let is_there =
-        |mutant: &Mutant| folder.as_ref().is_none_or(|folder| mutant.file.starts_with(folder));
-    let fits = |mutant: &&Mutant| mutant.name.contains(name) && is_there(mutant);
-    let mutants: Vec<_> = all.iter().filter(fits).collect();
-    match package {
-        _ if !mutants.is_empty() => Ok(mutants),
-        Some(package) => Err(format!("no mutant of a crate {package:?} is named like {name:?}")),
-        None => Err(format!("no mutant is named like {name:?}")),
+    let mut mutants: Vec<_> = all.iter().collect();
+    if let Some(package) = package {
+        let folder = format!("crates/{package}/");
+        mutants.retain(|mutant| mutant.file.starts_with(&folder));
+        if mutants.is_empty() {
+            return Err(format!("no crate {package:?} has mutants"));
+        }
     }
+
+    let is_unused = |name: &&String| !mutants.iter().any(|mutant| mutant.name.contains(*name));
+    if let Some(name) = names.iter().find(is_unused) {
+        let scope = package.map(|package| format!(" of {package:?}")).unwrap_or_default();
+        return Err(format!("no mutant{scope} is named like {name:?}"));
+    }
+    if !names.is_empty() {
+        mutants.retain(|mutant| names.iter().any(|name| mutant.name.contains(name)));
+    }
+    Ok(mutants)
 }
 
 fn list(mutants: &[&Mutant]) {
     let mut table = Table::new(&["mutant", "safety check removed", "killed by", "simulator"]);
     for mutant in mutants {
+        let test = mutant.killed_by.as_ref().map(ToString::to_string);
         let simulator = mutant.simulator.as_ref().map(ToString::to_string);
         table.row([
             &mutant.name,
             &mutant.guard,
-            &mutant.killed_by.to_string(),
+            test.as_deref().unwrap_or_default(),
             simulator.as_deref().unwrap_or_default(),
         ]);
     }
@@ -157,6 +175,7 @@ fn list(mutants: &[&Mutant]) {
 
 struct Row<'a> {
     mutant: &'a Mutant,
+    test: &'a Test,
     verdict: Verdict,
     elapsed: Duration,
 }
@@ -164,26 +183,26 @@ struct Row<'a> {
 /// Runs all baselines first, so that each mutant causes one rebuild instead of two.
 fn kill_all<'a>(
     workspace: &Workspace,
-    mutants: &[&'a Mutant],
+    mutants: &[(&'a Mutant, &'a Test)],
     jobs: usize,
 ) -> Result<Vec<Row<'a>>, String> {
     let jobs = jobs.clamp(1, mutants.len().max(1));
     let copies = (1..=jobs).map(|index| Copy::make(workspace, &format!("worker-{index}")));
     let copies = copies.collect::<Result<Vec<_>, _>>()?;
-    let unfit = share(&copies, mutants, |copy, mutant| {
-        let unfit = kill::baseline(copy, &mutant.killed_by)?;
+    let unfit = share(&copies, mutants, |copy, (mutant, test)| {
+        let unfit = kill::baseline(copy, test)?;
         let state = if unfit.is_some() { "no baseline" } else { "baseline passes" };
         eprintln!("     {}: {state}", mutant.name);
         Ok(unfit)
     })?;
     let jobs: Vec<_> = mutants.iter().copied().zip(unfit).collect();
-    share(&copies, &jobs, |copy, (mutant, unfit)| {
+    share(&copies, &jobs, |copy, ((mutant, test), unfit)| {
         let (verdict, elapsed) = match unfit {
             Some(verdict) => (verdict.clone(), Duration::ZERO),
-            None => kill::kill(copy, mutant)?,
+            None => kill::kill(copy, mutant, test)?,
         };
         eprintln!("     {}: {} ({} s)", mutant.name, verdict.name(), seconds(elapsed));
-        Ok(Row { mutant, verdict, elapsed })
+        Ok(Row { mutant, test, verdict, elapsed })
     })
 }
 
@@ -218,7 +237,7 @@ fn share<T: Sync, R: Send>(
 fn report(rows: &[Row<'_>]) -> bool {
     let mut table = Table::new(&["mutant", "killed by", "seconds", "verdict"]);
     for row in rows {
-        let test = row.mutant.killed_by.to_string();
+        let test = row.test.to_string();
         table.row([&row.mutant.name, &test, &seconds(row.elapsed), row.verdict.name()]);
     }
     for row in rows {
@@ -238,7 +257,7 @@ mod tests {
 
     #[test]
     fn an_unknown_mutant_is_refused() {
-        assert!(chosen(&[], Some("no such mutant"), None).is_err());
+        assert!(chosen(&[], &["no such mutant".to_owned()], None).is_err());
     }
 
     #[test]

@@ -17,7 +17,6 @@ pub(super) fn apply(mutant: &Mutant, text: &str) -> Result<String, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::table::{Place, Test};
     use super::*;
 
     fn mutant(find: &str, replace: &str) -> Mutant {
@@ -28,12 +27,7 @@ mod tests {
             file: "a file".to_owned(),
             find: find.to_owned(),
             replace: replace.to_owned(),
-            killed_by: Test {
-                package: "package".to_owned(),
-                folder: "package".into(),
-                place: Place::Lib,
-                name: "tests::test".to_owned(),
-            },
+            killed_by: None,
             simulator: None,
         }
     }

@@ -40,11 +40,12 @@ impl Sources {
         let mut places = BTreeMap::new();
         let mut misfits = Vec::new();
         for mutant in mutants {
-            let (place, name, test) = (&mutant.place, &mutant.name, &mutant.killed_by);
-            let misfit = match places.insert(name, place) {
-                Some(first) => Some(format!("its name is taken by {first}")),
-                None if !self.have(test) => Some(format!("there is no test {test}")),
-                None => match self.files.get(&self.root.join(&mutant.file)) {
+            let Mutant { place, name, .. } = mutant;
+            let missing_test = mutant.killed_by.as_ref().filter(|test| !self.have(test));
+            let misfit = match (places.insert(name, place), missing_test) {
+                (Some(first), _) => Some(format!("its name is taken by {first}")),
+                (None, Some(test)) => Some(format!("there is no test {test}")),
+                (None, None) => match self.files.get(&self.root.join(&mutant.file)) {
                     Some(text) => apply::apply(mutant, text).err(),
                     None => Some(format!("there is no file {}", mutant.file)),
                 },
@@ -129,7 +130,7 @@ mod tests {
             file: file.to_owned(),
             find: find.to_owned(),
             replace: String::new(),
-            killed_by: Test::of(&package, test).unwrap(),
+            killed_by: Some(Test::of(&package, test).unwrap()),
             simulator: None,
         };
         let mutants = [

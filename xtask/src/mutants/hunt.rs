@@ -14,6 +14,9 @@ use crate::{Answer, shell};
 const SEEDS_FIRST: u64 = 64;
 const ATTEMPT_LIMIT: Duration = Duration::from_secs(600);
 
+/// The profile that rebuilds quickly after a small edit. Seeds behave identically in every build.
+const PROFILE: &str = "mutant";
+
 enum Quarry {
     Found { seed: u64, rule: String },
     Hidden { seeds: u64 },
@@ -39,7 +42,7 @@ pub(super) fn run(workspace: &Workspace, mutants: &[&Mutant]) -> Answer {
             }
         };
         missed += u32::from(verdict != "FOUND");
-        eprintln!("     {}: {verdict} {seeds}", mutant.name);
+        eprintln!("     {}: {verdict} {seeds} {rule}", mutant.name);
         table.row([
             &mutant.name,
             &expected.protocol,
@@ -56,16 +59,49 @@ pub(super) fn run(workspace: &Workspace, mutants: &[&Mutant]) -> Answer {
 }
 
 fn hunt(copy: &Copy, expected: &Expected) -> Result<Quarry, String> {
+    match expected.protocol.as_str() {
+        "service" => hunt_in_service(copy, "memory", expected.seeds_max),
+        "service-disk" => hunt_in_service(copy, "disk", expected.seeds_max),
+        _ => hunt_in_concord(copy, expected),
+    }
+}
+
+fn build(copy: &Copy, selection: &[&str]) -> Result<(), String> {
+    let mut command = copy.cargo(&["build", "--quiet", "--profile", PROFILE]);
+    command.args(selection);
+    shell::check(command).map(drop)
+}
+
+/// Runs the example `campaign` of `service`, which stops at the first violation.
+fn hunt_in_service(copy: &Copy, state: &str, seeds: u64) -> Result<Quarry, String> {
+    build(copy, &["--package=service", "--features=simulate", "--example=campaign"])?;
+
+    let mut command = Command::new(copy.program(PROFILE, "examples/campaign"));
+    command.args([state, &seeds.to_string()]).current_dir(copy.runs()?);
+    let line = shell::line(&command);
+    let run = shell::run(command, Some(ATTEMPT_LIMIT))?;
+
+    match run.output.lines().find_map(violation_in) {
+        Some(found) => Ok(found),
+        None if run.succeeded() => Ok(Quarry::Hidden { seeds }),
+        None => Err(format!("`{line}` gave no verdict: {}", shell::tail(&run.output, 5))),
+    }
+}
+
+/// Parses `violation at seed N: RULE: text`.
+fn violation_in(line: &str) -> Option<Quarry> {
+    let mut fields = line.strip_prefix("violation at seed ")?.split(": ");
+    let seed = fields.next()?.parse().ok()?;
+    Some(Quarry::Found { seed, rule: fields.next()?.to_owned() })
+}
+
+fn hunt_in_concord(copy: &Copy, expected: &Expected) -> Result<Quarry, String> {
+    build(copy, &["--package=concord"])?;
+
     let seeds_max = expected.seeds_max;
-    let mut build = copy.cargo(&["build", "--quiet", "--release", "--package", "concord"]);
-    // Each mutant needs a rebuild and most need few seeds, so skip optimization. Seeds behave
-    // identically in every build.
-    build.args(["--config", "profile.release.package.concord.opt-level=0"]);
-    build.env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16");
-    shell::check(build)?;
     let mut seeds = SEEDS_FIRST.min(seeds_max);
     loop {
-        let mut command = Command::new(copy.program("release", "concord"));
+        let mut command = Command::new(copy.program(PROFILE, "concord"));
         command.args([
             "sim",
             "--json",
@@ -93,7 +129,7 @@ fn found_in(copy: &Copy, campaign: &Campaign) -> Result<Quarry, String> {
     let (Some(seed), Some(artefact)) = (seed, campaign.artefact()) else {
         return Err("a violation without a file to replay".to_owned());
     };
-    let mut command = Command::new(copy.program("release", "concord"));
+    let mut command = Command::new(copy.program(PROFILE, "concord"));
     command.args(["replay", "--json", artefact]);
     command.current_dir(copy.runs()?);
     let line = shell::line(&command);

@@ -65,8 +65,11 @@ pub(super) fn baseline(copy: &Copy, test: &Test) -> Result<Option<Verdict>, Stri
 }
 
 /// The verdict, and how long the mutated test ran.
-pub(super) fn kill(copy: &Copy, mutant: &Mutant) -> Result<(Verdict, Duration), String> {
-    let test = &mutant.killed_by;
+pub(super) fn kill(
+    copy: &Copy,
+    mutant: &Mutant,
+    test: &Test,
+) -> Result<(Verdict, Duration), String> {
     copy.with(mutant, || match build(copy, test)? {
         Err(output) => Ok((Verdict::DoesNotCompile(output), Duration::ZERO)),
         Ok(program) => {

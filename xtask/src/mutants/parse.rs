@@ -18,7 +18,7 @@ struct Entry {
     file: Spanned<String>,
     find: Spanned<String>,
     replace: String,
-    test: Spanned<String>,
+    test: Option<Spanned<String>>,
     package: Option<Spanned<String>>,
     simulator: Option<Simulation>,
 }
@@ -98,7 +98,13 @@ impl Source<'_> {
                 found.ok_or_else(|| wrong("package", wanted, "there is no such package"))?
             }
         };
-        let test = Test::of(package, entry.test.get_ref());
+        let resolve = |path: &Spanned<String>| {
+            Test::of(package, path.get_ref()).map_err(|error| wrong("test", path, &error))
+        };
+        let killed_by = entry.test.as_ref().map(resolve).transpose()?;
+        if killed_by.is_none() && entry.simulator.is_none() {
+            return Err(wrong("test", name, "expected a `test`, a `simulator`, or both"));
+        }
 
         Ok(Mutant {
             place: self.place(name.span().start),
@@ -107,7 +113,7 @@ impl Source<'_> {
             file: format!("{}/{}", self.folder, entry.file.get_ref()),
             find: entry.find.into_inner(),
             replace: entry.replace,
-            killed_by: test.map_err(|error| wrong("test", &entry.test, &error))?,
+            killed_by,
             simulator: entry.simulator.map(|simulation| Expected {
                 protocol: simulation.protocol,
                 nodes: simulation.nodes.get(),
@@ -188,12 +194,13 @@ package = "other"
         assert_eq!(first.file, "crates/a/src/vote.rs");
         assert_eq!(first.find, "    if self.has_voted() {\n");
         assert_eq!(first.replace, "");
-        assert_eq!(first.killed_by.place, Place::File("main".to_owned()));
+        assert_eq!(first.killed_by.as_ref().unwrap().place, Place::File("main".to_owned()));
         let expected = first.simulator.as_ref().unwrap().to_string();
         assert_eq!(expected, "raft, 5 nodes, 2000 seeds");
         assert_eq!(second.name, "asks-nobody");
-        assert_eq!(second.killed_by.package, "other");
-        assert_eq!(second.killed_by.place, Place::Program);
+        let test = second.killed_by.as_ref().unwrap();
+        assert_eq!(test.package, "other");
+        assert_eq!(test.place, Place::Program);
         assert!(second.simulator.is_none());
     }
 
@@ -207,6 +214,15 @@ package = "other"
     fn a_missing_key_is_named() {
         refused("guard = \"one vote a term\"\n", "", 2, &["votes-twice", "missing field `guard`"]);
         refused(", seeds = 2_000", "", 10, &["missing field `seeds`"]);
+    }
+
+    #[test]
+    fn a_mutant_needs_a_test_or_a_campaign() {
+        let (mutants, errors) = read(&GOOD.replace("test = \"paper::one_vote\"\n", ""));
+        assert_eq!(errors, Vec::<String>::new());
+        assert!(mutants[0].killed_by.is_none());
+
+        refused("test = \"parse::tests::of_text\"\n", "", 12, &["asks-nobody", "`simulator`"]);
     }
 
     #[test]

@@ -19,7 +19,8 @@ pub(super) struct Mutant {
     pub(super) file: String,
     pub(super) find: String,
     pub(super) replace: String,
-    pub(super) killed_by: Test,
+    /// Absent where only the campaign finds it.
+    pub(super) killed_by: Option<Test>,
     /// Absent where no campaign finds it.
     pub(super) simulator: Option<Expected>,
 }
