@@ -1,6 +1,8 @@
 //! `cargo xtask bench`: builds and runs the benchmarks. No other task builds the third-party
 //! libraries that they compare against.
 
+mod against;
+
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
@@ -28,6 +30,7 @@ const WITH_TARGETS: [&str; 2] = ["merge", "clocks"];
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples: cargo xtask bench merge
           cargo xtask bench simulator --quick
+          cargo xtask bench raft --quick --against main
           cargo xtask bench clocks -- --samples 3 --svg merge.svg
           cargo xtask bench clocks -- --help")]
 pub(crate) struct Args {
@@ -42,6 +45,13 @@ pub(crate) struct Args {
     /// Compare `merge` or `clocks` with the project's own targets.
     #[arg(long)]
     targets: bool,
+    /// Compare each row with this commit, in alternating rounds.
+    #[arg(long, value_name = "REV", requires = "name", conflicts_with = "targets")]
+    against: Option<String>,
+    /// The number of rounds with `--against`.
+    #[arg(long, value_name = "N", default_value_t = 5, requires = "against")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    rounds: u32,
     /// List the benchmarks.
     #[arg(long)]
     list: bool,
@@ -69,6 +79,10 @@ pub(crate) fn run(args: &Args) -> Answer {
             return Err(format!("no benchmark {name:?}: there are {}", names.join(", ")));
         }
     };
+    if let (Some(revision), [name]) = (&args.against, chosen.as_slice()) {
+        return against::run(&workspace, name, revision, args);
+    }
+
     let mut succeeded = true;
     for name in chosen {
         let half = format!("{name}{MADSIM}");

@@ -3,6 +3,7 @@
 mod bench;
 mod builds;
 mod campaign;
+mod checkout;
 mod ci;
 mod compat;
 mod dist;

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use serde::Deserialize;
 
+use crate::checkout::Checkout;
 use crate::shell;
 use crate::workspace::{self, Target, Workspace};
 
@@ -52,45 +51,9 @@ impl Earlier {
         revision: &str,
         scratch: &Path,
     ) -> Result<Self, String> {
-        // Use a separate git index, to leave the user's unchanged.
-        let index = scratch.join("index");
-        let git = |words: &[&str]| {
-            let mut command = Command::new("git");
-            command.current_dir(&workspace.root).args(words);
-            command.env("GIT_INDEX_FILE", &index);
-            command
-        };
-        let commit = format!("{revision}^{{commit}}");
-        let find = git(&["rev-parse", "--verify", "--quiet", "--end-of-options", &commit]);
-        let (found, commit) = shell::stdout(find)?;
-        if !found.success() {
-            let (_, shallow) = shell::stdout(git(&["rev-parse", "--is-shallow-repository"]))?;
-            return Err(missing(revision, shallow.trim() == "true"));
-        }
-        let commit = commit.trim().to_owned();
-        let root = scratch.join("earlier").join(&commit);
-        fs::create_dir_all(&root).map_err(|error| format!("{}: {error}", root.display()))?;
-        shell::check(git(&["read-tree", &commit]))?;
-        let prefix = format!("--prefix={}/", root.display());
-        shell::check(git(&["checkout-index", "--all", "--force", &prefix]))?;
-        let (_, names) = shell::stdout(git(&["ls-files", "-z"]))?;
-        let names = names.split('\0').filter(|name| !name.is_empty());
-        Ok(Self {
-            files: names.map(str::to_owned).collect(),
-            members: members(&root)?,
-            root,
-            commit,
-        })
+        let Checkout { commit, root, files } = Checkout::of(workspace, revision, scratch)?;
+        Ok(Self { members: members(&root)?, commit, root, files })
     }
-}
-
-fn missing(revision: &str, is_shallow: bool) -> String {
-    let advice = if is_shallow {
-        "this clone is shallow; `git fetch --unshallow` fetches the missing commits"
-    } else {
-        "`git log` lists the available commits"
-    };
-    format!("this repository has no commit {revision}: {advice}")
 }
 
 fn members(root: &Path) -> Result<Vec<Member>, String> {
@@ -248,11 +211,5 @@ version = "^0.7"
         assert_eq!(member.folder(Path::new("/then")), "crates/cap-model");
         assert_eq!(member.targets("test"), ["shape"]);
         assert_eq!(member.features(), "default,std,strategy");
-    }
-
-    #[test]
-    fn a_shallow_clone_is_told_how_to_get_the_commit() {
-        assert!(missing("5f63ea6", true).contains("git fetch --unshallow"));
-        assert!(!missing("5f63ea6", false).contains("unshallow"));
     }
 }

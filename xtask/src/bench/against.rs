@@ -1,0 +1,275 @@
+//! `bench NAME --against REV`: the same benchmark at two commits, in alternating rounds.
+//!
+//! Each side is built and run by its own `cargo xtask bench`, since the flags of a build change
+//! over time. A round runs both sides once, and gives one ratio for each row. The side that goes
+//! first alternates, so that a drifting machine favours neither.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use serde::Serialize;
+use serde_json::Value;
+
+use super::Args;
+use crate::checkout::Checkout;
+use crate::table::Table;
+use crate::workspace::Workspace;
+use crate::{Answer, shell};
+
+/// The benchmarks whose JSON rows have one of the [`METRICS`].
+const COMPARABLE: [&str; 7] =
+    ["clocks", "consistency", "crdt", "merge", "raft", "serve", "simulator"];
+
+/// A field of a JSON row that measures speed.
+struct Metric {
+    pointer: &'static str,
+    unit: &'static str,
+    is_rate: bool,
+}
+
+const METRICS: [Metric; 5] = [
+    Metric { pointer: "/ns", unit: "CPU ns", is_rate: false },
+    Metric { pointer: "/cost/cpu_ns", unit: "CPU ns", is_rate: false },
+    Metric { pointer: "/cpu_us", unit: "CPU us", is_rate: false },
+    Metric { pointer: "/cpu_s", unit: "CPU s", is_rate: false },
+    Metric { pointer: "/operations_per_second", unit: "per s", is_rate: true },
+];
+
+/// One figure of one run.
+struct Figure {
+    row: String,
+    metric: &'static Metric,
+    value: f64,
+}
+
+/// The figures of both sides in one round.
+struct Round {
+    before: Vec<Figure>,
+    now: Vec<Figure>,
+}
+
+/// A row of the result. `ratio` is the median of the rounds, and above 1 if the working tree is
+/// faster.
+#[derive(Debug, Serialize)]
+struct Comparison {
+    row: String,
+    unit: &'static str,
+    before: f64,
+    now: f64,
+    ratio: f64,
+    ratio_range: [f64; 2],
+}
+
+pub(super) fn run(workspace: &Workspace, name: &str, revision: &str, args: &Args) -> Answer {
+    if !COMPARABLE.contains(&name) {
+        return Err(format!("--against compares {}, not {name}", COMPARABLE.join(", ")));
+    }
+    let earlier = Checkout::of(workspace, revision, &workspace.scratch().join("against"))?;
+    let before = || {
+        let mut command = benchmark(&earlier.root, name, args);
+        command.env("CARGO_TARGET_DIR", earlier.root.join("target"));
+        command
+    };
+    let now = || benchmark(&workspace.root, name, args);
+
+    // The first runs build and warm up. They show their output, in case a build fails.
+    measure(before())?;
+    measure(now())?;
+
+    let quietly = |mut command: Command| {
+        command.stderr(Stdio::null());
+        measure(command)
+    };
+    let mut rounds = Vec::new();
+    for round in 1..=args.rounds {
+        eprintln!("     round {round} of {}", args.rounds);
+        rounds.push(if round % 2 == 1 {
+            Round { before: quietly(before())?, now: quietly(now())? }
+        } else {
+            Round { now: quietly(now())?, before: quietly(before())? }
+        });
+    }
+
+    let (comparisons, unpaired) = compare(&rounds);
+    for row in unpaired {
+        eprintln!("     measured on one side only: {row}");
+    }
+    if comparisons.is_empty() {
+        return Err(format!("{name} has no row in common with {revision}"));
+    }
+    print(&comparisons, revision, args.json)?;
+    Ok(true)
+}
+
+fn benchmark(root: &Path, name: &str, args: &Args) -> Command {
+    let mut command = shell::cargo();
+    command.current_dir(root).args(["xtask", "bench", name, "--json"]);
+    command.args(args.quick.then_some("--quick")).arg("--").args(&args.options);
+    command
+}
+
+fn measure(mut command: Command) -> Result<Vec<Figure>, String> {
+    let line = shell::line(&command);
+    let child = command.stdout(Stdio::piped()).spawn();
+    let output = child.and_then(|child| child.wait_with_output());
+    let output = output.map_err(|error| format!("`{line}`: {error}"))?;
+    if !output.status.success() {
+        return Err(format!("`{line}` failed: {}", output.status));
+    }
+    Ok(figures(&String::from_utf8_lossy(&output.stdout)))
+}
+
+/// The figures in the JSON lines of a run. A row repeats for each peer, or for each sample.
+fn figures(output: &str) -> Vec<Figure> {
+    let mut figures = Vec::new();
+    for object in output.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
+        let Some(case) = object["case"].as_str() else { continue };
+        let mut row = case.to_owned();
+        // Beside `ns`, the field `n` is the size of the case; elsewhere it counts the samples.
+        if object.get("ns").is_some() {
+            row += &format!(", n={}", object["n"]);
+        }
+        if let Some(contender) = object["contender"].as_str() {
+            row += &format!(": {contender}");
+        }
+
+        for metric in &METRICS {
+            let value = object.pointer(metric.pointer).and_then(Value::as_f64);
+            if let Some(value) = value.filter(|value| *value > 0.0) {
+                figures.push(Figure { row: row.clone(), metric, value });
+            }
+        }
+    }
+    figures
+}
+
+/// Returns the rows that both sides measured, and the names of the others.
+fn compare(rounds: &[Round]) -> (Vec<Comparison>, Vec<&str>) {
+    let mut rows: Vec<&Figure> = Vec::new();
+    for figure in rounds.iter().flat_map(|round| round.now.iter().chain(&round.before)) {
+        if !rows.iter().any(|row| row.is_like(figure)) {
+            rows.push(figure);
+        }
+    }
+
+    let mut comparisons = Vec::new();
+    let mut unpaired = Vec::new();
+    for row in rows {
+        match Comparison::of(row, rounds) {
+            Some(comparison) => comparisons.push(comparison),
+            None => unpaired.push(row.row.as_str()),
+        }
+    }
+    (comparisons, unpaired)
+}
+
+impl Figure {
+    fn is_like(&self, other: &Self) -> bool {
+        self.row == other.row && self.metric.pointer == other.metric.pointer
+    }
+}
+
+impl Comparison {
+    fn of(row: &Figure, rounds: &[Round]) -> Option<Self> {
+        let value_in = |run: &[Figure]| {
+            median(run.iter().filter(|figure| figure.is_like(row)).map(|figure| figure.value))
+        };
+        let pair = |round: &Round| value_in(&round.before).zip(value_in(&round.now));
+        let (before, now): (Vec<f64>, Vec<f64>) = rounds.iter().filter_map(pair).unzip();
+
+        let speedup = |(before, now)| if row.metric.is_rate { now / before } else { before / now };
+        let ratios = before.iter().zip(&now).map(speedup);
+        Some(Self {
+            row: row.row.clone(),
+            unit: row.metric.unit,
+            before: median(before.iter().copied())?,
+            now: median(now.iter().copied())?,
+            ratio: median(ratios.clone())?,
+            ratio_range: [ratios.clone().reduce(f64::min)?, ratios.reduce(f64::max)?],
+        })
+    }
+
+    /// A range that includes 1 is a draw.
+    fn verdict(&self) -> &'static str {
+        match self.ratio_range {
+            [lowest, _] if lowest > 1.0 => "faster",
+            [_, highest] if highest < 1.0 => "SLOWER",
+            _ => "draw",
+        }
+    }
+}
+
+fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let mut values: Vec<f64> = values.collect();
+    values.sort_by(f64::total_cmp);
+    let upper = values.get(values.len() / 2)?;
+    Some(upper.midpoint(values[(values.len() - 1) / 2]))
+}
+
+fn print(comparisons: &[Comparison], revision: &str, is_json: bool) -> Result<(), String> {
+    if is_json {
+        for comparison in comparisons {
+            println!("{}", serde_json::to_string(comparison).map_err(|error| error.to_string())?);
+        }
+        return Ok(());
+    }
+
+    let mut table = Table::new(&["row", "unit", revision, "now", "speedup", "range", "verdict"]);
+    for comparison in comparisons {
+        let Comparison { row, unit, before, now, ratio, ratio_range: [low, high] } = comparison;
+        table.row([
+            row,
+            *unit,
+            &format!("{before:.2}"),
+            &format!("{now:.2}"),
+            &format!("{ratio:.2}"),
+            &format!("{low:.2}..{high:.2}"),
+            comparison.verdict(),
+        ]);
+    }
+    print!("{table}");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn round(before: &str, now: &str) -> Round {
+        Round { before: figures(before), now: figures(now) }
+    }
+
+    #[test]
+    fn a_shorter_time_and_a_higher_rate_are_both_speedups() {
+        let before = r#"{"case":"put","contender":"a","cpu_us":8,"operations_per_second":100}"#;
+        let now = r#"{"case":"put","contender":"a","cpu_us":4,"operations_per_second":300}"#;
+        let (rows, _) = compare(&[round(before, now)]);
+
+        let ratios: Vec<_> = rows.iter().map(|row| (row.row.as_str(), row.ratio)).collect();
+        assert_eq!(ratios, [("put: a", 2.0), ("put: a", 3.0)]);
+    }
+
+    #[test]
+    fn a_verdict_needs_every_round_to_agree() {
+        let time = |ns: u32| format!(r#"{{"case":"commit","n":3,"cost":{{"cpu_ns":{ns}}}}}"#);
+        let verdict = |times: [u32; 3]| {
+            let rounds = times.map(|now| round(&time(100), &time(now)));
+            compare(&rounds).0[0].verdict()
+        };
+
+        assert_eq!(verdict([90, 80, 99]), "faster");
+        assert_eq!(verdict([110, 99, 120]), "draw");
+        assert_eq!(verdict([110, 101, 120]), "SLOWER");
+    }
+
+    #[test]
+    fn a_row_of_one_side_is_named_and_not_compared() {
+        let before = "text\n{\"case\":\"merge\",\"n\":3,\"ns\":6}";
+        let now = "{\"case\":\"merge\",\"n\":3,\"ns\":3}\n{\"case\":\"merge\",\"n\":5,\"ns\":4}";
+        let rounds = [round(before, now)];
+        let (rows, unpaired) = compare(&rounds);
+
+        assert_eq!(rows.len(), 1);
+        assert_eq!(unpaired, ["merge, n=5"]);
+    }
+}
