@@ -9,7 +9,7 @@ use crdts::{CmRDT, CvRDT, VClock as CrdtsClock};
 use super::{Chain, Contender, FxClock, Line, SipClock, at_line};
 
 /// The numbers of entries that are measured.
-pub const SIZES: [usize; 7] = [3, 4, 8, 16, 64, 256, 1024];
+pub const SIZES: [usize; 9] = [3, 4, 5, 7, 8, 16, 64, 256, 1024];
 
 /// Our clock, against which all others are compared.
 pub const OURS: &str = "clocks VectorClock";

@@ -129,11 +129,23 @@ impl Target {
     /// [`join`](Self::join) of entries of which none exceeds `bound`.
     #[inline(always)]
     pub(super) fn join_bounded(self, own: &mut [Line], other: &[Line], bound: u64) -> bool {
-        match (self, u32::try_from(bound).is_ok()) {
-            #[cfg(all(feature = "std", target_arch = "x86_64"))]
-            (Self::Avx2(token), true) => avx2::join_small(token, own, other),
-            _ => self.join(own, other),
+        // Direct branches for the kernels of current CPUs are cheaper than a jump table.
+        #[cfg(all(feature = "std", target_arch = "x86_64"))]
+        match self {
+            Self::Avx512Wide(token) => return avx512_wide::join(token, own, other),
+            Self::Avx2(token) if u32::try_from(bound).is_ok() => {
+                return avx2::join_small(token, own, other);
+            }
+            _ => {}
         }
+        #[cfg(not(all(feature = "std", target_arch = "x86_64")))]
+        let _ = bound;
+        self.join_outlined(own, other)
+    }
+
+    #[inline(never)]
+    fn join_outlined(self, own: &mut [Line], other: &[Line]) -> bool {
+        self.join(own, other)
     }
 
     /// [`join`](Self::join) of one line, without a loop.
