@@ -116,51 +116,58 @@ impl<'a, P: Process> Context<'a, P> {
     }
 
     /// Sends `message` to `to` once every record persisted so far is durable.
+    #[inline]
     pub fn send(&mut self, to: NodeId, message: P::Message) {
         let after = self.effects.last_token();
-        self.effects.push(Effect::Send { to, message, after });
+        self.effects.append(Effect::Send { to, message, after });
     }
 
     /// Sends `message` to `to` without waiting for the disk. Use it only if the message is harmless
     /// even when a crash loses the preceding records.
+    #[inline]
     pub fn send_early(&mut self, to: NodeId, message: P::Message) {
         let after = Token::NONE;
-        self.effects.push(Effect::Send { to, message, after });
+        self.effects.append(Effect::Send { to, message, after });
     }
 
     /// Sends `message` to `to` once every record up to `after` is durable.
     ///
     /// Use it for a message that depends on no later record. It can overtake an earlier message
     /// that waits for later records.
+    #[inline]
     pub fn send_after(&mut self, to: NodeId, message: P::Message, after: Token) {
-        self.effects.push(Effect::Send { to, message, after });
+        self.effects.append(Effect::Send { to, message, after });
     }
 
     /// Emits an event to the local client once every record persisted so far is durable.
+    #[inline]
     pub fn emit(&mut self, event: P::Event) {
         let after = self.effects.last_token();
-        self.effects.push(Effect::Emit { event, after });
+        self.effects.append(Effect::Emit { event, after });
     }
 
     /// Emits an event without waiting for the disk. Use it only for an event that no crash can
     /// invalidate, such as a rejection.
+    #[inline]
     pub fn emit_early(&mut self, event: P::Event) {
         let after = Token::NONE;
-        self.effects.push(Effect::Emit { event, after });
+        self.effects.append(Effect::Emit { event, after });
     }
 
     /// Emits an event once every record up to `after` is durable.
+    #[inline]
     pub fn emit_after(&mut self, event: P::Event, after: Token) {
-        self.effects.push(Effect::Emit { event, after });
+        self.effects.append(Effect::Emit { event, after });
     }
 
     /// Appends `record` to this node's write-ahead log, and returns its token.
     ///
     /// The record is durable once [`Input::Durable`](crate::Input::Durable) reports that token or a
     /// later one.
+    #[inline]
     pub fn persist(&mut self, record: P::Record) -> Token {
         let token = self.effects.next_token();
-        self.effects.push(Effect::Persist { token, record });
+        self.effects.append_record(token, Effect::Persist { token, record });
         token
     }
 
@@ -168,7 +175,7 @@ impl<'a, P: Process> Context<'a, P> {
     /// durable, the environment may delete those records.
     pub fn checkpoint(&mut self, record: P::Record, keep_from: Token) -> Token {
         let token = self.effects.next_token();
-        self.effects.push(Effect::Checkpoint { token, record, keep_from });
+        self.effects.append_record(token, Effect::Checkpoint { token, record, keep_from });
         token
     }
 

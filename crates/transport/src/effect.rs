@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::vec::{self, Vec};
+use core::mem::ManuallyDrop;
 
 use crate::keepalive::{Mark, Marks, Owner};
 use crate::{NodeId, Process, Token};
@@ -150,7 +151,33 @@ impl<P: Process> Effects<P> {
         if let Effect::Persist { token, .. } | Effect::Checkpoint { token, .. } = &effect {
             self.last_token = self.last_token.max(*token);
         }
-        self.list.push(effect);
+        self.append(effect);
+    }
+
+    /// Appends a record that has the [next token](Self::next_token).
+    #[inline(always)]
+    pub(crate) fn append_record(&mut self, token: Token, effect: EffectOf<P>) {
+        self.last_token = self.last_token.max(token);
+        self.append(effect);
+    }
+
+    /// Appends an effect, and leaves the latest token unchanged.
+    #[inline(always)]
+    pub(crate) fn append(&mut self, effect: EffectOf<P>) {
+        // `Vec::push` must be able to drop its argument if it cannot grow. So the compiler would
+        // build the effect on the stack and copy it with wide loads, which wait for the narrow
+        // stores before them. With the space ensured, it writes the fields into the list.
+        let effect = ManuallyDrop::new(effect);
+        while self.list.len() == self.list.capacity() {
+            self.grow();
+        }
+        self.list.push(ManuallyDrop::into_inner(effect));
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn grow(&mut self) {
+        self.list.reserve(1);
     }
 
     /// Raises the latest token to at least `last_token`. A wrapper uses this to keep the tokens of
