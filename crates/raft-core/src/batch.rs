@@ -248,12 +248,27 @@ impl<T: Command> Batch<T> {
         self.cut(entries_max, bytes_max, 0)
     }
 
+    /// Whether it is within both limits, and has no slow command.
+    #[inline]
+    pub(crate) fn fits_page(&self, entries_max: usize, bytes_max: usize) -> bool {
+        self.len() <= entries_max
+            && self.weight_bytes <= bytes_max
+            && !self.entries().iter().any(Command::is_slow)
+    }
+
     /// The prefix up to and including the first slow command.
     #[inline]
     pub(crate) fn into_quick(self) -> Self {
         let slow = self.entries().iter().position(Command::is_slow);
         let beginning = slow.and_then(|at| self.slice(self.first, self.first.plus(at as u64)));
         beginning.unwrap_or(self)
+    }
+
+    /// Whether one message can carry all of it, even with the longest header.
+    #[inline]
+    pub(crate) fn fits_message(&self, entries_max: usize, bytes_max: usize) -> bool {
+        let bytes_max = bytes_max.saturating_sub(MESSAGE_BYTES + BATCH_BYTES);
+        self.len() <= entries_max && self.weight_with(COMMAND_BYTES) <= bytes_max
     }
 
     /// The longest prefix that fits into `bytes_max` bytes of a message; at least one entry.
@@ -502,6 +517,12 @@ impl<T> Entries<T> {
     pub(crate) fn all_taken(self, mut take: impl FnMut(Batch<T>) -> bool) -> bool {
         self.head.is_none_or(&mut take)
             && self.tail.is_none_or(|tail| tail.into_iter().all(&mut take))
+    }
+
+    /// A chain of one batch.
+    #[inline]
+    pub(crate) const fn one(batch: Batch<T>) -> Self {
+        Self { head: Some(batch), tail: None }
     }
 
     fn last_batch(&self) -> Option<&Batch<T>> {

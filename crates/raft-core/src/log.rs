@@ -119,7 +119,9 @@ impl<T> Log<T> {
         }
     }
 
-    fn find(&self, index: Index) -> Option<&Batch<T>> {
+    /// The batch that contains `index`.
+    #[inline]
+    pub(crate) fn find(&self, index: Index) -> Option<&Batch<T>> {
         // Nearly every look-up is near the end.
         if let Some(last) = self.batches.last()
             && index >= last.first()
@@ -127,15 +129,6 @@ impl<T> Log<T> {
             return (index <= last.last()).then_some(last);
         }
         self.batches.get(self.slot(index)?)
-    }
-
-    /// The entries from `from` to at most `to` that lie in one batch.
-    #[inline]
-    pub(crate) fn piece(&self, from: Index, to: Index) -> Option<Batch<T>>
-    where
-        T: Command,
-    {
-        self.find(from)?.slice(from, to)
     }
 
     /// The offset in `batches` of the batch that contains `index`.
@@ -170,6 +163,7 @@ impl<T> Log<T> {
 impl<T: Command> Log<T> {
     /// Appends a batch. Returns `false` and changes nothing if the batch does not start right after
     /// the last entry, or has a lower term.
+    #[inline]
     pub fn append(&mut self, batch: Batch<T>) -> bool {
         let last = self.last;
         let follows = batch.first() == last.index.next() && batch.term() >= last.term;

@@ -587,6 +587,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Persists the term and vote if they changed. Later messages wait for that record.
+    #[inline]
     fn persist_ballot(&mut self, cx: &mut Context<'_, Self>) {
         if self.ballot_dirty {
             self.ballot_dirty = false;
@@ -595,6 +596,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Sends a response once all state written so far is durable.
+    #[inline(always)]
     fn reply(&mut self, to: NodeId, message: Message<T>, cx: &mut Context<'_, Self>) {
         self.persist_ballot(cx);
         cx.send(to, message);

@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 
 use super::membership::Membership;
 use crate::{
-    Command, Config, Entries, Index, Log, Message, Position, Snapshot, SnapshotHead, Term,
+    Batch, Command, Config, Entries, Index, Log, Message, Position, Snapshot, SnapshotHead, Term,
 };
 
 /// The sender's log, and the fields that all its requests share.
@@ -62,6 +62,24 @@ impl<T: Command> Sender<'_, T> {
         let entries = if shares { shared.insert(piece).entries.clone() } else { piece.entries };
         let message = Message::Append { term, previous, entries, commit, round };
         Some(Next { message, last, weight_bytes })
+    }
+
+    /// The newest batch, if it is all that a peer at `next` lacks and one request can carry it.
+    #[inline]
+    pub(super) fn only_batch(&self, next: Index) -> Option<&Batch<T>> {
+        let Self { log, config, .. } = *self;
+        let batch = log.find(next)?;
+        let is_only = batch.first() == next && batch.last() == log.last().index;
+        let fits = batch.fits_message(config.append_entries_max, config.append_bytes_max);
+        (is_only && fits && self.members.last_change() < next).then_some(batch)
+    }
+
+    /// Builds the request for the [only batch](Self::only_batch).
+    #[inline(always)]
+    pub(super) fn append_batch(&self, batch: &Batch<T>) -> Message<T> {
+        let Self { log, term, commit, round, .. } = *self;
+        let previous = position_before(log, batch.first());
+        Message::Append { term, previous, entries: Entries::one(batch.clone()), commit, round }
     }
 
     /// Builds a request without entries, whose `prevLogIndex` is just before `next`.

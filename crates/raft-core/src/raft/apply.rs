@@ -47,7 +47,25 @@ impl<T: Command> Raft<T> {
         let before = self.applied;
         let (mut entries_left, mut bytes_left) = (PAGE_ENTRIES_MAX, PAGE_BYTES_MAX);
         while self.applied < self.commit && entries_left > 0 && bytes_left > 0 {
-            let Some(batch) = self.log.piece(self.applied.next(), self.commit) else {
+            let next = self.applied.next();
+            let Some(batch) = self.log.find(next) else {
+                break;
+            };
+
+            // Most batches are delivered as they are, which saves several copies.
+            let is_whole = batch.first() == next && batch.last() <= self.commit;
+            if is_whole
+                && next > self.config.last_applied
+                && batch.fits_page(entries_left, bytes_left)
+            {
+                entries_left -= batch.len();
+                bytes_left -= batch.weight_bytes();
+                self.applied = batch.last();
+                cx.emit_early(Event::Committed(batch.clone()));
+                continue;
+            }
+
+            let Some(batch) = batch.slice(next, self.commit) else {
                 break;
             };
             let page = batch.into_beginning(entries_left, bytes_left).into_quick();

@@ -225,6 +225,14 @@ impl<T: Command> Raft<T> {
         while progress.next <= last
             && progress.is_open(self.config.appends_in_flight_max, self.config.open_bytes_max)
         {
+            // The usual case: a peer that keeps up lacks only the newest batch.
+            if matches!(progress.mode, Mode::Streaming)
+                && let Some(batch) = sender.only_batch(progress.next)
+            {
+                progress.sent(batch.last(), batch.weight_bytes());
+                return cx.send_early(peer, sender.append_batch(batch));
+            }
+
             let Some(next) = sender.append(progress.next, shared, shares) else {
                 return;
             };

@@ -64,6 +64,7 @@ impl<T: Command> Sizer<T> {
     }
 
     /// Corrects the weight of a batch whose commands underestimate it.
+    #[inline]
     pub(super) fn weigh(self, batch: Batch<T>) -> Batch<T> {
         let Some(limits) = self.0.filter(|_| !batch.is_blank()) else {
             return batch;
