@@ -8,8 +8,10 @@ use serde::de::DeserializeOwned;
 use transport::{Bincode, Codec, FrameError, Limits, Process, Time};
 
 use crate::run::run_traced;
+use crate::triggers::Detectors;
 use crate::{
-    Delay, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape, Workload,
+    Delay, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape,
+    TriggeredFaults, Workload,
 };
 
 /// The largest message or record: the default of the crate `runtime`.
@@ -48,6 +50,9 @@ pub struct Environment<P: Process> {
     /// The longest delay of a late duplicate. Zero: there are none.
     pub(crate) late_duplicate_ns: u64,
     pub(crate) resumes_unordered: bool,
+    pub(crate) detectors: Option<Detectors<P>>,
+    pub(crate) triggered: Option<TriggeredFaults>,
+    pub(crate) is_thorough: bool,
 }
 
 pub(crate) struct Bandwidth<M> {
@@ -75,6 +80,9 @@ impl<P: Process> Environment<P> {
             frame_bytes_max: FRAME_BYTES_MAX,
             late_duplicate_ns: 0,
             resumes_unordered: false,
+            detectors: None,
+            triggered: None,
+            is_thorough: false,
         }
     }
 
@@ -90,6 +98,15 @@ impl<P: Process> Environment<P> {
     #[must_use]
     pub const fn always_yield(mut self) -> Self {
         self.always_yields = true;
+        self
+    }
+
+    /// Asks observers to run even their expensive checks after every step: see
+    /// [`Cluster::is_thorough`](crate::Cluster::is_thorough). Use it while shrinking, so that a run
+    /// ends at the step that broke an invariant.
+    #[must_use]
+    pub const fn thorough(mut self) -> Self {
+        self.is_thorough = true;
         self
     }
 
@@ -221,7 +238,7 @@ impl<P: Process> Clone for Environment<P> {
     fn clone(&self) -> Self {
         let bandwidth = self.bandwidth.as_ref().map(|it| Bandwidth { ..*it });
         let codec = self.codec.as_ref().map(|it| RoundTrips { ..*it });
-        Self { bandwidth, codec, ..*self }
+        Self { bandwidth, codec, detectors: self.detectors.clone(), ..*self }
     }
 }
 
@@ -231,6 +248,7 @@ impl<P: Process> fmt::Debug for Environment<P> {
             .field("slow_steps", &self.slow)
             .field("bytes_per_s", &self.bandwidth.as_ref().map(|it| it.bytes_per_s))
             .field("codec", &self.codec.is_some())
+            .field("triggered_faults", &self.triggered)
             .finish_non_exhaustive()
     }
 }

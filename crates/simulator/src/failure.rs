@@ -12,6 +12,7 @@
 use transport::{Disk, Effects, Gate, Input, NodeId};
 
 use crate::trace::{Condition, Loss, TraceEvent};
+use crate::triggers::RESTARTS;
 use crate::world::{DiskFaults, Event, Mark, NEVER};
 use crate::{Cluster, Fault, Simulated, WorkloadContext, run::Run};
 
@@ -139,6 +140,7 @@ impl<P: Simulated> Run<'_, P> {
             }
         }
         state.effects = Effects::resume(state.disk.durable_to());
+        state.detector = wire.environment.detector();
         let (world, configs) = (&self.world, &self.configs);
         let checked = self.observer.after_restart(NodeId(node), &Cluster { world, configs });
         if let Err(violation) = checked {
@@ -148,6 +150,7 @@ impl<P: Simulated> Run<'_, P> {
         let world = &mut self.world;
         self.workload.on_restart(NodeId(node), &mut WorkloadContext { world });
         self.step(node, Input::Start);
+        self.on_trigger(node, RESTARTS);
     }
 
     /// Ends every fault of one node.

@@ -25,6 +25,9 @@ pub mod docs;
 mod environment;
 pub use environment::Environment;
 
+mod environment_plan;
+pub use environment_plan::EnvironmentPlan;
+
 mod error;
 pub use error::SimulatorError;
 
@@ -37,6 +40,9 @@ mod hash;
 pub use hash::StreamHasher;
 
 mod lanes;
+
+mod mix;
+pub use mix::{Mix, OperatorPlan};
 
 mod nemesis;
 
@@ -95,6 +101,9 @@ pub use timeline::{Timeline, TimelineEntry};
     allow(dead_code, reason = "`record` reads what the timeline does not show")
 )]
 mod trace;
+
+mod triggers;
+pub use triggers::TriggeredFaults;
 
 mod workload;
 pub use workload::{Workload, WorkloadContext};

@@ -13,7 +13,7 @@
 use crate::network::Block;
 use crate::trace::Condition;
 use crate::world::{ArmedCrash, Event, Mark, signed};
-use crate::{Episodes, Fault, Simulated, run::Run};
+use crate::{Episodes, Fault, Simulated, Tape, run::Run};
 
 /// The ratio of a long downtime to a short one.
 const SHORTER: u64 = 64;
@@ -21,6 +21,9 @@ const SHORTER: u64 = 64;
 const LONGER: u64 = 4;
 
 type Pairs = Vec<(usize, usize)>;
+
+/// The links that an episode blocks, those that it blocks afterwards, and a description.
+type Shape = (Pairs, Option<Pairs>, String);
 
 impl<P: Simulated> Run<'_, P> {
     /// Draws when each kind of episode first begins.
@@ -50,6 +53,11 @@ impl<P: Simulated> Run<'_, P> {
     /// sent before the crash reach the restarted node.
     pub(crate) fn draw_absence(&mut self, fault: Fault) -> u64 {
         let length_ns = self.draw_length(fault);
+        self.absence(length_ns)
+    }
+
+    /// Draws the downtime for a fault of this length.
+    pub(crate) fn absence(&mut self, length_ns: u64) -> u64 {
         if self.world.wire.tape.draw(2) == 0 { 1 + length_ns / SHORTER } else { length_ns }
     }
 
@@ -157,13 +165,7 @@ impl<P: Simulated> Run<'_, P> {
                 state.disk_faults.is_slow_once = true;
                 wire.note(format!("the disk of n{node} is slow for {length_ns} ns"));
             }
-            Fault::Pause => {
-                state.paused_by = Some(episode);
-                wire.counts.add(fault, 1);
-                let text = format!("n{node} pauses for {length_ns} ns");
-                wire.note_change(node, Condition::Paused, text);
-                wire.queue.push(end_ns, end);
-            }
+            Fault::Pause => self.pause(node, length_ns),
             Fault::ClockJump => {
                 let by_ns = signed(&mut wire.tape, self.settings.plan.clock_jump_ns);
                 state.clock.jump(by_ns);
@@ -172,15 +174,34 @@ impl<P: Simulated> Run<'_, P> {
                 wire.note(format!("the wall clock of n{node} jumps by {by_ns} ns"));
             }
             _ => {
-                let (pairs, next, shape) = self.draw_block(fault);
-                let next = next.map(|next| (next, length_ns * LONGER));
-                let wire = &mut self.world.wire;
-                wire.network.block(Block { episode, fault, pairs, next });
-                wire.note_links(format!("{fault} {episode} begins: {shape}"));
-                wire.queue.push(end_ns, end);
+                let shape = self.draw_block(fault);
+                self.block_links(fault, shape, length_ns);
             }
         }
         Some(length_ns)
+    }
+
+    /// Pauses a running node, as the latest episode.
+    pub(crate) fn pause(&mut self, node: u32, length_ns: u64) {
+        let (fault, episode) = (Fault::Pause, self.episodes);
+        self.world.nodes[node as usize].paused_by = Some(episode);
+
+        let wire = &mut self.world.wire;
+        wire.counts.add(fault, 1);
+        wire.note_change(node, Condition::Paused, format!("n{node} pauses for {length_ns} ns"));
+        wire.queue.push(wire.now_ns + length_ns, Event::EpisodeEnd { fault, node, episode });
+    }
+
+    /// Blocks links, as the latest episode.
+    pub(crate) fn block_links(&mut self, fault: Fault, shape: Shape, length_ns: u64) {
+        let (pairs, next, description) = shape;
+        let next = next.map(|next| (next, length_ns * LONGER));
+        let episode = self.episodes;
+
+        let wire = &mut self.world.wire;
+        wire.network.block(Block { episode, fault, pairs, next });
+        wire.note_links(format!("{fault} {episode} begins: {description}"));
+        wire.queue.push(wire.now_ns + length_ns, Event::EpisodeEnd { fault, node: 0, episode });
     }
 
     /// Draws a node that this fault can affect now.
@@ -202,8 +223,8 @@ impl<P: Simulated> Run<'_, P> {
         Some(candidates[choice as usize])
     }
 
-    /// Draws the links that an episode blocks, those that it blocks afterwards, and a description.
-    fn draw_block(&mut self, fault: Fault) -> (Pairs, Option<Pairs>, String) {
+    /// Draws the links that an episode blocks.
+    fn draw_block(&mut self, fault: Fault) -> Shape {
         let order = self.shuffled();
         let count = order.len();
         let tape = &mut self.world.wire.tape;
@@ -223,19 +244,11 @@ impl<P: Simulated> Run<'_, P> {
             _ => (count / 2).max(1),
         };
         let (cut, rest) = order.split_at(size.min(count));
-        let mut pairs = Vec::new();
-        if fault == Fault::Partition {
-            block_both(cut, rest, &mut pairs);
-            return (pairs, None, format!("{} | {}", names(cut), names(rest)));
-        }
-        let is_deaf = tape.draw(2) == 0;
-        let (from, to) = if is_deaf { (rest, cut) } else { (cut, rest) };
-        block(from, to, &mut pairs);
-        (pairs, None, format!("{} -x-> {}", names(from), names(to)))
+        separate(cut, rest, fault, tape)
     }
 
     /// The nodes in random order. Choices of zero keep the original order.
-    fn shuffled(&mut self) -> Vec<usize> {
+    pub(crate) fn shuffled(&mut self) -> Vec<usize> {
         let mut order: Vec<usize> = (0..self.world.nodes.len()).collect();
         for index in 0..order.len() {
             let left = order.len() - index;
@@ -246,9 +259,22 @@ impl<P: Simulated> Run<'_, P> {
     }
 }
 
+/// Separates two groups: in both directions for a partition, and otherwise in a random one.
+pub(crate) fn separate(cut: &[usize], rest: &[usize], fault: Fault, tape: &mut Tape) -> Shape {
+    let mut pairs = Vec::new();
+    if fault == Fault::Partition {
+        block_both(cut, rest, &mut pairs);
+        return (pairs, None, format!("{} | {}", names(cut), names(rest)));
+    }
+    let is_deaf = tape.draw(2) == 0;
+    let (from, to) = if is_deaf { (rest, cut) } else { (cut, rest) };
+    block(from, to, &mut pairs);
+    (pairs, None, format!("{} -x-> {}", names(from), names(to)))
+}
+
 /// Isolates one node, and then makes it the only node that reaches the others: no other node can
 /// lead, and this one lags behind.
-fn star_that_lags(order: &[usize]) -> (Pairs, Option<Pairs>, String) {
+fn star_that_lags(order: &[usize]) -> Shape {
     let (hub, others) = order.split_at(1);
     let (mut first, mut then) = (Vec::new(), Vec::new());
     block_both(hub, others, &mut first);

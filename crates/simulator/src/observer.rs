@@ -38,6 +38,23 @@ pub trait Observer<P: Simulated> {
     /// The violated invariant.
     fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, P>) -> Result<(), Violation>;
 
+    /// Called when a message arrives, before the receiver handles it. The receiver may be paused or
+    /// down.
+    ///
+    /// # Errors
+    ///
+    /// The violated invariant.
+    fn on_message(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &P::Message,
+        cluster: &Cluster<'_, P>,
+    ) -> Result<(), Violation> {
+        let _ = (from, to, message, cluster);
+        Ok(())
+    }
+
     /// Called after `node` has crashed. Its durable records are those that it will recover from.
     ///
     /// # Errors
@@ -80,6 +97,17 @@ impl<P: Simulated, A: Observer<P>, B: Observer<P>> Observer<P> for (A, B) {
     fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, P>) -> Result<(), Violation> {
         self.0.after_step(node, cluster)?;
         self.1.after_step(node, cluster)
+    }
+
+    fn on_message(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &P::Message,
+        cluster: &Cluster<'_, P>,
+    ) -> Result<(), Violation> {
+        self.0.on_message(from, to, message, cluster)?;
+        self.1.on_message(from, to, message, cluster)
     }
 
     fn after_crash(&mut self, node: NodeId, cluster: &Cluster<'_, P>) -> Result<(), Violation> {
@@ -145,6 +173,13 @@ impl<'a, P: Simulated> Cluster<'a, P> {
         state
             .map(|state| transport::StepMonitor::busy_time(&state.pace.monitor))
             .unwrap_or_default()
+    }
+
+    /// Returns `true` if a check that is too expensive for every step should run after every step
+    /// anyway. [`Environment::thorough`](crate::Environment::thorough) requests this.
+    #[must_use]
+    pub fn is_thorough(&self) -> bool {
+        self.world.wire.environment.is_thorough
     }
 
     /// Returns the virtual time.

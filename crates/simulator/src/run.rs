@@ -16,10 +16,11 @@ use transport::{Input, NodeId};
 use crate::configs::Configs;
 use crate::queue::Queue;
 use crate::trace::{Listener, TraceEvent};
+use crate::triggers::Trigger;
 use crate::world::{Event, EventOf, Mark, World};
 use crate::{
     Cluster, Environment, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape,
-    Workload, WorkloadContext,
+    TriggeredFaults, Workload, WorkloadContext,
 };
 
 /// Runs one deterministic simulation.
@@ -73,6 +74,7 @@ pub(crate) fn run_traced<P: Simulated>(
     settings.check()?;
     let slow = environment.slow;
     slow.check()?;
+    environment.triggered.map_or(Ok(()), TriggeredFaults::check)?;
     if configs.len() != settings.nodes as usize {
         return Err(SimulatorError::ConfigCount { nodes: settings.nodes, configs: configs.len() });
     }
@@ -89,6 +91,7 @@ pub(crate) fn run_traced<P: Simulated>(
         unknown: None,
         emitted: Vec::new(),
         episodes: 0,
+        triggers: Vec::new(),
     };
     run.world.wire.is_traced |= listener.is_some();
     run.world.wire.listener = listener;
@@ -99,6 +102,7 @@ pub(crate) fn run_traced<P: Simulated>(
             reason,
         })?;
         run.world.nodes[index].process = Some(process);
+        run.world.nodes[index].detector = run.world.wire.environment.detector();
     }
     let driven = catch_unwind(AssertUnwindSafe(|| run.drive()));
     if let Err(panic) = driven {
@@ -131,6 +135,8 @@ pub(crate) struct Run<'a, P: Simulated> {
     pub(crate) emitted: Vec<P::Event>,
     /// The number of episodes so far.
     pub(crate) episodes: u64,
+    /// The events that have occurred, in order of their first occurrence.
+    pub(crate) triggers: Vec<Trigger>,
 }
 
 impl<P: Simulated> Run<'_, P> {
@@ -208,6 +214,7 @@ impl<P: Simulated> Run<'_, P> {
             Event::Restart { node, life } => self.restart(node, life),
             Event::Stop { node, life, away_ns } => self.stop(node, life, away_ns),
             Event::Busy { node, life } => self.continue_slow_step(node, life),
+            Event::Triggered { node, life, trigger } => self.begin_triggered(node, life, trigger),
             Event::Heal => self.heal(),
         }
     }
@@ -220,7 +227,7 @@ impl<P: Simulated> Run<'_, P> {
         wire.is_healed = true;
         self.reached_chaos_end = wire.now_ns >= self.settings.chaos_ns;
         wire.mark(Mark::Heal, 0, 0);
-        if !self.settings.plan.enabled().is_empty() {
+        if !self.settings.plan.enabled().is_empty() || self.episodes > 0 {
             wire.note("every fault ends".to_owned());
         }
         let latest_ns = self.hurry_messages();

@@ -66,6 +66,17 @@ impl SlowSteps {
         Self { gap_ns: nanos(gap), longest_ns: nanos(longest), ..self }
     }
 
+    /// Adds random slow steps that sometimes exceed the limit, unless there are some already.
+    /// `limit_ns` applies if there is no limit yet.
+    pub(crate) const fn or_random(self, limit_ns: u64) -> Self {
+        if self.longest_ns > 0 {
+            return self;
+        }
+        let limit_ns = if self.limit_ns > 0 { self.limit_ns } else { limit_ns };
+        let longest_ns = limit_ns.saturating_add(limit_ns / 4);
+        Self { limit_ns, gap_ns: longest_ns.saturating_mul(2), longest_ns }
+    }
+
     pub(crate) fn check(self) -> Result<(), SimulatorError> {
         if self.limit_ns.max(self.gap_ns).max(self.longest_ns) > Delay::LONGEST_NS {
             return Err(SimulatorError::BadPlan { field: "slow steps", reason: "last too long" });

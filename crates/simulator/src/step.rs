@@ -34,6 +34,13 @@ impl<P: Simulated> Run<'_, P> {
             wire.lose(from, to, &message, Loss::NoRoom);
             return;
         }
+
+        let cluster = Cluster { world: &self.world, configs: &self.configs };
+        let checked = self.observer.on_message(NodeId(from), NodeId(to), &message, &cluster);
+        if let Err(violation) = checked {
+            return self.world.wire.violate(&violation.rule, violation.detail);
+        }
+
         if self.world.nodes[to as usize].is_held() {
             self.hold(to, Event::Deliver { from, to, message });
             return;
@@ -162,8 +169,15 @@ impl<P: Simulated> Run<'_, P> {
         if state.effects.has_marks() {
             state.pace.keepalives.update(&mut state.effects, |message| Some(message.clone()));
         }
+        let detected = match (&mut state.detector, &state.process) {
+            (Some(detect), Some(process)) => detect(process, state.effects.as_slice()),
+            _ => None,
+        };
         carry_out(state, wire, node, &mut self.emitted);
         arm(state, wire, node);
+        if let Some(event) = detected {
+            self.on_trigger(node, event);
+        }
         self.hand_out_events(node);
         let (world, configs) = (&self.world, &self.configs);
         let cluster = Cluster { world, configs };

@@ -101,6 +101,17 @@ pub trait Workload<P: Simulated> {
         let _ = (node, cx);
     }
 
+    /// Called when `event` of `node` has just [triggered a fault](crate::Environment::triggers), so
+    /// that clients and operators can time their requests against it.
+    fn on_triggered_fault(
+        &mut self,
+        node: NodeId,
+        event: &'static str,
+        cx: &mut WorkloadContext<'_, P>,
+    ) {
+        let _ = (node, event, cx);
+    }
+
     /// Called when the chaos phase ends. Every node is up and every link works.
     fn on_heal(&mut self, cx: &mut WorkloadContext<'_, P>) {
         let _ = cx;
@@ -168,6 +179,13 @@ impl<P: Simulated> WorkloadContext<'_, P> {
     pub fn is_up(&self, node: NodeId) -> bool {
         let state = self.world.nodes.get(node.0 as usize);
         state.is_some_and(crate::world::Node::is_up)
+    }
+
+    /// Returns the process of a node, or `None` while the node is down. A workload can use it to
+    /// aim its requests, for example at a deposed leader that does not know it yet.
+    #[must_use]
+    pub fn process(&self, node: NodeId) -> Option<&P> {
+        self.world.nodes.get(node.0 as usize)?.process.as_ref()
     }
 
     /// Iterates over the IDs of all nodes.

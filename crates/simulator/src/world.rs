@@ -11,6 +11,7 @@ use crate::network::{Network, Route};
 use crate::queue::Queue;
 use crate::slow_steps::Pace;
 use crate::trace::{Condition, Listener, Loss, TraceEvent};
+use crate::triggers::Detector;
 use crate::{
     Delay, Environment, Fault, FaultCounts, Settings, StreamHasher, Tape, Timeline, Violation,
 };
@@ -53,6 +54,7 @@ pub(crate) enum Event<M, Q> {
     Restart { node: u32, life: u32 },
     Stop { node: u32, life: u32, away_ns: u64 },
     Busy { node: u32, life: u32 },
+    Triggered { node: u32, life: u32, trigger: usize },
     Heal,
 }
 
@@ -77,6 +79,7 @@ pub(crate) struct Node<P: Process> {
     pub(crate) held: VecDeque<EventOf<P>>,
     pub(crate) disk_faults: DiskFaults,
     pub(crate) pace: Pace<P::Message>,
+    pub(crate) detector: Option<Detector<P>>,
 }
 
 /// Faults that wait for the node's next sync.
@@ -116,6 +119,7 @@ impl<P: Process> Node<P> {
             held: VecDeque::new(),
             disk_faults: DiskFaults::default(),
             pace,
+            detector: None,
         }
     }
 

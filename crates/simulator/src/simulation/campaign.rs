@@ -4,13 +4,17 @@ use std::fmt::{self, Debug};
 use std::ops::Range;
 
 use consistency_linearizable::Model;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
 
 use super::clients::{Clients, Reopen};
 use super::operator::{Operator, WithOperator};
 use super::replicas::{Comparison, Replicas};
 use super::{SimulationReport, Trial};
-use crate::{Environment, FaultPlan, Settings, Simulated, SimulatorError, Tape, Workload};
+use crate::{
+    Environment, EnvironmentPlan, FaultPlan, Settings, Simulated, SimulatorError, Tape, Workload,
+};
 
 /// A builder for [`simulate`](crate::simulate) with further options: comparing replicas and snapshots,
 /// retrying requests, a new configuration at each start, and an [`Environment`]. `S` is the type
@@ -60,10 +64,14 @@ pub struct Campaign<'a, P: Simulated, S = ()> {
     nodes: Nodes<'a, P::Config>,
     trial: Trial,
     environment: Environment<P>,
+    /// `Environment::with_plan`, if each seed draws its environment options.
+    with_plan: Option<WithPlan<P>>,
     has_retries: bool,
     operator: Option<Box<dyn Fn() -> Operator<'a, P> + 'a>>,
     comparison: Comparison<'a, P, S>,
 }
+
+type WithPlan<P> = fn(Environment<P>, &EnvironmentPlan) -> Environment<P>;
 
 enum Nodes<'a, C> {
     Fixed(&'a [C]),
@@ -91,6 +99,7 @@ impl<'a, P: Simulated> Campaign<'a, P> {
             nodes,
             trial: Trial::default(),
             environment: Environment::new(),
+            with_plan: None,
             has_retries: false,
             operator: None,
             comparison: Comparison { state: None, restored: None },
@@ -106,9 +115,9 @@ impl<'a, P: Simulated> Campaign<'a, P> {
     /// reports none, the result is unknown.
     /// [`Context::should_yield`](transport::Context::should_yield) is always true in these runs, so that a step applies one entry.
     pub fn compare_replicas<S>(self, state: impl Fn(&P) -> S + 'a) -> Campaign<'a, P, S> {
-        let Self { nodes, trial, environment, has_retries, operator, .. } = self;
+        let Self { nodes, trial, environment, with_plan, has_retries, operator, .. } = self;
         let comparison = Comparison { state: Some(Box::new(state)), restored: None };
-        Campaign { nodes, trial, environment, has_retries, operator, comparison }
+        Campaign { nodes, trial, environment, with_plan, has_retries, operator, comparison }
     }
 }
 
@@ -149,6 +158,30 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         self
     }
 
+    /// Adds random options to the environment of each seed: see [`EnvironmentPlan::swarm`].
+    pub fn swarm_environment(mut self) -> Self
+    where
+        P::Message: DeserializeOwned + Serialize,
+        P::Record: DeserializeOwned + Serialize,
+    {
+        self.with_plan = Some(Environment::with_plan);
+        self
+    }
+
+    /// The environment of one seed. Events that the user has named always trigger faults.
+    fn environment_of(&self, seed: u64, chaos_ns: u64) -> Environment<P> {
+        let choices = &mut Tape::seeded_stream(seed, 3);
+        let plan = EnvironmentPlan::swarm(choices, self.trial.faults, chaos_ns);
+        let mut environment = self.environment.clone();
+        if let Some(with_plan) = self.with_plan {
+            return with_plan(environment, &plan);
+        }
+        if environment.detectors.is_some() {
+            environment.triggered = environment.triggered.or(plan.triggered);
+        }
+        environment
+    }
+
     /// Like [`simulate`](crate::simulate), with these options.
     ///
     /// # Errors
@@ -169,14 +202,14 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         let chaos_ns = u64::try_from(chaos.as_nanos()).unwrap_or(u64::MAX);
         let pause_ns = chaos_ns.saturating_mul(2) / u64::from(operations.max(1));
         let compares = self.comparison.state.is_some();
-        let mut environment = self.environment.clone();
-        environment.always_yields = compares;
         let (mut report, mut has_compared) = (SimulationReport::default(), false);
         for seed in seeds.clone() {
             // Stream 1 of the seed draws the plan, so that the run's own tape holds only the run.
             let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), faults, chaos_ns);
             let settings = Settings { plan, chaos_ns, ..Settings::new(self.nodes.count()) };
             settings.check()?;
+            let mut environment = self.environment_of(seed, chaos_ns);
+            environment.always_yields = compares;
             let mut attempt = |tape| {
                 let opened: Vec<P::Config>;
                 let (configs, reopen) = match &self.nodes {

@@ -52,6 +52,16 @@ impl<P: Simulated, C: Workload<P>> Workload<P> for WithOperator<'_, P, C> {
         self.operator.on_restart(node, cx);
     }
 
+    fn on_triggered_fault(
+        &mut self,
+        node: NodeId,
+        event: &'static str,
+        cx: &mut WorkloadContext<'_, P>,
+    ) {
+        self.clients.on_triggered_fault(node, event, cx);
+        self.operator.on_triggered_fault(node, event, cx);
+    }
+
     fn on_heal(&mut self, cx: &mut WorkloadContext<'_, P>) {
         self.clients.on_heal(cx);
         self.operator.on_heal(cx);

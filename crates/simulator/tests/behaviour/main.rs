@@ -9,3 +9,4 @@ mod record;
 mod rules;
 mod shrinking;
 mod simulation;
+mod triggers;
