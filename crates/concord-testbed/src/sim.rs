@@ -6,6 +6,7 @@ mod disks;
 mod limits;
 mod linearizable;
 mod quorums;
+mod raft_events;
 mod rows;
 mod simplify;
 

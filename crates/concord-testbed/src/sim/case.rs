@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use simulator::{FaultPlan, SlowSteps};
+use simulator::{EnvironmentPlan, FaultPlan, SlowSteps};
 
 /// The size of a run.
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +43,12 @@ pub struct Setup {
     /// Whether messages and records pass through the runtime's codec.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub codec: bool,
+    /// The environment options, and the faults that events trigger.
+    #[serde(default)]
+    pub environment: EnvironmentPlan,
+    /// Whether every invariant is checked after every step, as in a minimized run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_thorough: bool,
     /// Records a diagram of the run, without affecting it.
     #[serde(skip)]
     pub drawn: Option<Drawn>,

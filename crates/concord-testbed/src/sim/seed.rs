@@ -1,7 +1,7 @@
 //! Scenarios: the options that, together with a seed, determine a simulated run.
 
 use serde::{Deserialize, Serialize};
-use simulator::{Fault, FaultPlan, FaultSet, SlowSteps, Tape};
+use simulator::{EnvironmentPlan, Fault, FaultPlan, FaultSet, SlowSteps, Tape};
 
 use super::case::{Case, Setup, nanos};
 use super::system::SeedRun;
@@ -60,14 +60,14 @@ impl Scenario {
         let chaos_ns = nanos(system.chaos);
         let possible = self.possible_faults();
         let mut choices = Tape::seeded_stream(seed, 1);
-        let plan = match &self.faults {
-            Faults::Swarm => FaultPlan::swarm(&mut choices, possible, chaos_ns),
+        let (plan, enabled) = match &self.faults {
+            Faults::Swarm => (FaultPlan::swarm(&mut choices, possible, chaos_ns), possible),
             Faults::Listed(list) => {
                 let set: FaultSet = list.parse().map_err(TestbedError::new)?;
                 if let Some(fault) = set.iter().find(|&fault| !possible.contains(fault)) {
                     return Err(TestbedError::at("--faults", self.why_impossible(fault)));
                 }
-                FaultPlan::uniform(&mut choices, set, chaos_ns)
+                (FaultPlan::uniform(&mut choices, set, chaos_ns), set)
             }
         };
         let limits =
@@ -75,7 +75,19 @@ impl Scenario {
         // Some steps exceed the limit.
         let slow = SlowSteps::new(system.chaos / 5).random(system.chaos / 2, system.chaos / 4);
         let codec = seed % SEEDS_PER_CODEC == SEEDS_PER_CODEC - 1;
-        Ok(Setup { plan, limits, slow_steps: self.slow_steps.then_some(slow), codec, drawn: None })
+        let environment = match system.draws_environment {
+            true => EnvironmentPlan::swarm(&mut Tape::seeded_stream(seed, 3), enabled, chaos_ns),
+            false => EnvironmentPlan::default(),
+        };
+        Ok(Setup {
+            plan,
+            limits,
+            slow_steps: self.slow_steps.then_some(slow),
+            codec: codec && !system.draws_environment,
+            environment,
+            is_thorough: false,
+            drawn: None,
+        })
     }
 
     /// Runs one seed with these faults and limits, its choices taken from `tape`.

@@ -1,7 +1,7 @@
 //! Test-case minimization: searches for a scenario with fewer faults, nodes, clients and operations
 //! that violates the same rule.
 
-use simulator::{Outcome, Tape};
+use simulator::{EnvironmentPlan, Outcome, Tape};
 
 use super::case::Setup;
 use super::seed::Scenario;
@@ -45,6 +45,13 @@ pub(crate) fn simplify(failure: Failure, rule: &str) -> Result<Failure, TestbedE
         setup.plan = setup.plan.without(fault);
         let scenario = search.best.scenario.clone();
         search.attempt(scenario, setup)?;
+    }
+    for turn_off in EnvironmentPlan::SIMPLIFICATIONS {
+        let mut setup = search.best.setup.clone();
+        turn_off(&mut setup.environment);
+        if setup != search.best.setup {
+            search.attempt(search.best.scenario.clone(), setup)?;
+        }
     }
     for nodes in [2, 3, 4] {
         let scenario = search.best.scenario.clone();

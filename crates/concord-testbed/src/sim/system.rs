@@ -55,6 +55,9 @@ pub(crate) trait System {
     /// The situations that a campaign of that size must cover.
     const SITUATIONS: &[&str] = &[];
 
+    /// Whether each seed draws its environment options.
+    const DRAWS_ENVIRONMENT: bool = false;
+
     /// Adapts a run to its limits.
     fn environment(_: &Self::Limits, _: &mut Settings) -> Environment<Self::Process> {
         Environment::new()
@@ -161,6 +164,7 @@ pub struct Entry {
     /// The description for users.
     pub about: About,
     pub(crate) chaos: Duration,
+    pub(crate) draws_environment: bool,
     /// The default number of seeds.
     pub seeds: u64,
     /// The situations that a campaign of the default size must cover.
@@ -176,6 +180,7 @@ impl Entry {
         Self {
             about: S::ABOUT,
             chaos: S::CHAOS,
+            draws_environment: S::DRAWS_ENVIRONMENT,
             seeds: S::SEEDS,
             situations: S::SITUATIONS,
             faults: S::faults,
@@ -202,6 +207,11 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     if setup.codec {
         environment = environment.codec();
     }
+    if setup.is_thorough {
+        environment = environment.thorough();
+    }
+    let environment = environment.with_plan(&setup.environment);
+
     let Some(drawn) = setup.drawn else {
         let outcome = environment.run(&settings, &configs, &mut clients, &mut invariants, tape);
         return Ok(S::verdict(outcome.map_err(TestbedError::new)?, clients, invariants));

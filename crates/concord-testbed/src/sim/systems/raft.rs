@@ -12,7 +12,7 @@ use std::time::Duration;
 use consistency::space_time::Row;
 use raft_core::Members;
 use serde::{Deserialize, Serialize};
-use simulator::Outcome;
+use simulator::{Environment, Outcome, Settings};
 use transport::{Choose, NodeId};
 
 use self::clients::Sessions;
@@ -23,6 +23,7 @@ use crate::sim::case::Case;
 use crate::sim::clients::Clients;
 use crate::sim::limits::pick;
 use crate::sim::quorums::Quorums;
+use crate::sim::raft_events::{RaftEvents, sent};
 use crate::sim::rows;
 use crate::sim::system::{About, SeedRun, System};
 
@@ -130,6 +131,12 @@ impl System for Raft {
             Some(_) => KvConfig::on_disk(kv, limits.snapshot_entries),
             None => KvConfig::in_memory(kv),
         })
+    }
+
+    fn environment(_: &Limits, _: &mut Settings) -> Environment<KvNode> {
+        let mut events = RaftEvents::default();
+        Environment::new()
+            .triggers(move |node: &KvNode, effects| events.detect(node.raft(), sent(effects)))
     }
 
     fn players(case: &Case, limits: &Limits) -> (Operated, Invariants) {
