@@ -493,6 +493,13 @@ impl Config {
         self.id
     }
 
+    /// The shortest time that a follower waits for its leader: see
+    /// [`election_timeout`](Self::election_timeout).
+    #[must_use]
+    pub const fn election_timeout_min(&self) -> Duration {
+        Duration::from_nanos(self.election_timeout_ns)
+    }
+
     /// Whether [`follower_reads`](Self::follower_reads) is set.
     #[must_use]
     pub const fn has_follower_reads(&self) -> bool {

@@ -11,6 +11,9 @@ use core::time::Duration;
 /// | `requests_max` | 65,536 | the most open requests of a [`Routed`](crate::Routed) node, and the most blocked ones |
 /// | `wait_for_initial_members` | no | whether the first start of a cluster needs all members instead of a majority |
 /// | `reject_state_without_log` | only with a [`Database`](crate::Database) | whether a persistent state beside an empty log keeps the node out of the cluster |
+/// | `track_health` | no | whether a [`Routed`](crate::Routed) node knows its readiness and alerts |
+/// | `stay_learner` | no | whether the node is ready without a vote |
+/// | `raise_version_on_request` | no | whether a new cluster version waits for a request |
 /// | `snapshots` | 65,536 entries, 16 MiB | how much the log grows before a snapshot replaces it, and how far the machine may lag behind it |
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Config<M> {
@@ -22,6 +25,9 @@ pub struct Config<M> {
     pub(crate) snapshots: (u64, usize),
     pub(crate) waits_for_initial_members: bool,
     pub(crate) rejects_state_without_log: bool,
+    pub(crate) tracks_health: bool,
+    pub(crate) stays_learner: bool,
+    pub(crate) raises_version_on_request: bool,
 }
 
 impl<M> Config<M> {
@@ -37,6 +43,9 @@ impl<M> Config<M> {
             snapshots: (65_536, 16 << 20),
             waits_for_initial_members: false,
             rejects_state_without_log: false,
+            tracks_health: false,
+            stays_learner: false,
+            raises_version_on_request: false,
         }
     }
 
@@ -58,6 +67,9 @@ impl<M> Config<M> {
             snapshots: self.snapshots,
             waits_for_initial_members: self.waits_for_initial_members,
             rejects_state_without_log: self.rejects_state_without_log,
+            tracks_health: self.tracks_health,
+            stays_learner: self.stays_learner,
+            raises_version_on_request: self.raises_version_on_request,
         }
     }
 
@@ -100,6 +112,32 @@ impl<M> Config<M> {
     #[must_use]
     pub const fn reject_state_without_log(mut self) -> Self {
         self.rejects_state_without_log = true;
+        self
+    }
+
+    /// Makes a [`Routed`](crate::Routed) node track its [readiness](crate::Replica::readiness) and
+    /// [alerts](crate::Replica::alerts). It costs one linearizable read a second.
+    #[must_use]
+    pub const fn track_health(mut self) -> Self {
+        self.tracks_health = true;
+        self
+    }
+
+    /// Makes the node [ready](crate::Replica::readiness) as a learner. Otherwise it must vote,
+    /// because a rolling replacement waits for that.
+    #[must_use]
+    pub const fn stay_learner(mut self) -> Self {
+        self.stays_learner = true;
+        self
+    }
+
+    /// While this node leads, a new cluster version waits for
+    /// [`ClusterChange::RaiseVersion`](crate::ClusterChange::RaiseVersion), so that all nodes can
+    /// run a new build and still be rolled back. Set it on every node. A node that founds a
+    /// cluster has nothing to roll back to, and ignores it until its next start.
+    #[must_use]
+    pub const fn raise_version_on_request(mut self) -> Self {
+        self.raises_version_on_request = true;
         self
     }
 

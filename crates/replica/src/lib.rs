@@ -12,6 +12,9 @@ extern crate alloc;
 #[cfg(any(feature = "std", test))]
 extern crate std;
 
+mod change;
+pub use change::{ChangeReply, ClusterChange, Rejection};
+
 mod config;
 pub use config::Config;
 
@@ -29,8 +32,11 @@ pub use machine::{Machine, Plan};
 mod message;
 pub use message::{Answer, Forward, Message, MessageOf};
 
+mod metrics;
+pub use metrics::MetricsPage;
+
 mod replica;
-pub use replica::{Replica, Routed};
+pub use replica::{Follower, Progress, Readiness, Replica, Routed, greatest_id};
 
 mod request;
 pub use request::{Event, EventOf, Refusal, Request};
@@ -39,5 +45,8 @@ mod routes;
 
 mod rules;
 pub use rules::Rule;
+
+mod startup;
+pub use startup::{Released, StartupPhase, StartupQueue};
 
 mod unhashed;

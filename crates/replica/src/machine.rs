@@ -7,7 +7,7 @@ use core::time::Duration;
 use raft_core::{Index, Members, Raft};
 use transport::{NodeId, Time};
 
-use crate::{Database, Rule};
+use crate::{ChangeReply, ClusterChange, Database, Rule};
 
 /// A deterministic state machine: its state is a function of the commands in the log.
 ///
@@ -26,7 +26,8 @@ use crate::{Database, Rule};
 /// | time of day | `clock`, `tolerates_clock` |
 /// | a state in memory that also persists itself | `applied`, `reached` |
 /// | a state larger than memory | `database` |
-/// | cluster versions: see [`Rule`] | `RULES`, `known_rules`, `rules`, `rule`, `said` |
+/// | membership changes | `cluster_change`, `records_address`, `has_diverged` |
+/// | cluster versions: see [`Rule`] | `RULES`, `known_rules`, `rules`, `rule`, `said`, `is_older_than`, `awaits_all_members` |
 ///
 /// ```
 /// use raft_core::{Index, Raft};
@@ -206,6 +207,27 @@ pub trait Machine: Sized {
         None
     }
 
+    /// Recognizes a request for a change of the cluster, and returns the function that encodes its
+    /// result. The leader then plans it safely, and does not call [`plan`](Self::plan).
+    fn cluster_change(
+        &self,
+        _request: &Self::Request,
+    ) -> Option<(ClusterChange, ChangeReply<Self>)> {
+        None
+    }
+
+    /// Whether a command records the address of a node: see
+    /// [`Replica::unapplied_addresses`](crate::Replica::unapplied_addresses). It is called for
+    /// every entry, so it must be cheap.
+    fn records_address(_command: &Self::Command) -> bool {
+        false
+    }
+
+    /// Whether the state of a node is known to be wrong. It is never chosen as the next leader.
+    fn has_diverged(&self, _node: NodeId) -> bool {
+        false
+    }
+
     /// Returns the next commands of an incremental snapshot, and whether they are the last. All
     /// parts must describe the state at the first call, although commands are applied meanwhile.
     /// With `None`, [`snapshot`](Self::snapshot) is used.
@@ -246,6 +268,18 @@ pub trait Machine: Sized {
     /// Decodes a command that [`rule`](Self::rule) has led to.
     fn said(_command: &Self::Command) -> Option<Rule> {
         None
+    }
+
+    /// Whether the state shows that a node's build lacks a version, whatever it has reported in
+    /// this term. A request to raise the version is then rejected.
+    fn is_older_than(&self, _node: NodeId, _version: u32) -> bool {
+        false
+    }
+
+    /// Whether a wrapping process has a version of its own, which waits until all members run. The
+    /// leader then [alerts](crate::Replica::alerts) about any member that is down.
+    fn awaits_all_members(&self) -> bool {
+        false
     }
 
     /// The number of keys in the state. The log grows by at least as many entries before the next

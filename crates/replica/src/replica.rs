@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | parked | a leader is known; a [`Replica`] asks its own Raft at once | planned if this node leads, else forwarded |
 //! | held by a leader | it knows the log's cluster version and clocks, its machine keeps up, and it checks its open requests | planned, by ticket: for [`Routed`], the order of arrival |
+//! | probing | the leader knows whether a change of the cluster is safe | settling, or answered |
 //! | planned | the machine returns a [`Plan`] | as below, or answered |
 //! | reading | Raft confirms that the state is up to date | the machine reads |
 //! | writing | its command is committed and applied | answered by the machine, or waiting |
@@ -12,17 +13,23 @@
 //! | waiting | the node loses the leadership | rejected |
 //!
 //! `routes` has the stages of a forwarded request, `apply` the handling of slow commands,
-//! `throttle` the bound of their backlog, and `storage` a state on disk. The replica stores no
+//! `throttle` the bound of their backlog, and `storage` a state on disk. `planner` has the changes of
+//! the cluster, `health` readiness, and `handover` the stop of a leader. The replica stores no
 //! records besides Raft's.
 
 mod apply;
 mod clock;
+mod handover;
+mod health;
 mod identity;
+mod members;
 mod pause;
+mod planner;
 mod recovery;
 mod shutdown;
 mod storage;
 mod throttle;
+mod timer;
 mod wall_clock;
 
 use alloc::boxed::Box;
@@ -43,16 +50,28 @@ use crate::routes::{Resend, Routes, Timeouts};
 use crate::rules::Agreement;
 use crate::unhashed::Unhashed;
 use crate::{Event, EventOf, Machine, Message, Plan, Refusal, Request};
+use handover::Handover;
+use health::Health;
+pub use health::Readiness;
 use identity::Identity;
+use members::AddressEntries;
+pub use members::{Follower, Progress};
 use pause::Pauses;
+use planner::Planner;
+pub use planner::greatest_id;
 use recovery::LogGuard;
 use storage::Storage;
 use throttle::LagMax;
+use timer::Timer;
 use wall_clock::WallClocks;
 
 /// The request IDs that the replica reserves for itself.
 const ALARM: RequestId = RequestId(u64::MAX - 1);
 const ROUND: RequestId = RequestId(u64::MAX);
+
+/// Those of a [`Routed`] node only, where Raft sees tickets instead of the IDs of clients.
+const CHECK: RequestId = RequestId(u64::MAX - 2);
+const HANDOVER: RequestId = RequestId(u64::MAX - 3);
 
 /// The size of one chunk of a snapshot that the machine returned whole. It bounds the cost of a
 /// step.
@@ -117,6 +136,11 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     /// The term of the last entry applied.
     applied_term: Term,
     pub(crate) agreement: Agreement,
+    planner: Planner,
+    health: Option<Box<Health>>,
+    handover: Option<Handover>,
+    address_entries: Unhashed<AddressEntries>,
+    stepped_at: Unhashed<Time>,
     identity: Unhashed<Identity>,
     /// The limits of a link, if the environment encodes messages.
     pub(crate) link_limits: Unhashed<Option<Limits<W>>>,
@@ -246,7 +270,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if let Some(storage) = &mut self.storage {
             storage.is_in_step = true;
         }
+        self.stepped_at.0 = cx.now();
         self.pause_clock(cx);
+        self.watch_check(cx);
         match input {
             Input::Start => {
                 self.log_guard.warn_if_lost(cx);
@@ -293,6 +319,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if self.has_new_rules() {
             self.agree_on_rules(cx);
         }
+        self.advance_health(cx);
+        if self.handover.is_some() {
+            self.advance_handover(cx);
+        }
         if self.machine.wants_snapshot() {
             self.snapshots.request();
         }
@@ -303,6 +333,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             cx.withdraw_keepalives();
             return self.shut_down_within(Vec::new(), cx);
         }
+        self.find_address_entries();
         self.alarm_at = self.next_alarm(cx);
         let has_tasks = self.storage.as_mut().is_some_and(|storage| {
             storage.is_in_step = false;
@@ -312,6 +343,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Some(Time::ZERO)
         } else {
             let poll_at = self.wall_clocks.as_ref().map(|clocks| clocks.due);
+            let poll_at = earlier(poll_at, self.handover.map(|_| cx.now() + handover::PAUSE));
             earlier(earlier(self.alarm_at, self.routes.look_at), poll_at)
         };
     }
@@ -360,10 +392,22 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             self.routes.has_held_requests = true;
             return self.routes.look_by(Some(cx.now() + ALARM_PAUSE));
         }
-        let Some(open) = self.open.get_mut(&ticket) else {
+        let Some(open) = self.open.get(&ticket) else {
             return;
         };
-        let (request, stage) = match self.machine.plan(&open.ask, now, &self.raft) {
+
+        // The node's own requests are the steps of the version agreement.
+        let change = self.machine.cluster_change(&open.ask).filter(|_| open.origin != Origin::Own);
+        let plan = match change {
+            None => Some(self.machine.plan(&open.ask, now, &self.raft)),
+            Some(change) if leads => self.plan_change(ticket, change, cx),
+            Some(_) => Some(Plan::Wait),
+        };
+        let Some(plan) = plan else {
+            return self.routes.look_by(Some(cx.now() + ALARM_PAUSE));
+        };
+
+        let (request, stage) = match plan {
             Plan::Read if P::Message::IS_ROUTED => return self.join_read_round(ticket, cx),
             Plan::Read => (raft_core::Request::Read { id }, Stage::Read),
             Plan::Write(command) => (raft_core::Request::Propose { id, command }, Stage::Write),
@@ -388,7 +432,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
         };
         self.planned += 1;
-        open.stage = stage;
+        if let Some(open) = self.open.get_mut(&ticket) {
+            open.stage = stage;
+        }
         if leads && matches!(request, raft_core::Request::Propose { .. }) {
             self.note_stamp(now, cx);
         }
@@ -510,6 +556,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) {
         let (id, fate) = match event {
+            raft_core::Event::Readable { id: id @ (CHECK | HANDOVER), .. } if W::IS_ROUTED => {
+                return self.on_own_response(id, true, cx.now());
+            }
+            raft_core::Event::Refused {
+                request:
+                    raft_core::Request::Read { id: id @ (CHECK | HANDOVER) }
+                    | raft_core::Request::Transfer { id: id @ HANDOVER, .. },
+                ..
+            } if W::IS_ROUTED => return self.on_own_response(id, false, cx.now()),
             raft_core::Event::Committed(batch) => return self.apply(batch, cx),
             raft_core::Event::Restore { position, commands, is_first, is_last } => {
                 self.load(position.index, &commands, is_first, is_last);
@@ -553,10 +608,20 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
             raft_core::Event::Leader { term, leader } => {
                 self.routes.look_at = Some(Time::ZERO);
+                if let Some(health) = &mut self.health {
+                    health.fall_behind();
+                }
                 return cx.emit_after(Event::Leader { term, leader }.into(), after);
             }
         };
         self.ended(id.0, fate, after, cx);
+    }
+
+    fn on_own_response(&mut self, id: RequestId, is_confirmed: bool, now: Time) {
+        match &mut self.health {
+            Some(health) if id == CHECK => health.on_response(is_confirmed),
+            _ => self.on_handover_response(is_confirmed, now),
+        }
     }
 
     /// Answers a request that Raft has carried out. Raft hands a committed batch over in the same step, before the proposals

@@ -6,7 +6,7 @@
 //! | step | who | when |
 //! |---|---|---|
 //! | 1 | every node reports its newest version in the log | after each leader change, until that version is in force |
-//! | 2 | the leader appends the entry that puts the next version in force | all members have reported it in this term |
+//! | 2 | the leader appends the entry that puts the next version in force | all members have reported it in this term; optionally, an operator has requested it |
 //! | 3 | every node uses that version | from this entry on; snapshots record it |
 //!
 //! Builds without versions ignore the reports of step 1, and their snapshots drop them, so only the
@@ -54,9 +54,26 @@ pub(crate) struct Agreement {
     stated: Option<Term>,
     /// The term in which it proposed the next version, and that version.
     begun: Option<(Term, u32)>,
+    /// Whether a version needs a request.
+    is_on_request: bool,
+    /// The version that was requested of this leader, and its term then.
+    requested: Option<(Term, u32)>,
 }
 
 impl Agreement {
+    pub(crate) fn new(is_on_request: bool) -> Self {
+        Self { is_on_request, ..Self::default() }
+    }
+
+    /// Lets the versions up to this one begin in this term.
+    pub(crate) fn allow(&mut self, term: Term, version: u32) {
+        self.requested = self.requested.max(Some((term, version)));
+    }
+
+    pub(crate) fn is_requested(&self, term: Term, version: u32) -> bool {
+        self.requested >= Some((term, version))
+    }
+
     /// One of the node's own requests has failed, and must be repeated.
     pub(crate) fn forget(&mut self) {
         (self.stated, self.begun) = (None, None);
@@ -91,6 +108,7 @@ impl<M: Machine, W> Replica<M, W> {
             Rule::Known { node: self.raft.config().id(), rules: self.machine().known_rules() }
         } else if self.agreement.begun != Some((term, next))
             && self.leads()
+            && self.may_raise_version(next)
             && self.holding_back(next).is_empty()
         {
             self.agreement.begun = Some((term, next));
@@ -101,6 +119,13 @@ impl<M: Machine, W> Replica<M, W> {
         if let Some(ask) = M::rule(rule) {
             self.admit(None, Origin::Own, ask, cx);
         }
+    }
+
+    /// Whether this node, as the leader, may put a version in force once all members support it:
+    /// see [`Config::raise_version_on_request`](crate::Config::raise_version_on_request).
+    #[must_use]
+    pub fn may_raise_version(&self, version: u32) -> bool {
+        !self.agreement.is_on_request || self.agreement.is_requested(self.raft.term(), version)
     }
 
     /// The members that have not reported support for this version in the current term.

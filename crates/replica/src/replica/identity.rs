@@ -67,6 +67,7 @@ impl<M: Machine, W> Replica<M, W> {
     /// These members are committed.
     pub(super) fn note_members(&mut self, members: &Members) {
         self.identity.0.was_member |= names(members, &self.raft);
+        self.planner.note_members(members);
     }
 }
 

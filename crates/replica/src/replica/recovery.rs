@@ -17,7 +17,7 @@ use raft_core::{Index, Raft, Record, RecoverError, SnapshotSchedule, Term};
 use transport::sorted::SortedSet;
 use transport::{Context, Effects, Process, Recover, Stored, Time, Token, Warning};
 
-use super::{Identity, LagMax, Pauses, Replica, Storage, Waiting};
+use super::{AddressEntries, Health, Identity, LagMax, Pauses, Planner, Replica, Storage, Waiting};
 use crate::message::Wire;
 use crate::routes::{Routes, Timeouts};
 use crate::rules::Agreement;
@@ -91,7 +91,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
         let timeouts =
             Timeouts { patience: config.patience, resend_interval: config.resend_interval };
-        Ok(Self {
+        let tracks_health = config.tracks_health && W::IS_ROUTED;
+        let founds_cluster = raft.log().last().index == Index(0) && raft.members().is_some();
+        let mut replica = Self {
+            health: tracks_health.then(|| Box::new(Health::new(config.stays_learner, raft.term()))),
             identity: Unhashed(Identity::recovered(&raft, config.waits_for_initial_members)),
             recovered_to: Unhashed(raft.log().last().index),
             raft,
@@ -125,9 +128,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             wall_clocks: None,
             answers_probes: SortedSet::new(),
             applied_term: Term(0),
-            agreement: Agreement::default(),
+            agreement: Agreement::new(config.raises_version_on_request && !founds_cluster),
+            planner: Planner::default(),
+            handover: None,
+            address_entries: Unhashed(AddressEntries::default()),
+            stepped_at: Unhashed(Time::ZERO),
             link_limits: Unhashed(None),
-        })
+        };
+        replica.find_address_entries();
+        Ok(replica)
     }
 }
 

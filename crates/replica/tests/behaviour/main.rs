@@ -8,6 +8,7 @@ mod environments;
 mod identity;
 mod leases;
 mod long_steps;
+mod members;
 mod pauses;
 mod queue;
 mod requests;

@@ -1,0 +1,121 @@
+//! The handover of a leader that is about to stop, so that no request fails and no election
+//! timeout passes.
+//!
+//! | phase | the node | next |
+//! |---|---|---|
+//! | confirming | reads through its quorum, which may still be applying a slow command | transferring |
+//! | transferring | transfers the leadership to its successor | draining; confirming if that fails |
+//! | draining | responds to what its peers have forwarded, until they know the next leader | over |
+//!
+//! The handover is also over after [`HANDOVER_MAX`], or if the node loses the leadership while it
+//! confirms.
+
+use core::time::Duration;
+
+use raft_core::Request;
+use transport::{Context, Input, Time};
+
+use super::{Around, HANDOVER, Replica, Routed, Timer};
+use crate::Machine;
+use crate::message::{Origin, Wire};
+
+/// The longest handover, besides long steps.
+const HANDOVER_MAX: Duration = Duration::from_secs(2);
+
+/// How long the other nodes may take to learn of the next leader.
+const QUIET: Duration = Duration::from_millis(100);
+
+/// How often a handover checks its timers, and repeats what Raft has rejected.
+pub(super) const PAUSE: Duration = Duration::from_millis(10);
+
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Handover {
+    phase: Phase,
+    /// Set in its first step.
+    timer: Option<Timer>,
+}
+
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+enum Phase {
+    /// The next read begins at this time.
+    Paused(Time),
+    Confirming,
+    Confirmed,
+    Transferring,
+    /// Since this time a leader is known, and no peer waits for a response.
+    Draining(Time),
+}
+
+impl<M: Machine> Routed<M> {
+    /// Begins to hand the leadership over, if this node has it and another voter exists. Call it
+    /// before a stop, and keep stepping the node while [`is_handing_over`](Self::is_handing_over).
+    /// Requests are served meanwhile. It takes at most 2 s, besides long steps.
+    pub fn hand_over(&mut self) {
+        if self.handover.is_none() && self.successor().is_some() {
+            self.handover = Some(Handover { phase: Phase::Paused(Time::ZERO), timer: None });
+            self.wake_at = Some(Time::ZERO);
+        }
+    }
+}
+
+impl<M: Machine, W> Replica<M, W> {
+    /// Whether a [handover](Routed::hand_over) is under way.
+    #[must_use]
+    pub const fn is_handing_over(&self) -> bool {
+        self.handover.is_some()
+    }
+
+    /// Takes Raft's confirmation or rejection of the handover's request.
+    pub(super) fn on_handover_response(&mut self, is_confirmed: bool, now: Time) {
+        if let Some(Handover { phase, .. }) = &mut self.handover {
+            *phase = match *phase {
+                Phase::Confirming if is_confirmed => Phase::Confirmed,
+                Phase::Confirming | Phase::Transferring if !is_confirmed => {
+                    Phase::Paused(now + PAUSE)
+                }
+                other => other,
+            };
+        }
+    }
+}
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Takes the next step of a handover.
+    #[cold]
+    pub(super) fn advance_handover<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+        let Some(Handover { phase, timer }) = self.handover.take() else {
+            return;
+        };
+        let timer = timer.unwrap_or_else(|| self.start_timer(cx));
+        if self.has_expired(timer, HANDOVER_MAX, cx) {
+            return;
+        }
+
+        let now = cx.now();
+        let (phase, request) = match phase {
+            Phase::Draining(_) if self.has_waiting_peers() => (Phase::Draining(now), None),
+            Phase::Draining(since) if since + QUIET <= now => return,
+            Phase::Draining(_) => (phase, None),
+            Phase::Transferring if !self.leads() => (Phase::Draining(now), None),
+            _ if !self.leads() => return,
+            Phase::Paused(until) if until <= now => {
+                (Phase::Confirming, Some(Request::Read { id: HANDOVER }))
+            }
+            Phase::Confirmed => {
+                let to = self.successor();
+                (Phase::Transferring, Some(Request::Transfer { id: HANDOVER, to }))
+            }
+            Phase::Paused(_) | Phase::Confirming | Phase::Transferring => (phase, None),
+        };
+
+        self.handover = Some(Handover { phase, timer: Some(timer) });
+        if let Some(request) = request {
+            self.step_raft(Input::Request(request), cx);
+        }
+    }
+
+    fn has_waiting_peers(&self) -> bool {
+        self.raft.leader().is_none()
+            || self.open.values().any(|open| matches!(open.origin, Origin::Peer(..)))
+    }
+}

@@ -1,0 +1,273 @@
+//! Readiness and alerts: whether a node can serve, and what an operator should know.
+//!
+//! A follower cannot tell from its log whether it is behind. So the node *checks* once a second: it
+//! makes a linearizable read of nothing, which ends when it has applied what the leader had
+//! committed. Checks begin in the steps that heartbeats cause, and need no timer of their own.
+//!
+//! | event | the node is current |
+//! |---|---|
+//! | it starts; the leader changes, or is lost | no |
+//! | a check ends within [`LAG_MAX`], under the leader with which it began | yes |
+//! | Raft rejects a check | no |
+//! | a check has been open for longer | no. The next one begins when it ends |
+//!
+//! # Invariant
+//!
+//! A ready node has applied every entry that was committed before it started, and before it learned
+//! of its present leader.
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::fmt;
+use core::time::Duration;
+
+use raft_core::{Members, Request, Term};
+use transport::{Context, Input, Process, Time, Warning};
+
+use super::{Around, CHECK, Replica, Timer};
+use crate::Machine;
+use crate::change::Nodes;
+use crate::message::Wire;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How far a ready node may be behind, besides two election timeouts and long steps.
+const LAG_MAX: Duration = Duration::from_secs(2);
+
+/// So many new terms within the window raise an alert. A rolling restart has fewer.
+const ELECTIONS_MAX: usize = 8;
+const ELECTIONS_WINDOW: Duration = Duration::from_secs(30);
+
+/// How long a member may be down, as for a restart, before an alert names it.
+const DOWNTIME_MAX: Duration = Duration::from_secs(10);
+
+/// Whether a node should get clients, and whether a rolling restart may stop the next node.
+///
+/// ```
+/// use replica::Readiness;
+/// assert_eq!(Readiness::Ready.with_disk(true).to_string(), "the disk is full");
+/// ```
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub enum Readiness {
+    /// The node has its final role, knows a leader, and has caught up.
+    Ready,
+    /// It has not been added, or was removed.
+    #[default]
+    NotMember,
+    /// It is a learner, and its promotion is not committed.
+    Learner,
+    /// It knows no leader.
+    NoLeader,
+    /// It lacks committed entries, or the leader has not confirmed that it has them.
+    CatchingUp,
+    /// Its disk has no room for the log.
+    DiskFull,
+}
+
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Health {
+    stays_learner: bool,
+    check: Option<Check>,
+    next_check: Time,
+    is_current: bool,
+    has_caught_up: bool,
+    /// The newest term, and when this node learned of the last ones.
+    term: Term,
+    elections: VecDeque<Time>,
+    alerts: Vec<Warning>,
+    next_review: Time,
+}
+
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Check {
+    timer: Timer,
+    /// Whether its success would no longer show that the node is current.
+    is_outdated: bool,
+}
+
+impl Readiness {
+    /// Adds what only the environment knows: whether the disk is full.
+    #[must_use]
+    pub const fn with_disk(self, is_full: bool) -> Self {
+        if is_full { Self::DiskFull } else { self }
+    }
+
+    /// Whether it is [`Ready`](Self::Ready).
+    #[must_use]
+    pub const fn is_ready(self) -> bool {
+        matches!(self, Self::Ready)
+    }
+
+    /// A short description, for the response to a probe.
+    #[must_use]
+    pub const fn description(self) -> &'static str {
+        match self {
+            Self::Ready => "the node is ready",
+            Self::NotMember => "the node is not a member",
+            Self::Learner => "the node is not a voter",
+            Self::NoLeader => "no leader is known",
+            Self::CatchingUp => "the node is catching up",
+            Self::DiskFull => "the disk is full",
+        }
+    }
+}
+
+impl fmt::Display for Readiness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.description())
+    }
+}
+
+impl Health {
+    pub(super) fn new(stays_learner: bool, term: Term) -> Self {
+        Self { stays_learner, term, ..Self::default() }
+    }
+
+    fn note_term(&mut self, term: Term, now: Time) {
+        if term > self.term {
+            self.term = term;
+            if self.elections.len() == ELECTIONS_MAX {
+                self.elections.pop_front();
+            }
+            self.elections.push_back(now);
+        }
+    }
+
+    /// Takes Raft's confirmation or rejection of the check.
+    pub(super) fn on_response(&mut self, is_confirmed: bool) {
+        if let Some(check) = self.check.take() {
+            self.has_caught_up |= is_confirmed;
+            self.is_current = is_confirmed && !check.is_outdated;
+        }
+    }
+
+    /// Requires a new check, at once.
+    pub(super) fn fall_behind(&mut self) {
+        self.is_current = false;
+        self.next_check = Time::ZERO;
+        if let Some(check) = &mut self.check {
+            check.is_outdated = true;
+        }
+    }
+}
+
+impl<M: Machine, W> Replica<M, W> {
+    /// Whether this node can serve, and why not. O(members). Without
+    /// [`Config::track_health`](crate::Config::track_health) it never catches up.
+    #[must_use]
+    pub fn readiness(&self) -> Readiness {
+        let health = self.health.as_deref();
+        let votes = |members: Option<&Members>| {
+            members.is_some_and(|members| members.is_voter(self.raft.config().id()))
+        };
+        let has_role = health.is_some_and(|health| health.stays_learner)
+            || votes(self.raft.members()) && votes(self.raft.members_at(self.raft.commit()));
+        let is_loading = self.reached < self.snapshot_index();
+
+        if !self.is_member() {
+            Readiness::NotMember
+        } else if self.raft.leader().is_none() {
+            Readiness::NoLeader
+        } else if !has_role {
+            Readiness::Learner
+        } else if is_loading || !health.is_some_and(|health| health.is_current) {
+            Readiness::CatchingUp
+        } else {
+            Readiness::Ready
+        }
+    }
+
+    /// The problems that persist. Each was passed to [`Context::warn`] when it began.
+    ///
+    /// | kind | while |
+    /// |---|---|
+    /// | `repeated-elections` | eight terms have begun within the last 30 s |
+    /// | `version-delayed` | this node leads, and the next version waits for a member that has been down for 10 s |
+    #[must_use]
+    pub fn alerts(&self) -> &[Warning] {
+        self.health.as_ref().map_or(&[], |health| &health.alerts)
+    }
+
+    /// Whether this node has been up to date at any time since it started.
+    pub(super) fn has_caught_up(&self) -> bool {
+        self.health.as_ref().is_some_and(|health| health.has_caught_up)
+    }
+
+    fn elections_alert(&self, now: Time) -> Option<Warning> {
+        let elections = &self.health.as_ref()?.elections;
+        let is_recent = elections.front().is_some_and(|first| now < *first + ELECTIONS_WINDOW);
+        let text = format_args!(
+            "the cluster keeps electing leaders: `election_timeout` is {} ms, and should be \
+             several times a network round trip plus an fsync",
+            self.raft.config().election_timeout_min().as_millis()
+        );
+        (elections.len() == ELECTIONS_MAX && is_recent)
+            .then(|| Warning::new("repeated-elections", text))
+    }
+
+    fn version_alert(&self, now: Time) -> Option<Warning> {
+        let next = self.machine.rules() + 1;
+        let mut down = self.silent(DOWNTIME_MAX, now);
+        if !(self.machine.awaits_all_members() && self.may_raise_version(next - 1)) {
+            let is_due = self.has_new_rules() && self.may_raise_version(next);
+            let holding = if is_due { self.lacking_support(next) } else { Vec::new() };
+            down.retain(|node| holding.contains(node));
+        }
+        let text = format_args!(
+            "a new version cannot come into force while a member is down: start or remove {}",
+            Nodes(&down)
+        );
+        (!down.is_empty()).then(|| Warning::new("version-delayed", text))
+    }
+
+    #[cold]
+    fn review_alerts<P: Process>(&mut self, cx: &mut Context<'_, P>) {
+        let alerts = [self.elections_alert(cx.now()), self.version_alert(cx.now())];
+        let alerts: Vec<Warning> = alerts.into_iter().flatten().collect();
+        if let Some(health) = &mut self.health {
+            for new in alerts.iter().filter(|alert| !health.alerts.contains(alert)) {
+                cx.warn(new.clone());
+            }
+            health.alerts = alerts;
+            health.next_review = cx.now() + CHECK_INTERVAL;
+        }
+    }
+}
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Notices an overdue check, at the start of a step: that step may complete it.
+    pub(super) fn watch_check<P: Process>(&mut self, cx: &Context<'_, P>) {
+        let Some(check) = self.health.as_ref().and_then(|health| health.check) else {
+            return;
+        };
+        let lag_max = LAG_MAX + self.raft.config().election_timeout_min().saturating_mul(2);
+        if self.has_expired(check.timer, lag_max, cx)
+            && let Some(health) = &mut self.health
+        {
+            health.fall_behind();
+        }
+    }
+
+    /// Begins the next check and renews the alerts, if that is due.
+    pub(super) fn advance_health<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+        let Some(health) = &mut self.health else {
+            return;
+        };
+        health.note_term(self.raft.term(), cx.now());
+        if health.next_review <= cx.now() {
+            self.review_alerts(cx);
+        }
+
+        let is_due = |health: &Health| health.check.is_none() && health.next_check <= cx.now();
+        if !self.health.as_deref().is_some_and(is_due) || self.raft.leader().is_none() {
+            return;
+        }
+        let timer = self.start_timer(cx);
+        if let Some(health) = &mut self.health {
+            health.check = Some(Check { timer, is_outdated: false });
+            health.next_check = cx.now() + CHECK_INTERVAL;
+        }
+        self.step_raft(Input::Request(Request::Read { id: CHECK }), cx);
+    }
+}

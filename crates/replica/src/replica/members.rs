@@ -1,0 +1,127 @@
+//! A node's view of the members: whom to dial, and how far they are behind.
+//!
+//! Raft uses the newest members of its log, committed or not, and a restarted node applies nothing
+//! until a leader is elected. So the addresses that an election needs cannot wait to be applied.
+//! The node notes which entries have one, as they enter its log.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use raft_core::{Batch, Index, Members, Position};
+use transport::NodeId;
+use transport::environment::{Peer, Peers};
+
+use super::Replica;
+use crate::Machine;
+
+/// The entries that [record an address](Machine::records_address), and are not applied.
+#[derive(Clone, Debug, Default)]
+pub(super) struct AddressEntries {
+    /// The end of the log when it was last searched.
+    searched: Position,
+    found: Vec<Index>,
+}
+
+/// The replication progress of a node, for monitoring.
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub struct Progress {
+    /// The last entry that the node knows to be committed.
+    pub commit: u64,
+    /// The last entry that its machine has applied.
+    pub applied: u64,
+    /// The entries in its log that no snapshot has replaced.
+    pub log_entries: u64,
+    /// The [size](raft_core::Command::weight_bytes) of their commands.
+    pub log_bytes: u64,
+    /// The other members. Empty unless the node leads.
+    pub followers: Vec<Follower>,
+}
+
+/// The leader's view of another member, in a [`Progress`].
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[non_exhaustive]
+pub struct Follower {
+    /// Its ID.
+    pub id: NodeId,
+    /// The entries of the leader's log that it is not known to store.
+    pub lag: u64,
+    /// The time since its last response, or since the leader began to track it.
+    pub last_contact: Duration,
+}
+
+impl<M: Machine, W> Replica<M, W> {
+    /// Whether the newest membership names this node, as a voter or a learner.
+    #[must_use]
+    pub fn is_member(&self) -> bool {
+        let id = self.raft.config().id();
+        self.raft.members().is_some_and(|it| it.is_voter(id) || it.learners().contains(&id))
+    }
+
+    /// The members in the order of their IDs, for [`Process::peers`](transport::Process::peers) of
+    /// a wrapping process. That adds the addresses, from its state and the
+    /// [entries](Self::unapplied_addresses) that follow it.
+    #[must_use]
+    pub fn members(&self) -> Peers {
+        // A node is needed until its removal is committed.
+        let lists = [self.raft.members(), self.raft.members_at(self.raft.commit())];
+        let mut ids: Vec<NodeId> = lists.into_iter().flatten().flat_map(Members::ids).collect();
+        ids.sort_unstable();
+        ids.dedup();
+
+        let votes = |id| self.raft.members().is_some_and(|members| members.is_voter(id));
+        let members = ids.into_iter().map(|id| Peer::new(id, votes(id), None)).collect();
+        Peers::new(members, self.raft.leader(), self.has_caught_up())
+    }
+
+    /// The commands of the log that [record an address](Machine::records_address) and are not
+    /// applied, oldest first. They may never be committed.
+    pub fn unapplied_addresses(&self) -> impl Iterator<Item = (Index, &M::Command)> {
+        let found = self.address_entries.0.found.iter().filter(|index| **index > self.reached);
+        found.filter_map(|&index| Some((index, self.raft.log().command(index)??)))
+    }
+
+    /// The progress as of the last step. O(log batches).
+    #[must_use]
+    pub fn progress(&self) -> Progress {
+        let log = self.raft.log();
+        let last = log.last().index;
+        let follower = |peer: &raft_core::Peer| Follower {
+            id: peer.id,
+            lag: last.0.saturating_sub(peer.matched.0),
+            last_contact: self.stepped_at.0.since(peer.heard),
+        };
+        let compacted = self.snapshot_index();
+        let sizes = log.range(compacted.next(), last).map(|batch| batch.weight_bytes() as u64);
+        Progress {
+            commit: self.raft.commit().max(self.reached).0,
+            applied: self.reached.0,
+            log_entries: last.0.saturating_sub(compacted.0),
+            log_bytes: sizes.sum(),
+            followers: self.raft.status().peers.iter().map(follower).collect(),
+        }
+    }
+
+    /// Searches the entries that have entered the log since the last call.
+    #[inline]
+    pub(super) fn find_address_entries(&mut self) {
+        let log = self.raft.log();
+        let AddressEntries { searched, found } = &mut self.address_entries.0;
+        if *searched == log.last() {
+            return;
+        }
+
+        // A new leader or a snapshot may have replaced entries.
+        if log.term_at(searched.index) != Some(searched.term) {
+            found.clear();
+            *searched = log.base();
+        }
+        found.retain(|index| *index > self.reached);
+
+        for batch in log.range(searched.index.max(self.reached).next(), log.last().index) {
+            let entries = (batch.first().0..).zip(Batch::entries(&batch));
+            found.extend(entries.filter(|it| M::records_address(it.1)).map(|it| Index(it.0)));
+        }
+        *searched = log.last();
+    }
+}

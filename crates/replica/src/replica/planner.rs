@@ -1,0 +1,285 @@
+//! The membership planner: from a [`ClusterChange`] to a request for Raft.
+//!
+//! Raft accepts any change, also one after which nothing commits. So a change of the voters first
+//! waits in a *probe*, which notes the time and the commit index. A voter is *live* once it has
+//! responded after that time, and stores the log up to that index.
+//!
+//! | change | begins when | at the end of the probe |
+//! |---|---|---|
+//! | a learner is added or removed; nothing changes | at once | |
+//! | a voter is removed or replaced | a majority of the remaining voters is live | `NoLiveMajority` |
+//! | a learner is promoted | it is live, and so is a majority of the new voters | `NotCaughtUp`, `NoLiveMajority` |
+//! | the leadership is transferred | at once, unless the successor is silent | |
+//! | the version is raised | all members are live, and support it | `HeldBack` |
+//!
+//! # Invariants
+//!
+//! - A rejected change has appended nothing.
+//! - Only `AddLearner` and `Join` add a member, and only as a learner.
+//! - A replaced voter leaves in the configuration that adds its successor.
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::time::Duration;
+
+use raft_core::{Index, Members, Peer, PeerState, Raft, Term};
+use transport::{Context, NodeId, Process, Time};
+
+use super::{Replica, Timer};
+use crate::{ChangeReply, ClusterChange, Machine, Plan, Rejection};
+
+/// How long a member may take to respond before it counts as down, or an election timeout.
+const SILENCE_MAX: Duration = Duration::from_secs(1);
+
+/// How many removed nodes are remembered: those with the greatest IDs.
+const REMOVED_MAX: usize = 1_024;
+
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Planner {
+    /// By the ticket of their request.
+    probes: BTreeMap<u64, Probe>,
+    /// The members of the last configuration that was applied.
+    committed: Vec<NodeId>,
+    removed: BTreeSet<NodeId>,
+}
+
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Probe {
+    term: Term,
+    commit: Index,
+    timer: Timer,
+}
+
+enum Decision {
+    Change(Members),
+    Transfer(Option<NodeId>),
+    Done,
+    /// The request waits, and is rejected for this reason when its probe ends.
+    Probing(Rejection),
+    /// The version is about to come into force.
+    Raising,
+}
+
+/// The voters and learners that the newest configuration leads to.
+struct Roles {
+    voters: BTreeSet<NodeId>,
+    learners: BTreeSet<NodeId>,
+}
+
+/// The greatest node ID that is or was in use, besides those that the machine has allocated. A new
+/// ID must exceed both.
+///
+/// ```
+/// use raft_core::{Config, Raft};
+/// use transport::{NodeId, Recover};
+/// let raft = Raft::<u64>::recover(&Config::new(NodeId(1), [1, 7].map(NodeId))?, vec![])?;
+/// assert_eq!(replica::greatest_id(&raft), NodeId(7));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[must_use]
+pub fn greatest_id<T>(raft: &Raft<T>) -> NodeId {
+    // Initial members count even after their removal: peers associate their IDs with other data
+    // directories.
+    let members = raft.members().map_or(Vec::new(), Members::ids);
+    let known = members.iter().chain(raft.config().voters());
+    known.fold(raft.config().id(), |greatest, id| greatest.max(*id))
+}
+
+impl Planner {
+    /// Takes a configuration that is committed.
+    pub(super) fn note_members(&mut self, members: &Members) {
+        let ids = members.ids();
+        self.removed.extend(&self.committed);
+        self.removed.retain(|id| !ids.contains(id));
+        while self.removed.len() > REMOVED_MAX {
+            self.removed.pop_first();
+        }
+        self.committed = ids;
+    }
+}
+
+impl Roles {
+    fn contains(&self, node: NodeId) -> bool {
+        self.voters.contains(&node) || self.learners.contains(&node)
+    }
+
+    fn add_learner(&mut self, node: NodeId) {
+        if !self.voters.contains(&node) {
+            self.learners.insert(node);
+        }
+    }
+
+    fn remove(&mut self, node: NodeId) -> Result<(), Rejection> {
+        self.voters.remove(&node);
+        self.learners.remove(&node);
+        if self.voters.is_empty() { Err(Rejection::LastVoter(node)) } else { Ok(()) }
+    }
+}
+
+impl<M: Machine, W> Replica<M, W> {
+    /// Whether this node has applied the removal of `node`. A restart forgets the removals that
+    /// the newest snapshot covers.
+    #[must_use]
+    pub fn was_removed(&self, node: NodeId) -> bool {
+        self.planner.removed.contains(&node)
+    }
+
+    /// At the leader: the voter that has not diverged, and has the longest log. Among equals, the
+    /// one that has responded last.
+    #[must_use]
+    pub fn successor(&self) -> Option<NodeId> {
+        let peers = self.raft.status().peers.into_iter();
+        let fit = peers.filter(|peer| peer.is_voter && !self.machine.has_diverged(peer.id));
+        fit.max_by_key(|peer| (peer.matched, peer.heard, Reverse(peer.id))).map(|peer| peer.id)
+    }
+
+    /// Plans a change at the leader. `None`: the request must be planned again soon.
+    #[cold]
+    pub(super) fn plan_change<P: Process>(
+        &mut self,
+        ticket: u64,
+        (change, reply): (ClusterChange, ChangeReply<M>),
+        cx: &Context<'_, P>,
+    ) -> Option<Plan<M>> {
+        let term = self.raft.term();
+        let probes = &mut self.planner.probes;
+        probes.retain(|ticket, probe| probe.term == term && self.open.contains_key(ticket));
+        let running = probes.remove(&ticket);
+        let commit = self.raft.commit();
+        let probe = running.unwrap_or_else(|| Probe { term, commit, timer: self.start_timer(cx) });
+
+        let is_over = self.has_expired(probe.timer, self.silence_max(), cx);
+        Some(match self.decide(change, &probe, cx.now()) {
+            Ok(Decision::Change(members)) => Plan::Change(Box::new(members), reply(Ok(()))),
+            Ok(Decision::Transfer(to)) => Plan::Transfer(to, reply(Ok(()))),
+            Ok(Decision::Done) => Plan::Answer(reply(Ok(()))),
+            Ok(Decision::Probing(rejection)) if is_over => Plan::Answer(reply(Err(rejection))),
+            Ok(Decision::Probing(_) | Decision::Raising) => {
+                self.planner.probes.insert(ticket, probe);
+                return None;
+            }
+            Err(rejection) => Plan::Answer(reply(Err(rejection))),
+        })
+    }
+
+    fn decide(
+        &mut self,
+        change: ClusterChange,
+        probe: &Probe,
+        now: Time,
+    ) -> Result<Decision, Rejection> {
+        let present = self.raft.members().ok_or(Rejection::NotMember(self.raft.config().id()))?;
+        let mut roles = Roles {
+            voters: present.voters().members().copied().collect(),
+            learners: present.learners().iter().copied().collect(),
+        };
+
+        match change {
+            ClusterChange::AddLearner(node) => roles.add_learner(node),
+            ClusterChange::Join { node, .. } if !roles.contains(node) && self.was_removed(node) => {
+                return Err(Rejection::Removed(node));
+            }
+            ClusterChange::Join { node, replaces } => {
+                replaces.map_or(Ok(()), |old| roles.remove(old))?;
+                roles.add_learner(node);
+            }
+            ClusterChange::Promote(node) if !roles.contains(node) => {
+                return Err(Rejection::NotMember(node));
+            }
+            ClusterChange::Promote(node) => {
+                if roles.learners.remove(&node) && self.not_live(probe).contains(&node) {
+                    return Ok(Decision::Probing(Rejection::NotCaughtUp(node)));
+                }
+                roles.voters.insert(node);
+            }
+            ClusterChange::Remove(node) => roles.remove(node)?,
+            ClusterChange::Transfer(to) => return self.decide_transfer(to, &roles, now),
+            ClusterChange::RaiseVersion(version) => return Ok(self.decide_raise(version, probe)),
+        }
+
+        let changes_voters = !present.voters().members().eq(&roles.voters);
+        let mut missing = self.not_live(probe);
+        missing.retain(|node| roles.voters.contains(node));
+        if changes_voters && 2 * missing.len() >= roles.voters.len() {
+            return Ok(Decision::Probing(Rejection::NoLiveMajority(missing)));
+        }
+
+        // Even an unchanged membership goes through Raft: it may be uncommitted, or this leader
+        // may have been deposed.
+        let members = Members::majority(roles.voters);
+        let members = members.and_then(|members| members.with_learners(roles.learners));
+        members.map(Decision::Change).map_err(Rejection::Members)
+    }
+
+    fn decide_transfer(
+        &self,
+        to: Option<NodeId>,
+        roles: &Roles,
+        now: Time,
+    ) -> Result<Decision, Rejection> {
+        let Some(node) = to else {
+            return Ok(Decision::Transfer(self.successor()));
+        };
+        if self.machine.has_diverged(node) {
+            return Err(Rejection::Diverged(node));
+        }
+        if node == self.raft.config().id() {
+            return Ok(Decision::Done);
+        }
+
+        // The leader accepts no writes during a transfer, so it does not begin a hopeless one.
+        if !roles.voters.contains(&node) || self.silent(self.silence_max(), now).contains(&node) {
+            return Err(Rejection::CannotLead(node));
+        }
+        Ok(Decision::Transfer(to))
+    }
+
+    fn decide_raise(&mut self, version: u32, probe: &Probe) -> Decision {
+        if self.machine.rules() >= version {
+            self.agreement.allow(self.raft.term(), version);
+            return Decision::Done;
+        }
+
+        if !self.agreement.is_requested(self.raft.term(), version) {
+            // A member that is down may come back with an earlier build.
+            let holding = self.lacking_support(version).into_iter().chain(self.not_live(probe));
+            let holding: BTreeSet<NodeId> = holding.collect();
+            if !holding.is_empty() {
+                return Decision::Probing(Rejection::HeldBack(holding.into_iter().collect()));
+            }
+            self.agreement.allow(self.raft.term(), version);
+        }
+        Decision::Raising
+    }
+
+    /// The members that have not reported support for a version, or were rolled back since.
+    pub(super) fn lacking_support(&self, version: u32) -> Vec<NodeId> {
+        let unreported = self.holding_back(version);
+        let mut ids = self.raft.members().map_or(Vec::new(), Members::ids);
+        ids.retain(|id| unreported.contains(id) || self.machine.is_older_than(*id, version));
+        ids
+    }
+
+    /// The other members that have not passed a probe so far.
+    fn not_live(&self, probe: &Probe) -> Vec<NodeId> {
+        let is_live = |peer: &Peer| {
+            let has_log =
+                peer.matched >= probe.commit && !matches!(peer.state, PeerState::Installing { .. });
+            peer.heard > probe.timer.started && has_log
+        };
+        let peers = self.raft.status().peers;
+        peers.iter().filter(|peer| !is_live(peer)).map(|peer| peer.id).collect()
+    }
+
+    /// At the leader: the members that have not responded for longer than `silence`.
+    pub(super) fn silent(&self, silence: Duration, now: Time) -> Vec<NodeId> {
+        let peers = self.raft.status().peers;
+        peers.iter().filter(|peer| peer.heard + silence < now).map(|peer| peer.id).collect()
+    }
+
+    fn silence_max(&self) -> Duration {
+        SILENCE_MAX.max(self.raft.config().election_timeout_min())
+    }
+}

@@ -1,0 +1,407 @@
+//! The membership planner, readiness and alerts.
+
+use std::time::Duration;
+
+use raft_core::{Command, Index, Raft};
+use replica::ClusterChange::{AddLearner, Join, Promote, RaiseVersion, Remove, Transfer};
+use replica::{
+    ChangeReply, ClusterChange, Config, Event, Machine, Message, MessageOf, Plan, Readiness,
+    Rejection, Released, Request, Routed, Rule, StartupPhase, StartupQueue,
+};
+use transport::cluster::Cluster;
+use transport::{NodeId, RequestId, Time};
+
+const ONE: NodeId = NodeId(1);
+const TWO: NodeId = NodeId(2);
+const THREE: NodeId = NodeId(3);
+const SPARE: NodeId = NodeId(4);
+const VOTERS: [NodeId; 3] = [ONE, TWO, THREE];
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Counts its commands.
+#[derive(Clone, Debug, Default)]
+struct Counter {
+    count: u64,
+    supported: u32,
+    version: u32,
+}
+
+#[derive(Clone, Debug)]
+enum Call {
+    Count,
+    Address,
+    Rule(Rule),
+    Change(ClusterChange),
+}
+
+impl Command for Call {}
+
+impl Machine for Counter {
+    type Request = Call;
+    type Command = Call;
+    type Reply = Result<(), Rejection>;
+
+    fn plan(&self, call: &Call, _: Time, _: &Raft<Call>) -> Plan<Self> {
+        Plan::Write(call.clone())
+    }
+
+    fn cluster_change(&self, call: &Call) -> Option<(ClusterChange, ChangeReply<Self>)> {
+        if let Call::Change(change) = call { Some((*change, |result| result)) } else { None }
+    }
+
+    fn apply(&mut self, _: Index, call: &Call) -> Option<Self::Reply> {
+        match call {
+            Call::Rule(Rule::Begins { rules, .. }) => self.version = *rules,
+            Call::Count => self.count += 1,
+            _ => {}
+        }
+        Some(Ok(()))
+    }
+
+    fn read(&self, _: &Call) -> Self::Reply {
+        Ok(())
+    }
+
+    fn snapshot(&self) -> Vec<Call> {
+        unreachable!("the logs are short")
+    }
+
+    fn clear(&mut self) {}
+
+    fn records_address(call: &Call) -> bool {
+        matches!(call, Call::Address)
+    }
+
+    fn known_rules(&self) -> u32 {
+        self.supported
+    }
+
+    fn rules(&self) -> u32 {
+        self.version
+    }
+
+    fn rule(rule: Rule) -> Option<Call> {
+        Some(Call::Rule(rule))
+    }
+
+    fn said(call: &Call) -> Option<Rule> {
+        if let Call::Rule(rule) = call { Some(*rule) } else { None }
+    }
+}
+
+fn config(id: NodeId, supported: u32) -> Config<Counter> {
+    let raft = match id {
+        SPARE => raft_core::Config::joining(id),
+        _ => raft_core::Config::new(id, VOTERS),
+    };
+    let machine = Counter { supported, ..Counter::default() };
+    Config::new(raft.unwrap().members_change(), machine).track_health()
+}
+
+struct Test(Cluster<Routed<Counter>>);
+
+impl Test {
+    /// Node 1 leads.
+    fn new() -> Self {
+        Self::with(|id| config(id, 0))
+    }
+
+    fn with(config: impl Fn(NodeId) -> Config<Counter>) -> Self {
+        let mut test = Self(Cluster::new([ONE, TWO, THREE, SPARE], config).start().unwrap());
+        test.0.wake(ONE).unwrap();
+        test.run(SECOND);
+        test
+    }
+
+    fn node(&self, id: NodeId) -> &Routed<Counter> {
+        self.0.running(id).unwrap()
+    }
+
+    fn run(&mut self, duration: Duration) {
+        self.0.run(duration).unwrap();
+    }
+
+    /// Runs while the network loses some messages, and returns those.
+    fn run_losing(
+        &mut self,
+        duration: Duration,
+        is_lost: impl Fn(NodeId, &MessageOf<Counter>) -> bool,
+    ) -> Vec<MessageOf<Counter>> {
+        let (end, mut lost) = (self.0.now() + duration, Vec::new());
+        while self.0.now() < end {
+            self.0.tick().unwrap();
+            while self.0.flush().unwrap() || !self.0.wire.is_empty() {
+                match self.0.wire.front() {
+                    Some(next) if is_lost(next.target, &next.message) => {
+                        lost.extend(self.0.wire.pop_front().map(|it| it.message));
+                    }
+                    Some(_) => self.0.deliver(0).unwrap(),
+                    None => {}
+                }
+            }
+        }
+        lost
+    }
+
+    fn begin(&mut self, node: NodeId, call: Call) {
+        self.0.take_events(node);
+        self.0.request(node, Request { id: RequestId(1), ask: call }).unwrap();
+    }
+
+    fn reply(&self, node: NodeId) -> Option<Result<(), Rejection>> {
+        self.0.events(node).iter().find_map(|event| match event {
+            Event::Done { reply, .. } => Some(reply.clone()),
+            _ => None,
+        })
+    }
+
+    fn change(&mut self, change: ClusterChange) -> Result<(), Rejection> {
+        self.begin(ONE, Call::Change(change));
+        self.run(2 * SECOND);
+        self.reply(ONE).expect("the change has a reply")
+    }
+
+    fn crash(&mut self, node: NodeId) {
+        self.0.crash(node, usize::MAX).unwrap();
+    }
+
+    fn restart_with(&mut self, config: Config<Counter>) {
+        let node = config.raft().id();
+        self.crash(node);
+        self.0.configure(node, config).unwrap();
+        self.0.restart(node).unwrap();
+        self.run(2 * SECOND);
+    }
+
+    fn alerts(&self, node: NodeId) -> Vec<&str> {
+        self.node(node).alerts().iter().map(|alert| alert.kind).collect()
+    }
+
+    fn leader(&self) -> NodeId {
+        self.node(ONE).raft().leader().expect("a node leads")
+    }
+}
+
+#[test]
+fn a_removal_right_after_a_crash_is_rejected_if_it_leaves_no_live_majority() {
+    let mut test = Test::new();
+    test.crash(THREE);
+    let last = test.node(ONE).raft().log().last();
+    assert_eq!(test.change(Remove(TWO)), Err(Rejection::NoLiveMajority(vec![THREE])));
+    assert_eq!(test.node(ONE).raft().log().last(), last);
+
+    assert_eq!([THREE, THREE, TWO].map(|node| test.change(Remove(node))), [Ok(()), Ok(()), Ok(())]);
+    assert_eq!(test.change(Remove(ONE)), Err(Rejection::LastVoter(ONE)));
+}
+
+#[test]
+fn a_voter_that_responds_but_lacks_entries_is_not_live() {
+    let mut test = Test::new();
+    let has_entries_for_three = |to, message: &MessageOf<Counter>| {
+        let Message::Raft(raft_core::Message::Append { entries, .. }) = message else {
+            return false;
+        };
+        to == THREE && !entries.is_empty()
+    };
+    test.begin(ONE, Call::Count);
+    test.run_losing(SECOND / 10, has_entries_for_three);
+
+    test.begin(ONE, Call::Change(Remove(TWO)));
+    test.run_losing(2 * SECOND, has_entries_for_three);
+    assert_eq!(test.reply(ONE), Some(Err(Rejection::NoLiveMajority(vec![THREE]))));
+}
+
+#[test]
+fn a_learner_that_has_caught_up_and_crashed_is_not_promoted() {
+    let mut test = Test::new();
+    assert_eq!(test.change(AddLearner(SPARE)), Ok(()));
+    test.crash(SPARE);
+    assert_eq!(test.change(Promote(SPARE)), Err(Rejection::NotCaughtUp(SPARE)));
+    test.0.restart(SPARE).unwrap();
+    assert_eq!(test.change(Promote(SPARE)), Ok(()));
+}
+
+#[test]
+fn a_removed_node_returns_neither_by_a_join_nor_by_a_promotion_at_any_leader() {
+    let mut test = Test::new();
+    let join = Join { node: SPARE, replaces: None };
+    for change in [join, join, Remove(SPARE), Transfer(Some(TWO))] {
+        assert_eq!(test.change(change), Ok(()), "{change:?}");
+    }
+    assert_eq!(test.change(join), Err(Rejection::Removed(SPARE)));
+    assert_eq!(test.change(Promote(SPARE)), Err(Rejection::NotMember(SPARE)));
+}
+
+#[test]
+fn every_configuration_without_a_replaced_voter_has_its_successor() {
+    let mut test = Test::new();
+    test.crash(THREE);
+    assert_eq!(test.change(Join { node: SPARE, replaces: Some(THREE) }), Ok(()));
+
+    let learners = test.0.events(ONE).iter().filter_map(|event| match event {
+        Event::Members { members, .. } if !members.is_voter(THREE) => Some(members.learners()),
+        _ => None,
+    });
+    assert_eq!(learners.collect::<Vec<_>>(), [[SPARE]]);
+}
+
+#[test]
+fn the_leadership_goes_only_to_a_running_voter() {
+    let mut test = Test::new();
+    test.crash(TWO);
+    assert_eq!(test.change(AddLearner(SPARE)), Ok(()));
+    for node in [TWO, SPARE, NodeId(9)] {
+        assert_eq!(test.change(Transfer(Some(node))), Err(Rejection::CannotLead(node)));
+    }
+
+    test.0.restart(TWO).unwrap();
+    test.run(SECOND);
+    test.crash(TWO);
+    test.run(SECOND / 5);
+    assert_eq!((test.change(Transfer(None)), test.leader()), (Ok(()), THREE));
+}
+
+#[test]
+fn a_restarted_node_is_ready_only_when_it_has_caught_up() {
+    let mut test = Test::new();
+    test.crash(THREE);
+    for _ in 0..20 {
+        test.begin(ONE, Call::Count);
+        test.0.settle().unwrap();
+    }
+    test.0.restart(THREE).unwrap();
+    assert_eq!(test.node(THREE).readiness(), Readiness::NoLeader);
+
+    let is_ready =
+        |it: &Cluster<Routed<Counter>>| it.running(THREE).unwrap().readiness().is_ready();
+    test.0.run_until(is_ready).unwrap();
+    assert_eq!(test.node(THREE).machine().count, 20);
+}
+
+#[test]
+fn a_node_is_not_ready_while_its_check_is_overdue_or_was_too_slow() {
+    let mut test = Test::new();
+    let is_confirmation = |to, message: &MessageOf<Counter>| {
+        to == TWO && matches!(message, Message::Raft(raft_core::Message::ReadIndexReply { .. }))
+    };
+    assert_eq!(test.node(TWO).readiness(), Readiness::Ready);
+    let mut late = test.run_losing(4 * SECOND, is_confirmation);
+    assert_eq!(test.node(TWO).readiness(), Readiness::CatchingUp);
+
+    test.0.hear(TWO, ONE, late.remove(0)).unwrap();
+    assert_eq!(test.node(TWO).readiness(), Readiness::CatchingUp);
+    test.run(SECOND / 10);
+    assert_eq!(test.node(TWO).readiness(), Readiness::Ready);
+}
+
+#[test]
+fn a_node_that_finds_its_leader_again_is_not_ready_before_the_next_check() {
+    let mut test = Test::new();
+    test.run(SECOND / 4);
+    test.0.partition(&[THREE]);
+    test.begin(ONE, Call::Count);
+    test.run(SECOND / 2);
+    test.0.heal();
+
+    let is_ready =
+        |it: &Cluster<Routed<Counter>>| it.running(THREE).unwrap().readiness().is_ready();
+    test.0.run_until(is_ready).unwrap();
+    assert_eq!(test.node(THREE).machine().count, 1);
+}
+
+#[test]
+fn a_learner_is_ready_only_if_it_is_meant_to_stay_one() {
+    let mut test = Test::new();
+    assert_eq!(test.node(SPARE).readiness(), Readiness::NotMember);
+    assert_eq!(test.change(AddLearner(SPARE)), Ok(()));
+    assert_eq!(test.node(SPARE).readiness(), Readiness::Learner);
+    test.restart_with(config(SPARE, 0).stay_learner());
+    assert_eq!(test.node(SPARE).readiness(), Readiness::Ready);
+}
+
+#[test]
+fn a_version_waits_for_its_request_and_that_for_every_member() {
+    let on_request = |id, supported| config(id, supported).raise_version_on_request();
+    let mut test = Test::with(|id| on_request(id, 1));
+    assert_eq!(test.node(ONE).machine().version, 1, "a new cluster needs no request");
+
+    test.restart_with(on_request(ONE, 3));
+    test.restart_with(on_request(TWO, 3));
+    assert_eq!(test.change(Transfer(Some(ONE))), Ok(()));
+    assert_eq!(test.change(RaiseVersion(3)), Err(Rejection::HeldBack(vec![THREE])));
+
+    test.restart_with(on_request(THREE, 3));
+    assert_eq!(test.node(ONE).machine().version, 1);
+    test.crash(TWO);
+    assert_eq!(test.change(RaiseVersion(3)), Err(Rejection::HeldBack(vec![TWO])));
+
+    test.0.restart(TWO).unwrap();
+    assert_eq!(test.change(RaiseVersion(3)), Ok(()));
+    assert_eq!(VOTERS.map(|node| test.node(node).machine().version), [3; 3]);
+}
+
+#[test]
+fn the_leader_alerts_while_a_member_that_is_down_delays_a_version() {
+    let mut test = Test::new();
+    test.restart_with(config(ONE, 1));
+    test.restart_with(config(TWO, 1));
+    assert_eq!(test.change(Transfer(Some(ONE))), Ok(()));
+    test.run(12 * SECOND);
+    assert!(test.alerts(ONE).is_empty(), "an old build that runs is no surprise");
+
+    test.crash(THREE);
+    test.run(12 * SECOND);
+    assert_eq!(test.alerts(ONE), ["version-delayed"]);
+    assert!(test.node(ONE).alerts()[0].message.ends_with("start or remove node 3"));
+    let follower = test.node(ONE).progress().followers[1];
+    assert!(follower.id == THREE && follower.last_contact > 11 * SECOND, "{follower:?}");
+
+    assert_eq!(test.change(Remove(THREE)), Ok(()));
+    assert!(test.alerts(ONE).is_empty());
+}
+
+#[test]
+fn a_cluster_that_keeps_electing_alerts_until_it_is_stable() {
+    let mut test = Test::new();
+    let is_vote = |_, message: &MessageOf<Counter>| {
+        matches!(message, Message::Raft(raft_core::Message::VoteReply { .. }))
+    };
+    test.crash(THREE);
+    test.crash(ONE);
+    test.0.restart(ONE).unwrap();
+    assert!(test.alerts(TWO).is_empty());
+
+    test.run_losing(8 * SECOND, is_vote);
+    assert_eq!(test.alerts(TWO), ["repeated-elections"]);
+    assert!(test.node(TWO).alerts()[0].message.contains("`election_timeout` is 150 ms"));
+    test.run(32 * SECOND);
+    assert!(test.alerts(TWO).is_empty());
+}
+
+#[test]
+fn an_address_counts_from_its_append_until_it_is_applied_or_overwritten() {
+    let mut test = Test::new();
+    test.0.partition(&[ONE]);
+    test.begin(ONE, Call::Address);
+    test.0.settle().unwrap();
+    test.restart_with(config(ONE, 0));
+    assert_eq!(test.node(ONE).unapplied_addresses().count(), 1);
+
+    test.0.heal();
+    let last = test.node(ONE).raft().log().last();
+    test.0.run_until(|it| it.running(ONE).unwrap().raft().log().last() != last).unwrap();
+    assert_eq!(test.node(ONE).unapplied_addresses().count(), 0);
+}
+
+#[test]
+fn a_held_request_is_overtaken_only_if_it_needs_a_later_version() {
+    let (mut queue, deadline) = (StartupQueue::default(), Time::from_millis(10));
+    for (request, version) in [("early", 1), ("new", 2), ("late", 1)] {
+        let deadline = if request == "early" { Time::ZERO } else { deadline };
+        assert_eq!(queue.push(request, version, deadline), None);
+    }
+    assert_eq!(queue.advance(StartupPhase::Forming, Time::ZERO), [Released::TimedOut("early")]);
+    assert_eq!(queue.advance(StartupPhase::Upgrading(1), Time::ZERO), [Released::Submit("late")]);
+    assert_eq!(queue.push("old", 1, deadline), Some("old"));
+    assert_eq!(queue.advance(StartupPhase::Upgrading(1), deadline), [Released::Submit("new")]);
+}
