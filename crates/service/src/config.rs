@@ -158,6 +158,22 @@ impl Config {
         self
     }
 
+    /// Keeps this node a learner: it has the whole state and serves every request, but never votes
+    /// or leads. Use it for a read replica. The node is ready once it has caught up, and
+    /// [`Node::add`](crate::Node::add) returns then. A voter is not demoted.
+    pub const fn learner(mut self) -> Self {
+        self.limits.stays_learner = true;
+        self
+    }
+
+    /// Keeps the versions in force until [`Node::raise_version`](crate::Node::raise_version) is
+    /// called, so that a new build can run on every node and still be rolled back. Set it on every
+    /// node. A new cluster reaches the version of its build without the call.
+    pub const fn raise_version_on_request(mut self) -> Self {
+        self.limits.raises_version_on_request = true;
+        self
+    }
+
     /// Sets how many requests may be open at this node. Default: 4,096.
     pub const fn requests_max(mut self, requests_max: usize) -> Self {
         self.limits.requests_max = requests_max;
@@ -273,6 +289,11 @@ impl Config {
             ),
             (timeout >= Duration::from_millis(100), "`timeout` must be at least 100 ms"),
             ((1..=65_536).contains(&requests_max), "`requests_max` must be 1 to 65,536"),
+            (
+                !self.limits.stays_learner
+                    || self.initial_members.iter().all(|(id, _)| *id != self.id),
+                "an initial member cannot be a `learner`",
+            ),
             (!key_window.is_zero(), "`key_window` must not be zero"),
             (!self.step_limit.is_zero(), "`step_limit` must not be zero"),
             (snapshot_entries > 0, "`snapshot_entries` must not be zero"),

@@ -13,6 +13,8 @@
 //! |---|---|
 //! | 1 | if the key table is full by each replica's own count, which depends on how its build encodes replies |
 //! | 2 | if the leader has logged it as [`Action::WriteIfKnown`] |
+//!
+//! Version 2 also adds [`Action::OpenLearner`], [`Call::Join`] and [`Call::Transfer`].
 
 use std::time::Duration;
 
@@ -26,6 +28,9 @@ pub(crate) const ENTRY_VERSION: u32 = 2;
 
 /// From this entry version on, the leader decides whether the key table is full.
 pub(crate) const LEADER_ADMITS_KEYS: u32 = 2;
+
+/// From this entry version on, nodes can stay learners, and the leadership can go to a named node.
+pub(crate) const HAS_CONTROLS: u32 = 2;
 
 /// An upper bound for the encoding of everything besides the byte strings.
 const OVERHEAD_BYTES: usize = 96;
@@ -67,6 +72,8 @@ pub(crate) enum Action {
     /// A write with a key, for which the leader found the key table full. It has no command: it
     /// returns the outcome that its session or its key already has, or is rejected.
     WriteIfKnown(Write),
+    /// As `Open`, for a node that must not be promoted during this session.
+    OpenLearner(Open),
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -111,8 +118,15 @@ pub(crate) enum Call {
     AddLearner(NodeId),
     Promote(NodeId),
     Remove(NodeId),
-    /// Transfers the leadership, if this node has it.
+    /// From an earlier release: this node wanted to give up a leadership that it has lost since.
     StepDown(NodeId),
+    /// As `AddLearner`, unless the node was removed.
+    Join {
+        node: NodeId,
+        replaces: Option<NodeId>,
+    },
+    /// Makes this node the leader.
+    Transfer(NodeId),
 }
 
 /// The result of a [`Call`].
@@ -143,7 +157,9 @@ impl Action {
             | Self::WriteIfKnown(Write { command, key, .. }) => {
                 command.len() + key.as_ref().map_or(0, |key| key.name.len())
             }
-            Self::Open(Open { address, .. }) | Self::Address(_, address) => address.len(),
+            Self::Open(Open { address, .. })
+            | Self::OpenLearner(Open { address, .. })
+            | Self::Address(_, address) => address.len(),
             Self::Tick
             | Self::Forget(_)
             | Self::Upgrade(_)

@@ -44,4 +44,4 @@ mod simulate;
 pub use simulate::{Inspect, Random, Report, Simulated, Simulation, Violation, simulate};
 
 mod status;
-pub use status::{Member, Status};
+pub use status::{Member, Status, Warning};

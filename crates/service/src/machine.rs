@@ -26,8 +26,8 @@ use std::mem;
 use std::time::Duration;
 
 use raft_core::{Index, Raft};
-use replica::{Database, Machine, Plan, Rule};
-use transport::Time;
+use replica::{ChangeReply, ClusterChange, Database, Machine, Plan, Rule};
+use transport::{NodeId, Time};
 
 use crate::Context;
 use crate::application::{Application, Build, InMemory, Kind, Load};
@@ -170,6 +170,7 @@ impl StateMachine {
             Action::WriteIfKnown(write) => apply_write(write, Admission::TableFull)?,
             Action::Tick => Outcome::Done,
             Action::Open(open) => self.tables.open(index, open),
+            Action::OpenLearner(open) => self.tables.open_learner(index, open),
             Action::Address(node, address) => self.tables.set_address(*node, address),
             Action::Forget(node) => self.tables.forget(*node),
             Action::Reserve(greatest) => self.tables.reserve(*greatest),
@@ -263,6 +264,25 @@ impl Machine for StateMachine {
 
     fn plan(&self, call: &Call, now: Time, raft: &Raft<Entry>) -> Plan<Self> {
         plan::plan(&self.tables, call, now, raft)
+    }
+
+    fn cluster_change(&self, call: &Call) -> Option<(ClusterChange, ChangeReply<Self>)> {
+        Some((plan::cluster_change(&self.tables, call)?, plan::outcome))
+    }
+
+    fn records_address(entry: &Entry) -> bool {
+        matches!(
+            entry,
+            Entry::Stamped(_, Action::Open(_) | Action::OpenLearner(_) | Action::Address(..))
+        )
+    }
+
+    fn is_older_than(&self, node: NodeId, version: u32) -> bool {
+        self.tables.version_of(node).is_some_and(|supported| supported < version)
+    }
+
+    fn awaits_all_members(&self) -> bool {
+        self.tables.entry_version() < self.build.entry_versions.supported
     }
 
     fn apply(&mut self, index: Index, entry: &Entry) -> Option<Outcome> {

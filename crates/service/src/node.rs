@@ -5,12 +5,15 @@
 
 mod admission;
 mod blocking;
+mod controls;
 mod events;
 
 mod shared;
 pub(crate) use shared::WATCH_READS_MAX;
 
 mod supervisor;
+
+mod warnings;
 
 mod watch;
 pub use watch::Watch;
@@ -151,7 +154,7 @@ impl<S: Replicated> Node<S> {
     }
 
     /// Adds a node that runs at `address`, and returns when it votes. It joins as a learner, and is
-    /// promoted once it has caught up. Never reuse the ID of a removed node.
+    /// promoted once it has caught up, unless it is [configured](Config::learner) to stay one. Never reuse the ID of a removed node.
     ///
     /// # Errors
     ///

@@ -10,40 +10,42 @@
 //! |---|---|
 //! | write | propose |
 //! | read | barrier; then the query runs on the local state |
-//! | add | add a learner, record its address, promote it, barrier |
-//! | remove | remove, barrier |
-//! | step down | transfer, barrier |
+//! | a change of the cluster | see `changes` |
 //! | none, at each start | open a session |
 //! | none, at the leader | forget a removed node |
 //!
-//! `tasks` has the life cycle of a task, and `entry_version` the upgrade of this crate's entries.
+//! `tasks` has the life cycle of a task, `report` the status, and `entry_version` the upgrade of
+//! this crate's entries.
 
-mod addresses;
+mod changes;
 
 mod entry_version;
 
 mod interface;
 pub(crate) use interface::{Event, Limits, Operation, Query, Request, Settings};
 
+mod report;
+
 mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
 
-use raft_core::{Index, Members, Record, Term};
+use raft_core::Record;
 use replica::{MessageOf, Routed};
+use transport::environment::{Change, Peers};
 use transport::{
     Context, Effect, Effects, Ended, Ends, Founding, Input, LimitError, NodeId, Process, Recover,
-    Rules, Standing, Stored, Time, Token, Warning,
+    RequestId, Rules, Standing, Stored, Time, Token,
 };
 
 use crate::application::Kind;
 use crate::entry::{Action, Call, Entry, Outcome};
 use crate::error::{Halt, Unrecoverable};
-use crate::machine::{StateMachine, TIMER_STUCK};
-use crate::{Member, Reason, Status};
-use addresses::Addresses;
+use crate::machine::StateMachine;
+use crate::{Reason, Status};
 use entry_version::Agreement;
+use report::Reported;
 use tasks::{INTERNAL_RESEND_INTERVAL, INTERNAL_TIMEOUT, Task};
 
 const SNAPSHOT_LOG_BYTES: usize = 64 << 20;
@@ -56,7 +58,6 @@ type Cx<'a> = Context<'a, Server>;
 pub(crate) struct Server {
     settings: Settings,
     replica: Inner,
-    addresses: Addresses,
     agreement: Agreement,
     /// The outbox of the replica, empty between steps.
     effects: Effects<Inner>,
@@ -78,20 +79,10 @@ pub(crate) struct Server {
     write_count: u64,
     /// The sequence numbers of the writes that have not ended.
     open_writes: BTreeSet<u64>,
-    /// What the last `Status` event was computed from.
-    reported: Option<Fingerprint>,
-    reported_index: u64,
+    /// The requests that end with the handover.
+    handovers: Vec<RequestId>,
+    reported: Reported,
     is_halted: bool,
-}
-
-#[derive(PartialEq)]
-struct Fingerprint {
-    leadership: (Term, Option<NodeId>),
-    /// The entry with the newest members, and whether it is committed.
-    members: (Index, bool),
-    revision: u64,
-    snapshots: (u64, u64),
-    has_session: bool,
 }
 
 impl Server {
@@ -101,11 +92,6 @@ impl Server {
 
     const fn id(&self) -> NodeId {
         self.settings.raft.id()
-    }
-
-    fn is_member(&self) -> bool {
-        let (members, id) = (self.replica.raft().members(), self.id());
-        members.is_some_and(|members| members.is_voter(id) || members.learners().contains(&id))
     }
 
     fn step_replica(&mut self, input: Input<Inner>, cx: &mut Cx<'_>) {
@@ -128,7 +114,6 @@ impl Server {
                     cx.forward(Effect::Send { to, message, after });
                 }
                 Effect::Persist { token, record } => {
-                    self.addresses.observe(&record);
                     cx.forward(Effect::Persist { token, record });
                 }
                 Effect::Checkpoint { token, record, keep_from } => {
@@ -168,56 +153,6 @@ impl Server {
         self.give_up_all(cx);
     }
 
-    /// Emits what has changed.
-    fn report(&mut self, cx: &mut Cx<'_>) {
-        let applied = self.machine().applied_index();
-        if mem::replace(&mut self.reported_index, applied) != applied {
-            cx.emit_early(Event::Applied(applied));
-        }
-        let raft = self.replica.raft();
-        let fingerprint = Some(Fingerprint {
-            leadership: (raft.term(), raft.leader()),
-            members: (raft.members_since(), raft.members_since() <= raft.commit()),
-            revision: self.machine().revision() + self.addresses.revision,
-            snapshots: self.replica.snapshots(),
-            has_session: self.session.is_some(),
-        });
-        if fingerprint != self.reported {
-            self.reported = fingerprint;
-            self.addresses.prune(applied);
-            let status = self.status();
-            self.forget_removed(&status, cx);
-            cx.emit_early(Event::Status(Box::new(status)));
-        }
-    }
-
-    fn status(&self) -> Status {
-        let (raft, tables) = (self.replica.raft(), self.machine().tables());
-        // A node is needed until its removal is committed.
-        let lists = [raft.members(), raft.members_at(raft.commit())];
-        let ids: BTreeSet<NodeId> = lists.into_iter().flatten().flat_map(Members::ids).collect();
-        let member = |id: NodeId| Member {
-            id: id.0,
-            address: self.addresses.get(id, self.machine()),
-            is_voter: raft.members().is_some_and(|members| members.is_voter(id)),
-            version: tables.version_of(id),
-            link_error: None,
-        };
-        let (snapshots_taken, snapshots_loaded) = self.replica.snapshots();
-        Status {
-            id: self.id().0,
-            is_ready: self.is_member() && raft.leader().is_some() && self.session.is_some(),
-            leader: raft.leader().map(|leader| leader.0),
-            term: raft.term().0,
-            version: tables.version(),
-            entry_version: tables.entry_version(),
-            members: ids.into_iter().map(member).collect(),
-            snapshots_taken,
-            snapshots_loaded,
-            ..Status::default()
-        }
-    }
-
     /// The session of a removed node would hold back the next version.
     fn forget_removed(&mut self, status: &Status, cx: &Cx<'_>) {
         if !self.replica.leads() {
@@ -244,8 +179,6 @@ impl Process for Server {
             }
             return;
         }
-        let failed_at = self.machine().snapshot_error().map(|(index, _)| *index);
-        let was_timer_stuck = self.machine().is_timer_stuck();
         match input {
             Input::Start => {
                 self.step_replica(Input::Start, cx);
@@ -269,15 +202,7 @@ impl Process for Server {
         }
         self.settle(cx);
         self.agree_on_entry_version(cx);
-        if self.machine().is_timer_stuck() && !was_timer_stuck {
-            cx.warn(Warning::new("timer-stuck", TIMER_STUCK));
-        }
-        if let Some((index, cause)) = self.machine().snapshot_error()
-            && failed_at != Some(*index)
-        {
-            let why = format_args!("no snapshot can be taken, so the log keeps growing: {cause}");
-            cx.warn(Warning::new("snapshot-undecodable", why));
-        }
+        self.end_handovers(cx);
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -325,6 +250,18 @@ impl Process for Server {
     fn founding(&self) -> Founding {
         self.replica.founding()
     }
+
+    fn peers(&self) -> Option<Peers> {
+        Some(self.members())
+    }
+
+    fn change_request(&self, change: &Change) -> Option<Request> {
+        Some(Request { id: changes::ADMISSION, operation: Operation::Admit(change.clone()) })
+    }
+
+    fn change_outcome(event: &Event) -> Option<Result<NodeId, String>> {
+        changes::admission_outcome(event)
+    }
 }
 
 impl Recover for Server {
@@ -351,17 +288,21 @@ impl Recover for Server {
             Kind::Memory { .. } => SNAPSHOT_LOG_BYTES,
             Kind::Disk(_) => DISK_SNAPSHOT_LOG_BYTES,
         };
-        let config = replica::Config::new(raft, machine.map_err(Unrecoverable::State)?)
+        let mut config = replica::Config::new(raft, machine.map_err(Unrecoverable::State)?)
             // A leader keeps a forwarded call for as long as any task may wait for it.
             .patience(settings.limits.timeout.max(INTERNAL_TIMEOUT))
             .resend_interval(INTERNAL_RESEND_INTERVAL)
             .snapshots(settings.limits.snapshot_entries, log_bytes)
-            .wait_for_initial_members();
-        let mut addresses = Addresses::default();
-        let mut records = records.inspect(|stored| addresses.observe(&stored.record));
+            .wait_for_initial_members()
+            .track_health();
+        if settings.limits.stays_learner {
+            config = config.stay_learner();
+        }
+        if settings.limits.raises_version_on_request {
+            config = config.raise_version_on_request();
+        }
         let replica = Inner::recover_owned(config, &mut records)?;
         Ok(Self {
-            addresses,
             agreement: Agreement::default(),
             settings: settings.clone(),
             replica,
@@ -377,8 +318,8 @@ impl Recover for Server {
             keys_wait_until: Time::ZERO,
             write_count: 0,
             open_writes: BTreeSet::new(),
-            reported: None,
-            reported_index: 0,
+            handovers: Vec::new(),
+            reported: Reported::default(),
             is_halted: false,
         })
     }

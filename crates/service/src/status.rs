@@ -1,19 +1,28 @@
 //! The status of a node, for health checks and operators.
 
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use replica::{MetricsPage, Progress, Readiness};
 use serde::Serialize;
 
-/// One node's view of itself and its cluster. It can lag behind the leader's.
+/// One node's view of itself and its cluster. It can lag behind the leader's. The figures are
+/// renewed four times a second.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Status {
     /// The ID of this node.
     pub id: u32,
-    /// Whether the node runs, is a member, knows a leader, and has opened its session.
+    /// Whether the node can serve: it runs, votes or is a [learner](crate::Config::learner) by
+    /// choice, knows a leader, has caught up, and has room on its disk.
     pub is_ready: bool,
+    /// Why it is not ready.
+    pub unready_reason: Option<&'static str>,
     /// The leader, if this node knows one.
     pub leader: Option<u32>,
     /// The Raft term.
     pub term: u64,
+    /// The last log index that this node knows to be committed.
+    pub commit: u64,
     /// The last log index that this node has applied.
     pub applied: u64,
     /// The cluster version in force.
@@ -25,12 +34,34 @@ pub struct Status {
     pub members: Vec<Member>,
     /// The initial members that this node must reach before the cluster forms.
     pub awaited: Vec<u32>,
+    /// The entries of the log that no snapshot has replaced.
+    pub log_entries: u64,
+    /// The approximate size of those entries.
+    pub log_bytes: u64,
+    /// Whether the disk has no room for the next segment of the log.
+    pub is_disk_full: bool,
+    /// The idempotency keys that the cluster remembered at the last applied entry.
+    pub keys: u64,
+    /// Their size, as [`Config::key_bytes_max`](crate::Config::key_bytes_max) counts it.
+    pub key_bytes: u64,
+    /// That limit at this node.
+    pub key_bytes_max: u64,
     /// Snapshots written since the start of this node.
     pub snapshots_taken: u64,
     /// Snapshots loaded since the start of this node, from its disk or from a peer.
     pub snapshots_loaded: u64,
-    /// The most recent warning, for example about a slow command or a rejected snapshot.
+    /// The [warnings](crate::docs::operations#warnings) that have not cleared, newest last.
+    pub warnings: Vec<Warning>,
+    /// The message of the newest of them.
     pub last_warning: Option<String>,
+    /// The verdict of the server, before the disk is considered.
+    #[serde(skip)]
+    pub(crate) readiness: Readiness,
+    /// The warnings of the server that last until it no longer reports them.
+    #[serde(skip)]
+    pub(crate) problems: Vec<transport::Warning>,
+    #[serde(skip)]
+    pub(crate) progress: Progress,
 }
 
 /// A member of the cluster, in a [`Status`].
@@ -47,4 +78,74 @@ pub struct Member {
     pub version: Option<u32>,
     /// Why this node's link to it is down.
     pub link_error: Option<String>,
+    /// At the leader: the entries of its log that this follower is not known to store.
+    pub lag: Option<u64>,
+    /// At the leader: the time since this follower's last response, or since the election.
+    pub last_contact: Option<Duration>,
+}
+
+/// A problem that needs an operator, in a [`Status`].
+#[derive(Clone, Debug, Eq, Hash, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Warning {
+    /// A stable name, such as `disk-full`. A status has one warning of each kind at most.
+    pub kind: &'static str,
+    /// The latest description.
+    pub message: String,
+    /// When it was raised, by this node's wall clock.
+    pub since: SystemTime,
+}
+
+impl Status {
+    /// Renders the status in the text format of Prometheus. Serve it with the content type
+    /// `text/plain; version=0.0.4`. The [guide](crate::docs::operations#metrics) lists the metrics.
+    ///
+    /// ```
+    /// assert!(service::Status::default().to_prometheus().contains("\nconcord_ready 0\n"));
+    /// ```
+    #[must_use]
+    pub fn to_prometheus(&self) -> String {
+        let mut page = MetricsPage::default();
+        page.add_flag("concord_ready", "Whether this node can serve.", self.is_ready);
+        page.add_flag("concord_has_leader", "Whether a leader is known.", self.leader.is_some());
+        page.add_flag(
+            "concord_is_leader",
+            "Whether this node leads.",
+            self.leader == Some(self.id),
+        );
+        let help = "Whether the disk has no room for the log.";
+        page.add_flag("concord_disk_full", help, self.is_disk_full);
+
+        for (name, help, value) in [
+            ("concord_raft_term", "The term of this node.", self.term),
+            ("concord_commit_index", "The last entry known to be committed.", self.commit),
+            ("concord_applied_index", "The last entry that this node has applied.", self.applied),
+            ("concord_cluster_version", "The cluster version in force.", self.version.into()),
+            ("concord_entry_version", "The entry version in force.", self.entry_version.into()),
+            ("concord_idempotency_keys", "Idempotency keys that are remembered.", self.keys),
+            ("concord_key_table_bytes", "The size of those keys.", self.key_bytes),
+            ("concord_key_table_limit_bytes", "The limit of that size.", self.key_bytes_max),
+        ] {
+            page.add(name, "gauge", help, value as f64);
+        }
+        let help = "Snapshots written since the start of this node.";
+        page.add("concord_snapshots_taken_total", "counter", help, self.snapshots_taken as f64);
+        let help = "Snapshots loaded since the start of this node.";
+        page.add("concord_snapshots_loaded_total", "counter", help, self.snapshots_loaded as f64);
+        page.add_progress(&self.progress);
+
+        let flag = |is_set: bool| f64::from(u8::from(is_set));
+        let votes = self.members.iter().map(|member| (member.id, flag(member.is_voter)));
+        page.add_all(("concord_member_votes", "node"), "gauge", "Whether a member votes.", votes);
+        let peers = self.members.iter().filter(|member| member.id != self.id);
+        let links = peers.map(|peer| (peer.id, flag(peer.link_error.is_none())));
+        let help = "Whether the link to a member is up.";
+        page.add_all(("concord_link_up", "node"), "gauge", help, links);
+
+        let unix_time = |time: SystemTime| time.duration_since(UNIX_EPOCH).unwrap_or_default();
+        let raised = self.warnings.iter().map(|it| (it.kind, unix_time(it.since).as_secs() as f64));
+        let help = "When a warning was raised, in Unix time; absent once it has cleared.";
+        page.add_all(("concord_warning_timestamp_seconds", "kind"), "gauge", help, raised);
+        page.into_text()
+    }
 }

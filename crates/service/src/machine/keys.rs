@@ -74,6 +74,10 @@ impl Keys {
 
     /// The cost of all keys. It depends on how this build, and the one that wrote its last
     /// snapshot, encodes replies.
+    pub(super) fn len(&self) -> usize {
+        self.expiries.len()
+    }
+
     pub(super) const fn bytes(&self) -> u64 {
         self.bytes
     }

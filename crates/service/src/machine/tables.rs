@@ -25,7 +25,7 @@
 
 mod rows;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use transport::{NodeId, Time};
@@ -48,6 +48,9 @@ pub(crate) struct Tables {
     /// A build that knows only the first one rejects the field.
     #[serde(default = "first_entry_version", skip_serializing_if = "is_first_entry_version")]
     entry_version: u32,
+    /// The nodes whose session says that they stay learners.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    learners: BTreeSet<NodeId>,
     #[serde(skip)]
     changes: Changes,
 }
@@ -82,6 +85,7 @@ impl Default for Tables {
             keys: Keys::default(),
             reserved: 0,
             entry_version: ENTRY_VERSION_FIRST,
+            learners: BTreeSet::new(),
             changes: Changes::default(),
         }
     }
@@ -155,7 +159,16 @@ impl Tables {
         let replaced = self.sessions.insert(open.node, session);
         self.changes.mark_session(open.node, replaced.as_ref());
         self.addresses.insert(open.node, open.address.clone());
+        self.learners.remove(&open.node);
         Outcome::Opened(index)
+    }
+
+    pub(super) fn open_learner(&mut self, index: u64, open: &Open) -> Outcome {
+        let outcome = self.open(index, open);
+        if matches!(outcome, Outcome::Opened(_)) {
+            self.learners.insert(open.node);
+        }
+        outcome
     }
 
     /// The address that a node has reported itself takes precedence.
@@ -168,6 +181,7 @@ impl Tables {
 
     pub(super) fn forget(&mut self, node: NodeId) -> Outcome {
         self.addresses.remove(&node);
+        self.learners.remove(&node);
         self.changes.mark_session(node, self.sessions.remove(&node).as_ref());
         Outcome::Done
     }
@@ -229,6 +243,15 @@ impl Tables {
     /// The version that a node reported when it opened its session.
     pub(crate) fn version_of(&self, node: NodeId) -> Option<u32> {
         self.sessions.get(&node).map(|session| session.version)
+    }
+
+    pub(crate) fn stays_learner(&self, node: NodeId) -> bool {
+        self.learners.contains(&node)
+    }
+
+    /// The number of idempotency keys, and their size by this build's count.
+    pub(crate) fn key_usage(&self) -> (u64, u64) {
+        (self.keys.len() as u64, self.keys.bytes())
     }
 
     /// Every node that has a session has an address too.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use runtime::bootstrap::{Change, Cluster, View};
-use transport::NodeId;
+use transport::{NodeId, environment};
 
 use super::shared::{Budget, Shared, lock};
 use super::supervisor::{Queue, response};
@@ -33,14 +33,12 @@ impl Cluster for Admission {
     }
 
     fn change(&self, change: &Change) -> Result<NodeId, String> {
-        let operation = match change.clone() {
-            Change::Reserve(_) => Operation::Reserve,
-            Change::Remove(id) => Operation::Remove(id),
-            // It adds and promotes, and skips what is done.
-            Change::Learn(id, address) | Change::Promote(id, address) => {
-                Operation::Add(id, address)
-            }
-        };
+        let operation = Operation::Admit(match change.clone() {
+            Change::Reserve(address) => environment::Change::Reserve(address),
+            Change::Remove(id) => environment::Change::Remove(id),
+            Change::Learn(id, address) => environment::Change::Learn(id, address),
+            Change::Promote(id, address) => environment::Change::Promote(id, address),
+        });
         // One at a time, and callers that fill the table must not prevent a repair.
         let admitted = self.shared.admit(operation, Budget::Requests(usize::MAX));
         let admitted = admitted.map(|(request, response)| {

@@ -61,8 +61,8 @@ pub(super) fn links(node: u32, old: &Links, new: &Links) {
     }
 }
 
-pub(super) fn warning(node: u32, warning: &dyn Display) {
-    event!(warn, "warning", node = node, detail = warning.to_string());
+pub(super) fn warning(node: u32, kind: &str, warning: &dyn Display) {
+    event!(warn, "warning", node = node, kind = kind, detail = warning.to_string());
 }
 
 pub(super) fn stopped(node: u32, result: &Result<(), Failure>) {

@@ -16,6 +16,7 @@ use runtime::Notice;
 use transport::{Bytes, RequestId};
 
 use super::events;
+use super::warnings::{STARTING, Warnings};
 use crate::server::{Event, Operation, Request};
 use crate::{Error, Failure, Reason, Status};
 
@@ -66,7 +67,8 @@ pub(super) struct View {
     pub(super) server: Status,
     pub(super) awaited: Vec<u32>,
     pub(super) link_errors: BTreeMap<u32, Option<String>>,
-    last_warning: Option<String>,
+    is_disk_full: bool,
+    warnings: Warnings,
 }
 
 #[derive(Default)]
@@ -174,18 +176,54 @@ impl Shared {
     }
 
     pub(super) fn on_notice(&self, notice: &Notice) {
-        if let Notice::Exited(_) = notice {
-            return self.stop_now();
+        match notice {
+            Notice::Exited(_) => self.stop_now(),
+            Notice::Warning(warning) => self.warn(warning.kind, warning),
+            _ => self.warn("link", notice),
         }
-        self.warn(notice);
     }
 
-    pub(super) fn warn(&self, warning: &dyn Display) {
+    /// Warns of an event. `kind` is a [`crate::Warning::kind`].
+    pub(super) fn warn(&self, kind: &'static str, warning: &dyn Display) {
         let mut view = lock(&self.view);
-        view.last_warning = Some(warning.to_string());
+        view.warnings.raise(kind, warning.to_string(), Instant::now());
         let id = view.server.id;
         drop(view);
-        events::warning(id, warning);
+        events::warning(id, kind, warning);
+    }
+
+    pub(super) fn set_disk_full(&self, is_full: bool) {
+        const KIND: &str = "disk-full";
+        const MESSAGE: &str = "the disk is full: this node takes no writes until there is room";
+
+        let mut view = lock(&self.view);
+        view.is_disk_full = is_full;
+        if !is_full {
+            view.warnings.clear(KIND);
+        } else if view.warnings.hold(KIND, MESSAGE, Instant::now()) {
+            let id = view.server.id;
+            drop(view);
+            events::warning(id, KIND, &MESSAGE);
+        }
+    }
+
+    /// Takes a status of the server, and returns the previous one.
+    fn set_status(&self, status: &Status) -> Status {
+        let mut view = lock(&self.view);
+        let previous = mem::replace(&mut view.server, status.clone());
+
+        for old in &previous.problems {
+            if status.problems.iter().all(|problem| problem.kind != old.kind) {
+                view.warnings.clear(old.kind);
+            }
+        }
+        for problem in &status.problems {
+            view.warnings.hold(problem.kind, &problem.message, Instant::now());
+        }
+        if status.is_ready {
+            view.warnings.clear(STARTING);
+        }
+        previous
     }
 
     pub(super) fn applied(&self) -> u64 {
@@ -216,10 +254,18 @@ impl Shared {
     pub(super) fn status(&self) -> Status {
         let view = lock(&self.view);
         let mut status = view.server.clone();
-        status.is_ready &= !self.is_shutting_down.load(SeqCst) && !self.must_stop.load(SeqCst);
+        let readiness = status.readiness.with_disk(view.is_disk_full);
+        let is_stopping = self.is_shutting_down.load(SeqCst) || self.must_stop.load(SeqCst);
+        status.is_ready = readiness.is_ready() && !is_stopping;
+        let reason = if is_stopping { "the node is stopping" } else { readiness.description() };
+        status.unready_reason = (!status.is_ready).then_some(reason);
+
+        status.is_disk_full = view.is_disk_full;
         status.applied = self.applied();
+        status.commit = status.commit.max(status.applied);
         status.awaited.clone_from(&view.awaited);
-        status.last_warning.clone_from(&view.last_warning);
+        status.warnings = view.warnings.active(Instant::now());
+        status.last_warning = status.warnings.last().map(|warning| warning.message.clone());
         for member in &mut status.members {
             let is_unknown = member.id != status.id && member.address.is_none();
             let unknown = is_unknown.then(|| "no address is known".to_owned());
@@ -247,7 +293,7 @@ impl runtime::Handler<Event> for Handler {
             Event::Status(status) => {
                 // The first status precedes every query.
                 shared.loop_thread.get_or_init(|| thread::current().id());
-                let previous = mem::replace(&mut lock(&shared.view).server, (*status).clone());
+                let previous = shared.set_status(&status);
                 events::status(&previous, &status);
                 shared.wake_supervisor();
             }

@@ -13,13 +13,15 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use replica::{Released, StartupPhase, StartupQueue};
 use runtime::bootstrap::{Bootstrap, Controller, Waiting};
 use runtime::{Refused, Runtime, Unavailable};
-use transport::{Bytes, NodeId};
+use transport::{Bytes, NodeId, Time};
 
 use super::admission::Admission;
 use super::events;
 use super::shared::{Budget, Handler, Response, Shared, lock};
+use super::warnings::STARTING;
 use crate::application::Build;
 use crate::config::Parts;
 use crate::server::{Operation, Request, Server};
@@ -46,8 +48,10 @@ pub(super) struct Handle {
 pub(super) struct Queue {
     /// Set when the node has an ID.
     pub(super) runtime: OnceLock<Runtime<Server>>,
-    /// Requests that wait for the cluster to form. `None`: it has formed.
-    held: Mutex<Option<Vec<(Instant, Request)>>>,
+    held: Mutex<StartupQueue<Request>>,
+    /// The origin of the times in `held`.
+    started: Instant,
+    timeout: Duration,
 }
 
 struct Supervisor {
@@ -75,7 +79,12 @@ impl Handle {
         let (listener, bootstrap) = config.bind(build)?;
         let (limits, shared) = (config.limits(), Arc::new(Shared::default()));
         lock(&shared.view).server = Status { version: 1, ..Status::default() };
-        let queue = Arc::new(Queue { runtime: OnceLock::new(), held: Mutex::new(Some(vec![])) });
+        let queue = Arc::new(Queue {
+            runtime: OnceLock::new(),
+            held: Mutex::default(),
+            started: Instant::now(),
+            timeout: limits.timeout,
+        });
         let mut supervisor = Supervisor {
             shared: Arc::clone(&shared),
             queue: Arc::clone(&queue),
@@ -159,9 +168,17 @@ impl Drop for Handle {
 
 impl Queue {
     pub(super) fn push(&self, request: Request, shared: &Shared) {
-        if let Some(held) = &mut *lock(&self.held) {
-            return held.push((Instant::now(), request));
+        let mut held = lock(&self.held);
+        let is_running = held.phase() == StartupPhase::Running;
+        let deadline = if is_running { Time::MAX } else { self.now() + self.timeout };
+        let request = held.push(request, 0, deadline);
+        drop(held);
+        if let Some(request) = request {
+            self.submit(request, shared);
         }
+    }
+
+    fn submit(&self, request: Request, shared: &Shared) {
         let id = request.id;
         let Some(runtime) = self.runtime.get() else {
             return shared.respond(id, Err(Error::NotExecuted(Reason::Stopped)));
@@ -173,12 +190,27 @@ impl Queue {
         }
     }
 
-    /// Passes the held requests on. A runtime that has stopped rejects them.
-    fn release(&self, shared: &Shared) {
-        let held = lock(&self.held).take();
-        for (_, request) in held.into_iter().flatten() {
-            self.push(request, shared);
+    /// Passes the held requests on, or times them out. A runtime that has stopped rejects them.
+    fn advance(&self, phase: StartupPhase, shared: &Shared) {
+        if phase == StartupPhase::Forming {
+            let awaited = self.runtime.get().map_or(Vec::new(), Runtime::awaited);
+            lock(&shared.view).awaited = awaited.iter().map(|node| node.0).collect();
         }
+
+        let released = lock(&self.held).advance(phase, self.now());
+        for released in released {
+            match released {
+                Released::Submit(request) => self.submit(request, shared),
+                Released::TimedOut(request) => {
+                    let reason = Reason::Starting { awaited: lock(&shared.view).awaited.clone() };
+                    shared.respond(request.id, Err(Error::NotExecuted(reason)));
+                }
+            }
+        }
+    }
+
+    fn now(&self) -> Time {
+        Time::ZERO + self.started.elapsed()
     }
 }
 
@@ -194,7 +226,7 @@ impl Supervisor {
             self.controller = None;
             result = result.and(self.stop_runtime(runtime));
         }
-        self.queue.release(&self.shared);
+        self.queue.advance(StartupPhase::Running, &self.shared);
         self.shared.finish(self.shared.halt.get().cloned().map_or(result, Err));
     }
 
@@ -203,7 +235,7 @@ impl Supervisor {
         let Launch { mut config, build, listener, mut bootstrap } = launch;
         if let Some(bootstrap) = &mut bootstrap {
             let mut proceed = |waiting: Option<&Waiting>| {
-                self.expire_held(Instant::now());
+                self.queue.advance(StartupPhase::Forming, &self.shared);
                 self.report(waiting);
                 !self.shared.must_stop.load(SeqCst) && !self.shared.is_shutting_down.load(SeqCst)
             };
@@ -238,7 +270,7 @@ impl Supervisor {
         if let Some(new) =
             waiting.filter(|it| !is_progress(it) && self.waiting.as_ref() != Some(it))
         {
-            self.shared.warn(new);
+            self.shared.warn(STARTING, new);
             self.waiting = Some(new.clone());
         }
     }
@@ -252,15 +284,18 @@ impl Supervisor {
             let is_member = has_joined || lock(&self.shared.view).server.is_ready;
             let (now, has_begun) = (Instant::now(), runtime.has_begun() && is_member);
             self.report(self.controller.as_ref().and_then(Controller::waiting).as_ref());
-            if has_begun {
-                self.queue.release(&self.shared);
-            } else {
-                self.expire_held(now);
-            }
+            let phase = if has_begun { StartupPhase::Running } else { StartupPhase::Forming };
+            self.queue.advance(phase, &self.shared);
             self.dial_members(runtime);
             if self.shared.is_shutting_down.load(SeqCst) {
                 let until = *shutdown_until.get_or_insert_with(|| self.step_down(now));
-                if !has_begun || now >= until || self.shared.is_idle() {
+                // A handover waits for slow commands at the followers.
+                let Status { id, leader, members, .. } = self.shared.status();
+                let has_successor = members.iter().any(|it| it.is_voter && it.id != id);
+                let hands_over = leader == Some(id) && has_successor;
+                let steps = runtime.step_limit().saturating_mul(2 * u32::from(hands_over));
+                let is_over = now.checked_duration_since(until).is_some_and(|late| late >= steps);
+                if !has_begun || is_over || self.shared.is_idle() {
                     break;
                 }
             } else if now >= sample_at {
@@ -270,27 +305,6 @@ impl Supervisor {
             let is_waiting = !has_begun || shutdown_until.is_some();
             thread::park_timeout(if is_waiting { POLL_INTERVAL } else { SAMPLE_INTERVAL });
         }
-    }
-
-    fn expire_held(&self, now: Instant) {
-        let awaited: Vec<u32> = self
-            .queue
-            .runtime
-            .get()
-            .iter()
-            .flat_map(|it| it.awaited())
-            .map(|node| node.0)
-            .collect();
-        let is_overdue = |(since, _): &mut (Instant, Request)| now - *since >= self.timeout;
-        let mut held = lock(&self.queue.held);
-        let overdue: Vec<_> =
-            held.iter_mut().flat_map(|it| it.extract_if(.., is_overdue)).collect();
-        drop(held);
-        for (_, request) in overdue {
-            let reason = Reason::Starting { awaited: awaited.clone() };
-            self.shared.respond(request.id, Err(Error::NotExecuted(reason)));
-        }
-        lock(&self.shared.view).awaited = awaited;
     }
 
     /// A node that is no member dials the initial members too: to join, or to learn of its removal.
@@ -325,8 +339,9 @@ impl Supervisor {
         let longest = self.timeout.saturating_add(runtime.step_limit().saturating_mul(2));
         self.shared.abandon_older_than(longest.saturating_add(HANG_MARGIN));
         for rejection in runtime.refusals() {
-            self.shared.warn(&rejection);
+            self.shared.warn("peer-rejected", &rejection);
         }
+        self.shared.set_disk_full(runtime.is_disk_full());
         let Ok(status) = runtime.status_within(POLL_INTERVAL) else {
             return;
         };

@@ -2,12 +2,13 @@
 //!
 //! Until the next entry version is in force, the log, the snapshots and the messages hold nothing
 //! that an earlier release cannot decode. So nodes report their support in notes, outside the log.
+//! (The agreement of `replica` cannot serve: its reports are log entries, and have one number.)
 //! A note has the form of an `Open` that names the sender's session, and earlier releases drop it.
 //!
 //! | who | when | action |
 //! |---|---|---|
-//! | a follower with a session | it learns of a leader, and then periodically | sends a note |
-//! | the leader | it has a recent note from the current session of every other member | proposes `Action::EntryVersion` |
+//! | a follower with a session, or a learner whose session needs the version | it learns of a leader, and then periodically | sends a note |
+//! | the leader | it has a recent note from the current session of every other member, and needs no request or has one | proposes `Action::EntryVersion` |
 //! | every node | it applies that entry | uses the new version, and sends no further note |
 //!
 //! # Invariants
@@ -73,13 +74,16 @@ impl Server {
 
     /// Takes the next step of the agreement, at the end of each step.
     pub(super) fn agree_on_entry_version(&mut self, cx: &mut Cx<'_>) {
-        let session = self.session.filter(|_| self.has_new_entry_version());
+        let previous = || self.machine().tables().session_of(self.id()).unwrap_or(0);
+        let session = self.session.or_else(|| self.settings.limits.stays_learner.then(previous));
+        let session = session.filter(|_| self.has_new_entry_version());
         let mut proposal = None;
         match session.zip(self.replica.raft().leader()) {
             Some((session, leader)) if leader != self.id() => self.send_note(leader, session, cx),
             Some(_) => {
                 self.agreement.next_note = None;
-                proposal = self.supported_by_all(cx.now());
+                let is_allowed = self.replica.may_raise_version(self.machine().tables().version());
+                proposal = self.supported_by_all(cx.now()).filter(|_| is_allowed);
             }
             None => self.agreement.next_note = None,
         }
@@ -111,7 +115,7 @@ impl Server {
         let next = tables.entry_version() + 1;
         let supports = |node: NodeId| {
             self.agreement.notes.get(&node).is_some_and(|note| {
-                let is_current = tables.session_of(node) == Some(note.session);
+                let is_current = tables.session_of(node).unwrap_or(0) == note.session;
                 note.version >= next && is_current && now <= note.heard + NOTE_LIFETIME
             })
         };

@@ -6,6 +6,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
+use transport::environment::Change;
 use transport::{Bytes, Ends, NodeId, RequestId};
 
 use crate::application::Build;
@@ -26,6 +27,7 @@ pub(crate) struct Settings {
     pub(crate) location: Location,
 }
 
+/// The limits of a node, and the restrictions that its operator has chosen.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     pub(crate) timeout: Duration,
@@ -33,6 +35,8 @@ pub(crate) struct Limits {
     pub(crate) key_window: Duration,
     pub(crate) key_bytes_max: u64,
     pub(crate) snapshot_entries: u64,
+    pub(crate) stays_learner: bool,
+    pub(crate) raises_version_on_request: bool,
 }
 
 impl Default for Limits {
@@ -43,6 +47,8 @@ impl Default for Limits {
             key_window: Duration::from_secs(3_600),
             key_bytes_max: 256 << 20,
             snapshot_entries: 65_536,
+            stays_learner: false,
+            raises_version_on_request: false,
         }
     }
 }
@@ -64,8 +70,11 @@ pub(crate) enum Operation {
     ReadStale(Query),
     Add(NodeId, String),
     Remove(NodeId),
-    /// Allocates a node ID. The reply has its four bytes, little-endian.
-    Reserve,
+    /// A step of the bootstrap by name.
+    Admit(Change),
+    Transfer(NodeId),
+    RaiseVersion,
+    /// Hands the leadership over, as before a stop.
     StepDown,
 }
 
@@ -119,7 +128,7 @@ pub(crate) enum Event {
     Ended(RequestId, Result<Bytes, Error>),
     /// The state contains the log up to this index.
     Applied(u64),
-    /// The status has changed. It lacks the index, and what only the runtime knows.
+    /// The status has changed, or its figures were renewed. It lacks the index, and what only the runtime knows.
     Status(Box<Status>),
     /// The node must stop. It rejects all further requests.
     Halted(Halt),

@@ -25,6 +25,7 @@ use std::time::Duration;
 
 use transport::{Bytes, Input, RequestId, Time, Token};
 
+use super::changes::ADMISSION;
 use super::{Cx, Event, Limits, Operation, Query, Request, Server};
 use crate::entry::{Action, Call, Key, Open, Outcome, Write};
 use crate::error::Halt;
@@ -40,8 +41,8 @@ const RESEND_INTERVAL_MAX: Duration = Duration::from_secs(2);
 pub(super) const INTERNAL_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) const INTERNAL_RESEND_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The timeout of a leadership transfer, which delays a shutdown.
-const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(2);
+/// The timeout of a promotion for the bootstrap, which admits no other node meanwhile.
+const PROMOTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How far a write may be ahead of the oldest open one, as a multiple of `requests_max`. It bounds
 /// the outcomes in a session.
@@ -97,69 +98,90 @@ fn version_wait(limits: &Limits) -> Duration {
 impl Server {
     pub(super) fn on_request(&mut self, request: Request, cx: &mut Cx<'_>) {
         let Request { id, operation } = request;
-        let (mut rest, mut query) = (Vec::new(), None);
-        let call = match operation {
+        let calls = match operation {
             Operation::ReadStale(query) => {
                 return cx.emit_early(Event::Ended(id, Ok(query.0(self.machine().state()))));
             }
-            Operation::StepDown if !self.replica.leads() => {
-                return cx.emit_early(Event::Ended(id, Ok(Bytes::default())));
+            Operation::StepDown => {
+                self.replica.hand_over();
+                return self.handovers.push(id);
             }
-            _ if !self.is_member() => return reject(id, Reason::NotMember, cx),
+            _ if !self.replica.is_member() => Err(Reason::NotMember),
             Operation::Write { command, required_version, key } => {
-                let sequence = self.write_count;
-                let ahead = self.open_writes.first().map_or(0, |oldest| sequence - oldest);
-                if ahead >= self.settings.limits.requests_max as u64 * WINDOW_FACTOR {
-                    return reject(id, Reason::Overloaded, cx);
-                }
-                self.write_count += 1;
-                self.open_writes.insert(sequence);
-                let limits = &self.settings.limits;
-                let (window, table_bytes_max) = (limits.key_window, limits.key_bytes_max);
-                Call::Propose(Action::Write(Write {
-                    node: self.id(),
-                    session: 0,
-                    sequence,
-                    ended_below: 0,
-                    key: key.map(|name| Key { name, window, table_bytes_max }),
-                    required_version,
-                    command,
-                }))
+                let write = self.begin_write(command, required_version, key);
+                return match write {
+                    Ok(write) => self.begin(id, Call::Propose(write), Vec::new(), None, cx),
+                    Err(reason) => reject(id, reason, cx),
+                };
             }
             Operation::Read(read) => {
-                query = Some(read);
-                Call::Barrier
+                return self.begin(id, Call::Barrier, Vec::new(), Some(read), cx);
             }
-            Operation::Add(node, address) => {
-                let known = self.machine().tables().addresses().get(&node);
-                if let Some(known) = known.filter(|known| **known != address)
-                    && self.replica.raft().members().is_some_and(|it| it.is_voter(node))
-                {
-                    let why = format!("node {} is already a member, at {known}", node.0);
-                    return reject(id, Reason::Invalid(why), cx);
-                }
-                let address = Call::Propose(Action::Address(node, address));
-                rest = vec![Call::Barrier, Call::Promote(node), address];
-                Call::AddLearner(node)
-            }
-            Operation::Remove(node) => {
-                rest.extend((node != self.id()).then_some(Call::Barrier));
-                Call::Remove(node)
-            }
-            Operation::Reserve => {
-                // A removed initial member counts too. A node that has joined has a greater ID.
-                let raft = self.replica.raft();
-                let members = raft.members().map_or(Vec::new(), raft_core::Members::ids);
-                let greatest = members.iter().chain(raft.config().voters()).max();
-                Call::Propose(Action::Reserve(greatest.map_or(0, |id| id.0)))
-            }
-            Operation::StepDown => {
-                rest.push(Call::Barrier);
-                Call::StepDown(self.id())
+            Operation::Add(node, address) => self.calls_to_add(node, address),
+            Operation::Remove(node) => Ok(self.calls_to_remove(node)),
+            Operation::Admit(change) => self.calls_to_admit(change),
+            Operation::Transfer(node) => self.calls_to_transfer(node),
+            Operation::RaiseVersion => {
+                let upgrade = Action::Upgrade(self.settings.build.version);
+                Ok(vec![Call::Propose(upgrade), Call::Barrier])
             }
         };
-        let task = Task { caller: Some(id), rest, query, ..self.task(call, cx) };
-        let number = self.insert(task);
+
+        match calls {
+            Ok(mut calls) => {
+                let first = calls.remove(0);
+                calls.reverse();
+                self.begin(id, first, calls, None, cx);
+            }
+            Err(reason) => reject(id, reason, cx),
+        }
+    }
+
+    /// Gives a write its sequence number.
+    fn begin_write(
+        &mut self,
+        command: Bytes,
+        required_version: u32,
+        key: Option<Bytes>,
+    ) -> Result<Action, Reason> {
+        let sequence = self.write_count;
+        let ahead = self.open_writes.first().map_or(0, |oldest| sequence - oldest);
+        if ahead >= self.settings.limits.requests_max as u64 * WINDOW_FACTOR {
+            return Err(Reason::Overloaded);
+        }
+        self.write_count += 1;
+        self.open_writes.insert(sequence);
+
+        let Limits { key_window: window, key_bytes_max: table_bytes_max, .. } =
+            self.settings.limits;
+        Ok(Action::Write(Write {
+            node: self.id(),
+            session: 0,
+            sequence,
+            ended_below: 0,
+            key: key.map(|name| Key { name, window, table_bytes_max }),
+            required_version,
+            command,
+        }))
+    }
+
+    /// Begins the task of a caller.
+    fn begin(
+        &mut self,
+        id: RequestId,
+        call: Call,
+        rest: Vec<Call>,
+        query: Option<Query>,
+        cx: &mut Cx<'_>,
+    ) {
+        let timeout = match call {
+            _ if id != ADMISSION => self.settings.limits.timeout,
+            Call::Promote(_) => PROMOTION_TIMEOUT,
+            _ => INTERNAL_TIMEOUT,
+        };
+        let deadline = cx.now() + timeout;
+        let number =
+            self.insert(Task { caller: Some(id), rest, query, deadline, ..self.task(call, cx) });
         self.attempt(number, cx);
     }
 
@@ -167,7 +189,9 @@ impl Server {
         let (node, version) = (self.id(), self.settings.build.version);
         let open = Open { node, previous, version, address: self.settings.address.clone() };
         self.session = None;
-        self.begin_internal(Call::Propose(Action::Open(open)), cx);
+        let stays_learner = self.settings.limits.stays_learner;
+        let action = if stays_learner { Action::OpenLearner(open) } else { Action::Open(open) };
+        self.begin_internal(Call::Propose(action), cx);
     }
 
     /// Begins a task without a caller, unless the same one is open.
@@ -179,17 +203,12 @@ impl Server {
     }
 
     fn task(&self, call: Call, cx: &Cx<'_>) -> Task {
-        let timeout = match call {
-            Call::StepDown(_) => STEP_DOWN_TIMEOUT,
-            Call::Propose(Action::Reserve(_)) => INTERNAL_TIMEOUT,
-            _ => self.settings.limits.timeout,
-        };
         Task {
             caller: None,
             call,
             rest: Vec::new(),
             query: None,
-            deadline: cx.now() + timeout,
+            deadline: Time::MAX,
             stalled: self.replica.stalled(cx),
             version_due: None,
             attempts: None,
@@ -233,12 +252,16 @@ impl Server {
     }
 
     fn attempt(&mut self, number: u64, cx: &mut Cx<'_>) {
-        let is_member = self.is_member();
+        let is_member = self.replica.is_member();
+        let may_open_as_learner = self.has_controls() && self.replica.readiness().is_ready();
         let keys_wait = self.has_new_entry_version() && cx.now() < self.keys_wait_until;
         let Some(task) = self.tasks.get_mut(&number) else {
             return;
         };
         let mut is_possible = is_member;
+        if matches!(task.call, Call::Propose(Action::OpenLearner(_))) {
+            is_possible &= may_open_as_learner;
+        }
         if let Call::Propose(Action::Write(write)) = &mut task.call {
             if write.session == 0 {
                 write.session = self.session.unwrap_or(0);
@@ -280,11 +303,18 @@ impl Server {
             _ => None,
         };
         let result = match outcome {
-            // One try is enough: there may be no other voter.
-            None if matches!(task.call, Call::StepDown(_)) => Err(Error::Unknown(Reason::Timeout)),
             None | Some(Outcome::Skipped) => return self.pause(number, cx.now() + PAUSE),
+            // Raft reports the end of the term. Another node may have won the election.
+            Some(Outcome::Done) if matches!(task.call, Call::Transfer(to) if self.replica.raft().leader() != Some(to)) =>
+            {
+                return self.pause(number, cx.now() + PAUSE);
+            }
             Some(Outcome::Done) => match task.rest.pop() {
                 Some(next) => {
+                    // Forgetting a node that is no member is no part of the change.
+                    if matches!(task.call, Call::Propose(Action::Forget(_))) {
+                        task.attempts = None;
+                    }
                     task.call = next;
                     return self.attempt(number, cx);
                 }
@@ -342,6 +372,9 @@ impl Server {
     pub(super) fn give_up_all(&mut self, cx: &mut Cx<'_>) {
         for number in self.tasks.keys().copied().collect::<Vec<_>>() {
             self.give_up(number, Reason::Stopped, cx);
+        }
+        for id in self.handovers.drain(..) {
+            cx.emit_early(Event::Ended(id, Err(Error::Unknown(Reason::Stopped))));
         }
     }
 

@@ -1,5 +1,6 @@
 //! Tests of whole clusters in virtual time, with chosen faults.
 
+mod controls;
 mod entry_version;
 mod slow_links;
 

@@ -41,6 +41,8 @@ struct Head {
     #[serde(default = "super::first_entry_version")]
     #[serde(skip_serializing_if = "super::is_first_entry_version")]
     entry_version: u32,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    learners: BTreeSet<NodeId>,
 }
 
 /// The rows that have changed since the last commit. `None` for a state in memory.
@@ -73,8 +75,16 @@ impl Tables {
         }
         let head_key = codec::encode(&Row::Head)?;
         let head = rows.iter().find(|(key, _)| *key == head_key).ok_or("the head row is absent")?;
-        let Head { position, time, version, addresses, sessions, reserved, entry_version } =
-            decode(&head.1)?;
+        let Head {
+            position,
+            time,
+            version,
+            addresses,
+            sessions,
+            reserved,
+            entry_version,
+            learners,
+        } = decode(&head.1)?;
         let sessions = sessions.into_iter().map(|(node, (id, version, ended_below))| {
             (node, Session { id, version, ended_below, outcomes: BTreeMap::new() })
         });
@@ -87,6 +97,7 @@ impl Tables {
             keys: Keys::default(),
             reserved,
             entry_version,
+            learners,
             changes,
         };
         for (key, value) in rows {
@@ -144,6 +155,7 @@ impl Tables {
                     sessions: sessions.collect(),
                     reserved: self.reserved,
                     entry_version: self.entry_version,
+                    learners: self.learners.clone(),
                 })
             }
             Row::Outcome(node, sequence) => {

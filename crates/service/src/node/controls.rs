@@ -1,0 +1,42 @@
+//! The methods of `Node` that control the leadership and the cluster version.
+
+use transport::NodeId;
+
+use crate::server::Operation;
+use crate::{Error, Node, Replicated};
+
+impl<S: Replicated> Node<S> {
+    /// Makes the voter `id` the leader, and returns when this node follows it. Writes pause for
+    /// about one round trip.
+    ///
+    /// # Errors
+    ///
+    /// [`Reason::Invalid`](crate::Reason::Invalid) if `id` is not a running voter, or
+    /// [entry version](crate::docs::upgrades#upgrading-concord) 2 is not in force. The call can be
+    /// repeated after any error.
+    pub async fn transfer_leadership(&self, id: u32) -> Result<(), Error> {
+        self.handle.submit(Operation::Transfer(NodeId(id))).await.map(drop)
+    }
+
+    /// Puts the version of this node's build in force, in a cluster that
+    /// [waits for the request](crate::Config::raise_version_on_request). Afterwards no node can be
+    /// rolled back.
+    ///
+    /// # Errors
+    ///
+    /// [`Reason::Invalid`](crate::Reason::Invalid) names the members that are down or run an older
+    /// build. The call can be repeated after any error.
+    pub async fn raise_version(&self) -> Result<(), Error> {
+        self.handle.submit(Operation::RaiseVersion).await.map(drop)
+    }
+
+    /// Blocking form of [`transfer_leadership`](Self::transfer_leadership).
+    pub fn transfer_leadership_blocking(&self, id: u32) -> Result<(), Error> {
+        self.handle.block_on(self.transfer_leadership(id))
+    }
+
+    /// Blocking form of [`raise_version`](Self::raise_version).
+    pub fn raise_version_blocking(&self) -> Result<(), Error> {
+        self.handle.block_on(self.raise_version())
+    }
+}

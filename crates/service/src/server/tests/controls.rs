@@ -1,0 +1,149 @@
+//! Joins by name, learners, transfers, versions on request, and the figures of a status.
+
+use super::*;
+use crate::server::changes::ADMISSION;
+
+impl Test {
+    fn admit(&mut self, change: &Change) -> Result<NodeId, String> {
+        let request = self.cluster.running(IDS[0]).unwrap().change_request(change).unwrap();
+        self.cluster.take_events(IDS[0]);
+        self.cluster.request(IDS[0], request).unwrap();
+        let _ = self.finish((IDS[0], ADMISSION));
+        self.cluster.events(IDS[0]).iter().find_map(Server::change_outcome).unwrap()
+    }
+
+    fn roles(&self) -> Vec<(u32, bool)> {
+        self.status(IDS[0]).members.iter().map(|member| (member.id, member.is_voter)).collect()
+    }
+}
+
+fn on_request<S: Service>(id: NodeId) -> Settings {
+    let mut settings = settings::<S>(id);
+    settings.limits.raises_version_on_request = true;
+    settings
+}
+
+#[test]
+fn a_joiner_that_is_removed_does_not_return() {
+    let mut test = Test::new();
+    test.cluster.crash(SPARE, 0).unwrap();
+    let learn = Change::Learn(SPARE, "n4:1".into());
+    let promote = Change::Promote(SPARE, "n4:1".into());
+    assert_eq!(test.admit(&Change::Reserve("n4:1".into())), Ok(SPARE));
+    test.admit(&learn).expect("the step does not wait for the promotion");
+    assert!(test.admit(&promote).unwrap_err().contains("has not caught up"));
+
+    test.call(IDS[1], Operation::Remove(SPARE)).unwrap();
+    test.cluster.restart(SPARE).unwrap();
+    assert!(test.admit(&learn).unwrap_err().contains("was removed"));
+    assert!(test.admit(&promote).unwrap_err().contains("is not a member"));
+    assert_eq!(test.roles().len(), 3);
+}
+
+#[test]
+fn a_node_that_is_added_inherits_no_session_of_its_id() {
+    let mut test = Test::new();
+    test.begin(IDS[0], Operation::Remove(IDS[0]));
+    let campaigns = |it: &Cluster<Server>| it.running(IDS[1]).unwrap().status().leader.is_none();
+    test.cluster.run_until(campaigns).unwrap();
+    test.cluster.crash(IDS[0], 0).unwrap();
+
+    // As after an import, the call reaches the next leader before that forgets the session.
+    test.call(IDS[1], Operation::Add(IDS[0], "new:1".into())).unwrap_err();
+    let member = test.status(IDS[1]).members.remove(0);
+    assert_eq!((member.address, member.version), (Some("new:1".into()), None));
+}
+
+#[test]
+fn a_learner_by_choice_serves_and_is_promoted_only_after_a_start_without_the_option() {
+    let mut test = Test::configured(|id| {
+        let mut settings = settings::<Old>(id);
+        settings.limits.stays_learner = id == SPARE;
+        settings
+    });
+
+    // The entry version that the learner needs is not in force yet.
+    let add = Operation::Add(SPARE, "n4:1".into());
+    assert_eq!(test.call(IDS[0], add.clone()), Ok(0));
+    assert_eq!(test.call(SPARE, increment(false)), Ok(1));
+    assert!(test.status(SPARE).is_ready);
+    assert_eq!(test.roles()[3], (4, false));
+
+    test.restart::<Old>(SPARE);
+    assert!(!test.status(SPARE).is_ready);
+    assert_eq!(test.call(IDS[0], add), Ok(0));
+    assert_eq!(test.roles()[3], (4, true));
+}
+
+#[test]
+fn any_node_transfers_the_leadership_to_a_named_voter() {
+    let mut test = Test::new();
+    for (caller, leader) in [(IDS[1], IDS[2]), (IDS[1], IDS[2]), (IDS[2], IDS[0])] {
+        assert_eq!(test.call(caller, Operation::Transfer(leader)), Ok(0));
+        assert_eq!(test.status(caller).leader, Some(leader.0));
+    }
+    let error = test.call(IDS[1], Operation::Transfer(SPARE)).unwrap_err().to_string();
+    assert_eq!(error, "not executed: node 4 cannot lead: it is not a running voter");
+}
+
+#[test]
+fn a_new_build_runs_everywhere_and_is_rolled_back_until_the_version_is_requested() {
+    let mut test = Test::led_by_first(on_request::<Old>);
+    IDS.into_iter().for_each(|node| test.restart_with(on_request::<New>(node)));
+    test.run(5 * SECOND);
+    assert_eq!(test.status(IDS[0]).version, 1);
+
+    test.restart_with(on_request::<Old>(IDS[2]));
+    assert_eq!(test.call(IDS[2], increment(false)), Ok(1));
+    let error = test.call(IDS[1], Operation::RaiseVersion).unwrap_err().to_string();
+    assert!(error.contains("held back by node 3"), "{error}");
+
+    test.restart_with(on_request::<New>(IDS[2]));
+    test.run(SECOND);
+    assert_eq!(test.status(IDS[0]).version, 1, "the rejected request has no later effect");
+    assert_eq!(test.call(IDS[1], Operation::RaiseVersion), Ok(0));
+    assert_eq!((test.status(IDS[1]).version, test.call(IDS[2], increment(true))), (2, Ok(3)));
+}
+
+#[test]
+fn a_handover_ends_only_after_the_peers_have_had_time_to_find_the_next_leader() {
+    let mut test = Test::new();
+    let handover = test.begin(IDS[0], Operation::StepDown);
+    let write = test.begin(IDS[2], increment(false));
+    test.run(Duration::from_millis(50));
+    assert!(test.status(IDS[0]).leader > Some(1) && test.result(handover).is_none());
+
+    assert_eq!(test.finish(handover), Ok(0));
+    assert_eq!(test.result(write), Some(Ok(1)));
+}
+
+#[test]
+fn the_status_shows_a_silent_follower_the_log_and_a_key_table_that_fills_and_empties() {
+    let mut test = Test::led_by_first(|id| {
+        let mut settings = settings::<Old>(id);
+        (settings.limits.key_bytes_max, settings.limits.key_window) = (200, 5 * SECOND);
+        settings
+    });
+    let before = test.status(IDS[0]);
+    test.cluster.crash(IDS[2], 0).unwrap();
+    for key in [b"a", b"b"] {
+        test.call(IDS[0], Operation::write::<Old>(Some(key), &OldCommand {}).unwrap()).unwrap();
+    }
+    test.run(3 * SECOND);
+
+    let status = test.status(IDS[0]);
+    let lags: Vec<_> = status.members.iter().map(|member| member.lag).collect();
+    assert_eq!(lags, [None, Some(0), Some(2)]);
+    assert!(status.members[1].last_contact < Some(SECOND));
+    assert!(status.members[2].last_contact > Some(2 * SECOND));
+    assert_eq!((status.commit, status.log_entries), (before.commit + 2, before.log_entries + 2));
+    assert!(status.log_bytes > before.log_bytes);
+    assert_eq!((status.keys, status.problems[0].kind), (2, "key-table"));
+    assert!(status.to_prometheus().contains("\nconcord_member_behind_entries{node=\"3\"} 2\n"));
+
+    test.run(3 * SECOND);
+    test.call(IDS[0], increment(false)).unwrap();
+    test.run(SECOND);
+    let status = test.status(IDS[0]);
+    assert_eq!((status.keys, status.key_bytes, status.problems), (0, 0, Vec::new()));
+}
