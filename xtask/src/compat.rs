@@ -78,7 +78,9 @@ pub(crate) fn run(args: &Args) -> Answer {
         }
         // A later commit may have the improved test. A test that did not run tells nothing.
         let is_known = |exception: &&Exception| {
-            earlier.commit.starts_with(PROMISED) && !(args.no_run && exception.is_of_a_test())
+            earlier.commit.starts_with(PROMISED)
+                && exception.is_of_the_first_release()
+                && !(args.no_run && exception.is_of_a_test())
         };
         let idle: Vec<_> = idle.iter().filter(is_known).collect();
         for exception in &idle {

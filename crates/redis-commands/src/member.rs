@@ -127,11 +127,17 @@ impl AddressBook {
     /// Learns addresses from an entry that may not be committed yet, since dialling them is
     /// harmless.
     pub fn hear(&mut self, command: &Command) {
-        if matches!(command.calls.first_name(), Some(b"MEET" | b"MEMBER" | b"RULES")) {
+        if Self::is_changed_by(command) {
             for call in command.calls.iter() {
                 self.apply(&call);
             }
         }
+    }
+
+    /// Whether an entry can change it.
+    #[must_use]
+    pub fn is_changed_by(command: &Command) -> bool {
+        matches!(command.calls.first_name(), Some(b"MEET" | b"MEMBER" | b"RULES"))
     }
 
     /// The calls that rebuild it.

@@ -16,10 +16,11 @@ mod statistics;
 mod subscribers;
 
 use raft_core::{Index, Members, Raft, RecoverError};
-use redis_commands::internal::AddressBook;
 #[cfg(feature = "server")]
 use redis_commands::internal::Memory;
-use replica::Routed;
+use redis_commands::internal::V5;
+use replica::{Readiness, Routed};
+use transport::environment::{Change, Peers};
 use transport::{
     Bytes, Context, Ends, Founding, Input, LimitError, Limits, NodeId, Process, Recover, RequestId,
     Rules, Standing, Stored, Time,
@@ -204,13 +205,8 @@ pub type Answer = replica::Answer<Bytes>;
 pub struct Node {
     routed: Routed<Service>,
     blocked: blocked::Blocked,
-    /// Addresses in the recovered log. The leader may be at one of them, and nothing is known to be
-    /// committed until the node hears from it.
-    heard: Vec<Endpoint>,
-    /// The end of the recovered log. Until it is applied, `heard` is newer than the machine.
-    heard_to: Index,
     /// The fingerprint of the addresses that it has reported.
-    told: u64,
+    reported_addresses: u64,
     statistics: Collector,
     subscribers: Subscribers,
     comparisons: Comparisons,
@@ -263,6 +259,24 @@ impl Node {
     #[must_use]
     pub fn open_len(&self) -> usize {
         self.routed.open_len()
+    }
+
+    /// Returns whether the node can serve, apart from its disk and a
+    /// [divergence](Self::is_diverged).
+    #[must_use]
+    pub fn readiness(&self) -> Readiness {
+        self.routed.readiness()
+    }
+
+    /// Returns whether a [handover](Request::handover) is under way.
+    #[must_use]
+    pub const fn is_handing_over(&self) -> bool {
+        self.routed.is_handing_over()
+    }
+
+    #[cfg(feature = "server")]
+    pub(crate) fn progress(&self) -> replica::Progress {
+        self.routed.progress()
     }
 
     /// Sets whether to collect published messages and keyspace events.
@@ -330,21 +344,34 @@ impl Node {
     /// As [`addresses`](Self::addresses), including those with a host name.
     #[must_use]
     pub fn endpoints(&self) -> Vec<Endpoint> {
-        let (mut older, mut newer) =
-            (self.heard.clone(), self.machine().address_book().endpoints());
-        if self.machine().applied() < self.heard_to {
-            std::mem::swap(&mut older, &mut newer);
-        }
-        older.retain(|old| newer.iter().all(|new| new.id() != old.id()));
-        older.append(&mut newer);
-        older
+        let mut book = self.machine().address_book().clone();
+
+        // The first command of a snapshot has its addresses.
+        let snapshot = self.raft().snapshot();
+        let unloaded = snapshot.filter(|it| it.position().index > self.machine().applied());
+        let first = unloaded.and_then(|it| it.commands().batches().first()?.entries().first());
+
+        let unapplied = self.routed.unapplied_addresses().map(|(_, command)| command);
+        first.into_iter().chain(unapplied).for_each(|command| book.hear(command));
+        book.endpoints()
+    }
+
+    /// The calls that record this node's addresses, if the log needs them: it has others, or it has
+    /// none and `is_unlisted` says that the peers' options do not either.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn address_entry(&self, own: &Endpoint, is_unlisted: bool) -> Option<Calls> {
+        let logged = self.endpoints().into_iter().find(|logged| logged.id() == own.id());
+        let is_needed = logged.map_or(is_unlisted, |logged| logged != *own);
+        let is_possible = self.raft().leader().is_some() && self.machine().rules().0 >= V5;
+        (is_needed && is_possible).then(|| own.call())
     }
 
     /// Whether the input is an announcement of an address, by this node or to it.
     fn announces(&self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
         match input {
             Input::Request(Request { id: ANNOUNCEMENT, calls, .. }) => {
-                for peer in self.peers() {
+                for peer in self.other_members() {
                     let note = Forward::note(Ask { calls: calls.clone(), is_read: false });
                     cx.send(peer, Message::Forward(note));
                 }
@@ -356,8 +383,8 @@ impl Node {
                     return false;
                 };
                 // A node may announce only its own address: the link has authenticated it.
-                if let Some(told) = Endpoint::named(&ask.calls).filter(|it| it.id() == *from) {
-                    cx.emit_early(told.member().map_or(Event::NamedAddress(told), Event::Address));
+                if let Some(own) = Endpoint::named(&ask.calls).filter(|it| it.id() == *from) {
+                    cx.emit_early(own.member().map_or(Event::NamedAddress(own), Event::Address));
                 }
                 true
             }
@@ -369,14 +396,14 @@ impl Node {
     fn counts_subscribers(&mut self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
         match input {
             Input::Request(request) if Subscribers::owns(&request.calls) => {
-                self.subscribers.on_request(request, &self.peers(), cx);
+                self.subscribers.on_request(request, &self.other_members(), cx);
                 return true;
             }
             Input::Message { from, message } => {
                 if let Message::Forward(forward) = message
                     && let Some(ask) = forward.noted().filter(|ask| Subscribers::owns(&ask.calls))
                 {
-                    if self.peers().contains(from) {
+                    if self.other_members().contains(from) {
                         self.subscribers.on_note(*from, &ask.calls, cx);
                     }
                     return true;
@@ -384,7 +411,7 @@ impl Node {
                 self.subscribers.on_other_message(*from);
             }
             Input::Wake if self.subscribers.deadline().is_some_and(|due| due <= cx.now()) => {
-                self.subscribers.on_tick(&self.peers(), cx);
+                self.subscribers.on_tick(&self.other_members(), cx);
             }
             _ => {}
         }
@@ -392,15 +419,15 @@ impl Node {
     }
 
     /// The other members, with or without a vote.
-    fn peers(&self) -> Vec<NodeId> {
+    fn other_members(&self) -> Vec<NodeId> {
         let mut ids = self.raft().members().map_or(Vec::new(), Members::ids);
         ids.retain(|&id| id != self.raft().config().id());
         ids
     }
 
-    fn tell_members(&mut self, cx: &mut Context<'_, Self>) {
+    fn report_members(&mut self, cx: &mut Context<'_, Self>) {
         let joined = self.addresses();
-        self.told = self.machine().address_book().fingerprint;
+        self.reported_addresses = self.machine().address_book().fingerprint;
         let mut named = self.endpoints();
         named.retain(|endpoint| endpoint.member().is_none());
         if !named.is_empty() {
@@ -422,6 +449,12 @@ impl Process for Node {
         if Self::relays(&input, cx) {
             return;
         }
+        if let Input::Request(Request { id, ref calls, .. }) = input
+            && calls.first_name() == Some(admin::HANDOVER.as_bytes())
+        {
+            self.routed.hand_over();
+            return cx.emit_early(Event::Done { id, replies: Bytes::default() });
+        }
         if self.hears_table(&input, cx)
             || self.counts_subscribers(&input, cx)
             || self.announces(&input, cx)
@@ -438,8 +471,8 @@ impl Process for Node {
         self.step_with_blocked(input, cx);
         self.advance_comparisons(cx);
         self.statistics.collect(&self.routed.machine().machine, self.routed.raft().applied(), cx);
-        if is_start || self.machine().address_book().fingerprint != self.told {
-            self.tell_members(cx);
+        if is_start || self.machine().address_book().fingerprint != self.reported_addresses {
+            self.report_members(cx);
         }
     }
 
@@ -470,6 +503,25 @@ impl Process for Node {
         self.routed.founding()
     }
 
+    fn peers(&self) -> Option<Peers> {
+        let mut peers = self.routed.members();
+        for endpoint in self.endpoints().iter().filter(|endpoint| endpoint.ports().1 != 0) {
+            if let Some(peer) = peers.members.iter_mut().find(|peer| peer.id == endpoint.id()) {
+                peer.address = Some(endpoint.peer().to_owned());
+                peer.name = Some(endpoint.to_string());
+            }
+        }
+        Some(peers)
+    }
+
+    fn change_request(&self, change: &Change) -> Option<Request> {
+        Some(admin::admission(change, self.machine().rules().0))
+    }
+
+    fn change_outcome(event: &Event) -> Option<Result<NodeId, String>> {
+        admin::admission_outcome(event)
+    }
+
     fn deadline(&self) -> Option<Time> {
         let deadlines = [
             self.routed.deadline(),
@@ -498,27 +550,14 @@ impl Recover for Node {
     ) -> Result<Self, RecoverError> {
         let comparisons = Comparisons::new(config.2.comparison_interval);
         let config = config.0.clone().machine(Service::new(config.1, config.2, config.id().0));
-        let routed = Routed::recover_from(&config.wait_for_initial_members(), records)?;
+        let routed =
+            Routed::recover_from(&config.wait_for_initial_members().track_health(), records)?;
         let raft = routed.raft();
-        let mut heard = AddressBook::default();
-        let snapshot = raft.snapshot().into_iter();
-        let first = snapshot.filter_map(|snapshot| snapshot.commands().batches().first());
-        let first = first.filter_map(|batch| batch.entries().first());
-        first.for_each(|command| heard.hear(command));
-        // The log may still hold entries that the snapshot contains.
-        let position = raft.snapshot().map(raft_core::Snapshot::position);
-        let after = position.map_or(Index(0), |position| position.index);
-        for batch in raft.log().range(after.next(), raft.log().last().index) {
-            batch.entries().iter().for_each(|entry| heard.hear(entry));
-        }
-        let (heard, heard_to) = (heard.endpoints(), raft.log().last().index);
         let statistics = Collector::new(raft.log().last().index);
         routed.machine().progress.borrow_mut().recovered_to = raft.log().last().index;
         Ok(Self {
-            heard,
-            heard_to,
             routed,
-            told: 0,
+            reported_addresses: 0,
             statistics,
             subscribers: Subscribers::default(),
             blocked: blocked::Blocked::default(),

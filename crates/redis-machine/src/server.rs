@@ -40,13 +40,13 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use runtime::bootstrap::Cluster;
 use runtime::{Alarm, Error, Runtime, Tls};
 use transport::RequestId;
 
-use crate::{Calls, Endpoint, Event, Member, Node, NodeConfig, Request};
+use crate::{Endpoint, Event, Member, Node, NodeConfig, Request};
 pub use addresses::Naming;
 use counters::Counts;
 use errands::{Admission, Errands};
@@ -87,12 +87,7 @@ pub struct Server {
     event_loop: Option<JoinHandle<()>>,
 }
 
-/// How long a node that stops waits for the next leader, after any slow step has ended.
-const HANDOVER_MAX: Duration = Duration::from_secs(2);
-/// How long it waits for a busy quorum, before it checks that it still leads.
-const READ_WAIT_MAX: Duration = Duration::from_secs(1);
-/// How long the other nodes may take to learn of the next leader.
-const NEWS_MAX: Duration = Duration::from_millis(100);
+/// How often a server that stops looks at its handover.
 const PAUSE: Duration = Duration::from_millis(5);
 
 impl Server {
@@ -258,58 +253,20 @@ impl Server {
     ///
     /// Returns the node's error if it had already exited.
     pub fn stop(mut self) -> Result<(), Error> {
-        let handover_end = self.hand_over();
-        self.close_clients();
-        if let Some(end) = handover_end {
-            self.answer_peers(end);
-        }
-        self.runtime.stop()
+        self.hand_over();
+        self.end()
     }
 
-    /// Transfers leadership, and returns the deadline of the handover. `None`: this node does not
-    /// lead. Clients continue meanwhile, and their requests go to the next leader.
-    fn hand_over(&self) -> Option<Instant> {
-        let begin = Instant::now();
-        let leads = || {
-            let leads = |node: &Node| {
-                let raft = node.raft();
-                let voters = raft.members().map_or(0, |members| members.voters().size());
-                voters > 1 && raft.leader() == Some(raft.config().id())
-            };
-            self.runtime.inspect(leads) == Some(true)
-        };
-        if !leads() {
-            return None;
+    /// Hands the leadership over, if this node has it. Clients continue meanwhile, and their
+    /// requests go to the next leader.
+    fn hand_over(&self) {
+        if !self.has_peers() {
+            return;
         }
-
-        // The followers apply a slow command after the leader, and none can take over meanwhile.
-        // A read succeeds once a quorum responds again. A leader without one soon steps down.
-        let steps_max = self.runtime.step_limit().saturating_mul(2);
-        while begin.elapsed() < steps_max && leads() && self.has_peers() {
-            let read = (Calls::new([&["DBSIZE"][..]]), true);
-            if self.mailbox.errands.run(&self.runtime, read, READ_WAIT_MAX).is_some() {
-                break;
-            }
-            thread::sleep(PAUSE);
-        }
-
-        let end = Instant::now() + HANDOVER_MAX;
-        let request = Request { id: RequestId(u64::MAX), calls: Calls::failover(), is_read: false };
-        let is_asked = self.runtime.request(request).is_ok();
-        while is_asked && Instant::now() < end && leads() && self.has_peers() {
-            thread::sleep(PAUSE);
-        }
-        Some(end)
-    }
-
-    /// Peers wait for answers to what they have sent here, and go on sending until they hear of the next leader.
-    fn answer_peers(&self, end: Instant) {
-        let is_open = |node: &Node| node.open_len() > 0 || node.raft().leader().is_none();
-        let mut quiet = Instant::now();
-        while quiet.elapsed() < NEWS_MAX && Instant::now() < end && self.has_peers() {
-            if self.runtime.inspect(is_open) == Some(true) {
-                quiet = Instant::now();
-            }
+        let Request { calls, is_read, .. } = Request::handover(RequestId(0));
+        let timeout = self.runtime.step_limit().saturating_mul(2);
+        self.mailbox.errands.run(&self.runtime, (calls, is_read), timeout);
+        while self.runtime.inspect(Node::is_handing_over) == Some(true) && self.has_peers() {
             thread::sleep(PAUSE);
         }
     }

@@ -16,11 +16,16 @@ impl Exception {
     pub(super) fn is_of_a_test(&self) -> bool {
         self.place.contains("::")
     }
+
+    /// Whether [`super::PROMISED`] has the test or program.
+    pub(super) fn is_of_the_first_release(&self) -> bool {
+        !LATER_CHANGES.iter().any(|change| change.places.contains(&self.place))
+    }
 }
 
-/// The exceptions of a package, for the tests of [`super::PROMISED`].
+/// The exceptions of a package, for the tests of any release.
 pub(super) fn exceptions(package: &str) -> Vec<Exception> {
-    let changes = CHANGES.iter().filter(|change| change.package == package);
+    let changes = CHANGES.iter().chain(LATER_CHANGES).filter(|change| change.package == package);
     changes
         .flat_map(|change| {
             let reason = change.reason;
@@ -43,6 +48,13 @@ const INLINE_COUNTERS: &str =
     "a clock stores its first eight counters inline, so it is larger and allocates less often";
 
 const REWORDED: &str = "the test matches the text of a message or page that was reworded";
+
+/// The changes that break only tests of later releases.
+const LATER_CHANGES: &[Change] = &[Change {
+    package: "redis-machine",
+    reason: "a leader that no follower responds to does not append a removal",
+    places: &["members::a_restarted_node_forgets_members_that_never_came_into_force"],
+}];
 
 const CHANGES: &[Change] = &[
     Change {

@@ -10,24 +10,51 @@ use crate::program;
 pub(super) const PATIENCE: Duration = Duration::from_secs(30);
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 
+/// The start of the part of an error that names unreachable members.
+const OUT_OF_REACH: &str = "Out of reach: ";
+
 /// Sends a command, and retries while it is blocked or its outcome is unknown. Gives up at the
 /// second error that names unreachable members, because an election would have finished by then.
 pub(crate) fn order(client: &mut Client, words: &[&str]) -> io::Result<String> {
+    retry(|| client.ask_text(words))
+}
+
+fn retry(mut attempt: impl FnMut() -> io::Result<String>) -> io::Result<String> {
     let begin = Instant::now();
-    let mut refusals = 0;
+    let mut without_quorum = 0;
+    let mut is_unknown = false;
     loop {
-        match client.ask_text(words) {
-            Err(error) if error.to_string().contains("Out of reach: ") && refusals == 1 => {
-                let hint = program::fill("If they are lost for good: {program} ctl rescue");
-                return Err(io::Error::other(format!("{error}. {hint}")));
-            }
-            Err(error) if is_open(&error) && begin.elapsed() < PATIENCE => {
-                refusals += u32::from(error.to_string().contains("Out of reach: "));
-                std::thread::sleep(PAUSE);
-            }
-            outcome => return outcome,
+        let error = match attempt() {
+            Ok(reply) => return Ok(reply),
+            Err(error) => error,
+        };
+        let text = error.to_string();
+        without_quorum += u32::from(text.contains(OUT_OF_REACH));
+        if is_open(&error) && without_quorum < 2 && begin.elapsed() < PATIENCE {
+            is_unknown |= text.starts_with("UNKNOWN");
+            std::thread::sleep(PAUSE);
+            continue;
         }
+
+        let error = if is_unknown { still_unknown(error.kind(), &text) } else { error };
+        if without_quorum < 2 {
+            return Err(error);
+        }
+        let hint = program::fill("If they are lost for good: {program} ctl rescue");
+        return Err(io::Error::other(format!("{error}. {hint}")));
     }
+}
+
+/// The error after an attempt whose outcome is unknown. That a later one was not executed says
+/// nothing about it.
+fn still_unknown(kind: io::ErrorKind, last: &str) -> io::Error {
+    let mut text = "UNKNOWN The command may have been executed, or may be yet".to_owned();
+    if let Some(start) = last.find(OUT_OF_REACH) {
+        text = format!("{text}. {}", &last[start..]);
+    } else if !last.contains("not executed") && !last.starts_with("UNKNOWN") {
+        text = format!("{text}. A later attempt has failed: {last}");
+    }
+    io::Error::new(kind, text)
 }
 
 /// Whether the command should be retried.
@@ -35,4 +62,27 @@ pub(crate) fn is_open(error: &io::Error) -> bool {
     let text = error.to_string();
     let codes = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];
     codes.iter().any(|code| text.starts_with(code))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn outcome(errors: &[&str]) -> String {
+        let mut errors = errors.iter().map(|text| Err(io::Error::other(text.to_string())));
+        retry(|| errors.next().unwrap_or(Ok("OK".into()))).unwrap_or_else(|it| it.to_string())
+    }
+
+    #[test]
+    fn an_unknown_outcome_stays_unknown_through_retries() {
+        let down = "CLUSTERDOWN No leader, and it was not executed. Out of reach: 3";
+        assert!(outcome(&[down, down]).starts_with(down));
+        assert_eq!(outcome(&["UNKNOWN lost", down]), "OK");
+
+        for later in [&[down, down][..], &["ERR node 2 is the last voter"]] {
+            let text = outcome(&[&["UNKNOWN lost"], later].concat());
+            assert!(text.starts_with("UNKNOWN") && !text.contains("not executed"), "{text}");
+            assert!(text.contains("Out of reach: 3") || text.ends_with("last voter"), "{text}");
+        }
+    }
 }

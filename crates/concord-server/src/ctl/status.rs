@@ -5,7 +5,7 @@
 //! | unreachable, or disk full | the node's own `INFO` |
 //! | lagging | after [`LAG_MAX`], it still lacks entries that the leader had applied |
 //! | clock skew | its clock and the majority's, each measured against this machine's |
-//! | unfinished join | the leader lists it as a learner, and it is unreachable |
+//! | unfinished join or replacement | it does not vote, or the leader lists it as a learner. A successor is one from the removal of the node that it replaces |
 //! | diverged, or different | the verdict on its digest, as any node knows it |
 //! | removed | the queried node is not in its own list of members |
 
@@ -66,13 +66,13 @@ pub(super) fn run(
 ) -> io::Result<Ending> {
     let mut entries = members(client)?;
     entries.sort_by_key(|entry| entry.node);
-    let asked = number(&info(client)?, "raft_node_id");
-    let is_removed = !entries.iter().any(|entry| Some(entry.node.into()) == asked);
+    let queried = number(&info(client)?, "raft_node_id");
+    let is_removed = !entries.iter().any(|entry| Some(entry.node.into()) == queried);
     let nodes: Vec<u32> = entries.iter().map(|entry| entry.node).collect();
     let requested = compares.then(|| digests::compare(client, &nodes)).transpose()?;
     let look = |entry: Entry| {
         let look = Look::at(&entry, reach);
-        Row { entry, look, behind: 0, report: None, problems: Vec::new() }
+        Row::new(entry, look)
     };
     let mut rows: Vec<Row> = entries.into_iter().map(look).collect();
     let has_leader = find_problems(&mut rows, reach);
@@ -111,7 +111,7 @@ pub(super) fn run(
         say!("{held_back}");
     }
     if is_removed {
-        let node = asked.unwrap_or_default();
+        let node = queried.unwrap_or_default();
         say!("the queried server, node {node}, was removed: query another one");
     }
     if let Some((_, work)) = partial {
@@ -124,7 +124,7 @@ pub(super) fn run(
 }
 
 /// Finds the problems of all nodes. Returns whether a node leads.
-fn find_problems(rows: &mut [Row], reach: &Reach<'_>) -> bool {
+fn find_problems(rows: &mut Vec<Row>, reach: &Reach<'_>) -> bool {
     let leader = rows.iter().filter_map(|row| row.look.as_ref().ok());
     let leader = leader.filter(|look| is(&look.info, "raft_role", "leader"));
     let leader = leader.max_by_key(|look| number(&look.info, "raft_current_term"));
@@ -132,8 +132,17 @@ fn find_problems(rows: &mut [Row], reach: &Reach<'_>) -> bool {
     let applied = leader.and_then(|look| number(&look.info, "raft_applied_index"));
     let reference = reference_clock(rows, leader.and_then(|look| look.clock));
     let learners = leader.and_then(|look| look.info.get("raft_learners"));
-    let learners: Vec<String> =
-        learners.map_or(Vec::new(), |all| all.split(',').map(str::to_owned).collect());
+    let learners = learners.iter().flat_map(|all| all.split(','));
+    let learners: Vec<u32> = learners.filter_map(|node| node.parse().ok()).collect();
+
+    // The queried node may not have learned of them yet.
+    for &node in &learners {
+        if rows.iter().all(|row| row.entry.node != node) {
+            let entry = Entry { node, address: "?".into(), peer_port: 0 };
+            rows.push(Row::new(entry, Err(io::Error::other("its address is unknown"))));
+        }
+    }
+
     let begin = Instant::now();
     for row in rows {
         let look = match &mut row.look {
@@ -141,7 +150,7 @@ fn find_problems(rows: &mut [Row], reach: &Reach<'_>) -> bool {
             Err(error) => {
                 row.problems.push(format!("does not answer: {error}"));
                 let node = row.entry.node;
-                if learners.contains(&node.to_string()) {
+                if learners.contains(&node) {
                     row.problems.push(format!(
                         "its join is incomplete: start it again, or remove it: {} ctl remove {node}{}", program::name(), reach.cluster_option()
                     ));
@@ -163,8 +172,9 @@ fn find_problems(rows: &mut [Row], reach: &Reach<'_>) -> bool {
             }
         }
         row.behind = behind(look);
-        // A learner that is catching up is expected to lag.
-        if row.behind > 0 && is(&look.info, "raft_is_voter", "1") {
+        if !is(&look.info, "raft_is_voter", "1") || learners.contains(&row.entry.node) {
+            row.problems.push("it is joining, and does not vote yet".into());
+        } else if row.behind > 0 {
             row.problems.push(format!("behind by {} entries", row.behind));
         }
         if let (Some((clock, whose)), Some(own)) = (reference, look.clock)
@@ -243,6 +253,10 @@ impl Look {
 }
 
 impl Row {
+    const fn new(entry: Entry, look: io::Result<Look>) -> Self {
+        Self { entry, look, behind: 0, report: None, problems: Vec::new() }
+    }
+
     fn line(&self) -> String {
         let Entry { node, address, .. } = &self.entry;
         let problems = self.problems.join("; ");
@@ -306,19 +320,13 @@ mod tests {
             more,
         ];
         let info = info.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        Row {
-            entry,
-            look: Ok(Look { info, clock: Some(clock) }),
-            behind: 0,
-            report: None,
-            problems: Vec::new(),
-        }
+        Row::new(entry, Ok(Look { info, clock: Some(clock) }))
     }
 
     #[test]
     fn whatever_is_wrong_with_a_node_is_named() {
         let access = Access::read(None, None).expect("no files");
-        let mut rows = [
+        let mut rows = vec![
             row(1, "leader", "10", 0.1, ("disk_full", "0")),
             row(2, "follower", "10", 0.3, ("disk_full", "1")),
             row(3, "follower", "4", 0.0, ("disk_full", "0")),
@@ -327,11 +335,12 @@ mod tests {
             row(5, "follower", "2", 0.0, ("raft_is_voter", "0")),
         ];
         assert!(find_problems(&mut rows, &Reach::direct(&access)));
-        let problems = rows.map(|row| row.problems.join("; "));
+        let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
         let clock = "its clock is 6.0 s behind that of the leader";
-        assert_eq!(problems, ["", "its disk is full", "behind by 6 entries", clock, ""]);
+        let joining = "it is joining, and does not vote yet";
+        assert_eq!(problems, ["", "its disk is full", "behind by 6 entries", clock, joining]);
         assert!(!find_problems(
-            &mut [row(1, "candidate", "10", 0.0, ("disk_full", "0"))],
+            &mut vec![row(1, "candidate", "10", 0.0, ("disk_full", "0"))],
             &Reach::direct(&access)
         ));
     }
@@ -340,9 +349,10 @@ mod tests {
     fn a_leader_with_a_wrong_clock_is_named_instead_of_its_followers() {
         let access = Access::read(None, None).expect("no files");
         let row = |node, role, clock| row(node, role, "10", clock, ("disk_full", "0"));
-        let mut rows = [row(1, "leader", 60.0), row(2, "follower", 0.0), row(3, "follower", 0.2)];
+        let mut rows =
+            vec![row(1, "leader", 60.0), row(2, "follower", 0.0), row(3, "follower", 0.2)];
         find_problems(&mut rows, &Reach::direct(&access));
-        let problems = rows.map(|row| row.problems.join("; "));
+        let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
         assert_eq!(problems, ["its clock is 60.0 s ahead of that of the majority", "", ""]);
     }
 
@@ -354,11 +364,12 @@ mod tests {
             ..row(node, "follower", "0", 0.0, ("disk_full", "0"))
         };
         let leader = row(1, "leader", "10", 0.0, ("raft_learners", "12,5"));
-        let mut rows = [leader, absent(2), absent(5)];
+        let mut rows = vec![leader, absent(2), absent(5)];
         assert!(find_problems(&mut rows, &Reach::direct(&access)));
-        let problems = rows.map(|row| row.problems.join("; "));
+        let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
         assert_eq!(problems[1], "does not answer: refused");
         assert!(problems[2].ends_with("remove it: concord ctl remove 5"), "{}", problems[2]);
+        assert!(problems[3].ends_with("ctl remove 12"), "the queried node does not list it");
     }
 
     #[test]

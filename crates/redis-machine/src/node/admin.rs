@@ -1,91 +1,81 @@
 //! Administrative commands: leadership transfer and membership changes. They are forwarded to the
-//! leader like writes.
+//! leader like writes, and `replica` plans them.
 //!
-//! | command | effect | rejected while |
+//! | command | effect | rejected if |
 //! |---|---|---|
-//! | `FAILOVER` or `FAILOVER node` | transfers leadership | no other voter is up to date, or the node has diverged |
+//! | `FAILOVER` or `FAILOVER node` | transfers leadership | no other voter is up to date, or the node is down or has diverged |
 //! | `MEET client peer` | assigns a node ID, and records the addresses in the log | |
-//! | `LEARN node` | adds a learner | another change is in progress |
-//! | `VOTE node` | promotes it to voter | it has not caught up, or another change is in progress |
-//! | `FORGET node` | removes a member | another change is in progress |
+//! | `LEARN node` | adds a learner | the node was removed |
+//! | `LEARN node old` | the same, and removes `old` in the same change | also as `FORGET` |
+//! | `VOTE node` | promotes a learner to voter | it has not caught up |
+//! | `FORGET node` | removes a member | the remaining voters have no running majority |
 //!
-//! A command that has already taken effect succeeds, so it can be retried. A retried `MEET` assigns
-//! another ID, and the first stays unused.
+//! A membership change is also rejected while another is in progress. A command that has already
+//! taken effect succeeds, so it can be retried. A retried `MEET` assigns another ID, and the first
+//! stays unused.
 
-use std::collections::BTreeSet;
-
-use raft_core::{Members, Raft, Refusal};
-use replica::Plan;
-use transport::{Bytes, NodeId};
+use raft_core::{Raft, Refusal};
+use redis_commands::internal::V5;
+use replica::{ClusterChange, Rejection};
+use transport::environment::Change;
+use transport::{Bytes, Ends, NodeId, RequestId};
 
 use super::comparison::COMPARE;
-use super::service::Service;
-use crate::{Calls, CallsBuilder, Command};
+use crate::{Calls, CallsBuilder, Command, Endpoint, Event, Request};
 
-/// Parses an administrative command into its name and its node.
-fn order(calls: &Calls) -> Option<(&[u8], Option<NodeId>)> {
-    if !matches!(calls.first_name()?, b"FAILOVER" | b"LEARN" | b"VOTE" | b"FORGET") {
+/// The ID of the one request with which the environment admits nodes.
+const ADMISSION: RequestId = RequestId(u64::MAX - 17);
+
+/// The internal command that begins a handover.
+pub(super) const HANDOVER: &str = "HANDOVER";
+
+/// The addresses of a node that the log cannot record.
+const NOWHERE: &str = "0.0.0.0:0";
+
+impl Request {
+    /// Creates a request that begins to hand the leadership over, before a stop. It ends at once,
+    /// and [`Node::is_handing_over`](crate::Node::is_handing_over) tells when the handover is over.
+    #[must_use]
+    pub fn handover(id: RequestId) -> Self {
+        Self { id, calls: Calls::new([&[HANDOVER][..]]), is_read: false }
+    }
+}
+
+/// Parses an administrative command. `None`: it is another request.
+pub(super) fn change(calls: &Calls) -> Option<ClusterChange> {
+    let name = calls.first_name()?;
+    if !matches!(name, b"FAILOVER" | b"LEARN" | b"VOTE" | b"FORGET") {
         return None;
     }
+
     let call = calls.iter().next()?;
-    let node = call.get(1).and_then(|node| std::str::from_utf8(node).ok()?.parse().ok());
-    (call[0] == b"FAILOVER" || node.is_some()).then_some((call[0], node.map(NodeId)))
+    let node = |at: usize| str::from_utf8(call.get(at)?).ok()?.parse().ok().map(NodeId);
+    Some(match name {
+        b"FAILOVER" => ClusterChange::Transfer(node(1)),
+        b"LEARN" => ClusterChange::Join { node: node(1)?, replaces: node(2) },
+        b"VOTE" => ClusterChange::Promote(node(1)?),
+        _ => ClusterChange::Remove(node(1)?),
+    })
 }
 
 /// Whether a request is about the cluster and not about its keys.
 pub(super) fn is_order(calls: &Calls) -> bool {
     let name = calls.first_name().unwrap_or_default();
-    order(calls).is_some() || name == b"MEET" || name == COMPARE.as_bytes()
+    change(calls).is_some() || name == b"MEET" || name == COMPARE.as_bytes()
 }
 
-/// The voter that has not diverged and has the longest log, or has responded last.
-pub(super) fn successor(raft: &Raft<Command>, diverged: &[NodeId]) -> Option<NodeId> {
-    let peers = raft.status().peers.into_iter();
-    let fit = peers.filter(|peer| peer.is_voter && !diverged.contains(&peer.id));
-    fit.max_by_key(|peer| (peer.matched, peer.heard)).map(|peer| peer.id)
-}
-
-/// The leader's plan for an administrative command. `None`: it is another request.
-pub(super) fn plan(
-    calls: &Calls,
-    raft: &Raft<Command>,
-    diverged: &[NodeId],
-) -> Option<Plan<Service>> {
-    let ok = || Bytes::from("+OK\r\n");
-    let (name, node) = order(calls)?;
-    let (Some(node), present) = (node, raft.members()?) else {
-        let successor = if diverged.is_empty() { None } else { successor(raft, diverged) };
-        return Some(Plan::Transfer(successor, ok()));
-    };
-    let mut voters: BTreeSet<NodeId> = present.voters().members().copied().collect();
-    let mut learners: BTreeSet<NodeId> = present.learners().iter().copied().collect();
-    let is_new = match name {
-        b"FAILOVER" if diverged.contains(&node) => {
-            let error = format!("-ERR node {} has diverged, and must not lead\r\n", node.0);
-            return Some(Plan::Answer(error.as_str().into()));
-        }
-        b"FAILOVER" if node == raft.config().id() => return Some(Plan::Answer(ok())),
-        b"FAILOVER" => return Some(Plan::Transfer(Some(node), ok())),
-        b"LEARN" => !voters.contains(&node) && learners.insert(node),
-        b"VOTE" => {
-            learners.remove(&node);
-            voters.insert(node)
-        }
-        _ => voters.remove(&node) | learners.remove(&node),
-    };
-    let members = Members::majority(voters).and_then(|members| members.with_learners(learners));
-    // Raft answers when a change is over, also if it is under way already.
-    let is_settled = raft.members_at(raft.commit()) == Some(present) && !present.is_joint();
-    Some(match members {
-        _ if !is_new && is_settled => Plan::Answer(ok()),
-        Ok(members) => Plan::Change(Box::new(members), ok()),
-        Err(error) => Plan::Answer(format!("-ERR {error}\r\n").as_str().into()),
-    })
+/// The reply to a command that the leader has planned.
+pub(super) fn reply(result: Result<(), Rejection>) -> Bytes {
+    match result {
+        Ok(()) => "+OK\r\n".into(),
+        Err(why @ Rejection::NotCaughtUp(_)) => format!("-TRYAGAIN {why}\r\n").as_str().into(),
+        Err(why) => format!("-ERR {why}\r\n").as_str().into(),
+    }
 }
 
 /// The reply to a command that Raft has rejected. `None`: the next leader may accept it.
 pub(super) fn refused(calls: &Calls, refusal: Refusal) -> Option<Bytes> {
-    order(calls)?;
+    change(calls)?;
     let code = match refusal {
         Refusal::NotLeader | Refusal::LostLeadership | Refusal::Overloaded => return None,
         Refusal::ChangeUnderWay | Refusal::NotCaughtUp { .. } => "TRYAGAIN",
@@ -98,13 +88,47 @@ pub(super) fn refused(calls: &Calls, refusal: Refusal) -> Option<Bytes> {
 pub(super) fn meet(calls: &Calls, raft: &Raft<Command>) -> Option<Calls> {
     calls.first_name().filter(|name| *name == b"MEET")?;
     let call = calls.iter().next()?;
-    // Initial members count even after their removal: peers associate their IDs with other data
-    // directories.
-    let members = raft.members().map_or(Vec::new(), Members::ids);
-    let known = members.iter().chain(raft.config().voters());
-    let greatest = known.max().map_or(0, |id| id.0).to_string();
+    let greatest = replica::greatest_id(raft).0.to_string();
+
     let mut builder = CallsBuilder::default();
     let call: Vec<&[u8]> = call.into_iter().take(3).chain([greatest.as_bytes()]).collect();
     builder.push(call);
     Some(builder.finish(2))
+}
+
+/// The request for a step of the bootstrap by name, under the cluster version `version`.
+pub(super) fn admission(change: &Change, version: u32) -> Request {
+    let order = |name: &str, nodes: &[&NodeId]| -> Vec<String> {
+        [name.to_owned()].into_iter().chain(nodes.iter().map(|node| node.0.to_string())).collect()
+    };
+    let words = match change {
+        Change::Reserve(address) => {
+            // The log takes names from cluster version 5 on, which a lost member can hold back.
+            // The new node dials the others, and records its name later.
+            let endpoint = Endpoint::parse(NodeId(0), address);
+            let endpoint = endpoint.filter(|it| version >= V5 || it.member().is_some());
+            let addresses = endpoint.as_ref().map_or([NOWHERE; 2], |it| [it.client(), it.peer()]);
+            ["MEET"].into_iter().chain(addresses).map(str::to_owned).collect()
+        }
+        Change::Learn(node, _) => order("LEARN", &[node]),
+        Change::Replace { old, new, .. } => order("LEARN", &[new, old]),
+        Change::Remove(node) => order("FORGET", &[node]),
+        Change::Promote(node, _) => order("VOTE", &[node]),
+    };
+    let call: Vec<&str> = words.iter().map(String::as_str).collect();
+    Request { id: ADMISSION, calls: Calls::new([&call[..]]), is_read: false }
+}
+
+/// The outcome of such a step, if the event ends it.
+pub(super) fn admission_outcome(event: &Event) -> Option<Result<NodeId, String>> {
+    event.ends().filter(|id| *id == ADMISSION)?;
+    let Event::Done { replies, .. } = event else {
+        return Some(Err("no majority has responded".to_owned()));
+    };
+    let reply = String::from_utf8_lossy(replies);
+    Some(match reply.trim_end().split_at_checked(1) {
+        Some(("+", _)) => Ok(NodeId(0)),
+        Some((":", id)) => id.parse().map(NodeId).map_err(|_| format!("`{id}` is no node ID")),
+        _ => Err(reply.trim_start_matches('-').trim_end().to_owned()),
+    })
 }

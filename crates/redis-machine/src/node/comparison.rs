@@ -185,7 +185,9 @@ impl Node {
         let Some(ask) = forward.noted().filter(|ask| Table::is_note(&ask.calls)) else {
             return false;
         };
-        if let Some(table) = Table::decode(&ask.calls).filter(|_| self.peers().contains(from)) {
+        if let Some(table) =
+            Table::decode(&ask.calls).filter(|_| self.other_members().contains(from))
+        {
             // The sender may have missed the comparison that has ended this difference.
             if table.has_difference() {
                 self.comparisons.send_by(cx.now() + REPEAT_PAUSE, 1);
@@ -277,7 +279,7 @@ impl Node {
     fn send_table(&mut self, cx: &mut Context<'_, Self>) {
         // A member that was removed takes its difference with it.
         self.record(&[], cx);
-        let (peers, now) = (self.peers(), cx.now());
+        let (peers, now) = (self.other_members(), cx.now());
         let wants_recheck = self.wants_recheck();
         let Comparisons { table, repeats, send_at, request_at, .. } = &mut self.comparisons;
         let ask = Ask { calls: table.encode(), is_read: true };
@@ -301,7 +303,7 @@ impl Node {
     fn request_comparison(&mut self, now: Time) {
         let is_periodic = self.comparisons.interval.is_some();
         // A node without peers has nobody to differ from, but may have a verdict to clear.
-        let has_use = self.is_diverged() || !self.peers().is_empty();
+        let has_use = self.is_diverged() || !self.other_members().is_empty();
         let is_wanted = is_periodic && self.routed.leads() && has_use || self.wants_recheck();
         self.comparisons.request_at = (is_periodic || is_wanted).then(|| now + RETRY_PAUSE);
         let is_possible = self.machine().rules().0 >= V5 && self.raft().leader().is_some();

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use raft_core::{Index, Raft, Refusal};
 use redis_commands::internal::{
-    LocalNode, Memory, NEWEST, NOT_BEGUN, OUT_OF_MEMORY, Ready, SETTINGS, Settings, V4, V5,
-    needs_memory,
+    AddressBook, LocalNode, Memory, NEWEST, NOT_BEGUN, OUT_OF_MEMORY, Ready, SETTINGS, Settings,
+    V4, V5, needs_memory,
 };
-use replica::{Plan, Rule};
+use replica::{ChangeReply, ClusterChange, Plan, Rule};
 use serde::{Deserialize, Serialize};
 use transport::{Bytes, NodeId, Time};
 
@@ -292,16 +292,12 @@ impl replica::Machine for Service {
     const RULES: u32 = NEWEST;
 
     fn plan(&self, ask: &Ask, now: Time, raft: &Raft<Command>) -> Plan<Self> {
-        let diverged = &self.progress.borrow().diverged;
-        if diverged.contains(&NodeId(self.node)) && !admin::is_order(&ask.calls) {
+        if self.has_diverged(NodeId(self.node)) && !admin::is_order(&ask.calls) {
             // The request goes to the next leader.
             return Plan::Wait;
         }
         if ask.is_read && !self.needs_clock(&ask.calls, ms(now)) {
             return Plan::Read;
-        }
-        if let Some(plan) = admin::plan(&ask.calls, raft, diverged) {
-            return plan;
         }
         if let Some(reply) = self.answer_internal(&ask.calls) {
             return Plan::Answer(reply);
@@ -310,6 +306,18 @@ impl replica::Machine for Service {
             return Plan::Answer(out_of_memory(&ask.calls));
         };
         Plan::Write(Command { time_ms: ms(now), calls: self.entry(&ask.calls, &first, raft) })
+    }
+
+    fn cluster_change(&self, ask: &Ask) -> Option<(ClusterChange, ChangeReply<Self>)> {
+        Some((admin::change(&ask.calls)?, admin::reply))
+    }
+
+    fn records_address(command: &Command) -> bool {
+        AddressBook::is_changed_by(command)
+    }
+
+    fn has_diverged(&self, node: NodeId) -> bool {
+        self.progress.borrow().diverged.contains(&node)
     }
 
     fn apply(&mut self, index: Index, command: &Command) -> Option<Bytes> {

@@ -20,7 +20,6 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
-use redis_commands::internal::V5;
 use transport::NodeId;
 use transport::sorted::SortedMap;
 
@@ -209,15 +208,11 @@ impl Shared {
 
     /// Writes this node's addresses to the log, if they are needed there.
     fn record(&self, own: &Endpoint) {
-        let logged = find(&self.addresses.logged, own.id());
         let is_unlisted = own.member().is_none() || self.addresses.naming.ignores_log;
-        let is_due = logged.map_or(is_unlisted, |logged| logged != own);
-        let takes_names = |node: &Node| node.machine().rules().0 >= V5;
-        if is_due
-            && self.leader.is_some()
-            && self.runtime.inspect_within(INSPECTION_MAX, takes_names) == Ok(true)
-        {
-            self.mailbox.errands.run(&self.runtime, (own.call(), false), Duration::ZERO);
+        let own = own.clone();
+        let entry = move |node: &Node| node.address_entry(&own, is_unlisted);
+        if let Ok(Some(calls)) = self.runtime.inspect_within(INSPECTION_MAX, entry) {
+            self.mailbox.errands.run(&self.runtime, (calls, false), Duration::ZERO);
         }
     }
 

@@ -1,12 +1,12 @@
 //! The HTTP endpoints `/health` and `/metrics`, and the route to those of `probes`. The metric names follow those of etcd.
 
-use std::fmt::Display;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime};
 
+use replica::{MetricsPage as Page, Progress};
 use runtime::{LinkStatus, Runtime, Status, Tls, Unavailable};
 use transport::NodeId;
 
@@ -53,7 +53,7 @@ fn answer(
     respond(stream, &mut |path| match path {
         "/health" => health(runtime),
         "/live" => probes::live(runtime),
-        "/ready" => probes::ready(runtime, mailbox),
+        "/ready" => probes::ready(runtime),
         "/metrics" => match refresh(view, runtime) {
             Some(view) => ("200 OK", metrics(view, &mailbox.counts, tls)),
             None => ("503 Service Unavailable", String::new()),
@@ -111,41 +111,10 @@ fn health(runtime: &Runtime<Node>) -> (&'static str, String) {
     ("503 Service Unavailable", body)
 }
 
-/// Metrics in the text format 0.0.4 of Prometheus.
-#[derive(Default)]
-struct Page(String);
-
-impl Page {
-    fn begin(&mut self, name: &str, kind: &str, help: &str) {
-        self.0.push_str(&format!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
-    }
-
-    fn add(&mut self, name: &str, kind: &str, help: &str, value: f64) {
-        self.begin(name, kind, help);
-        self.0.push_str(&format!("{name} {value}\n"));
-    }
-
-    /// A row for each value of a label. Without rows the metric is absent.
-    fn add_all<L: Display>(
-        &mut self,
-        (name, label): (&str, &str),
-        kind: &str,
-        help: &str,
-        rows: impl IntoIterator<Item = (L, f64)>,
-    ) {
-        let mut rows = rows.into_iter().peekable();
-        if rows.peek().is_some() {
-            self.begin(name, kind, help);
-        }
-        for (value_of_label, value) in rows {
-            self.0.push_str(&format!("{name}{{{label}=\"{value_of_label}\"}} {value}\n"));
-        }
-    }
-}
-
 /// What `/metrics` needs of the node.
 struct View {
     raft: raft_core::Status,
+    progress: Progress,
     own: NodeId,
     open: usize,
     keys: usize,
@@ -161,6 +130,7 @@ fn refresh<'a>(view: &'a mut Option<View>, runtime: &Runtime<Node>) -> Option<&'
     let new = runtime.status_within(timeout).and_then(|status| {
         runtime.inspect_within(timeout, |node| View {
             raft: node.raft().status(),
+            progress: node.progress(),
             own: node.raft().config().id(),
             open: node.open_len(),
             keys: node.machine().keys_len(),
@@ -179,9 +149,12 @@ fn refresh<'a>(view: &'a mut Option<View>, runtime: &Runtime<Node>) -> Option<&'
 }
 
 fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String {
-    let &View { ref raft, own, open, keys, weight, ref totals, ref comparisons, ref status } = view;
+    let &View {
+        ref raft, own, open, keys, weight, ref totals, ref comparisons, ref status, ..
+    } = view;
     let mut page = Page::default();
     node(&mut page, raft, own);
+    page.add_progress(&view.progress);
     let help = "Changes of the leader that this node has seen since its start.";
     let changes = counts.leader_changes() as f64;
     page.add("etcd_server_leader_changes_seen_total", "counter", help, changes);
@@ -211,26 +184,19 @@ fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String {
     commands(&mut page, totals);
     links(&mut page, status);
     log(&mut page, status);
-    page.0
+    page.into_text()
 }
 
 fn node(page: &mut Page, raft: &raft_core::Status, own: NodeId) {
-    let flag = |is_so: bool| f64::from(u8::from(is_so));
     let help = "Whether a leader is known.";
-    page.add("etcd_server_has_leader", "gauge", help, flag(raft.leader.is_some()));
+    page.add_flag("etcd_server_has_leader", help, raft.leader.is_some());
     let help = "Whether this node leads.";
-    page.add("etcd_server_is_leader", "gauge", help, flag(raft.leader == Some(own)));
+    page.add_flag("etcd_server_is_leader", help, raft.leader == Some(own));
     let help = "Entries of the log known to be committed.";
     page.add("etcd_server_proposals_committed_total", "counter", help, raft.commit.0 as f64);
     let help = "Entries of the log that this node has applied.";
     page.add("etcd_server_proposals_applied_total", "counter", help, raft.applied.0 as f64);
     page.add("concord_raft_term", "gauge", "The term of this node.", raft.term.0 as f64);
-    let behind = raft.peers.iter().map(|peer| {
-        let missing = raft.last.index.0.saturating_sub(peer.matched.0);
-        (peer.id.0, missing as f64)
-    });
-    let help = "Entries that a member lacks on its disk, as the leader knows; absent elsewhere.";
-    page.add_all(("concord_member_behind_entries", "node"), "gauge", help, behind);
 }
 
 fn digests(page: &mut Page, comparisons: &[Comparison], own: NodeId) {
@@ -291,12 +257,12 @@ fn log(page: &mut Page, status: &Status) {
     page.add("etcd_disk_wal_write_bytes_total", "counter", help, status.log_bytes as f64);
     let name = "etcd_disk_wal_fsync_duration_seconds";
     page.begin(name, "histogram", "How long it took to write records to the log, and to sync it.");
+    let bucket = format!("{name}_bucket");
     for (at, count) in status.syncs_within.iter().enumerate() {
         let bound = f64::from(1_u32 << at) / 1_000.0;
-        page.0.push_str(&format!("{name}_bucket{{le=\"{bound}\"}} {count}\n"));
+        page.sample(&bucket, Some(("le", &bound)), *count as f64);
     }
-    let (seconds, count) = (status.sync_time.as_secs_f64(), status.syncs);
-    page.0.push_str(&format!(
-        "{name}_bucket{{le=\"+Inf\"}} {count}\n{name}_sum {seconds}\n{name}_count {count}\n"
-    ));
+    page.sample(&bucket, Some(("le", &"+Inf")), status.syncs as f64);
+    page.sample(&format!("{name}_sum"), None, status.sync_time.as_secs_f64());
+    page.sample(&format!("{name}_count"), None, status.syncs as f64);
 }

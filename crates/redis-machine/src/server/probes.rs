@@ -5,16 +5,15 @@ use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use runtime::{Runtime, Unavailable};
 
 use super::http::{PAUSE, STEP_WAIT_MAX, respond};
-use super::mailbox::Mailbox;
-use crate::{Calls, Node};
+use crate::Node;
 
-/// How long a readiness probe waits for the majority.
-const READ_WAIT_MAX: Duration = Duration::from_secs(1);
+/// How long a readiness probe waits for a node that is in a long step.
+const READY_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Responds to HTTP probes until it is dropped, for a node that waits for its peers or reads its
 /// log. `/live` succeeds, and every other path fails. [`Server::observe`](crate::Server::observe)
@@ -68,39 +67,19 @@ pub(super) fn live(runtime: &Runtime<Node>) -> (&'static str, String) {
     verdict("live", state.filter(|state| *state != Unavailable::Busy).map(reason))
 }
 
-/// A node is ready if it votes, its disk has room, a majority has just confirmed its leader, and it
-/// has caught up.
-pub(super) fn ready(runtime: &Runtime<Node>, mailbox: &Mailbox) -> (&'static str, String) {
-    let objection = runtime.inspect_within(READ_WAIT_MAX, |node| {
-        let raft = node.raft();
-        if !raft.members().is_some_and(|members| members.is_voter(raft.config().id())) {
-            return Some("the node is not a voter");
+/// A node is ready by the [rule](replica::Readiness) of every replica, unless it has diverged.
+pub(super) fn ready(runtime: &Runtime<Node>) -> (&'static str, String) {
+    let state =
+        runtime.inspect_within(READY_WAIT_MAX, |node| (node.readiness(), node.is_diverged()));
+    let objection = match state {
+        Ok((_, true)) => Some("the state has diverged from the majority"),
+        Ok((readiness, false)) => {
+            let readiness = readiness.with_disk(runtime.is_disk_full());
+            (!readiness.is_ready()).then_some(readiness.description())
         }
-        raft.leader().is_none().then_some("no leader is known")
-    });
-    let objection = objection.unwrap_or_else(|state| Some(reason(state)));
-    let objection = objection.or(runtime.is_disk_full().then_some("the disk is full"));
-    verdict("ready", objection.or_else(|| round_trip(runtime, mailbox).err()))
-}
-
-/// Reads through the leader, which takes the path of a write without a log entry, and waits until
-/// this node has applied what the leader has. A voter that is behind cannot help to commit.
-fn round_trip(runtime: &Runtime<Node>, mailbox: &Mailbox) -> Result<(), &'static str> {
-    const FAILED: &str = "a read through the leader has failed";
-    let end = Instant::now() + READ_WAIT_MAX;
-    let left = || end.saturating_duration_since(Instant::now());
-    let read = |name: &str| mailbox.errands.run(runtime, (Calls::new([&[name][..]]), true), left());
-    read("DBSIZE").filter(|reply| reply.starts_with(':')).ok_or(FAILED)?;
-    // The oldest cluster versions reject this call.
-    let position = read("POSITION").ok_or(FAILED)?.trim_start_matches(':').parse().unwrap_or(0);
-    let has_applied = move |node: &Node| node.machine().applied().0 >= position;
-    while runtime.inspect_within(left(), has_applied) != Ok(true) {
-        if left().is_zero() {
-            return Err("the node is catching up");
-        }
-        thread::sleep(PAUSE / 5);
-    }
-    Ok(())
+        Err(state) => Some(reason(state)),
+    };
+    verdict("ready", objection)
 }
 
 const fn reason(state: Unavailable) -> &'static str {

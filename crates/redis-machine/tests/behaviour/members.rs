@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
 use transport::cluster::Cluster;
+use transport::environment::Change;
 use transport::{Ends, NodeId, Process as _, RequestId};
 
 const IDS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
@@ -75,6 +76,41 @@ fn a_node_joins_takes_part_and_replaces_another() {
     cluster.crash(two, 0).unwrap();
     cluster.run(Duration::from_secs(2)).unwrap();
     assert_eq!(ask(&mut cluster, four, &["INCR", "n"]), ":121\r\n");
+}
+
+#[test]
+fn a_removal_that_would_stop_the_cluster_is_rejected() {
+    let mut cluster = cluster();
+    cluster.crash(IDS[2], 0).unwrap();
+    let error = ask(&mut cluster, IDS[0], &["FORGET", "2"]);
+    assert!(error.starts_with("-ERR with node 3 down"), "{error}");
+    assert_eq!(voters(&cluster, IDS[0]), [1, 2, 3]);
+    assert_eq!(ask(&mut cluster, IDS[0], &["FORGET", "3"]), "+OK\r\n");
+}
+
+#[test]
+fn the_steps_of_a_replacement_have_their_outcomes() {
+    let mut cluster = cluster();
+    let [one, _, three, four] = IDS;
+    cluster.crash(three, 0).unwrap();
+    let mut admit = |change| {
+        let request = cluster.process(one).unwrap().change_request(&change).unwrap();
+        cluster.take_events(one);
+        cluster.request(one, request).unwrap();
+        cluster.run(Duration::from_secs(1)).unwrap();
+        cluster.events(one).iter().find_map(Node::change_outcome).unwrap()
+    };
+
+    let address = || "10.0.0.4:6379@7379".to_owned();
+    assert_eq!(admit(Change::Reserve(address())), Ok(four));
+    assert_eq!(admit(Change::Promote(four, address())), Err("ERR node 4 is not a member".into()));
+    admit(Change::Replace { old: three, new: four, address: address() }).unwrap();
+    admit(Change::Promote(four, address())).unwrap();
+    assert!(admit(Change::Learn(three, address())).unwrap_err().contains("was removed"));
+
+    assert_eq!(voters(&cluster, one), [1, 2, 4]);
+    let peer = cluster.process(one).unwrap().peers().unwrap().members.remove(2);
+    assert_eq!((peer.address.unwrap().as_str(), peer.name), ("10.0.0.4:7379", Some(address())));
 }
 
 #[test]
@@ -169,7 +205,7 @@ fn a_restarted_node_forgets_members_that_never_came_into_force() {
     ask(&mut cluster, one, &["INCR", "n"]);
     cluster.partition(&[one]);
     // Entries that no other node has, the last one with other members.
-    let calls = std::iter::repeat_n(["INCR", "n"], 20).chain([["FORGET", "3"]]);
+    let calls = std::iter::repeat_n(["INCR", "n"], 20).chain([["LEARN", "4"]]);
     for (id, call) in (1_000..).zip(calls) {
         let request = Request { id: RequestId(id), calls: Calls::new([&call[..]]), is_read: false };
         cluster.request(one, request).unwrap();

@@ -70,9 +70,8 @@ impl Node {
             return;
         }
         self.comparisons.handover = Some((term, now + HANDOVER_MAX));
-        let diverged = &self.routed.machine().progress.borrow().diverged;
         // A named successor makes the request harmless if it reaches the next leader.
-        if let Some(successor) = admin::successor(self.routed.raft(), diverged) {
+        if let Some(successor) = self.routed.successor() {
             self.blocked.submit_own(Calls::new([&["FAILOVER", &successor.0.to_string()][..]]));
         }
     }
