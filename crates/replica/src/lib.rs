@@ -14,6 +14,7 @@ extern crate std;
 
 mod change;
 pub use change::{ChangeReply, ClusterChange, Rejection};
+pub mod comparison;
 
 mod config;
 pub use config::Config;

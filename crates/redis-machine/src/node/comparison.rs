@@ -1,56 +1,46 @@
-//! Detection of diverged replicas: nodes compare the digests of their states at one log entry.
+//! Detection of diverged replicas: the server's side of [`replica::comparison`].
 //!
 //! The entry `COMPARE` exists from cluster version 5 on, and changes no key. The leader proposes it
-//! periodically, and for a [request](Request::comparison).
+//! periodically, and for a [request](Request::comparison). Each node then hashes a copy-on-write
+//! snapshot, one part in a step.
 //!
-//! | state | event | effect |
-//! |---|---|---|
-//! | any | the node applies `COMPARE`, except from its recovered log | *scanning* a copy-on-write snapshot; an earlier scan is dropped |
-//! | scanning | [`STEP_PAUSE`] passes | hashes the next part |
-//! | scanning | nothing is left | *idle*; the digest enters the table |
-//! | scanning | the node loads a snapshot | *idle* |
-//! | any | the table changes | sends it to all members, [`REPEATS`] times |
-//! | any | the table has a difference | sends it until none is left, so that a restarted node learns its verdict again |
-//! | idle | it has a verdict against a state that it has reloaded since | requests a comparison |
+//! A note is one call: `DIGESTS`, the digest version (4 bytes, little-endian), and an argument for
+//! each row.
 //!
-//! `table` has the verdicts, and `fence` what a diverged node no longer does.
+//! | what | at a diverged node, besides the fence around Raft |
+//! |---|---|
+//! | a client's command, blocked or new | rejected; administrative commands pass |
+//! | a forwarded request | waits for the next leader (`service`) |
+//! | messages for subscribers | dropped |
 //!
 //! # Invariants
 //!
-//! - *No false alarm*: only digests of one entry and one digest version are compared.
-//! - *Bounded cost*: a step hashes one part, and periodic scans run a twentieth of the time at most.
-//! - *Earlier releases see nothing*: no table has a row before the first `COMPARE`, and an empty one is not sent.
+//! - *No false alarm*: only digests of one digest version are compared.
+//! - *Bounded cost*: periodic scans run a twentieth of the time at most.
 
-mod fence;
-mod table;
-
-use std::fmt::Write;
 use std::time::Duration;
 
-use raft_core::{Index, Term};
 use redis_commands::internal::{DigestScan, V5};
-use transport::{Context, Input, NodeId, RequestId, Time, Warning};
+pub use replica::comparison::Verdict;
+use replica::comparison::{self, Scanned};
+use transport::{Context, Input, RequestId};
 
 use super::service::Ask;
-use super::{Forward, Message, Node, Request};
-use crate::{Calls, Machine};
-use table::Table;
-pub use table::{Comparison, Verdict};
+use super::{Event, Forward, Message, Node, Refusal, Request, admin};
+use crate::{Calls, CallsBuilder, Digest, Machine};
 
-/// The name of the log entry.
+/// The name of the log entry, and that of a note.
 pub(super) const COMPARE: &str = "COMPARE";
+const DIGESTS: &[u8] = b"DIGESTS";
 
-/// The time from one step of a scan to the next, in which the node serves clients.
-const STEP_PAUSE: Duration = Duration::from_millis(1);
 /// The least idle time after a scan, for each of its steps.
 const REST_PER_STEP: Duration = Duration::from_millis(20);
-/// How often a changed table is sent, and the time between two copies.
-const REPEATS: u8 = 3;
-const REPEAT_PAUSE: Duration = Duration::from_millis(250);
-/// The time after which a comparison that is due, and has not begun, is tried again.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// The first comparison after a restart is early, because a restart of all nodes loses the verdicts.
-const RESTART_PAUSE: Duration = Duration::from_secs(5);
+
+/// The latest digest of a member, and its verdict.
+pub type Comparison = comparison::Comparison<Digest>;
+
+pub(super) type Comparisons = comparison::Comparisons<Digest>;
+pub(super) type Progress = comparison::Progress<Scan>;
 
 impl Request {
     /// Creates a request that makes all nodes compare their states. Its reply is the index of the
@@ -84,75 +74,24 @@ fn calls() -> Calls {
     Calls::new([&[COMPARE][..]])
 }
 
-/// The part of the comparisons that applying and planning need.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Progress {
-    pub(super) scan: Option<DigestScan>,
-    /// The steps that the scan has taken.
+#[derive(Clone, Debug)]
+pub(super) struct Scan {
+    digest: DigestScan,
     steps: u32,
-    /// The end of the recovered log. The comparisons up to there are over.
-    pub(super) recovered_to: Index,
-    /// Whether a scan has ended since the state was last loaded.
-    has_scanned: bool,
-    /// The members that have diverged, which may include this one.
-    pub(super) diverged: Vec<NodeId>,
 }
 
-impl Progress {
-    /// The machine has applied `COMPARE`.
-    pub(super) fn begin(&mut self, machine: &Machine) {
-        if machine.applied() > self.recovered_to {
-            (self.scan, self.steps) = (Some(machine.digest_scan()), 0);
-        }
-    }
-
-    /// The machine is about to load a snapshot.
-    pub(super) fn on_load(&mut self) {
-        (self.scan, self.has_scanned) = (None, false);
+impl Scan {
+    pub(super) fn new(machine: &Machine) -> Self {
+        Self { digest: machine.digest_scan(), steps: 0 }
     }
 }
 
-/// The results and the timers of a node.
-#[derive(Debug, Default)]
-pub(super) struct Comparisons {
-    table: Table,
-    /// `None`: only on request.
-    interval: Option<Duration>,
-    /// The next step of the scan.
-    step_at: Option<Time>,
-    /// The next comparison that this node may request.
-    request_at: Option<Time>,
-    /// When to send the table, and how many more times.
-    send_at: Option<Time>,
-    repeats: u8,
-    /// The earliest of these three times.
-    deadline: Option<Time>,
-    pub(super) is_diverged: bool,
-    /// Whether it has withheld a snapshot since it diverged.
-    has_withheld: bool,
-    /// The term in which this node has led although it had diverged, and the end of its handover.
-    handover: Option<(Term, Time)>,
-}
+impl comparison::Scan for Scan {
+    type Digest = Digest;
 
-impl Comparisons {
-    pub(super) fn new(interval: Option<Duration>) -> Self {
-        Self { interval, ..Self::default() }
-    }
-
-    pub(super) fn start(&mut self, is_restart: bool, now: Time) {
-        let pause_max = if is_restart { RESTART_PAUSE } else { Duration::MAX };
-        self.request_at = self.interval.map(|interval| now + interval.min(pause_max));
-        self.deadline = self.request_at;
-    }
-
-    pub(super) const fn deadline(&self) -> Option<Time> {
-        self.deadline
-    }
-
-    /// Sends the table at least so many more times, the first time by `at`.
-    fn send_by(&mut self, at: Time, repeats: u8) {
-        self.repeats = self.repeats.max(repeats);
-        self.send_at = Some(self.send_at.map_or(at, |planned| planned.min(at)));
+    fn step(&mut self, _: Duration) -> Option<Scanned<Digest>> {
+        self.steps = self.steps.saturating_add(1);
+        Some(Scanned::new(Some(self.digest.step()?), REST_PER_STEP * self.steps))
     }
 }
 
@@ -161,20 +100,20 @@ impl Node {
     /// their IDs. See the [guide](crate::docs::divergence).
     #[must_use]
     pub fn comparisons(&self) -> &[Comparison] {
-        self.comparisons.table.rows()
+        self.comparisons.rows()
     }
 
     /// Returns `true` while this node's verdict is [`Verdict::Diverged`]. It then rejects the
     /// commands of clients and does not lead, but still votes and replicates.
     #[must_use]
     pub const fn is_diverged(&self) -> bool {
-        self.comparisons.is_diverged
+        self.comparisons.is_fenced()
     }
 
     /// Returns `true` while this node computes a digest.
     #[must_use]
     pub fn is_comparing(&self) -> bool {
-        self.routed.machine().progress.borrow().scan.is_some()
+        self.routed.machine().progress.borrow().scanning().is_some()
     }
 
     /// Merges the table of another node, if the input is one.
@@ -182,17 +121,12 @@ impl Node {
         let Input::Message { from, message: Message::Forward(forward) } = input else {
             return false;
         };
-        let Some(ask) = forward.noted().filter(|ask| Table::is_note(&ask.calls)) else {
+        let Some(ask) = forward.noted().filter(|ask| ask.calls.first_name() == Some(DIGESTS))
+        else {
             return false;
         };
-        if let Some(table) =
-            Table::decode(&ask.calls).filter(|_| self.other_members().contains(from))
-        {
-            // The sender may have missed the comparison that has ended this difference.
-            if table.has_difference() {
-                self.comparisons.send_by(cx.now() + REPEAT_PAUSE, 1);
-            }
-            self.record(table.rows(), cx);
+        if let Some(rows) = decode_note(&ask.calls) {
+            self.comparisons.hear(*from, &rows, self.routed.raft(), cx);
             self.run_comparisons(cx);
         }
         true
@@ -201,138 +135,109 @@ impl Node {
     /// Does what is due, after each step.
     #[inline]
     pub(super) fn advance_comparisons(&mut self, cx: &mut Context<'_, Self>) {
-        let Comparisons { step_at, deadline, is_diverged, .. } = self.comparisons;
-        let has_begun = step_at.is_none() && self.is_comparing();
-        if has_begun || is_diverged || deadline.is_some_and(|due| due <= cx.now()) {
+        if self.comparisons.is_due(self.is_comparing(), cx.now()) {
             self.run_comparisons(cx);
         }
     }
 
     #[cold]
     fn run_comparisons(&mut self, cx: &mut Context<'_, Self>) {
-        let now = cx.now();
-        let is_due = |at: Option<Time>| at.is_some_and(|at| at <= now);
-        if is_due(self.comparisons.step_at) {
-            self.step_scan(cx);
+        let (raft, progress) = (self.routed.raft(), &self.routed.machine().progress);
+        let actions = self.comparisons.advance(&mut progress.borrow_mut(), raft, cx);
+        if actions.is_newly_fenced {
+            // Subscribers reconnect to another node, as after any gap in their messages.
+            cx.emit_early(Event::Missed);
         }
-        if is_due(self.comparisons.send_at) {
-            self.send_table(cx);
-        }
-        if is_due(self.comparisons.request_at) {
-            self.request_comparison(now);
-        }
-        self.hand_over_if_diverged(now);
-        self.serve_blocked(cx);
-        if self.is_comparing() {
-            self.comparisons.step_at.get_or_insert(now + STEP_PAUSE);
-        }
-        let Comparisons { step_at, request_at, send_at, .. } = self.comparisons;
-        self.comparisons.deadline = [step_at, request_at, send_at].into_iter().flatten().min();
-    }
-
-    fn step_scan(&mut self, cx: &mut Context<'_, Self>) {
-        self.comparisons.step_at = None;
-        let mut progress = self.routed.machine().progress.borrow_mut();
-        progress.steps = progress.steps.saturating_add(1);
-        let scan = progress.scan.as_mut();
-        let Some((digest, index)) = scan.and_then(|scan| Some((scan.step()?, scan.index()))) else {
-            return;
-        };
-        (progress.scan, progress.has_scanned) = (None, true);
-        let rest = REST_PER_STEP * progress.steps;
-        drop(progress);
-        self.comparisons.request_at = self.comparisons.interval.map(|it| cx.now() + it.max(rest));
-        self.comparisons.send_by(cx.now(), REPEATS);
-        self.record(&[Comparison::new(self.raft().config().id(), index, digest)], cx);
-    }
-
-    /// Adds rows to the table, and acts on the verdicts that change.
-    fn record(&mut self, rows: &[Comparison], cx: &mut Context<'_, Self>) {
-        let (raft, table) = (self.routed.raft(), &mut self.comparisons.table);
-        let (Some(members), own) = (raft.members(), raft.config().id()) else { return };
-        let before = table.clone();
-        table.merge(rows, members, own);
-        if *table == before {
-            return;
-        }
-        let mut has_news = false;
-        for row in table.rows() {
-            let old = before.verdict_of(row.node);
-            if let Some(warning) = warning(row, old, own, table) {
-                cx.warn(warning);
-                has_news = true;
+        if !actions.send_to.is_empty() {
+            let ask = Ask { calls: encode_note(self.comparisons.rows()), is_read: true };
+            for peer in actions.send_to {
+                cx.send_early(peer, Message::Forward(Forward::note(ask.clone())));
             }
         }
-        let diverged = table.rows().iter().filter(|row| row.verdict().0 == Verdict::Diverged);
-        let diverged: Vec<NodeId> = diverged.map(|row| row.node).collect();
-        if diverged.contains(&own) && !self.comparisons.is_diverged {
-            // Subscribers reconnect to another node, as after any gap in their messages.
-            cx.emit_early(super::Event::Missed);
-            self.comparisons.has_withheld = false;
-        }
-        self.comparisons.is_diverged = diverged.contains(&own);
-        self.routed.machine().progress.borrow_mut().diverged = diverged;
-        let pause = if has_news { Duration::ZERO } else { REPEAT_PAUSE };
-        self.comparisons.send_by(cx.now() + pause, REPEATS);
-    }
-
-    fn send_table(&mut self, cx: &mut Context<'_, Self>) {
-        // A member that was removed takes its difference with it.
-        self.record(&[], cx);
-        let (peers, now) = (self.other_members(), cx.now());
-        let wants_recheck = self.wants_recheck();
-        let Comparisons { table, repeats, send_at, request_at, .. } = &mut self.comparisons;
-        let ask = Ask { calls: table.encode(), is_read: true };
-        for peer in peers.into_iter().filter(|_| !table.rows().is_empty()) {
-            cx.send_early(peer, Message::Forward(Forward::note(ask.clone())));
-        }
-        *repeats = repeats.saturating_sub(1);
-        *send_at = (*repeats > 0 || table.has_difference()).then(|| now + REPEAT_PAUSE);
-        if wants_recheck && request_at.is_none_or(|at| at > now + RETRY_PAUSE) {
-            *request_at = Some(now);
-        }
-    }
-
-    /// Whether a restart or a snapshot may have repaired the state that the table objects to.
-    fn wants_recheck(&self) -> bool {
-        let verdict = self.comparisons.table.verdict_of(self.raft().config().id());
-        matches!(verdict, Verdict::Differs | Verdict::Diverged)
-            && !self.routed.machine().progress.borrow().has_scanned
-    }
-
-    fn request_comparison(&mut self, now: Time) {
-        let is_periodic = self.comparisons.interval.is_some();
-        // A node without peers has nobody to differ from, but may have a verdict to clear.
-        let has_use = self.is_diverged() || !self.other_members().is_empty();
-        let is_wanted = is_periodic && self.routed.leads() && has_use || self.wants_recheck();
-        self.comparisons.request_at = (is_periodic || is_wanted).then(|| now + RETRY_PAUSE);
-        let is_possible = self.machine().rules().0 >= V5 && self.raft().leader().is_some();
-        if is_wanted && is_possible && !self.is_comparing() {
+        if actions.compares && self.machine().rules().0 >= V5 {
             self.blocked.submit_own(calls());
+        }
+        // A named successor makes the request harmless if it reaches the next leader.
+        if let Some(successor) = actions.hands_over.then(|| self.routed.successor()).flatten() {
+            self.blocked.submit_own(Calls::new([&["FAILOVER", &successor.0.to_string()][..]]));
+        }
+
+        // A single node applies its own entry at once.
+        self.serve_blocked(cx);
+        self.comparisons.schedule(self.is_comparing(), cx.now());
+    }
+
+    /// Whether a diverged node must not act on this input. A request is then rejected.
+    #[cold]
+    pub(super) fn fences(&self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
+        match input {
+            Input::Request(request) if !passes(&request.calls) => {
+                cx.emit_early(Event::Refused { id: request.id, refusal: Refusal::Diverged });
+                true
+            }
+            Input::Message { message, .. } => {
+                self.comparisons.drops(message, self.raft(), cx.now())
+            }
+            _ => false,
         }
     }
 }
 
-/// The log line for a verdict that has changed from `old`.
-fn warning(row: &Comparison, old: Verdict, own: NodeId, table: &Table) -> Option<Warning> {
-    let (verdict, index) = row.verdict();
-    let (kind, finding) = match (old, verdict) {
-        _ if old == verdict => return None,
-        (_, Verdict::Diverged) => (
-            "replica-diverged",
-            "has diverged from the majority, and no longer serves or leads: restart it, and replace it if it still differs",
-        ),
-        (_, Verdict::Differs) => {
-            ("replicas-differ", "differs from another node, and no majority has decided yet")
-        }
-        (Verdict::Differs | Verdict::Diverged, _) => ("replica-agrees", "agrees with the majority"),
-        _ => return None,
-    };
-    let remark = if row.node == own { " (this node)" } else { "" };
-    let mut text = format!("node {}{remark} {finding}. Digests at entry {}:", row.node.0, index.0);
-    for other in table.rows().iter().filter(|other| other.index == index) {
-        // Writing to a string does not fail.
-        let _ = write!(text, " {}={}", other.node.0, other.digest);
+/// Whether a request neither reads nor changes keys.
+fn passes(calls: &Calls) -> bool {
+    let name = calls.first_name();
+    admin::is_order(calls) || matches!(name, Some(b"UNBLOCK" | b"ABANDON" | b"PART"))
+}
+
+fn encode_note(rows: &[Comparison]) -> Calls {
+    let version = Digest::VERSION.to_le_bytes();
+    let rows: Vec<Vec<u8>> = rows.iter().map(|row| row.encode(|digest| digest.0)).collect();
+    let mut call = vec![DIGESTS, &version];
+    call.extend(rows.iter().map(Vec::as_slice));
+    let mut calls = CallsBuilder::default();
+    calls.push(call);
+    calls.finish(2)
+}
+
+/// `None`: the note is malformed, or has another digest version.
+fn decode_note(calls: &Calls) -> Option<Vec<Comparison>> {
+    let call = calls.iter().next()?;
+    let [DIGESTS, version, ref rows @ ..] = call[..] else { return None };
+    if *version != Digest::VERSION.to_le_bytes() {
+        return None;
     }
-    Some(Warning::new(kind, text))
+    rows.iter().map(|row| Comparison::decode(row, Digest)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::Index;
+
+    use super::*;
+
+    #[test]
+    fn a_note_of_another_digest_version_or_length_is_ignored() {
+        let version = Digest::VERSION.to_le_bytes();
+        let row = [3, 9, u64::MAX, 2, 4, 5].map(u64::to_le_bytes);
+        let call = vec![&b"DIGESTS"[..], &version, row.as_flattened()];
+        let note = |call: Vec<&[u8]>| {
+            let mut calls = CallsBuilder::default();
+            calls.push(call);
+            calls.finish(2)
+        };
+        let rows = decode_note(&note(call.clone())).unwrap();
+        assert_eq!((rows[0].node.0, rows[0].index, rows[0].digest), (3, Index(9), Digest(u64::MAX)));
+        assert_eq!(rows[0].verdict(), (Verdict::Diverged, Index(5)));
+        assert_eq!(encode_note(&rows), note(call.clone()));
+
+        let next_version = (Digest::VERSION + 1).to_le_bytes();
+        let first_version = 1_u32.to_le_bytes();
+        for (at, argument) in
+            [(1, &first_version[..]), (1, &next_version), (2, &[0; 47]), (2, &[0; 56])]
+        {
+            let mut call = call.clone();
+            call[at] = argument;
+            assert_eq!(decode_note(&note(call)), None);
+        }
+    }
 }

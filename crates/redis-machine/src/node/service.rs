@@ -14,7 +14,7 @@ use transport::{Bytes, NodeId, Time};
 
 use super::admin;
 use super::compaction::Compaction;
-use super::comparison::{COMPARE, Progress};
+use super::comparison::{COMPARE, Progress, Scan};
 use super::config::Options;
 use super::eviction::AccessTimes;
 use super::long_replies::LongReplies;
@@ -139,7 +139,7 @@ impl Service {
         self.machine.take_uses(is_lru);
         self.machine.apply(index, command, replies.as_deref_mut());
         if command.calls.first_name() == Some(COMPARE.as_bytes()) && self.machine.rules().0 >= V5 {
-            self.progress.get_mut().begin(&self.machine);
+            self.progress.get_mut().begin(index, || Scan::new(&self.machine));
             // The machine has no such command: for it the entry only advances the time.
             replies.into_iter().for_each(|replies| *replies = index_reply(index).to_vec());
         }
@@ -179,7 +179,7 @@ impl Service {
             }
             name if name != COMPARE.as_bytes() => None,
             _ if self.machine.rules().0 < V5 => Some(format!("-{NOT_BEGUN}\r\n").as_str().into()),
-            _ => self.progress.borrow().scan.as_ref().map(|scan| index_reply(scan.index())),
+            _ => self.progress.borrow().scanning().map(index_reply),
         }
     }
 
@@ -317,7 +317,7 @@ impl replica::Machine for Service {
     }
 
     fn has_diverged(&self, node: NodeId) -> bool {
-        self.progress.borrow().diverged.contains(&node)
+        self.progress.borrow().fenced().contains(&node)
     }
 
     fn apply(&mut self, index: Index, command: &Command) -> Option<Bytes> {

@@ -154,9 +154,7 @@ impl Node {
                     }
                     None => cx.forward(Effect::Emit { event, after }),
                 },
-                Effect::Send { to, message, .. } if self.withholds(&message) => {
-                    self.warn_of_withholding(to, cx);
-                }
+                Effect::Send { to, message, .. } if self.comparisons.withholds(to, &message, cx) => {}
                 other => cx.forward(other),
             }
         }

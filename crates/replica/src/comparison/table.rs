@@ -8,16 +8,11 @@
 //!
 //! Only a later agreement ends the other two verdicts. A row keeps the last entry of each verdict,
 //! and merging takes maxima, so notes may be lost, repeated and reordered.
-//!
-//! A note is one call: `DIGESTS`, the digest version (4 bytes), and an argument for each row with
-//! its six numbers (8 bytes each). Numbers are little-endian.
+
+use alloc::vec::Vec;
 
 use raft_core::{Index, Members};
 use transport::NodeId;
-
-use crate::{Calls, CallsBuilder, Digest};
-
-const NAME: &[u8] = b"DIGESTS";
 
 /// The result of comparing a node's state with those of the others.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -34,7 +29,7 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// Returns the name that `INFO` shows.
+    /// Returns its name in lower case.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -44,37 +39,66 @@ impl Verdict {
             Self::Diverged => "diverged",
         }
     }
+
+    /// Whether it is [`Differs`](Self::Differs) or [`Diverged`](Self::Diverged).
+    #[must_use]
+    pub const fn is_difference(self) -> bool {
+        matches!(self, Self::Differs | Self::Diverged)
+    }
 }
 
 /// The latest digest of a member, and its verdict.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Comparison {
+pub struct Comparison<D> {
     /// The member.
     pub node: NodeId,
     /// The last entry that the digest includes.
     pub index: Index,
     /// The digest of its state.
-    pub digest: Digest,
+    pub digest: D,
     /// The last entries at which it had each verdict, or zero.
     agreed: Index,
     differed: Index,
     diverged: Index,
 }
 
-impl Comparison {
-    pub(super) const fn new(node: NodeId, index: Index, digest: Digest) -> Self {
+impl<D: Copy + Ord> Comparison<D> {
+    pub(super) const fn new(node: NodeId, index: Index, digest: D) -> Self {
         Self { node, index, digest, agreed: Index(0), differed: Index(0), diverged: Index(0) }
     }
 
     /// Returns the verdict, and the entry of the comparison that led to it.
     #[must_use]
     pub fn verdict(&self) -> (Verdict, Index) {
-        match () {
-            () if self.diverged > self.agreed => (Verdict::Diverged, self.diverged),
-            () if self.differed > self.agreed => (Verdict::Differs, self.differed),
-            () if self.agreed > Index(0) => (Verdict::Agrees, self.agreed),
-            () => (Verdict::Unknown, Index(0)),
+        if self.diverged > self.agreed {
+            (Verdict::Diverged, self.diverged)
+        } else if self.differed > self.agreed {
+            (Verdict::Differs, self.differed)
+        } else if self.agreed > Index(0) {
+            (Verdict::Agrees, self.agreed)
+        } else {
+            (Verdict::Unknown, Index(0))
         }
+    }
+
+    /// Encodes the row for a note, as six little-endian numbers of 8 bytes: the node, the index,
+    /// the `number` of the digest, and the last entries at which it agreed, differed and diverged.
+    #[must_use]
+    pub fn encode(&self, number: fn(D) -> u64) -> Vec<u8> {
+        let Self { node, index, digest, agreed, differed, diverged } = *self;
+        let numbers = [node.0.into(), index.0, number(digest), agreed.0, differed.0, diverged.0];
+        numbers.map(u64::to_le_bytes).as_flattened().to_vec()
+    }
+
+    /// Decodes the result of [`encode`](Self::encode). `None`: it is malformed.
+    #[must_use]
+    pub fn decode(bytes: &[u8], digest: fn(u64) -> D) -> Option<Self> {
+        let (numbers, []) = bytes.as_chunks() else { return None };
+        let numbers: [[u8; 8]; 6] = numbers.try_into().ok()?;
+        let [node, index, number, verdicts @ ..] = numbers.map(u64::from_le_bytes);
+        let [agreed, differed, diverged] = verdicts.map(Index);
+        let node = NodeId(node.try_into().ok()?);
+        Some(Self { node, index: Index(index), digest: digest(number), agreed, differed, diverged })
     }
 
     fn merge(&mut self, other: &Self) {
@@ -83,30 +107,19 @@ impl Comparison {
         self.differed = self.differed.max(other.differed);
         self.diverged = self.diverged.max(other.diverged);
     }
-
-    fn encode(&self) -> Vec<u8> {
-        let Self { node, index, digest, agreed, differed, diverged } = *self;
-        let numbers = [node.0.into(), index.0, digest.0, agreed.0, differed.0, diverged.0];
-        numbers.map(u64::to_le_bytes).as_flattened().to_vec()
-    }
-
-    fn decode(bytes: &[u8]) -> Option<Self> {
-        let (numbers, []) = bytes.as_chunks() else { return None };
-        let numbers: [[u8; 8]; 6] = numbers.try_into().ok()?;
-        let [node, index, digest, verdicts @ ..] = numbers.map(u64::from_le_bytes);
-        let [agreed, differed, diverged] = verdicts.map(Index);
-        let node = NodeId(node.try_into().ok()?);
-        Some(Self { node, index: Index(index), digest: Digest(digest), agreed, differed, diverged })
-    }
 }
 
 /// At most one row for each member, in the order of their IDs.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(super) struct Table(Vec<Comparison>);
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Table<D>(Vec<Comparison<D>>);
 
-impl Table {
+impl<D: Copy + Ord> Table<D> {
+    pub(super) const fn new() -> Self {
+        Self(Vec::new())
+    }
+
     /// Adds what these rows know, drops the rows of other nodes that are no members, and renews the verdicts.
-    pub(super) fn merge(&mut self, rows: &[Comparison], members: &Members, own: NodeId) {
+    pub(super) fn merge(&mut self, rows: &[Comparison<D>], members: &Members, own: NodeId) {
         let mut ids = members.ids();
         // A node can still be elected while its removal is not committed.
         ids.push(own);
@@ -124,10 +137,10 @@ impl Table {
     }
 
     /// A row with the verdict that the digests of its entry give.
-    fn judged(&self, mut row: Comparison, members: &Members) -> Comparison {
+    fn judged(&self, mut row: Comparison<D>, members: &Members) -> Comparison<D> {
         let index = row.index;
         let rivals = self.0.iter().filter(|other| other.index == index);
-        let support = |digest: Digest| {
+        let support = |digest: D| {
             let equal = rivals.clone().filter(|other| other.digest == digest);
             equal.filter(|other| members.voters().contains(&other.node)).count()
         };
@@ -145,7 +158,7 @@ impl Table {
         row
     }
 
-    pub(super) fn rows(&self) -> &[Comparison] {
+    pub(super) fn rows(&self) -> &[Comparison<D>] {
         &self.0
     }
 
@@ -154,42 +167,20 @@ impl Table {
     }
 
     pub(super) fn has_difference(&self) -> bool {
-        self.0.iter().any(|row| matches!(row.verdict().0, Verdict::Differs | Verdict::Diverged))
-    }
-
-    pub(super) fn is_note(calls: &Calls) -> bool {
-        calls.first_name() == Some(NAME)
-    }
-
-    pub(super) fn encode(&self) -> Calls {
-        let version = Digest::VERSION.to_le_bytes();
-        let rows: Vec<Vec<u8>> = self.0.iter().map(Comparison::encode).collect();
-        let mut call = vec![NAME, &version];
-        call.extend(rows.iter().map(Vec::as_slice));
-        let mut calls = CallsBuilder::default();
-        calls.push(call);
-        calls.finish(2)
-    }
-
-    /// `None`: the note is malformed, or has another digest version.
-    pub(super) fn decode(calls: &Calls) -> Option<Self> {
-        let call = calls.iter().next()?;
-        let [NAME, version, ref rows @ ..] = call[..] else { return None };
-        if *version != Digest::VERSION.to_le_bytes() {
-            return None;
-        }
-        rows.iter().map(|row| Comparison::decode(row)).collect::<Option<_>>().map(Self)
+        self.0.iter().any(|row| row.verdict().0.is_difference())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use alloc::string::String;
+
     use super::*;
 
     /// Rows from `(node, index, digest)`.
-    fn rows(digests: &[(u32, u64, u64)]) -> Vec<Comparison> {
+    fn rows(digests: &[(u32, u64, u64)]) -> Vec<Comparison<u64>> {
         let row = |&(node, index, digest): &(u32, u64, u64)| {
-            Comparison::new(NodeId(node), Index(index), Digest(digest))
+            Comparison::new(NodeId(node), Index(index), digest)
         };
         digests.iter().map(row).collect()
     }
@@ -202,7 +193,7 @@ mod tests {
 
     /// The verdicts at node 0, which was removed, after the digests have arrived one by one.
     fn verdicts(voters: u32, digests: &[(u32, u64, u64)]) -> String {
-        let mut table = Table::default();
+        let mut table = Table::new();
         rows(digests).iter().for_each(|row| table.merge(&[*row], &members(voters), NodeId(0)));
         table.rows().iter().map(|row| row.verdict().0.name()).collect::<Vec<_>>().join(" ")
     }
@@ -232,24 +223,5 @@ mod tests {
         assert_eq!(after(&[(1, 6, 3), (2, 6, 3)]), "agrees agrees diverged");
         assert_eq!(after(&[(1, 6, 3), (3, 6, 4)]), "differs agrees diverged");
         assert_eq!(after(&[(1, 6, 3), (3, 6, 3), (3, 5, 2)]), "agrees agrees agrees");
-    }
-
-    #[test]
-    fn a_note_of_another_digest_version_or_length_is_ignored() {
-        let mut table = Table::default();
-        table.merge(&rows(&[(1, 5, 1), (2, 5, 1), (3, 5, u64::MAX)]), &members(3), NodeId(0));
-        let note = table.encode();
-        assert_eq!(Table::decode(&note), Some(table));
-        let next_version = (Digest::VERSION + 1).to_le_bytes();
-        let first_version = 1_u32.to_le_bytes();
-        for (at, argument) in
-            [(1, &first_version[..]), (1, &next_version), (2, &[0; 47]), (2, &[0; 56])]
-        {
-            let mut call = note.iter().next().unwrap();
-            call[at] = argument;
-            let mut calls = CallsBuilder::default();
-            calls.push(call);
-            assert_eq!(Table::decode(&calls.finish(2)), None);
-        }
     }
 }

@@ -1,0 +1,431 @@
+//! Detection of diverged replicas: nodes compare the digests of their states at one log entry.
+//!
+//! A process around a [`Routed`](crate::Routed) replica supplies the log entry, the digest and the
+//! encoding of a [note](crate::Forward::note). Its machine holds the [`Progress`], and the process
+//! itself the [`Comparisons`], whose [`Actions`] it carries out. The crate `service` does all this.
+//!
+//! | state | event | effect |
+//! |---|---|---|
+//! | any | the node applies the entry, except from its recovered log | *scanning*; an earlier scan is dropped |
+//! | scanning | a millisecond passes | one [step](Scan::step) |
+//! | scanning | the scan ends | *idle*; the digest enters the table |
+//! | scanning | the node loads a snapshot | *idle* |
+//! | any | the table changes | sends it to all members, three times |
+//! | any | the table has a difference | sends it until none is left, so that a restarted node learns its verdict again |
+//! | idle | it leads, and the interval and the rest after its last scan have passed | requests a comparison |
+//! | idle | it has a verdict against a state that it has reloaded since | requests a comparison |
+//!
+//! A node whose verdict is [`Verdict::Diverged`] is *fenced*, unless it
+//! [only warns](Comparisons::only_warn). It gives up its leadership, wins no election and sends no
+//! snapshot, but still votes and replicates.
+//!
+//! # Invariants
+//!
+//! - *No false alarm*: only digests of one entry are compared. The process must drop the notes of
+//!   builds that define the digest differently.
+//! - *Earlier releases see nothing*: no table has a row before the first entry, and an empty one is
+//!   not sent.
+
+mod fence;
+mod table;
+
+use alloc::format;
+use alloc::vec::Vec;
+use core::fmt::{Display, Write};
+use core::mem;
+use core::time::Duration;
+
+use raft_core::{Index, Members, Raft, Term};
+use transport::{Context, NodeId, Process, Time, Warning};
+
+use table::Table;
+pub use table::{Comparison, Verdict};
+
+/// The time from one step of a scan to the next, in which the node serves clients.
+const STEP_PAUSE: Duration = Duration::from_millis(1);
+/// How often a changed table is sent, and the time between two copies.
+const REPEATS: u8 = 3;
+const REPEAT_PAUSE: Duration = Duration::from_millis(250);
+/// The time after which a comparison that is due, and has not begun, is tried again.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// The first comparison after a restart is early, because a restart of all nodes loses the verdicts.
+const RESTART_PAUSE: Duration = Duration::from_secs(5);
+
+/// The computation of the digest of one state, while the machine applies further entries.
+pub trait Scan {
+    /// A hash of the state.
+    type Digest;
+
+    /// Does a bounded amount of work, and returns the result once there is one. `elapsed` is the
+    /// time since the beginning of the step that applied the entry.
+    fn step(&mut self, elapsed: Duration) -> Option<Scanned<Self::Digest>>;
+}
+
+/// The result of a [`Scan`].
+#[derive(Clone, Copy, Debug)]
+pub struct Scanned<D> {
+    digest: Option<D>,
+    rest: Duration,
+}
+
+impl<D> Scanned<D> {
+    /// Without a `digest`, this node takes no part in the comparison. It requests no periodic one
+    /// for the time `rest`, which should grow with the cost of the scan.
+    pub const fn new(digest: Option<D>, rest: Duration) -> Self {
+        Self { digest, rest }
+    }
+}
+
+/// The part of the comparisons that a machine needs to apply entries and to plan requests.
+#[derive(Clone, Debug)]
+pub struct Progress<S> {
+    /// The end of the recovered log, which the process sets. The comparisons up to there are over.
+    pub recovered_to: Index,
+    running: Option<Running<S>>,
+    /// Whether a scan has ended since the state was last loaded.
+    has_scanned: bool,
+    fenced: Vec<NodeId>,
+}
+
+#[derive(Clone, Debug)]
+struct Running<S> {
+    scan: S,
+    index: Index,
+    since: Option<Time>,
+}
+
+impl<S> Progress<S> {
+    /// Begins a scan of the state after the entry `index`, unless that comparison is over.
+    pub fn begin(&mut self, index: Index, scan: impl FnOnce() -> S) {
+        if index > self.recovered_to {
+            // The old scan may hold a copy of the state.
+            self.running = None;
+            self.running = Some(Running { scan: scan(), index, since: None });
+        }
+    }
+
+    /// Notes that the machine is about to load a snapshot.
+    pub fn on_load(&mut self) {
+        self.running = None;
+        self.has_scanned = false;
+    }
+
+    /// The entry whose state is being scanned.
+    #[must_use]
+    pub fn scanning(&self) -> Option<Index> {
+        self.running.as_ref().map(|running| running.index)
+    }
+
+    /// The members that are fenced, which may include this node. Return them from
+    /// [`Machine::has_diverged`](crate::Machine::has_diverged).
+    #[must_use]
+    pub fn fenced(&self) -> &[NodeId] {
+        &self.fenced
+    }
+}
+
+impl<S> Default for Progress<S> {
+    fn default() -> Self {
+        Self { recovered_to: Index(0), running: None, has_scanned: false, fenced: Vec::new() }
+    }
+}
+
+/// The work that [`Comparisons::advance`] leaves to the process.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[must_use]
+#[non_exhaustive]
+pub struct Actions {
+    /// Send the [rows](Comparisons::rows) to these members.
+    pub send_to: Vec<NodeId>,
+    /// Request the entry of a comparison, if every member can decode it.
+    pub compares: bool,
+    /// Request a transfer of the leadership to the [successor](crate::Replica::successor).
+    pub hands_over: bool,
+    /// This node has just been fenced.
+    pub is_newly_fenced: bool,
+}
+
+/// The results and the timers of a node. `D` is the digest.
+#[derive(Debug)]
+pub struct Comparisons<D> {
+    table: Table<D>,
+    /// `None`: only on request.
+    interval: Option<Duration>,
+    fences: bool,
+    /// The next step of the scan.
+    step_at: Option<Time>,
+    /// The next comparison that this node may request.
+    request_at: Option<Time>,
+    /// When to send the table, and how many more times.
+    send_at: Option<Time>,
+    repeats: u8,
+    /// The earliest of these three times.
+    deadline: Option<Time>,
+    is_fenced: bool,
+    is_newly_fenced: bool,
+    /// Whether it has withheld a snapshot since it was fenced.
+    has_withheld: bool,
+    /// The term in which this node has led although it was fenced, and the end of its handover.
+    handover: Option<(Term, Time)>,
+}
+
+impl<D: Copy + Display + Ord> Comparisons<D> {
+    /// Compares at this interval while the node leads. With `None`, it does so only on request.
+    #[must_use]
+    pub const fn new(interval: Option<Duration>) -> Self {
+        Self {
+            table: Table::new(),
+            interval,
+            fences: true,
+            step_at: None,
+            request_at: None,
+            send_at: None,
+            repeats: 0,
+            deadline: None,
+            is_fenced: false,
+            is_newly_fenced: false,
+            has_withheld: false,
+            handover: None,
+        }
+    }
+
+    /// Fences no node.
+    #[must_use]
+    pub const fn only_warn(mut self) -> Self {
+        self.fences = false;
+        self
+    }
+
+    /// Sets the first timer, at the start of the node.
+    pub fn start(&mut self, is_restart: bool, now: Time) {
+        let pause_max = if is_restart { RESTART_PAUSE } else { Duration::MAX };
+        self.request_at = self.interval.map(|interval| now + interval.min(pause_max));
+        self.deadline = self.request_at;
+    }
+
+    /// Merges the rows in the note of another node. Call [`advance`](Self::advance) next.
+    pub fn hear<C, P: Process>(
+        &mut self,
+        from: NodeId,
+        rows: &[Comparison<D>],
+        raft: &Raft<C>,
+        cx: &mut Context<'_, P>,
+    ) {
+        if !peers(raft).contains(&from) {
+            return;
+        }
+        // The sender may have missed the comparison that has ended this difference.
+        if rows.iter().any(|row| row.verdict().0.is_difference()) {
+            self.send_by(cx.now() + REPEAT_PAUSE, 1);
+        }
+        self.record(rows, raft, cx);
+    }
+
+    /// Does what is due. Carry out the actions, and then call [`schedule`](Self::schedule).
+    pub fn advance<S: Scan<Digest = D>, C, P: Process>(
+        &mut self,
+        progress: &mut Progress<S>,
+        raft: &Raft<C>,
+        cx: &mut Context<'_, P>,
+    ) -> Actions {
+        let now = cx.now();
+        let is_due = |at: Option<Time>| at.is_some_and(|at| at <= now);
+        let mut actions = Actions::default();
+        if let Some(running) = &mut progress.running {
+            running.since.get_or_insert(now);
+        }
+
+        if is_due(self.step_at) {
+            self.step_scan(progress, raft, cx);
+        }
+        if is_due(self.send_at) {
+            actions.send_to = self.take_recipients(progress, raft, cx);
+        }
+        if is_due(self.request_at) {
+            actions.compares = self.wants_comparison(progress, raft, now);
+        }
+
+        let diverged = self.rows().iter().filter(|row| row.verdict().0 == Verdict::Diverged);
+        progress.fenced = diverged.filter(|_| self.fences).map(|row| row.node).collect();
+        actions.hands_over = self.begin_handover(raft, now);
+        actions.is_newly_fenced = mem::take(&mut self.is_newly_fenced);
+        actions
+    }
+
+    /// Sets the [deadline](Self::deadline).
+    pub fn schedule(&mut self, is_scanning: bool, now: Time) {
+        if is_scanning {
+            self.step_at.get_or_insert(now + STEP_PAUSE);
+        }
+        self.deadline = [self.step_at, self.request_at, self.send_at].into_iter().flatten().min();
+    }
+
+    /// Whether [`advance`](Self::advance) has work. Ask after each step.
+    #[inline]
+    #[must_use]
+    pub fn is_due(&self, is_scanning: bool, now: Time) -> bool {
+        let has_begun = self.step_at.is_none() && is_scanning;
+        has_begun || self.is_fenced || self.deadline.is_some_and(|due| due <= now)
+    }
+
+    /// When the process must be woken.
+    #[must_use]
+    pub const fn deadline(&self) -> Option<Time> {
+        self.deadline
+    }
+
+    /// The latest digest and verdict of each member that has reported one, in the order of their IDs.
+    #[must_use]
+    pub fn rows(&self) -> &[Comparison<D>] {
+        self.table.rows()
+    }
+
+    /// The verdict on a member.
+    #[must_use]
+    pub fn verdict_of(&self, node: NodeId) -> Verdict {
+        self.table.verdict_of(node)
+    }
+
+    /// Whether this node is fenced. The process must then reject the requests of clients.
+    #[must_use]
+    pub const fn is_fenced(&self) -> bool {
+        self.is_fenced
+    }
+
+    /// Sends the table at least so many more times, the first time by `at`.
+    fn send_by(&mut self, at: Time, repeats: u8) {
+        self.repeats = self.repeats.max(repeats);
+        self.send_at = Some(self.send_at.map_or(at, |planned| planned.min(at)));
+    }
+
+    fn step_scan<S: Scan<Digest = D>, C, P: Process>(
+        &mut self,
+        progress: &mut Progress<S>,
+        raft: &Raft<C>,
+        cx: &mut Context<'_, P>,
+    ) {
+        let now = cx.now();
+        self.step_at = None;
+        let Some(Running { scan, index, since }) = &mut progress.running else { return };
+        let Some(Scanned { digest, rest }) = scan.step(now.since(since.unwrap_or(now))) else {
+            return;
+        };
+        let index = *index;
+        progress.running = None;
+        progress.has_scanned = true;
+
+        self.request_at = self.interval.map(|interval| now + interval.max(rest));
+        if let Some(digest) = digest {
+            self.send_by(now, REPEATS);
+            self.record(&[Comparison::new(raft.config().id(), index, digest)], raft, cx);
+        }
+    }
+
+    /// Adds rows to the table, and acts on the verdicts that change.
+    fn record<C, P: Process>(
+        &mut self,
+        rows: &[Comparison<D>],
+        raft: &Raft<C>,
+        cx: &mut Context<'_, P>,
+    ) {
+        let (Some(members), own) = (raft.members(), raft.config().id()) else { return };
+        let before = self.table.clone();
+        self.table.merge(rows, members, own);
+        if self.table == before {
+            return;
+        }
+
+        let mut has_news = false;
+        for row in self.rows() {
+            if let Some(warning) = self.warning(row, before.verdict_of(row.node), own) {
+                cx.warn(warning);
+                has_news = true;
+            }
+        }
+
+        let is_fenced = self.fences && self.verdict_of(own) == Verdict::Diverged;
+        if is_fenced && !self.is_fenced {
+            self.is_newly_fenced = true;
+            self.has_withheld = false;
+        }
+        self.is_fenced = is_fenced;
+
+        let pause = if has_news { Duration::ZERO } else { REPEAT_PAUSE };
+        self.send_by(cx.now() + pause, REPEATS);
+    }
+
+    /// The members to which the table goes now.
+    fn take_recipients<S, C, P: Process>(
+        &mut self,
+        progress: &Progress<S>,
+        raft: &Raft<C>,
+        cx: &mut Context<'_, P>,
+    ) -> Vec<NodeId> {
+        // A member that was removed takes its difference with it.
+        self.record(&[], raft, cx);
+
+        let now = cx.now();
+        self.repeats = self.repeats.saturating_sub(1);
+        let is_repeated = self.repeats > 0 || self.table.has_difference();
+        self.send_at = is_repeated.then(|| now + REPEAT_PAUSE);
+        if self.wants_recheck(progress, raft)
+            && self.request_at.is_none_or(|at| at > now + RETRY_PAUSE)
+        {
+            self.request_at = Some(now);
+        }
+        if self.rows().is_empty() { Vec::new() } else { peers(raft) }
+    }
+
+    /// Whether a restart or a snapshot may have repaired the state that the table objects to.
+    fn wants_recheck<S, C>(&self, progress: &Progress<S>, raft: &Raft<C>) -> bool {
+        self.verdict_of(raft.config().id()).is_difference() && !progress.has_scanned
+    }
+
+    fn wants_comparison<S, C>(&mut self, progress: &Progress<S>, raft: &Raft<C>, now: Time) -> bool {
+        let own = raft.config().id();
+        let is_periodic = self.interval.is_some();
+        // A node without peers has nobody to differ from, but may have a verdict to clear.
+        let has_use = self.verdict_of(own) == Verdict::Diverged || !peers(raft).is_empty();
+        let is_wanted = is_periodic && raft.leader() == Some(own) && has_use
+            || self.wants_recheck(progress, raft);
+        self.request_at = (is_periodic || is_wanted).then(|| now + RETRY_PAUSE);
+        is_wanted && raft.leader().is_some() && progress.running.is_none()
+    }
+
+    /// The log line for a verdict that has changed from `old`.
+    fn warning(&self, row: &Comparison<D>, old: Verdict, own: NodeId) -> Option<Warning> {
+        let (verdict, index) = row.verdict();
+        let (kind, finding) = match verdict {
+            _ if old == verdict => return None,
+            Verdict::Diverged if self.fences => (
+                "replica-diverged",
+                "has diverged from the majority, and no longer serves or leads: restart it, and replace it if it still differs",
+            ),
+            Verdict::Diverged => (
+                "replica-diverged",
+                "has diverged from the majority, and still serves: restart it, and replace it if it still differs",
+            ),
+            Verdict::Differs => {
+                ("replicas-differ", "differs from another node, and no majority has decided yet")
+            }
+            _ if old.is_difference() => ("replica-agrees", "agrees with the majority"),
+            _ => return None,
+        };
+
+        let remark = if row.node == own { " (this node)" } else { "" };
+        let mut text =
+            format!("node {}{remark} {finding}. Digests at entry {}:", row.node.0, index.0);
+        for other in self.rows().iter().filter(|other| other.index == index) {
+            // Writing to a string does not fail.
+            let _ = write!(text, " {}={}", other.node.0, other.digest);
+        }
+        Some(Warning::new(kind, text))
+    }
+}
+
+/// The other members, with or without a vote.
+fn peers<C>(raft: &Raft<C>) -> Vec<NodeId> {
+    let mut ids = raft.members().map_or(Vec::new(), Members::ids);
+    ids.retain(|&id| id != raft.config().id());
+    ids
+}
