@@ -142,12 +142,22 @@ impl SnapshotSchedule {
     /// The action that is due. `keys` estimates the number of commands in a snapshot.
     #[must_use]
     pub fn turn(&self, keys: usize) -> Turn {
+        self.early_turn(keys, 1_000)
+    }
+
+    /// As [`turn`](Self::turn), with both thresholds lowered to so many thousandths. Nodes with
+    /// different shares begin their snapshots at different entries.
+    #[must_use]
+    pub fn early_turn(&self, keys: usize, per_mille: u16) -> Turn {
+        let has_reached = |amount: u64, threshold: u64| {
+            u128::from(amount) * 1_000 >= u128::from(threshold) * u128::from(per_mille)
+        };
         match &self.writing {
             Some(writing) if writing.part.is_none_or(|part| part > self.durable) => Turn::Rest,
             Some(_) => Turn::Continue,
             None => {
-                let is_due = self.entries >= self.entries_min.max(keys as u64)
-                    || self.bytes >= self.bytes_min.max(self.size);
+                let is_due = has_reached(self.entries, self.entries_min.max(keys as u64))
+                    || has_reached(self.bytes as u64, self.bytes_min.max(self.size) as u64);
                 if is_due { Turn::Begin } else { Turn::Rest }
             }
         }

@@ -381,7 +381,12 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         self.verdict_of(raft.config().id()).is_difference() && !progress.has_scanned
     }
 
-    fn wants_comparison<S, C>(&mut self, progress: &Progress<S>, raft: &Raft<C>, now: Time) -> bool {
+    fn wants_comparison<S, C>(
+        &mut self,
+        progress: &Progress<S>,
+        raft: &Raft<C>,
+        now: Time,
+    ) -> bool {
         let own = raft.config().id();
         let is_periodic = self.interval.is_some();
         // A node without peers has nobody to differ from, but may have a verdict to clear.

@@ -21,7 +21,7 @@ use crate::{ChangeReply, ClusterChange, Database, Rule};
 /// | purpose | methods |
 /// |---|---|
 /// | forwarding and replies | `is_read`, `pass_on`, `refused`, `replay` |
-/// | snapshots of more than about 100,000 commands | `part`, `thaw`, `load`, `loaded`, `keys_len`, `wants_snapshot` |
+/// | snapshots of more than about 100,000 commands | `part`, `thaw`, `load`, `loaded`, `keys_len`, `wants_snapshot`, `STAGGERS_SNAPSHOTS` |
 /// | timers and leases | `time`, `due`, `alarm`, `set_step_limit` |
 /// | time of day | `clock`, `tolerates_clock` |
 /// | a state in memory that also persists itself | `applied`, `reached` |
@@ -66,6 +66,10 @@ use crate::{ChangeReply, ClusterChange, Database, Rule};
 pub trait Machine: Sized {
     /// The newest cluster version that this build supports: see [`Rule`].
     const RULES: u32 = 0;
+
+    /// Whether the members begin their snapshots at different entries, up to two fifths earlier than
+    /// [`Config::snapshots`](crate::Config::snapshots) says. Set it if beginning one pauses the node.
+    const STAGGERS_SNAPSHOTS: bool = false;
 
     /// A client's request.
     type Request: Clone;
@@ -231,6 +235,9 @@ pub trait Machine: Sized {
     /// Returns the next commands of an incremental snapshot, and whether they are the last. All
     /// parts must describe the state at the first call, although commands are applied meanwhile.
     /// With `None`, [`snapshot`](Self::snapshot) is used.
+    ///
+    /// A machine that prepares them on another thread returns no commands meanwhile, and is asked
+    /// again within 5 ms.
     fn part(&mut self, _is_first: bool) -> Option<(Vec<Self::Command>, bool)> {
         None
     }

@@ -27,6 +27,7 @@ mod pause;
 mod planner;
 mod recovery;
 mod shutdown;
+mod stagger;
 mod storage;
 mod throttle;
 mod timer;
@@ -77,6 +78,9 @@ const HANDOVER: RequestId = RequestId(u64::MAX - 3);
 /// step.
 const PART_COMMANDS_MAX: usize = 1_024;
 const PART_BYTES_MAX: usize = 256 << 10;
+
+/// When a machine that is still preparing its snapshot is asked again.
+const PART_PAUSE: Duration = Duration::from_millis(5);
 
 /// How many waiting requests a step plans again, and how many of them may try their commands at the same time: most of
 /// them often want the same thing.
@@ -651,7 +655,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Writes the next part of a snapshot, if it is time for one.
     fn take_snapshot<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
-        let turn = self.snapshots.turn(self.machine.keys_len().unwrap_or(self.snapshot_len));
+        let turn = self.snapshot_turn();
         if turn == Turn::Rest {
             return;
         }
@@ -667,6 +671,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let is_first = turn == Turn::Begin;
         let part = self.machine.part(is_first);
         let (commands, is_last) = part.unwrap_or_else(|| self.next_part(is_first));
+        if commands.is_empty() && !is_last {
+            // No record becomes durable for such a part, so nothing else would wake the node.
+            self.routes.look_by(Some(cx.now() + PART_PAUSE));
+        }
         let part = self.snapshots.part(applied, commands, is_last);
         self.step_raft(Input::Request(part), cx);
     }

@@ -4,10 +4,11 @@
 //! and reject commands that its build cannot decode, and one simulation can mix two builds.
 
 use std::any::Any;
+use std::io::{Read, Write};
 use std::path::Path;
 use std::time::Duration;
 
-use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
+use crate::codec::{self, COMMAND_DEPTH_MAX};
 use crate::entry::{ENTRY_VERSION, ENTRY_VERSION_FIRST};
 use crate::error::Halt;
 use crate::{Commit, Context, DiskError, DiskService, MetadataRow, Replicated, Service};
@@ -38,8 +39,8 @@ pub(crate) enum Kind {
     Disk(Open),
 }
 
-/// Decodes the result of [`InMemory::save`].
-pub(crate) type Load = fn(&[u8]) -> Result<Box<dyn InMemory>, String>;
+/// Decodes the result of [`InMemory::save`], and ignores unknown fields.
+pub(crate) type Load = fn(&mut dyn Read) -> Result<Box<dyn InMemory>, String>;
 pub(crate) type Open = fn(&Path) -> Result<Box<dyn Database>, DiskError>;
 pub(crate) type Parts = Box<dyn Iterator<Item = Result<Vec<u8>, DiskError>> + Send>;
 
@@ -51,7 +52,7 @@ impl Build {
     pub(crate) fn in_memory<S: Service>() -> Self {
         let kind = Kind::Memory {
             new: || Box::new(S::default()),
-            load: |bytes| Ok(Box::new(codec::decode::<S>(bytes, STATE_DEPTH_MAX)?)),
+            load: |reader| Ok(Box::new(codec::read::<S>(reader)?)),
         };
         Self { version: S::VERSION, kind, entry_versions: EntryVersions::CURRENT }
     }
@@ -77,7 +78,10 @@ pub(crate) trait Application: Send {
 }
 
 pub(crate) trait InMemory: Application {
-    fn save(&self) -> Result<Vec<u8>, String>;
+    /// Fails if the state would be decoded as another one.
+    fn check(&self) -> Result<(), String>;
+
+    fn save(&self, writer: &mut dyn Write) -> Result<(), String>;
 }
 
 /// The storage methods of [`DiskService`].
@@ -118,8 +122,12 @@ impl<S: Service> Application for S {
 }
 
 impl<S: Service> InMemory for S {
-    fn save(&self) -> Result<Vec<u8>, String> {
-        codec::encode(self)
+    fn check(&self) -> Result<(), String> {
+        codec::check(self)
+    }
+
+    fn save(&self, writer: &mut dyn Write) -> Result<(), String> {
+        codec::write(self, writer)
     }
 }
 

@@ -5,8 +5,15 @@
 //! value that has disappeared. Unlike a hook in the deserializer, this also sees fields inside
 //! `#[serde(tag)]`, `untagged` and `flatten`.
 
+mod digest;
+pub(crate) use digest::{DEFINITION as DIGEST_DEFINITION, Digester};
+
 mod fields;
+pub(crate) use fields::first_lost;
+
 mod nulls;
+
+use std::io::{BufReader, BufWriter, Read, Write};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -17,14 +24,36 @@ pub(crate) const STATE_DEPTH_MAX: usize = 256;
 
 /// Encodes a value, and fails if it would be decoded as another one.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, String> {
-    nulls::check(value).map_err(|error| error.to_string())?;
+    check(value)?;
     encode_unchecked(value)
+}
+
+/// Fails if the encoding of a value would be decoded as another one.
+pub(crate) fn check<T: Serialize>(value: &T) -> Result<(), String> {
+    nulls::check(value).map_err(|error| error.to_string())
+}
+
+/// Encodes a value that may be large, without [`check`].
+pub(crate) fn write<T: Serialize>(value: &T, writer: &mut dyn Write) -> Result<(), String> {
+    let mut writer = BufWriter::new(writer);
+    write_to(value, &mut writer)?;
+    writer.flush().map_err(|error| error.to_string())
+}
+
+/// Decodes a state, and ignores unknown fields.
+pub(crate) fn read<T: DeserializeOwned>(reader: &mut dyn Read) -> Result<T, String> {
+    read_from(BufReader::new(reader), STATE_DEPTH_MAX)
 }
 
 fn encode_unchecked<T: Serialize>(value: &T) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::with_capacity(128);
-    match ciborium::into_writer(value, &mut bytes) {
-        Ok(()) => Ok(bytes),
+    write_to(value, &mut bytes)?;
+    Ok(bytes)
+}
+
+fn write_to<T: Serialize>(value: &T, writer: impl Write) -> Result<(), String> {
+    match ciborium::into_writer(value, writer) {
+        Ok(()) => Ok(()),
         Err(ciborium::ser::Error::Value(cause)) => Err(cause),
         Err(ciborium::ser::Error::Io(error)) => Err(error.to_string()),
     }
@@ -38,7 +67,7 @@ where
     let value = decode_lenient(bytes, depth_max)?;
     let kept = encode_unchecked(&value)?;
     if kept != bytes
-        && let Some(lost) = fields::first_lost(bytes, &kept)?
+        && let Some(lost) = first_lost(bytes, &kept)?
     {
         return Err(lost);
     }
@@ -47,12 +76,16 @@ where
 
 /// Decodes a value, and ignores unknown fields.
 pub(crate) fn decode_lenient<T: DeserializeOwned>(
-    mut bytes: &[u8],
+    bytes: &[u8],
     depth_max: usize,
 ) -> Result<T, String> {
+    read_from(bytes, depth_max)
+}
+
+fn read_from<T: DeserializeOwned>(mut reader: impl Read, depth_max: usize) -> Result<T, String> {
     use ciborium::de::{Error, from_reader_with_recursion_limit};
-    match from_reader_with_recursion_limit(&mut bytes, depth_max) {
-        Ok(value) if bytes.is_empty() => Ok(value),
+    match from_reader_with_recursion_limit(&mut reader, depth_max) {
+        Ok(value) if matches!(reader.read(&mut [0]), Ok(0)) => Ok(value),
         // The decoder leaves the surplus items of a tuple unread.
         Ok(_) => Err("unknown item in a tuple".to_owned()),
         Err(Error::Semantic(_, cause)) => Err(cause),

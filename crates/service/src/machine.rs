@@ -6,23 +6,23 @@
 //!   entry version 2 on, the encoding of a reply influences only the stored copies of that reply.
 //! - A machine that meets something it cannot decode halts. It applies nothing further, and writes
 //!   no snapshot.
-//! - A snapshot is installed at once, when its last part has arrived.
-//! - A snapshot replaces the log only after this build has decoded it.
 //!
-//! `store` has the commits and snapshots of a state on disk.
+//! `snapshot` has the snapshots of a state in memory, and `store` the commits and snapshots of one
+//! on disk.
 
 mod directory;
 pub(crate) use directory::Location;
 mod keys;
 mod plan;
+mod snapshot;
+mod spool;
 mod store;
 mod tables;
 pub(crate) use tables::Tables;
 
 use std::any::Any;
 use std::cell::Cell;
-use std::collections::VecDeque;
-use std::mem;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use raft_core::{Index, Raft};
@@ -31,9 +31,9 @@ use transport::{NodeId, Time};
 
 use crate::Context;
 use crate::application::{Application, Build, InMemory, Kind, Load};
-use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::entry::{Action, Call, Entry, Outcome, Write};
 use crate::error::Halt;
+use snapshot::{Incoming, Outgoing};
 use store::Store;
 use tables::Admission;
 
@@ -58,10 +58,10 @@ pub(crate) struct StateMachine {
     revision: u64,
     halt: Option<Halt>,
     is_timer_stuck: bool,
-    /// The tables and the state of the snapshot that is being loaded.
-    incoming: (Vec<u8>, Vec<u8>),
-    /// The remaining parts of the snapshot that is being written.
-    outgoing: VecDeque<Entry>,
+    incoming: Incoming,
+    outgoing: Option<Outgoing>,
+    /// Where a large state is encoded.
+    spool: Option<PathBuf>,
     snapshot_bytes: usize,
     /// The index and the cause of the last snapshot that could not be taken.
     snapshot_error: Option<(u64, String)>,
@@ -95,8 +95,9 @@ impl StateMachine {
             applied,
             revision: 0,
             is_timer_stuck: false,
-            incoming: Default::default(),
-            outgoing: VecDeque::new(),
+            incoming: Incoming::default(),
+            outgoing: None,
+            spool: location.spool(),
             snapshot_bytes: 0,
             snapshot_error: None,
             next_entry_version: Cell::new(None),
@@ -188,37 +189,6 @@ impl StateMachine {
             }
         }))
     }
-
-    fn install(&mut self, index: u64) -> Result<(), Halt> {
-        let (tables, state) = mem::take(&mut self.incoming);
-        self.snapshot_bytes = tables.len() + state.len();
-        let undecodable =
-            |cause| Halt::Undecodable { index, cause: format!("in its snapshot: {cause}") };
-        let tables: Tables =
-            codec::decode_lenient(&tables, STATE_DEPTH_MAX).map_err(undecodable)?;
-        check_versions(&tables, self.build, index)?;
-        let State::Memory(application, load) = &mut self.state else {
-            return Err(undecodable("it is that of a `Service` in memory".to_owned()));
-        };
-        *application = load(&state).map_err(undecodable)?;
-        self.tables = tables;
-        self.revision += 1;
-        Ok(())
-    }
-
-    pub(crate) fn try_snapshot(&self) -> Result<Vec<Entry>, String> {
-        if self.halt.is_some() {
-            return Err("the node has failed".to_owned());
-        }
-        let State::Memory(application, load) = &self.state else {
-            return Err("the state is on disk".to_owned());
-        };
-        let (tables, state) = (codec::encode(&self.tables)?, application.save()?);
-        load(&state)?;
-        let tables = tables.chunks(SNAPSHOT_PART_BYTES).map(|part| Entry::Tables(part.into()));
-        let state = state.chunks(SNAPSHOT_PART_BYTES).map(|part| Entry::State(part.into()));
-        Ok(tables.chain(state).collect())
-    }
 }
 
 /// Whether a build supports the versions that are in force after the entry `index`.
@@ -261,6 +231,9 @@ impl Machine for StateMachine {
     type Request = Call;
     type Command = Entry;
     type Reply = Outcome;
+
+    /// Encoding a large state pauses the node.
+    const STAGGERS_SNAPSHOTS: bool = true;
 
     fn plan(&self, call: &Call, now: Time, raft: &Raft<Entry>) -> Plan<Self> {
         plan::plan(&self.tables, call, now, raft)
@@ -322,19 +295,11 @@ impl Machine for StateMachine {
     }
 
     fn part(&mut self, is_first: bool) -> Option<(Vec<Entry>, bool)> {
-        if is_first {
-            let parts = self.try_snapshot();
-            self.snapshot_error = parts.as_ref().err().map(|cause| (self.applied, cause.clone()));
-            self.outgoing = parts.unwrap_or_else(|_| vec![Entry::NoSnapshot]).into();
-            self.snapshot_bytes = self.outgoing.iter().map(raft_core::Command::weight_bytes).sum();
-        }
-        // The tables are often tiny, and then share a part with the state.
-        let count = self.outgoing.len().min(2);
-        Some((self.outgoing.drain(..count).collect(), self.outgoing.is_empty()))
+        Some(self.next_part(is_first))
     }
 
     fn thaw(&mut self) {
-        self.outgoing.clear();
+        self.outgoing = None;
     }
 
     fn keys_len(&self) -> Option<usize> {
@@ -342,16 +307,12 @@ impl Machine for StateMachine {
     }
 
     fn clear(&mut self) {
-        self.incoming = Default::default();
-        self.outgoing.clear();
+        self.incoming = Incoming::default();
+        self.outgoing = None;
     }
 
     fn load(&mut self, _: Index, entry: &Entry) {
-        match entry {
-            Entry::Tables(part) => self.incoming.0.extend_from_slice(part),
-            Entry::State(part) => self.incoming.1.extend_from_slice(part),
-            Entry::Stamped(..) | Entry::Supports(..) | Entry::PartEnd(_) | Entry::NoSnapshot => {}
-        }
+        self.incoming.add(entry);
     }
 
     fn loaded(&mut self, index: Index) {

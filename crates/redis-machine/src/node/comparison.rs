@@ -226,7 +226,10 @@ mod tests {
             calls.finish(2)
         };
         let rows = decode_note(&note(call.clone())).unwrap();
-        assert_eq!((rows[0].node.0, rows[0].index, rows[0].digest), (3, Index(9), Digest(u64::MAX)));
+        assert_eq!(
+            (rows[0].node.0, rows[0].index, rows[0].digest),
+            (3, Index(9), Digest(u64::MAX))
+        );
         assert_eq!(rows[0].verdict(), (Verdict::Diverged, Index(5)));
         assert_eq!(encode_note(&rows), note(call.clone()));
 

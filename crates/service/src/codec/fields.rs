@@ -15,7 +15,7 @@ use ciborium_ll::{Decoder, Header, simple};
 use super::STATE_DEPTH_MAX;
 
 /// Describes the first value of `original` that `kept` does not have.
-pub(super) fn first_lost(original: &[u8], kept: &[u8]) -> Result<Option<String>, String> {
+pub(crate) fn first_lost(original: &[u8], kept: &[u8]) -> Result<Option<String>, String> {
     // Usually only the order differs, and that needs no table.
     let digest = |bytes| {
         let mut sum = 0_u64;

@@ -28,6 +28,11 @@ impl Location {
         self.data.join("state")
     }
 
+    /// The name for a temporary file. A simulated state in memory has no directory.
+    pub(super) fn spool(&self) -> Option<PathBuf> {
+        (!self.data.as_os_str().is_empty()).then(|| self.data.join("spool"))
+    }
+
     /// Completes or undoes an interrupted installation. Returns whether a database exists.
     pub(super) fn recover(&self) -> io::Result<bool> {
         if self.is_elsewhere() {

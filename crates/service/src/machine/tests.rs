@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use transport::{Bincode, Codec, NodeId};
 
 use super::*;
-use crate::Service;
 use crate::entry::{Key, Open, Write};
+use crate::{Service, codec};
 
 const NODE: NodeId = NodeId(1);
 

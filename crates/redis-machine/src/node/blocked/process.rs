@@ -154,7 +154,8 @@ impl Node {
                     }
                     None => cx.forward(Effect::Emit { event, after }),
                 },
-                Effect::Send { to, message, .. } if self.comparisons.withholds(to, &message, cx) => {}
+                Effect::Send { to, message, .. }
+                    if self.comparisons.withholds(to, &message, cx) => {}
                 other => cx.forward(other),
             }
         }

@@ -1,0 +1,38 @@
+//! Staggered snapshots: each member has an interval of its own, so that they pause in turn.
+//!
+//! All members apply the same entries, so with one interval they would begin each snapshot together.
+//! An offset would not last, because a node that receives a snapshot takes over the sender's phase.
+//! With different intervals, two snapshots overlap only by chance, and the next two do not.
+
+use alloc::vec::Vec;
+
+use raft_core::{Members, Turn};
+
+use super::Replica;
+use crate::Machine;
+
+/// The range of the intervals, in thousandths. A prime, so that their ratios are no small fractions.
+const SPREAD: usize = 389;
+
+impl<M: Machine, W> Replica<M, W> {
+    /// The next action for a snapshot that passes through memory.
+    pub(super) fn snapshot_turn(&self) -> Turn {
+        let keys = self.machine.keys_len().unwrap_or(self.snapshot_len);
+        if !M::STAGGERS_SNAPSHOTS {
+            return self.snapshots.turn(keys);
+        }
+        // Most steps end here, without a list of the members.
+        if self.snapshots.early_turn(keys, share(1, 1)) == Turn::Rest {
+            return Turn::Rest;
+        }
+
+        let ids = self.raft.members().map_or(Vec::new(), Members::ids);
+        let rank = ids.iter().filter(|id| **id < self.raft.config().id()).count();
+        self.snapshots.early_turn(keys, share(rank, ids.len().max(1)))
+    }
+}
+
+/// The interval of a member, in thousandths. `rank` is at most `count`.
+const fn share(rank: usize, count: usize) -> u16 {
+    (1_000 - SPREAD * rank / count) as u16
+}
