@@ -67,7 +67,7 @@ pub trait Machine: Sized {
     /// The newest cluster version that this build supports: see [`Rule`].
     const RULES: u32 = 0;
 
-    /// Whether the members begin their snapshots at different entries, up to two fifths earlier than
+    /// Whether the members begin their snapshots at different entries, up to a third earlier than
     /// [`Config::snapshots`](crate::Config::snapshots) says. Set it if beginning one pauses the node.
     const STAGGERS_SNAPSHOTS: bool = false;
 

@@ -95,6 +95,8 @@ pub(crate) trait Database: Application {
     fn view(&self) -> Result<Parts, DiskError>;
 
     fn load(&mut self, part: &[u8]) -> Result<(), DiskError>;
+
+    fn digest(&mut self) -> Result<Option<u64>, DiskError>;
 }
 
 fn undecodable(context: Context) -> impl FnOnce(String) -> Halt {
@@ -175,5 +177,9 @@ impl<D: DiskService> Database for Opened<D> {
 
     fn load(&mut self, part: &[u8]) -> Result<(), DiskError> {
         self.0.load(part)
+    }
+
+    fn digest(&mut self) -> Result<Option<u64>, DiskError> {
+        self.0.digest()
     }
 }

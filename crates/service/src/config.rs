@@ -1,5 +1,7 @@
 //! The configuration of a node.
 
+mod operations;
+
 use std::collections::BTreeMap;
 use std::net::{IpAddr, TcpListener};
 use std::path::PathBuf;
@@ -39,6 +41,10 @@ pub struct Config {
     election_timeout: Duration,
     step_limit: Duration,
     imports: bool,
+    backup: Option<PathBuf>,
+    backup_cluster: Option<String>,
+    /// Why a node without an ID cannot restore that backup. It may still join a cluster.
+    backup_error: Option<String>,
     transfer_log_bytes_max: usize,
     limits: Limits,
 }
@@ -76,6 +82,9 @@ impl Config {
             election_timeout: Duration::from_millis(150),
             step_limit: Duration::from_secs(10),
             imports: false,
+            backup: None,
+            backup_cluster: None,
+            backup_error: None,
             transfer_log_bytes_max: 64 << 20,
             limits: Limits::default(),
         }
@@ -214,7 +223,8 @@ impl Config {
 
     /// Begins a new cluster from the database of a [`DiskService`](crate::DiskService) in the
     /// subdirectory `state` of the data directory: see the [guide](crate::docs::disk). This node
-    /// must be the only initial member. It has no effect once the node has a log.
+    /// must be the only initial member, or [by name](Self::by_name) the first one, which the others
+    /// then join. It has no effect once the node has a log.
     pub const fn import(mut self) -> Self {
         self.imports = true;
         self
@@ -237,11 +247,13 @@ impl Config {
             let (action, reason) = (format!("listen on {local}"), error.to_string());
             Failure::Runtime(runtime::Error::Io { action, reason })
         })?;
-        let bootstrap = self.names.clone().map(|names| {
-            let (address, tls) = (self.address.clone(), self.tls.clone());
-            Bootstrap::open(&self.cluster, address, names, &self.directory, tls, str::to_owned)
-        });
+        let bootstrap = self.names.clone().map(|names| self.bootstrap(names, build));
         Ok((listener, bootstrap.transpose()?))
+    }
+
+    fn open_bootstrap(&self, names: Vec<String>) -> Result<Bootstrap, Failure> {
+        let (address, tls) = (self.address.clone(), self.tls.clone());
+        Ok(Bootstrap::open(&self.cluster, address, names, &self.directory, tls, str::to_owned)?)
     }
 
     pub(crate) const fn limits(&self) -> Limits {
@@ -258,7 +270,9 @@ impl Config {
     /// Divides a configuration that [`bind`](Self::bind) has validated.
     pub(crate) fn open(self, build: Build, listener: TcpListener) -> Result<Parts, Failure> {
         let raft = self.raft().map_err(|error| Failure::Config(error.to_string()))?;
-        let location = Location::new(&self.directory, self.imports);
+        let is_initial = self.initial_voters().contains(&raft.id());
+        let location = Location::new(&self.directory, self.imports && is_initial);
+        let restore = self.backup().filter(|_| is_initial);
         let mut runtime = runtime::Config::new(self.cluster, raft.id(), self.directory, listener)
             .supported_version(build.version)
             .step_limit(self.step_limit)
@@ -271,7 +285,7 @@ impl Config {
             runtime = runtime.tls(tls);
         }
         let settings =
-            Settings { build, raft, address: self.address, limits: self.limits, location };
+            Settings { build, raft, address: self.address, limits: self.limits, location, restore };
         Ok(Parts { runtime, settings, initial_members: self.initial_members.into_iter().collect() })
     }
 
@@ -301,8 +315,11 @@ impl Config {
                 !self.imports || matches!(build.kind, Kind::Disk(_)),
                 "`import` needs a `DiskService`",
             ),
+            (!self.imports || self.backup.is_none(), "`import` excludes `restore`"),
             (
-                !self.imports || matches!(self.initial_members[..], [(id, _)] if id == self.id),
+                !self.imports
+                    || self.names.is_some()
+                    || matches!(self.initial_members[..], [(id, _)] if id == self.id),
                 "with `import`, this node must be the only initial member: add the others later",
             ),
         ];
@@ -329,10 +346,14 @@ impl Config {
         Ok(())
     }
 
+    /// Empty at a node that has joined by name.
+    fn initial_voters(&self) -> Vec<NodeId> {
+        let listed = self.initial_members.iter().map(|it| NodeId(it.0));
+        self.assignment.as_ref().map_or(listed.collect(), |it| it.initial_members.clone())
+    }
+
     fn raft(&self) -> Result<raft_core::Config, raft_core::ConfigError> {
-        let (id, listed) = (NodeId(self.id), self.initial_members.iter().map(|it| NodeId(it.0)));
-        let voters =
-            self.assignment.as_ref().map_or(listed.collect(), |it| it.initial_members.clone());
+        let (id, voters) = (NodeId(self.id), self.initial_voters());
         let raft = if voters.contains(&id) {
             raft_core::Config::new(id, voters)?
         } else {

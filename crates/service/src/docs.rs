@@ -1,12 +1,24 @@
 //! Guides.
 
+/// [snapshots]: operations#snapshots-of-a-large-state
+///
+#[doc = include_str!("../docs/backup.md")]
+pub mod backup {}
+
 #[doc = include_str!("../docs/design.md")]
 pub mod design {}
 
+/// [backup]: backup
+/// [divergence]: divergence
 /// [testing]: testing
 ///
 #[doc = include_str!("../docs/disk.md")]
 pub mod disk {}
+
+/// [upgrades]: upgrades#upgrading-concord
+///
+#[doc = include_str!("../docs/divergence.md")]
+pub mod divergence {}
 
 #[doc = include_str!("../docs/operations.md")]
 pub mod operations {}

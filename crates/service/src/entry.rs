@@ -14,7 +14,8 @@
 //! | 1 | if the key table is full by each replica's own count, which depends on how its build encodes replies |
 //! | 2 | if the leader has logged it as [`Action::WriteIfKnown`] |
 //!
-//! Version 2 also adds [`Action::OpenLearner`], [`Call::Join`] and [`Call::Transfer`].
+//! Version 2 also adds [`Action::OpenLearner`], [`Action::Compare`], [`Call::Join`],
+//! [`Call::Transfer`] and [`Call::Digests`].
 
 use std::time::Duration;
 
@@ -31,6 +32,9 @@ pub(crate) const LEADER_ADMITS_KEYS: u32 = 2;
 
 /// From this entry version on, nodes can stay learners, and the leadership can go to a named node.
 pub(crate) const HAS_CONTROLS: u32 = 2;
+
+/// From this entry version on, the replicas are compared.
+pub(crate) const COMPARES_REPLICAS: u32 = 2;
 
 /// An upper bound for the encoding of everything besides the byte strings.
 const OVERHEAD_BYTES: usize = 96;
@@ -74,6 +78,8 @@ pub(crate) enum Action {
     WriteIfKnown(Write),
     /// As `Open`, for a node that must not be promoted during this session.
     OpenLearner(Open),
+    /// Makes every node compute the digest of its state.
+    Compare,
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -127,6 +133,17 @@ pub(crate) enum Call {
     },
     /// Makes this node the leader.
     Transfer(NodeId),
+    /// Only in a note.
+    Digests(Digests),
+}
+
+/// The table of digests and verdicts at one node.
+#[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+pub(crate) struct Digests {
+    /// The version of this crate's digest, and the `VERSION` of the sender's build.
+    pub(crate) definition: u32,
+    pub(crate) version: u32,
+    pub(crate) rows: Vec<Bytes>,
 }
 
 /// The result of a [`Call`].
@@ -161,6 +178,7 @@ impl Action {
             | Self::OpenLearner(Open { address, .. })
             | Self::Address(_, address) => address.len(),
             Self::Tick
+            | Self::Compare
             | Self::Forget(_)
             | Self::Upgrade(_)
             | Self::Reserve(_)

@@ -2,8 +2,9 @@
 
 use std::fmt;
 
-/// The runtime passes an error of recovery on as text, in which this marks one of the database.
+/// The runtime passes an error of recovery on as text, in which these mark its source.
 const DATABASE_PREFIX: &str = "database: ";
+const RESTORE_PREFIX: &str = "cannot restore: ";
 
 /// Why a request has no result.
 ///
@@ -75,6 +76,10 @@ pub enum Reason {
         /// The new node.
         node: u32,
     },
+    /// The state of this node differs from that of a majority, and
+    /// [`Config::fence_diverged`](crate::Config::fence_diverged) is set. Another node can serve the request.
+    #[error("this node has diverged from the majority")]
+    Diverged,
     /// An argument is unusable, or a membership change is unsafe.
     #[error("{0}")]
     Invalid(String),
@@ -117,6 +122,10 @@ pub enum Failure {
     /// does not belong to the log. The text names the operation and the cause.
     #[error("{DATABASE_PREFIX}{0}")]
     Database(String),
+    /// The backup of [`Config::restore`](crate::Config::restore) is unreadable, damaged, or not one of
+    /// this service. The node can start with another one.
+    #[error("{RESTORE_PREFIX}{0}")]
+    Restore(String),
     /// The service has panicked.
     #[error("panic{}: {message}", .index.map_or(String::new(), |it| format!(" at log entry {it}")))]
     Panicked {
@@ -150,6 +159,9 @@ impl Failure {
             runtime::Error::Panicked { reason } => Self::Panicked { index, message: reason },
             runtime::Error::Recover { reason } if reason.starts_with(DATABASE_PREFIX) => {
                 Self::Database(reason[DATABASE_PREFIX.len()..].to_owned())
+            }
+            runtime::Error::Recover { reason } if reason.starts_with(RESTORE_PREFIX) => {
+                Self::Restore(reason[RESTORE_PREFIX.len()..].to_owned())
             }
             other => Self::Runtime(other),
         }
@@ -185,6 +197,8 @@ pub(crate) enum Unrecoverable {
     Log(raft_core::RecoverError),
     #[error("{}", Failure::from(.0.clone()))]
     State(Halt),
+    #[error("{RESTORE_PREFIX}{0}")]
+    Restore(String),
 }
 
 impl From<raft_core::RecoverError> for Unrecoverable {

@@ -1,5 +1,7 @@
+//! [backup]: crate::docs::backup
 //! [design]: crate::docs::design
 //! [disk]: crate::docs::disk
+//! [divergence]: crate::docs::divergence
 //! [operations]: crate::docs::operations
 //! [testing]: crate::docs::testing
 //! [upgrades]: crate::docs::upgrades
@@ -7,6 +9,9 @@
 #![doc = include_str!("../README.md")]
 
 mod application;
+
+mod backup;
+pub use backup::{Backup, BackupError, Recovery};
 
 mod codec;
 
@@ -44,4 +49,5 @@ mod simulate;
 pub use simulate::{Inspect, Random, Report, Simulated, Simulation, Violation, simulate};
 
 mod status;
+pub use replica::comparison::Verdict;
 pub use status::{Member, Status, Warning};

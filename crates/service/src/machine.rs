@@ -8,12 +8,16 @@
 //!   no snapshot.
 //!
 //! `snapshot` has the snapshots of a state in memory, and `store` the commits and snapshots of one
-//! on disk.
+//! on disk. `export` has backups, and `scan` the digest.
 
 mod directory;
 pub(crate) use directory::Location;
+mod export;
+pub(crate) use export::SharedView;
 mod keys;
 mod plan;
+mod scan;
+pub(crate) use scan::Digest;
 mod snapshot;
 mod spool;
 mod store;
@@ -21,11 +25,12 @@ mod tables;
 pub(crate) use tables::Tables;
 
 use std::any::Any;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use raft_core::{Index, Raft};
+use replica::comparison::Progress;
 use replica::{ChangeReply, ClusterChange, Database, Machine, Plan, Rule};
 use transport::{NodeId, Time};
 
@@ -33,6 +38,7 @@ use crate::Context;
 use crate::application::{Application, Build, InMemory, Kind, Load};
 use crate::entry::{Action, Call, Entry, Outcome, Write};
 use crate::error::Halt;
+use scan::Scan;
 use snapshot::{Incoming, Outgoing};
 use store::Store;
 use tables::Admission;
@@ -68,6 +74,7 @@ pub(crate) struct StateMachine {
     /// At a leader: the entry version that all members support, if it is not in force. It is
     /// proposed as an alarm, because a call could be forwarded to a leader that cannot decode it.
     next_entry_version: Cell<Option<u32>>,
+    pub(crate) comparison: RefCell<Progress<Scan>>,
 }
 
 enum State {
@@ -101,6 +108,7 @@ impl StateMachine {
             snapshot_bytes: 0,
             snapshot_error: None,
             next_entry_version: Cell::new(None),
+            comparison: RefCell::default(),
         })
     }
 
@@ -170,6 +178,10 @@ impl StateMachine {
             Action::Write(write) => apply_write(write, Admission::Unopposed)?,
             Action::WriteIfKnown(write) => apply_write(write, Admission::TableFull)?,
             Action::Tick => Outcome::Done,
+            Action::Compare => {
+                self.begin_scan(index)?;
+                Outcome::Done
+            }
             Action::Open(open) => self.tables.open(index, open),
             Action::OpenLearner(open) => self.tables.open_learner(index, open),
             Action::Address(node, address) => self.tables.set_address(*node, address),
@@ -236,7 +248,8 @@ impl Machine for StateMachine {
     const STAGGERS_SNAPSHOTS: bool = true;
 
     fn plan(&self, call: &Call, now: Time, raft: &Raft<Entry>) -> Plan<Self> {
-        plan::plan(&self.tables, call, now, raft)
+        self.plan_for_comparison(call, raft)
+            .unwrap_or_else(|| plan::plan(&self.tables, call, now, raft))
     }
 
     fn cluster_change(&self, call: &Call) -> Option<(ClusterChange, ChangeReply<Self>)> {
@@ -248,6 +261,10 @@ impl Machine for StateMachine {
             entry,
             Entry::Stamped(_, Action::Open(_) | Action::OpenLearner(_) | Action::Address(..))
         )
+    }
+
+    fn has_diverged(&self, node: NodeId) -> bool {
+        self.comparison.borrow().fenced().contains(&node)
     }
 
     fn is_older_than(&self, node: NodeId, version: u32) -> bool {

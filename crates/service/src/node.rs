@@ -4,6 +4,7 @@
 //! the table of open requests, and `supervisor` the thread that dials peers and stops the node.
 
 mod admission;
+mod backup;
 mod blocking;
 mod controls;
 mod events;
@@ -18,7 +19,6 @@ mod warnings;
 mod watch;
 pub use watch::Watch;
 
-use std::any::Any;
 use std::fmt;
 use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -28,6 +28,7 @@ use transport::{Bytes, NodeId};
 
 use crate::application::Build;
 use crate::codec::{self, STATE_DEPTH_MAX};
+use crate::machine::StateMachine;
 use crate::server::{Operation, Query};
 use crate::{Config, Error, Failure, Reason, Replicated, Status, config};
 use shared::lock;
@@ -45,6 +46,8 @@ use supervisor::Handle;
 /// transfer. Prefer [`shutdown`](Self::shutdown).
 pub struct Node<S> {
     handle: Arc<Handle>,
+    /// The name of the cluster.
+    cluster: Arc<str>,
     service: PhantomData<fn() -> S>,
 }
 
@@ -55,9 +58,11 @@ impl<S: Replicated> Node<S> {
     /// # Errors
     ///
     /// The configuration is invalid, the address or data directory is in use, the data is damaged
-    /// or belongs to another node, the node was removed, or this build is too old.
+    /// or belongs to another node, the node was removed, this build is too old, or a backup cannot be
+    /// restored.
     pub fn start(config: Config) -> Result<Self, Failure> {
         Ok(Self {
+            cluster: config.cluster().into(),
             handle: Arc::new(Handle::start(config, Build::of::<S>())?),
             service: PhantomData,
         })
@@ -135,11 +140,20 @@ impl<S: Replicated> Node<S> {
         submit: impl FnOnce(Query) -> F,
         query: impl FnOnce(&S::State) -> T + Send + 'static,
     ) -> Result<T, Error> {
+        let query = |machine: &StateMachine| machine.state().downcast_ref().map(query);
+        Self::inspect(submit, query).await?.ok_or(Error::NotExecuted(Reason::Stopped))
+    }
+
+    /// Runs a function on the node's thread.
+    async fn inspect<T: Send + 'static, F: Future<Output = Result<Bytes, Error>>>(
+        submit: impl FnOnce(Query) -> F,
+        query: impl FnOnce(&StateMachine) -> T + Send + 'static,
+    ) -> Result<T, Error> {
         let (query, result) = (Mutex::new(Some(query)), Arc::new(Mutex::new(None)));
         let slot = Arc::clone(&result);
-        let run = move |state: &dyn Any| {
-            let call = lock(&query).take().zip(state.downcast_ref::<S::State>());
-            *lock(&slot) = call.map(|(query, it)| catch_unwind(AssertUnwindSafe(|| query(it))));
+        let run = move |machine: &StateMachine| {
+            let query = lock(&query).take();
+            *lock(&slot) = query.map(|query| catch_unwind(AssertUnwindSafe(|| query(machine))));
             Bytes::default()
         };
         let ended = submit(Query(Arc::new(run))).await;
@@ -213,7 +227,11 @@ impl<S: Replicated> Node<S> {
 
 impl<S> Clone for Node<S> {
     fn clone(&self) -> Self {
-        Self { handle: Arc::clone(&self.handle), service: PhantomData }
+        Self {
+            handle: Arc::clone(&self.handle),
+            cluster: Arc::clone(&self.cluster),
+            service: PhantomData,
+        }
     }
 }
 

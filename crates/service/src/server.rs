@@ -14,10 +14,12 @@
 //! | none, at each start | open a session |
 //! | none, at the leader | forget a removed node |
 //!
-//! `tasks` has the life cycle of a task, `report` the status, and `entry_version` the upgrade of
-//! this crate's entries.
+//! `tasks` has the life cycle of a task, `report` the status, `entry_version` the upgrade of this
+//! crate's entries, and `comparison` the detection of diverged replicas.
 
 mod changes;
+
+mod comparison;
 
 mod entry_version;
 
@@ -31,7 +33,8 @@ mod tasks;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
 
-use raft_core::Record;
+use raft_core::{Index, Record};
+use replica::comparison::Comparisons;
 use replica::{MessageOf, Routed};
 use transport::environment::{Change, Peers};
 use transport::{
@@ -40,9 +43,10 @@ use transport::{
 };
 
 use crate::application::Kind;
+use crate::backup::Seed;
 use crate::entry::{Action, Call, Entry, Outcome};
 use crate::error::{Halt, Unrecoverable};
-use crate::machine::StateMachine;
+use crate::machine::{Digest, StateMachine};
 use crate::{Reason, Status};
 use entry_version::Agreement;
 use report::Reported;
@@ -59,6 +63,9 @@ pub(crate) struct Server {
     settings: Settings,
     replica: Inner,
     agreement: Agreement,
+    comparisons: Comparisons<Digest>,
+    /// A restored backup, until the start.
+    seed: Option<Seed>,
     /// The outbox of the replica, empty between steps.
     effects: Effects<Inner>,
     /// By task number, which is also the request ID of its attempts.
@@ -111,7 +118,9 @@ impl Server {
                     }
                 }
                 Effect::Send { to, message, after } => {
-                    cx.forward(Effect::Send { to, message, after });
+                    if !self.comparisons.withholds(to, &message, cx) {
+                        cx.forward(Effect::Send { to, message, after });
+                    }
                 }
                 Effect::Persist { token, record } => {
                     cx.forward(Effect::Persist { token, record });
@@ -179,8 +188,15 @@ impl Process for Server {
             }
             return;
         }
+        if self.intercepts(&input, cx) {
+            return;
+        }
         match input {
             Input::Start => {
+                if let Some(seed) = self.seed.take() {
+                    seed.store(cx);
+                }
+                self.comparisons.start(self.replica.raft().log().last().index > Index(0), cx.now());
                 self.step_replica(Input::Start, cx);
                 self.open_session(0, cx);
             }
@@ -202,6 +218,7 @@ impl Process for Server {
         }
         self.settle(cx);
         self.agree_on_entry_version(cx);
+        self.advance_comparisons(cx);
         self.end_handovers(cx);
     }
 
@@ -209,7 +226,12 @@ impl Process for Server {
         if self.is_halted {
             None
         } else if self.finished.is_empty() {
-            let deadlines = [self.replica.deadline(), self.resume_at, self.agreement.deadline()];
+            let deadlines = [
+                self.replica.deadline(),
+                self.resume_at,
+                self.agreement.deadline(),
+                self.comparisons.deadline(),
+            ];
             deadlines.into_iter().flatten().min()
         } else {
             Some(Time::ZERO)
@@ -244,7 +266,13 @@ impl Process for Server {
     }
 
     fn standing(&self) -> Standing {
-        self.replica.standing()
+        let standing = self.replica.standing();
+        // The backup is no history of this cluster until the node has met the others, and starts.
+        if self.seed.is_some() {
+            Standing { is_founded: false, commit: 0, ..standing }
+        } else {
+            standing
+        }
     }
 
     fn founding(&self) -> Founding {
@@ -281,6 +309,8 @@ impl Recover for Server {
         records: &mut dyn Iterator<Item = Stored<Self::Record>>,
     ) -> Result<Self, Unrecoverable> {
         let (Settings { build, location, .. }, mut records) = (settings, records.peekable());
+        let seed = Seed::prepare(settings, &mut records)?;
+        let mut records = seed.iter().flat_map(Seed::records).chain(records).peekable();
         let machine = StateMachine::open(*build, location, records.peek().is_some());
         let raft = settings.raft.clone().members_change().follower_reads();
         let raft = if location.imports { raft.import_state() } else { raft };
@@ -302,7 +332,11 @@ impl Recover for Server {
             config = config.raise_version_on_request();
         }
         let replica = Inner::recover_owned(config, &mut records)?;
+        drop(records);
+        replica.machine().comparison.borrow_mut().recovered_to = replica.raft().log().last().index;
         Ok(Self {
+            comparisons: comparison::comparisons(&settings.limits),
+            seed,
             agreement: Agreement::default(),
             settings: settings.clone(),
             replica,

@@ -293,8 +293,8 @@ impl<S: Simulated> Simulation<S> {
         };
 
         let counts: Vec<_> = builds.iter().map(|build| build.count).collect();
-        let read = Query(Arc::new(move |state| {
-            let count = counts.iter().find_map(|count| count(state));
+        let read = Query(Arc::new(move |machine| {
+            let count = counts.iter().find_map(|count| count(machine.state()));
             codec::encode(&(count, ())).unwrap_or_default().into()
         }));
         let ask = |id: RequestId, choices: &mut dyn Choose| {

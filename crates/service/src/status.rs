@@ -5,6 +5,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use replica::{MetricsPage, Progress, Readiness};
 use serde::Serialize;
 
+use crate::Verdict;
+
 /// One node's view of itself and its cluster. It can lag behind the leader's. The figures are
 /// renewed four times a second.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq, Serialize)]
@@ -50,6 +52,10 @@ pub struct Status {
     pub snapshots_taken: u64,
     /// Snapshots loaded since the start of this node, from its disk or from a peer.
     pub snapshots_loaded: u64,
+    /// How this node's state [compares](crate::docs::divergence) with those of the others.
+    pub verdict: Verdict,
+    /// The log index of the comparison that gave this verdict, or zero.
+    pub compared: u64,
     /// The [warnings](crate::docs::operations#warnings) that have not cleared, newest last.
     pub warnings: Vec<Warning>,
     /// The message of the newest of them.
@@ -76,6 +82,8 @@ pub struct Member {
     pub is_voter: bool,
     /// The [`Service::VERSION`](crate::Service::VERSION) that it reported at its last start.
     pub version: Option<u32>,
+    /// How its state compares with those of the others, as far as this node knows.
+    pub verdict: Verdict,
     /// Why this node's link to it is down.
     pub link_error: Option<String>,
     /// At the leader: the entries of its log that this follower is not known to store.
@@ -132,6 +140,11 @@ impl Status {
         page.add("concord_snapshots_taken_total", "counter", help, self.snapshots_taken as f64);
         let help = "Snapshots loaded since the start of this node.";
         page.add("concord_snapshots_loaded_total", "counter", help, self.snapshots_loaded as f64);
+        let help = "Whether the state of this node differs from that of a majority.";
+        page.add_flag("concord_diverged", help, self.verdict == Verdict::Diverged);
+        let differing = self.members.iter().filter(|member| member.verdict.is_difference());
+        let help = "Members whose state differs from that of another.";
+        page.add("concord_members_differing", "gauge", help, differing.count() as f64);
         page.add_progress(&self.progress);
 
         let flag = |is_set: bool| f64::from(u8::from(is_set));

@@ -15,10 +15,12 @@ use raft_core::{Index, Members};
 use transport::NodeId;
 
 /// The result of comparing a node's state with those of the others.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(rename_all = "lowercase"))]
 #[non_exhaustive]
 pub enum Verdict {
     /// Too few digests are known.
+    #[default]
     Unknown,
     /// A majority of the voters has the same digest.
     Agrees,

@@ -11,8 +11,9 @@ use raft_core::{Members, Turn};
 use super::Replica;
 use crate::Machine;
 
-/// The range of the intervals, in thousandths. A prime, so that their ratios are no small fractions.
-const SPREAD: usize = 389;
+/// The range of the intervals, in thousandths. Their ratios must not be near small fractions, such as
+/// 3/4, or two members would meet every few snapshots.
+const SPREAD: usize = 337;
 
 impl<M: Machine, W> Replica<M, W> {
     /// The next action for a snapshot that passes through memory.

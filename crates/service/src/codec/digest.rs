@@ -273,6 +273,6 @@ mod tests {
     #[test]
     fn the_definition_does_not_change() {
         let value = cbor!({ "a" => [1, -2, 0.5, true, null, u128::MAX], 3 => "text" });
-        assert_eq!((DEFINITION, digest(value)), (1, 0));
+        assert_eq!((DEFINITION, digest(value)), (1, 4_280_547_399_181_151_886));
     }
 }

@@ -125,7 +125,7 @@ fn deep_and_truncated_values_are_errors() {
     assert_eq!(convert::<Value>(&deep), Err("it is nested more than 128 deep".into()));
     let bytes = encode(&json!({ "a": ["text", 1] })).unwrap();
     for len in 0..bytes.len() {
-        assert!(fields::first_lost(&bytes[..len], &bytes).is_err());
+        assert!(first_lost(&bytes[..len], &bytes).is_err());
     }
-    assert!(fields::first_lost(&[0x81; 100_000], &bytes).is_err());
+    assert!(first_lost(&[0x81; 100_000], &bytes).is_err());
 }

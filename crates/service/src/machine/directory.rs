@@ -28,6 +28,12 @@ impl Location {
         self.data.join("state")
     }
 
+    /// The directory of the database that the next start would open, if there is one.
+    pub(crate) fn database(&self) -> Option<PathBuf> {
+        let has_files = |path: &PathBuf| fs::read_dir(path).is_ok_and(|mut it| it.next().is_some());
+        [self.complete(), self.state()].into_iter().find(has_files)
+    }
+
     /// The name for a temporary file. A simulated state in memory has no directory.
     pub(super) fn spool(&self) -> Option<PathBuf> {
         (!self.data.as_os_str().is_empty()).then(|| self.data.join("spool"))

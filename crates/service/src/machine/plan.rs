@@ -60,7 +60,7 @@ pub(super) fn plan(
             _ => Plan::Write(Entry::Stamped(now, action.clone())),
         },
         Call::Promote(node) if tables.stays_learner(*node) => Plan::Answer(Outcome::Done),
-        Call::StepDown(_) => Plan::Answer(Outcome::Done),
+        Call::StepDown(_) | Call::Digests(_) => Plan::Answer(Outcome::Done),
         _ => Plan::Wait,
     }
 }

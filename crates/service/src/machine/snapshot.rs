@@ -71,6 +71,7 @@ impl StateMachine {
         };
         *application = state.decode(*load).map_err(undecodable)?;
         self.tables = tables;
+        self.comparison.get_mut().on_load();
         self.revision += 1;
         Ok(())
     }

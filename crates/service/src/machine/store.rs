@@ -22,6 +22,8 @@ use std::mem;
 use raft_core::{Batch, Entries, Index, Position, Term, ViewId};
 use replica::DatabaseFailed;
 
+use super::export::Exports;
+use super::snapshot::table_entries;
 use super::{Location, SNAPSHOT_PART_BYTES, State, StateMachine, Tables, check_versions};
 use crate::application::{Build, Database, Open, Parts};
 use crate::codec::{self, STATE_DEPTH_MAX};
@@ -36,6 +38,7 @@ const UNSYNCED_BYTES_MAX: usize = 16 << 20;
 pub(super) struct Store {
     /// Views are declared first, so that they are dropped before their database.
     views: BTreeMap<ViewId, View>,
+    pub(super) exports: Exports,
     /// `None` only after a failed installation.
     pub(super) database: Option<Box<dyn Database>>,
     incoming: Option<Incoming>,
@@ -44,7 +47,7 @@ pub(super) struct Store {
     location: Location,
 }
 
-struct View {
+pub(super) struct View {
     /// The rest of the tables, or of the current part.
     entries: VecDeque<Entry>,
     parts: Parts,
@@ -123,10 +126,11 @@ impl Store {
             }
         };
         let (views, database, location) = (BTreeMap::new(), Some(database), location.clone());
-        Ok((Self { views, database, incoming: None, position, open, location }, tables))
+        let exports = Exports::default();
+        Ok((Self { views, exports, database, incoming: None, position, open, location }, tables))
     }
 
-    fn database(&mut self) -> Result<&mut dyn Database, DiskError> {
+    pub(super) fn database(&mut self) -> Result<&mut dyn Database, DiskError> {
         match &mut self.database {
             Some(database) => Ok(&mut **database),
             None => Err("the database is closed".into()),
@@ -156,6 +160,7 @@ impl Store {
     fn install(&mut self, mut staged: Box<dyn Database>, commit: &Commit) -> Result<(), DiskError> {
         staged.commit(commit)?;
         drop(staged);
+        self.exports.get_mut().clear();
         self.database = None;
         self.location.install()?;
         self.database = Some((self.open)(&self.location.state())?);
@@ -179,14 +184,14 @@ impl StateMachine {
 }
 
 impl View {
-    fn open(store: &Store, tables: &Tables) -> Result<Self, DiskError> {
+    pub(super) fn open(store: &Store, tables: &Tables) -> Result<Self, DiskError> {
         let tables = codec::encode(tables)?;
-        let entries = tables.chunks(SNAPSHOT_PART_BYTES).map(|it| Entry::Tables(it.into()));
+        let entries = table_entries(&tables);
         let parts = store.database.as_ref().ok_or("the database is closed")?.view()?;
         Ok(Self { entries: entries.collect(), parts })
     }
 
-    fn next(&mut self) -> Result<Option<Entry>, DiskError> {
+    pub(super) fn next(&mut self) -> Result<Option<Entry>, DiskError> {
         if self.entries.is_empty()
             && let Some(part) = self.parts.next().transpose()?
         {
@@ -247,7 +252,7 @@ impl StateMachine {
         })
     }
 
-    fn receive(&mut self, position: Position, entry: &Entry) -> Result<(), Halt> {
+    pub(super) fn receive(&mut self, position: Position, entry: &Entry) -> Result<(), Halt> {
         let build = self.build;
         let (store, _) = self.store()?;
         let incoming = store.take_incoming().map_err(failed("receive a snapshot"))?;
@@ -264,7 +269,7 @@ impl StateMachine {
         Ok(())
     }
 
-    fn install_incoming(&mut self, position: Position) -> Result<(), Halt> {
+    pub(super) fn install_incoming(&mut self, position: Position) -> Result<(), Halt> {
         const ACTION: &str = "install a snapshot";
         let build = self.build;
         let (store, own) = self.store()?;
@@ -275,6 +280,7 @@ impl StateMachine {
         store.install(incoming.database, &commit).map_err(failed(ACTION))?;
         (store.position, *own) = (position, tables);
         self.applied = position.index.0;
+        self.comparison.get_mut().on_load();
         self.revision += 1;
         Ok(())
     }

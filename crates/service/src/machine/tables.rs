@@ -92,6 +92,11 @@ impl Default for Tables {
 }
 
 impl Tables {
+    /// The tables of a backup, without the nodes of its cluster.
+    pub(super) fn for_new_cluster(self) -> Self {
+        Self { addresses: BTreeMap::new(), sessions: BTreeMap::new(), reserved: 0, ..self }
+    }
+
     pub(super) fn advance(&mut self, time: Time) {
         self.time = self.time.max(time);
         self.keys.expire(self.time, |name| self.changes.mark(|| Row::Key(name)));

@@ -234,13 +234,17 @@ impl Supervisor {
     fn launch(&mut self, launch: Launch) -> Result<(), Failure> {
         let Launch { mut config, build, listener, mut bootstrap } = launch;
         if let Some(bootstrap) = &mut bootstrap {
+            let mut failure = None;
             let mut proceed = |waiting: Option<&Waiting>| {
+                failure = config.restore_failure(waiting);
                 self.queue.advance(StartupPhase::Forming, &self.shared);
                 self.report(waiting);
-                !self.shared.must_stop.load(SeqCst) && !self.shared.is_shutting_down.load(SeqCst)
+                failure.is_none()
+                    && !self.shared.must_stop.load(SeqCst)
+                    && !self.shared.is_shutting_down.load(SeqCst)
             };
             let Some(assignment) = bootstrap.wait(&listener, &mut proceed)? else {
-                return Ok(());
+                return failure.map_or(Ok(()), Err);
             };
             config.assign(assignment);
         }

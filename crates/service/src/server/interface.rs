@@ -1,6 +1,5 @@
 //! The configuration, requests and events of a [`Server`](super::Server).
 
-use std::any::Any;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -10,9 +9,10 @@ use transport::environment::Change;
 use transport::{Bytes, Ends, NodeId, RequestId};
 
 use crate::application::Build;
+use crate::backup::Restore;
 use crate::codec::{self, COMMAND_DEPTH_MAX};
 use crate::error::Halt;
-use crate::machine::Location;
+use crate::machine::{Location, StateMachine};
 use crate::{Error, Reason, Replicated, Status};
 
 const COMMAND_BYTES_MAX: usize = 4 << 20;
@@ -25,6 +25,8 @@ pub(crate) struct Settings {
     pub(crate) address: String,
     pub(crate) limits: Limits,
     pub(crate) location: Location,
+    /// Only at an initial member.
+    pub(crate) restore: Option<Restore>,
 }
 
 /// The limits of a node, and the restrictions that its operator has chosen.
@@ -37,6 +39,9 @@ pub(crate) struct Limits {
     pub(crate) snapshot_entries: u64,
     pub(crate) stays_learner: bool,
     pub(crate) raises_version_on_request: bool,
+    /// `None`: no periodic comparisons.
+    pub(crate) comparison_interval: Option<Duration>,
+    pub(crate) fences_diverged: bool,
 }
 
 impl Default for Limits {
@@ -49,6 +54,8 @@ impl Default for Limits {
             snapshot_entries: 65_536,
             stays_learner: false,
             raises_version_on_request: false,
+            comparison_interval: Some(Duration::from_secs(60)),
+            fences_diverged: false,
         }
     }
 }
@@ -106,11 +113,11 @@ impl Operation {
     }
 }
 
-/// A function of the user's state. Its result is the reply to the read.
+/// A function of the state. Its result is the reply to the read.
 #[derive(Clone)]
 pub(crate) struct Query(pub(crate) Arc<QueryFn>);
 
-type QueryFn = dyn Fn(&dyn Any) -> Bytes + Send + Sync;
+type QueryFn = dyn Fn(&StateMachine) -> Bytes + Send + Sync;
 
 impl fmt::Debug for Query {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

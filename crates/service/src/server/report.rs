@@ -11,7 +11,7 @@ use transport::{NodeId, Time, Warning};
 use super::{Cx, Event, Server};
 use crate::entry::{Action, Entry};
 use crate::machine::TIMER_STUCK;
-use crate::{Member, Status};
+use crate::{Member, Status, Verdict};
 
 /// How often the figures of a status are renewed.
 const REPORT_INTERVAL: Duration = Duration::from_millis(250);
@@ -40,6 +40,8 @@ struct Fingerprint {
     readiness: Readiness,
     is_timer_stuck: bool,
     has_snapshot_error: bool,
+    /// This node's own, and the number of members that differ.
+    verdicts: ((Verdict, u64), usize),
 }
 
 impl Server {
@@ -70,6 +72,7 @@ impl Server {
 
     fn fingerprint(&self) -> Fingerprint {
         let raft = self.replica.raft();
+        let differing = self.comparisons.rows().iter().filter(|row| row.verdict().0.is_difference());
         Fingerprint {
             leadership: (raft.term(), raft.leader()),
             members: (raft.members_since(), raft.members_since() <= raft.commit()),
@@ -79,6 +82,7 @@ impl Server {
             readiness: self.readiness(),
             is_timer_stuck: self.machine().is_timer_stuck(),
             has_snapshot_error: self.machine().snapshot_error().is_some(),
+            verdicts: (self.verdict(), differing.count()),
         }
     }
 
@@ -100,6 +104,7 @@ impl Server {
                 address: peer.address,
                 is_voter: peer.is_voter,
                 version: tables.version_of(peer.id),
+                verdict: self.comparisons.verdict_of(peer.id),
                 link_error: None,
                 lag: follower.map(|follower| follower.lag),
                 last_contact: follower.map(|follower| follower.last_contact),
@@ -108,6 +113,7 @@ impl Server {
 
         let (snapshots_taken, snapshots_loaded) = self.replica.snapshots();
         let (keys, key_bytes) = tables.key_usage();
+        let (verdict, compared) = self.verdict();
         Status {
             id: self.id().0,
             is_ready: self.readiness().is_ready(),
@@ -124,6 +130,8 @@ impl Server {
             key_bytes_max: self.settings.limits.key_bytes_max,
             snapshots_taken,
             snapshots_loaded,
+            verdict,
+            compared,
             readiness: self.readiness(),
             problems: [self.replica.alerts(), &self.reported.problems].concat(),
             progress,
@@ -162,7 +170,7 @@ impl Server {
     }
 
     fn problems(&self) -> Vec<Warning> {
-        let mut problems = Vec::new();
+        let mut problems = Vec::from_iter(self.divergence());
         if self.machine().is_timer_stuck() {
             problems.push(Warning::new("timer-stuck", TIMER_STUCK));
         }

@@ -100,7 +100,7 @@ impl Server {
         let Request { id, operation } = request;
         let calls = match operation {
             Operation::ReadStale(query) => {
-                return cx.emit_early(Event::Ended(id, Ok(query.0(self.machine().state()))));
+                return cx.emit_early(Event::Ended(id, Ok(query.0(self.machine()))));
             }
             Operation::StepDown => {
                 self.replica.hand_over();
@@ -319,8 +319,8 @@ impl Server {
                     return self.attempt(number, cx);
                 }
                 None => {
-                    let state = self.replica.machine().state();
-                    Ok(task.query.as_ref().map_or_else(Bytes::default, |query| query.0(state)))
+                    let machine = self.replica.machine();
+                    Ok(task.query.as_ref().map_or_else(Bytes::default, |query| query.0(machine)))
                 }
             },
             Some(Outcome::Reply(reply)) => Ok(reply),

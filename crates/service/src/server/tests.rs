@@ -1,8 +1,10 @@
 //! Tests of whole clusters in virtual time, with chosen faults.
 
+mod comparison;
 mod controls;
 mod entry_version;
 mod slow_links;
+mod snapshots;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,7 +70,7 @@ fn settings<S: Service>(id: NodeId) -> Settings {
     };
     let limits = Limits { timeout: 4 * SECOND, requests_max: 2, ..Limits::default() };
     let (build, raft, address) = (Build::of::<S>(), raft.unwrap(), format!("{id}:1"));
-    Settings { build, raft, address, limits, location: Location::default() }
+    Settings { build, raft, address, limits, location: Location::default(), restore: None }
 }
 
 fn increment(twice: bool) -> Operation {
@@ -76,7 +78,9 @@ fn increment(twice: bool) -> Operation {
 }
 
 fn count() -> Query {
-    Query(Arc::new(|state| codec::encode(&state.downcast_ref::<Old>().unwrap().0).unwrap().into()))
+    Query(Arc::new(|machine| {
+        codec::encode(&machine.state().downcast_ref::<Old>().unwrap().0).unwrap().into()
+    }))
 }
 
 struct Test {

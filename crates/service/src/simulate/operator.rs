@@ -64,7 +64,14 @@ impl Scenario<'_> {
             limits.key_window = Duration::from_millis(500);
             limits.key_bytes_max = self.key_bytes_max;
         }
-        Settings { build, raft, address: address(node), limits, location: self.location(node) }
+        Settings {
+            build,
+            raft,
+            address: address(node),
+            limits,
+            location: self.location(node),
+            restore: None,
+        }
     }
 
     fn location(&self, node: NodeId) -> Location {

@@ -23,17 +23,17 @@ impl Service for Counter {
 }
 
 /// Four pods, of which three are listed. Their ports stay bound.
-struct Pods(TempDir, [TcpListener; 4]);
+pub(crate) struct Pods(pub(crate) TempDir, [TcpListener; 4]);
 
 impl Pods {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self(
             tempfile::tempdir().unwrap(),
             [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").unwrap()),
         )
     }
 
-    fn config(&self, pod: usize) -> Config {
+    pub(crate) fn config(&self, pod: usize) -> Config {
         let address =
             |pod: usize| format!("localhost:{}", self.1[pod].local_addr().unwrap().port());
         Config::by_name(
@@ -50,7 +50,7 @@ impl Pods {
         Node::start(self.config(pod)).unwrap()
     }
 
-    fn lose_volume(&self, pod: usize) {
+    pub(crate) fn lose_volume(&self, pod: usize) {
         std::fs::remove_dir_all(self.0.path().join(pod.to_string())).unwrap();
     }
 }

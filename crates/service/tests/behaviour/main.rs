@@ -1,10 +1,12 @@
 //! Tests of the public API: nodes on sockets and disks, and the simulation.
 
+mod backup;
 mod by_name;
 mod disk;
 #[cfg(feature = "simulate")]
 mod disk_simulation;
 mod journal;
+mod large;
 mod nodes;
 #[cfg(feature = "simulate")]
 mod simulation;

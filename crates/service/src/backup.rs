@@ -1,0 +1,87 @@
+//! Backups: their public description and errors.
+//!
+//! `format` has the bytes, `restore` the start of a cluster from them, and `recovery` the backup of a
+//! stopped node. `machine::export` supplies the state.
+
+pub(crate) mod format;
+
+mod recovery;
+pub use recovery::Recovery;
+pub(crate) use recovery::recover;
+
+mod restore;
+pub(crate) use restore::{Restore, Seed};
+
+use std::io::{self, Read};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Error, Failure};
+
+/// The description of a backup: see the [guide](crate::docs::backup).
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Backup {
+    /// The name of the cluster that it was taken from.
+    pub cluster: String,
+    /// The last log index that it contains.
+    pub index: u64,
+    /// The cluster version at that index. A build must support it to restore the backup.
+    pub version: u32,
+    /// Whether it is that of a [`DiskService`](crate::DiskService).
+    pub is_on_disk: bool,
+}
+
+impl Backup {
+    /// Reads a backup to its end, and checks its checksums. It does not decode the state.
+    ///
+    /// ```
+    /// let error = service::Backup::verify(&b"SQLite format 3"[..]).unwrap_err();
+    /// assert_eq!(error.to_string(), "it is not a backup of a service");
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// It cannot be read, is damaged or truncated, or is no backup.
+    pub fn verify(mut reader: impl Read) -> Result<Self, BackupError> {
+        let (backup, mut entries) = format::Reader::open(&mut reader)?;
+        while entries.next()?.is_some() {}
+        Ok(backup)
+    }
+}
+
+/// Why a backup cannot be written or read. Whatever was written before the error fails
+/// [`Backup::verify`].
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum BackupError {
+    /// The node cannot serve a read, for example because no majority is reachable.
+    #[error(transparent)]
+    Unavailable(#[from] Error),
+    /// The writer, the reader or a file has failed.
+    #[error("{reason}")]
+    Io {
+        /// The kind of the I/O error.
+        kind: io::ErrorKind,
+        /// Its text.
+        reason: String,
+    },
+    /// The state cannot be encoded, decoded or read. A running node continues.
+    #[error("the state cannot be copied: {0}")]
+    State(String),
+    /// The data directory of a forced recovery is in use or damaged, or this build cannot apply its log.
+    #[error(transparent)]
+    Directory(#[from] Failure),
+    /// The backup is damaged, truncated, or not one of this service.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+impl From<io::Error> for BackupError {
+    fn from(error: io::Error) -> Self {
+        Self::Io { kind: error.kind(), reason: error.to_string() }
+    }
+}
+
+#[cfg(test)]
+mod tests;

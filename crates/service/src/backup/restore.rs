@@ -1,0 +1,176 @@
+//! Restoring a backup: every initial member begins its log with the same snapshot.
+//!
+//! | at the start, the log | with a backup | without one |
+//! |---|---|---|
+//! | is empty | it is restored | the node starts empty |
+//! | has only the beginning of a [`Seed`] | it is restored again | an error |
+//! | has anything else | the file is not read | the node starts as usual |
+//!
+//! # Invariants
+//!
+//! - The seed enters the log only when the environment starts the node, which is after it has met
+//!   the other initial members. Until then the node is as new as an empty one, so every rule against
+//!   founding a second cluster holds for it.
+//! - The last record of the seed is the commit point. A database is durable before the first one.
+//! - No database is replaced that holds anything but the backup.
+
+use std::fs::File;
+use std::io::BufReader;
+use std::iter::Peekable;
+use std::path::PathBuf;
+
+use raft_core::{Batch, Checkpoint, Index, Members, Position, Record, Term};
+use transport::{Context, Process, Stored, Token};
+
+use super::format::{self, Reader, invalid};
+use super::{Backup, BackupError};
+use crate::application::{Build, Kind};
+use crate::entry::Entry;
+use crate::error::Unrecoverable;
+use crate::machine::StateMachine;
+use crate::server::Settings;
+
+/// The first record of a seed. Raft never writes it, because it stores only a ballot that has changed.
+const BEGINNING: Record<Entry> = Record::Ballot { term: Term(0), vote: None };
+
+/// [`Checkpoint::commands`] of a state on disk.
+const EXTERNAL: Index = Index(u64::MAX);
+
+/// The backup that an initial member is configured with.
+#[derive(Clone, Debug)]
+pub(crate) struct Restore {
+    pub(crate) path: PathBuf,
+    /// The cluster that it must come from.
+    pub(crate) cluster: String,
+}
+
+/// The first records of a restored log, which are not stored yet.
+pub(crate) struct Seed(Vec<Stored<Record<Entry>>>);
+
+impl Restore {
+    /// The number that all initial members must agree on. Zero: the file cannot be read.
+    #[expect(dead_code, reason = "the handshake does not carry it yet")]
+    pub(crate) fn origin(&self) -> u64 {
+        File::open(&self.path).and_then(format::fingerprint).unwrap_or(0)
+    }
+
+    /// Reads the whole file, and checks that it is a backup for this build.
+    pub(crate) fn verify(&self, build: Build) -> Result<Backup, String> {
+        let verify = || {
+            let backup = Backup::verify(BufReader::new(File::open(&self.path)?))?;
+            self.check(&backup, build).map(|()| backup)
+        };
+        verify().map_err(|error| self.describe(&error))
+    }
+
+    fn check(&self, backup: &Backup, build: Build) -> Result<(), BackupError> {
+        let Backup { cluster, index, version, is_on_disk } = backup;
+        let why = if *cluster != self.cluster {
+            format!(
+                "it is a backup of the cluster `{cluster}`, not of `{}`: if that is intended, pass its name to `Config::backup_cluster`",
+                self.cluster
+            )
+        } else if *is_on_disk != matches!(build.kind, Kind::Disk(_)) {
+            let kind = if *is_on_disk { "DiskService" } else { "Service" };
+            format!("it is the backup of a `{kind}`, and this node runs the other kind")
+        } else if *version > build.version {
+            format!("it has version {version}, and this build supports {}", build.version)
+        } else if !(1..1 << 63).contains(index) {
+            format!("{index} is not a valid log index")
+        } else {
+            return Ok(());
+        };
+        Err(BackupError::Invalid(why))
+    }
+
+    /// Installs a database, or returns the entries of a state in memory.
+    fn load(&self, verified: &Backup, settings: &Settings) -> Result<Vec<Entry>, BackupError> {
+        let mut file = BufReader::new(File::open(&self.path)?);
+        let (backup, mut reader) = Reader::open(&mut file)?;
+        if backup != *verified {
+            return Err(invalid("the file was replaced meanwhile"));
+        }
+        let (build, location) = (settings.build, &settings.location);
+        StateMachine::restore(build, location, position(&backup), &mut || reader.next())
+    }
+
+    fn describe(&self, error: &dyn std::fmt::Display) -> String {
+        format!("{}: {error}", self.path.display())
+    }
+}
+
+impl Seed {
+    /// Restores the backup, if the node has one and its log has not begun. It then takes the
+    /// `records` of an earlier attempt, and the caller recovers from [`records`](Self::records).
+    pub(crate) fn prepare(
+        settings: &Settings,
+        records: &mut Peekable<impl Iterator<Item = Stored<Record<Entry>>>>,
+    ) -> Result<Option<Self>, Unrecoverable> {
+        // A checkpoint would come first.
+        let is_interrupted = records.peek().is_some_and(|first| first.record == BEGINNING);
+        if records.peek().is_some() && !is_interrupted {
+            return Ok(None);
+        }
+        let Some(restore) = &settings.restore else {
+            let why = "a restore was interrupted: start with `Config::restore` again, or empty the data directory";
+            return if is_interrupted { Err(Unrecoverable::Restore(why.into())) } else { Ok(None) };
+        };
+        let backup = restore.verify(settings.build).map_err(Unrecoverable::Restore)?;
+        let failed = |error: BackupError| Unrecoverable::Restore(restore.describe(&error));
+
+        // The other members may have restored the earlier backup.
+        let mut newest = Token::NONE;
+        for Stored { token, record } in records {
+            newest = token;
+            if matches!(record, Record::Snapshot { position: at, .. } if at != position(&backup)) {
+                return Err(failed(invalid("this node has begun to restore another backup")));
+            }
+        }
+
+        let entries = restore.load(&backup, settings).map_err(failed)?;
+        let members = Members::majority(settings.raft.voters().iter().copied());
+        let members = members.map_err(raft_core::RecoverError::from)?;
+        Ok(Some(Self::new(&backup, entries, members, newest)))
+    }
+
+    fn new(backup: &Backup, entries: Vec<Entry>, members: Members, mut newest: Token) -> Self {
+        let position = position(backup);
+        let commands = if backup.is_on_disk { EXTERNAL } else { Index(entries.len() as u64) };
+        let batches = (1..).zip(entries);
+        let batches =
+            batches.filter_map(|(at, it)| Batch::commands(position.term, Index(at), [it]));
+        let parts = batches.map(|commands| Record::Snapshot { position, commands });
+
+        let mut records = Vec::new();
+        for record in [BEGINNING].into_iter().chain(parts) {
+            newest = newest.next();
+            records.push(Stored { token: newest, record });
+        }
+        let (token, term) = (newest.next(), position.term);
+        let checkpoint =
+            Checkpoint { position, members, commands, term, vote: None, log_from: token };
+        records.push(Stored { token, record: Record::Checkpoint(Box::new(checkpoint)) });
+        Self(records)
+    }
+
+    /// The records as recovery would read them, once they are stored.
+    pub(crate) fn records(&self) -> Vec<Stored<Record<Entry>>> {
+        Record::checkpoint_first(self.0.clone())
+    }
+
+    /// Writes the records. They precede those of Raft, which waits for its own before it acts.
+    pub(crate) fn store<P: Process<Record = Record<Entry>>>(self, cx: &mut Context<'_, P>) {
+        let keep_from = cx.last_token().next();
+        for Stored { record, .. } in self.0 {
+            match record {
+                Record::Checkpoint(_) => cx.checkpoint(record, keep_from),
+                _ => cx.persist(record),
+            };
+        }
+    }
+}
+
+/// Indexes continue, because services use them as IDs and fencing tokens. Terms begin anew.
+const fn position(backup: &Backup) -> Position {
+    Position { term: Term(1), index: Index(backup.index) }
+}

@@ -1,0 +1,91 @@
+//! The options for comparing replicas and for restoring a backup, and how a node founds a cluster with data.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use runtime::bootstrap::{Bootstrap, Waiting};
+
+use super::Config;
+use crate::Failure;
+use crate::application::Build;
+use crate::backup::Restore;
+use crate::machine::Location;
+
+/// The longest interval of comparisons. A greater one could overflow a time.
+const YEAR: Duration = Duration::from_secs(365 * 86_400);
+
+impl Config {
+    /// Begins a new cluster from the [backup](crate::docs::backup) in this file. Give every initial
+    /// member the same backup and an empty data directory; they wait for one that has another, or none.
+    ///
+    /// The option can stay in the configuration. It has no effect at a node that has a log, or that
+    /// joins a cluster, and the file need not exist then.
+    pub fn restore(mut self, backup: impl Into<PathBuf>) -> Self {
+        self.backup = Some(backup.into());
+        self
+    }
+
+    /// Names the cluster that the backup for [`restore`](Self::restore) was taken from, for example
+    /// to make a copy for tests. Default: this cluster. A backup of any other is rejected.
+    pub fn backup_cluster(mut self, cluster: impl Into<String>) -> Self {
+        self.backup_cluster = Some(cluster.into());
+        self
+    }
+
+    /// Sets the pause between two [comparisons of the replicas](crate::docs::divergence) while this
+    /// node leads. It is at least a hundred times as long as the last one took. Default: 60 s. Zero
+    /// turns them off.
+    pub fn comparison_interval(mut self, interval: Duration) -> Self {
+        self.limits.comparison_interval = (!interval.is_zero()).then(|| interval.min(YEAR));
+        self
+    }
+
+    /// Fences this node while its state [differs](crate::docs::divergence) from that of a majority:
+    /// it rejects reads and writes, is not ready, and does not lead. Set it on all nodes. By default
+    /// a difference only warns.
+    pub const fn fence_diverged(mut self) -> Self {
+        self.limits.fences_diverged = true;
+        self
+    }
+
+    pub(crate) fn cluster(&self) -> &str {
+        &self.cluster
+    }
+
+    /// Why a node that waits for this reason must give up: it has no cluster to join, and cannot found one.
+    pub(crate) fn restore_failure(&self, waiting: Option<&Waiting>) -> Option<Failure> {
+        let would_found = matches!(waiting, Some(Waiting::InitialMembers(_)));
+        self.backup_error.clone().filter(|_| would_found).map(Failure::Restore)
+    }
+
+    /// The bootstrap of a node that starts by name.
+    pub(super) fn bootstrap(
+        &mut self,
+        names: Vec<String>,
+        build: Build,
+    ) -> Result<Bootstrap, Failure> {
+        let is_first = names.first() == Some(&self.address);
+        let bootstrap = self.open_bootstrap(names)?;
+        if bootstrap.assignment().is_some() {
+            return Ok(bootstrap);
+        }
+
+        // Only this node has the database, so it founds the cluster alone.
+        if self.imports && Location::new(&self.directory, true).database().is_some() {
+            if !is_first {
+                let why = "by name, only the first of the initial members can `import`";
+                return Err(Failure::Config(why.to_owned()));
+            }
+            drop(bootstrap);
+            return self.open_bootstrap(vec![self.address.clone()]);
+        }
+
+        self.backup_error = self.backup().and_then(|backup| backup.verify(build).err());
+        Ok(bootstrap)
+    }
+
+    pub(super) fn backup(&self) -> Option<Restore> {
+        let cluster = self.backup_cluster.as_ref().unwrap_or(&self.cluster).clone();
+        Some(Restore { path: self.backup.clone()?, cluster })
+    }
+}

@@ -1,0 +1,180 @@
+//! The state of a machine on its way into a backup, and back.
+//!
+//! A backup has the entries of a snapshot. A state in memory is encoded at once, and one on disk is
+//! read from a view while commands continue.
+//!
+//! # Invariants
+//!
+//! - A view is closed before its database. The backup then fails.
+//! - A state in memory enters a backup, or a new cluster, only after this build has decoded it.
+//! - A new cluster inherits no session, address or node ID.
+
+use std::cell::RefCell;
+use std::io::Write;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use raft_core::{Index, Position};
+
+use super::snapshot::{Frozen, table_entries};
+use super::spool::Encoded;
+use super::store::View;
+use super::{Location, State, StateMachine, Tables, check_versions};
+use crate::application::{Build, Kind};
+use crate::backup::format::Writer;
+use crate::codec::{self, STATE_DEPTH_MAX};
+use crate::entry::Entry;
+use crate::error::Halt;
+use crate::{Backup, BackupError, Failure};
+
+/// The next entry of a state, or `None` after the last.
+pub(crate) type Next = Result<Option<Entry>, BackupError>;
+
+/// The state as of one entry. Any thread can write it.
+pub(crate) struct Export {
+    index: u64,
+    version: u32,
+    source: Source,
+}
+
+enum Source {
+    Memory(Frozen),
+    Disk(Closing),
+}
+
+/// The view of a backup. `None`: it is closed.
+#[derive(Clone)]
+pub(crate) struct SharedView(Arc<Mutex<Option<View>>>);
+
+/// Closes a view when it is dropped. The backup has one, and so has the database.
+pub(super) struct Closing(SharedView);
+
+/// The views of the backups that a database is being read for.
+pub(super) type Exports = RefCell<Vec<Closing>>;
+
+impl StateMachine {
+    /// Begins a backup. A database must be between transactions, as it is for a query.
+    pub(crate) fn export(&self) -> Result<Export, BackupError> {
+        let source = match &self.state {
+            State::Memory(..) => Source::Memory(self.freeze().map_err(BackupError::State)?),
+            State::Disk(store) => {
+                let view = View::open(store, &self.tables).map_err(unreadable)?;
+                let view = SharedView(Arc::new(Mutex::new(Some(view))));
+                let mut exports = store.exports.borrow_mut();
+                exports.retain(|other| other.0.lock().is_some());
+                exports.push(Closing(view.clone()));
+                Source::Disk(Closing(view))
+            }
+        };
+        Ok(Export { index: self.applied, version: self.tables.version(), source })
+    }
+
+    /// Turns the entries of a backup into the first state of a cluster, at `position`. It returns
+    /// the snapshot of a state in memory, and installs one on disk.
+    pub(crate) fn restore(
+        build: Build,
+        location: &Location,
+        position: Position,
+        next: &mut dyn FnMut() -> Next,
+    ) -> Result<Vec<Entry>, BackupError> {
+        let (mut tables, mut entry) = (Vec::new(), next()?);
+        while let Some(Entry::Tables(part)) = &entry {
+            tables.extend_from_slice(part);
+            entry = next()?;
+        }
+        let tables: Tables = codec::decode_lenient(&tables, STATE_DEPTH_MAX).map_err(foreign)?;
+        check_versions(&tables, build, position.index.0).map_err(halted)?;
+        let tables = codec::encode(&tables.for_new_cluster()).map_err(BackupError::State)?;
+
+        let rest = entry.map(Ok).into_iter().chain(std::iter::from_fn(|| next().transpose()));
+        let entries = table_entries(&tables).map(Ok).chain(rest);
+        match build.kind {
+            Kind::Memory { load, .. } => {
+                let entries: Vec<Entry> = entries.collect::<Result<_, _>>()?;
+                let state = entries.iter().filter_map(|entry| match entry {
+                    Entry::State(chunk) => Some(chunk.clone()),
+                    _ => None,
+                });
+                Encoded::from_chunks(state.collect()).decode(load).map_err(foreign)?;
+                Ok(entries)
+            }
+            Kind::Disk(_) => {
+                let mut machine = Self::open(build, location, true).map_err(halted)?;
+                if ![Index(0), position.index].contains(&Index(machine.applied)) {
+                    let state = location.state();
+                    let why = format!("{} holds another database: move it away", state.display());
+                    return Err(BackupError::Invalid(why));
+                }
+                for entry in entries {
+                    machine.receive(position, &entry?).map_err(halted)?;
+                }
+                machine.install_incoming(position).map_err(halted)?;
+                Ok(Vec::new())
+            }
+        }
+    }
+}
+
+impl Export {
+    /// Writes the backup. `read` calls [`SharedView::next`], on the thread that owns the database.
+    pub(crate) fn write(
+        self,
+        cluster: &str,
+        output: &mut dyn Write,
+        read: &mut dyn FnMut(SharedView) -> Next,
+    ) -> Result<Backup, BackupError> {
+        let Self { index, version, source } = self;
+        let is_on_disk = matches!(source, Source::Disk(_));
+        let backup = Backup { cluster: cluster.to_owned(), index, version, is_on_disk };
+        let mut writer = Writer::begin(output, &backup)?;
+        match source {
+            Source::Memory(Frozen { tables, state, load }) => {
+                state.decode(load).map_err(BackupError::State)?;
+                table_entries(&tables).try_for_each(|entry| writer.entry(&entry))?;
+                for chunk in state.chunks() {
+                    writer.entry(&Entry::State(chunk.map_err(BackupError::State)?))?;
+                }
+            }
+            Source::Disk(view) => {
+                while let Some(entry) = read(view.0.clone())? {
+                    writer.entry(&entry)?;
+                }
+            }
+        }
+        writer.finish()?;
+        Ok(backup)
+    }
+}
+
+impl SharedView {
+    pub(crate) fn next(&self) -> Next {
+        let why = "the node has stopped, or has replaced its database with a peer's snapshot";
+        let mut view = self.lock();
+        view.as_mut().ok_or_else(|| BackupError::State(why.to_owned()))?.next().map_err(unreadable)
+    }
+
+    /// After a panic of the user's view, the lock serves only to close it.
+    fn lock(&self) -> MutexGuard<'_, Option<View>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Closing {
+    fn drop(&mut self) {
+        // The view is dropped under the lock, so the database waits for that.
+        *self.0.lock() = None;
+    }
+}
+
+fn unreadable(error: crate::DiskError) -> BackupError {
+    BackupError::State(
+        Failure::from(Halt::database(format_args!("read a view"), &*error)).to_string(),
+    )
+}
+
+fn foreign(cause: String) -> BackupError {
+    BackupError::Invalid(format!("this build cannot decode its state: {cause}"))
+}
+
+fn halted(halt: Halt) -> BackupError {
+    Failure::from(halt).into()
+}

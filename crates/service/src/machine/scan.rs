@@ -1,0 +1,87 @@
+//! The digest of the user's state, for the comparison of replicas.
+//!
+//! A state in memory is encoded at the entry, and hashed as a [`Job`]. A database supplies its own
+//! digest. The tables do not count: they hold replies as each build has encoded them.
+
+use std::fmt;
+use std::time::Duration;
+
+use raft_core::{Index, Raft};
+use replica::Plan;
+use replica::comparison::{self, Scanned};
+
+use super::spool::{Encoded, Job, Poll};
+use super::{State, StateMachine};
+use crate::entry::{Action, Call, Entry, Outcome};
+use crate::error::Halt;
+
+/// The pause after a comparison, as a multiple of its duration. It pauses all nodes at once.
+const REST_FACTOR: u32 = 100;
+
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) struct Digest(pub(crate) u64);
+
+impl fmt::Display for Digest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+/// `None`: the state has no digest.
+pub(crate) enum Scan {
+    Hashing(Job<Option<u64>>),
+    Known(Option<u64>),
+}
+
+impl comparison::Scan for Scan {
+    type Digest = Digest;
+
+    fn step(&mut self, elapsed: Duration) -> Option<Scanned<Digest>> {
+        let digest = match self {
+            Self::Known(digest) => *digest,
+            Self::Hashing(job) => match job.poll() {
+                Poll::Pending => return None,
+                Poll::Done(digest) => digest,
+                Poll::Failed => None,
+            },
+        };
+        Some(Scanned::new(digest.map(Digest), elapsed.saturating_mul(REST_FACTOR)))
+    }
+}
+
+impl StateMachine {
+    /// The plan for a call, if a running scan or a fenced member decides it.
+    pub(super) fn plan_for_comparison(
+        &self,
+        call: &Call,
+        raft: &Raft<Entry>,
+    ) -> Option<Plan<Self>> {
+        let (progress, own) = (self.comparison.borrow(), raft.config().id());
+        let fenced = progress.fenced();
+        match call {
+            Call::Propose(Action::Compare) if progress.scanning().is_some() => {
+                Some(Plan::Answer(Outcome::Done))
+            }
+            // Its reply would come from a diverged state, so the next leader gets it.
+            Call::Propose(Action::Write(_)) if fenced.contains(&own) => Some(Plan::Wait),
+            _ => None,
+        }
+    }
+
+    /// Begins the digest of the state after the entry `index`.
+    pub(super) fn begin_scan(&mut self, index: u64) -> Result<(), Halt> {
+        let mut failure = None;
+        self.comparison.get_mut().begin(Index(index), || match &mut self.state {
+            State::Memory(state, _) => match Encoded::of(&**state, self.spool.as_deref()) {
+                Ok(encoded) => Scan::Hashing(Job::start(encoded, |encoded| encoded.digest())),
+                // The next snapshot warns of this.
+                Err(_) => Scan::Known(None),
+            },
+            State::Disk(store) => {
+                let digest = store.database().and_then(|database| database.digest());
+                Scan::Known(digest.map_err(|error| failure = Some(error)).unwrap_or_default())
+            }
+        });
+        failure.map_or(Ok(()), |it| Err(Halt::database(format_args!("compute a digest"), &*it)))
+    }
+}

@@ -1,0 +1,74 @@
+//! The methods of `Node` that write backups.
+
+use std::io::Write;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::path::Path;
+use std::thread;
+
+use futures_channel::oneshot;
+
+use crate::application::Build;
+use crate::machine::{SharedView, StateMachine};
+use crate::server::Operation;
+use crate::{Backup, BackupError, Error, Node, Reason, Recovery, Replicated};
+
+impl<S: Replicated> Node<S> {
+    /// Writes a backup of the cluster, and returns the flushed writer. Any node can take one, and
+    /// writes continue meanwhile. It has every write that completed before the call, the idempotency
+    /// keys, the version and the log time: see the [guide](crate::docs::backup).
+    ///
+    /// `writer` is used on a thread of its own, and may block.
+    ///
+    /// # Errors
+    ///
+    /// No majority is reachable, the writer or the database fails, or the node stops.
+    pub async fn backup<W: Write + Send + 'static>(
+        &self,
+        mut writer: W,
+    ) -> Result<(Backup, W), BackupError> {
+        let (node, (sender, receiver)) = (self.clone(), oneshot::channel());
+        thread::Builder::new().name("backup".to_owned()).spawn(move || {
+            let backup = catch_unwind(AssertUnwindSafe(|| node.backup_blocking(&mut writer)));
+            // The caller may rely on holding the last handle.
+            drop(node);
+            let _ = sender.send((backup, writer));
+        })?;
+        let (backup, writer) = receiver.await.map_err(|_| Error::NotExecuted(Reason::Stopped))?;
+        Ok((backup.unwrap_or_else(|panic| resume_unwind(panic))?, writer))
+    }
+
+    /// Blocking form of [`backup`](Self::backup), which can borrow its writer.
+    ///
+    /// # Errors
+    ///
+    /// The same.
+    pub fn backup_blocking(&self, mut writer: impl Write) -> Result<Backup, BackupError> {
+        let handle = &self.handle;
+        let export = Self::inspect(|it| handle.submit(Operation::Read(it)), StateMachine::export);
+        let export = handle.block_on(export)??;
+
+        // As for a watch, a busy node delays the next part and does not reject it.
+        let mut read = |view: SharedView| {
+            let submit = |query| handle.submit_for_watch(Operation::ReadStale(query));
+            handle.block_on(Self::inspect(submit, move |_| view.next()))?
+        };
+        export.write(&self.cluster, &mut writer, &mut read)
+    }
+
+    /// Forced recovery after the loss of a majority: writes a backup from the data directory of one
+    /// stopped node, with every write in its log. **Acknowledged writes may be missing**, and the
+    /// result says which. [Restore](crate::Config::restore) the backup as a new cluster.
+    ///
+    /// It blocks until it is done, and changes neither the log nor the state. A database is copied
+    /// meanwhile, inside the data directory.
+    ///
+    /// # Errors
+    ///
+    /// The directory is in use, empty or damaged, this build cannot apply its log, or the writer fails.
+    pub fn force_recovery(
+        directory: impl AsRef<Path>,
+        mut writer: impl Write,
+    ) -> Result<Recovery, BackupError> {
+        crate::backup::recover(Build::of::<S>(), directory.as_ref(), &mut writer)
+    }
+}

@@ -1,0 +1,116 @@
+//! Detection of diverged replicas: this crate's side of [`replica::comparison`].
+//!
+//! The entry is [`Action::Compare`], and a note is [`Call::Digests`].
+//!
+//! | what | at a fenced node, besides the fence around Raft |
+//! |---|---|
+//! | a write, a read or a backup | rejected; membership changes pass |
+//! | a forwarded write | waits for the next leader |
+//!
+//! # Invariants
+//!
+//! - *No false alarm*: only builds of one `VERSION` compare their digests. Another may encode an
+//!   equal state differently.
+//! - *Earlier releases see nothing*: the entry is proposed only once its entry version is in force.
+
+use replica::comparison::{Comparison, Comparisons};
+use replica::{Forward, Message, MessageOf};
+use transport::{Input, NodeId, Warning};
+
+use super::{Cx, Limits, Operation, Server, tasks};
+use crate::codec::DIGEST_DEFINITION;
+use crate::entry::{Action, COMPARES_REPLICAS, Call, Digests};
+use crate::machine::{Digest, StateMachine};
+use crate::{Reason, Verdict};
+
+pub(super) fn comparisons(limits: &Limits) -> Comparisons<Digest> {
+    let comparisons = Comparisons::new(limits.comparison_interval);
+    if limits.fences_diverged { comparisons } else { comparisons.only_warn() }
+}
+
+impl Server {
+    /// Handles an input if it is a note with digests, or if the fence stops it.
+    pub(super) fn intercepts(&mut self, input: &Input<Self>, cx: &mut Cx<'_>) -> bool {
+        match input {
+            Input::Message { from, message } => {
+                self.hears_digests(*from, message, cx)
+                    || self.comparisons.drops(message, self.replica.raft(), cx.now())
+            }
+            Input::Request(request) if self.comparisons.is_fenced() => {
+                let uses_state = matches!(
+                    request.operation,
+                    Operation::Write { .. } | Operation::Read(_) | Operation::ReadStale(_)
+                );
+                if uses_state {
+                    tasks::reject(request.id, Reason::Diverged, cx);
+                }
+                uses_state
+            }
+            _ => false,
+        }
+    }
+
+    /// Does what is due, at the end of each step.
+    pub(super) fn advance_comparisons(&mut self, cx: &mut Cx<'_>) {
+        if !self.is_halted && self.comparisons.is_due(self.is_scanning(), cx.now()) {
+            self.run_comparisons(cx);
+        }
+    }
+
+    /// The verdict on this node, and the entry of its comparison.
+    pub(super) fn verdict(&self) -> (Verdict, u64) {
+        let own = self.comparisons.rows().iter().find(|row| row.node == self.id());
+        own.map(Comparison::verdict).map_or((Verdict::Unknown, 0), |(it, index)| (it, index.0))
+    }
+
+    /// The warning that lasts while a member's state differs.
+    pub(super) fn divergence(&self) -> Option<Warning> {
+        let differing = self.comparisons.rows().iter().filter(|row| row.verdict().0.is_difference());
+        let verdicts = differing.map(|row| format!("node {}: {}", row.node.0, row.verdict().0.name()));
+        let verdicts = verdicts.collect::<Vec<_>>().join(", ");
+        let why = format_args!("the states of the replicas are not equal ({verdicts})");
+        (!verdicts.is_empty()).then(|| Warning::new("divergence", why))
+    }
+
+    fn hears_digests(
+        &mut self,
+        from: NodeId,
+        message: &MessageOf<StateMachine>,
+        cx: &mut Cx<'_>,
+    ) -> bool {
+        let Message::Forward(forward) = message else { return false };
+        let Some(Call::Digests(note)) = forward.noted() else { return false };
+        if (note.definition, note.version) == (DIGEST_DEFINITION, self.settings.build.version) {
+            let rows = note.rows.iter().filter_map(|row| Comparison::decode(row, Digest));
+            self.comparisons.hear(from, &rows.collect::<Vec<_>>(), self.replica.raft(), cx);
+            self.run_comparisons(cx);
+        }
+        true
+    }
+
+    fn run_comparisons(&mut self, cx: &mut Cx<'_>) {
+        let progress = &self.replica.machine().comparison;
+        let actions = self.comparisons.advance(&mut progress.borrow_mut(), self.replica.raft(), cx);
+        for peer in actions.send_to {
+            let rows = self.comparisons.rows().iter();
+            let note = Digests {
+                definition: DIGEST_DEFINITION,
+                version: self.settings.build.version,
+                rows: rows.map(|row| row.encode(|digest| digest.0).into()).collect(),
+            };
+            cx.send_early(peer, Message::Forward(Forward::note(Call::Digests(note))));
+        }
+        if actions.compares && self.machine().tables().entry_version() >= COMPARES_REPLICAS {
+            self.begin_internal(Call::Propose(Action::Compare), cx);
+        }
+        if actions.hands_over {
+            self.replica.hand_over();
+        }
+        self.comparisons.schedule(self.is_scanning(), cx.now());
+        self.report(cx);
+    }
+
+    pub(super) fn is_scanning(&self) -> bool {
+        self.machine().comparison.borrow().scanning().is_some()
+    }
+}

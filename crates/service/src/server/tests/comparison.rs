@@ -1,0 +1,132 @@
+//! The comparison of replicas, with a node whose build applies commands wrongly.
+
+use super::*;
+use crate::Verdict::{self, Agrees, Diverged, Unknown};
+
+/// The counter [`Old`], which counts each command twice.
+#[derive(Default, Deserialize, Serialize)]
+struct Twice<const VERSION: u32>(u64);
+
+impl<const VERSION: u32> Service for Twice<VERSION> {
+    const VERSION: u32 = VERSION;
+    type Command = OldCommand;
+    type Reply = u64;
+
+    fn apply(&mut self, _: OldCommand, _: crate::Context) -> u64 {
+        self.0 += 2;
+        self.0
+    }
+}
+
+/// Node `wrong` runs `S`, and the others the correct counter.
+fn with_one<S: Service>(wrong: NodeId, fences: bool) -> impl Fn(NodeId) -> Settings {
+    move |id| {
+        let mut settings = if id == wrong { settings::<S>(id) } else { settings::<Old>(id) };
+        settings.limits.comparison_interval = Some(2 * SECOND);
+        settings.limits.fences_diverged = fences;
+        settings
+    }
+}
+
+impl Test {
+    /// The cluster after one write, and two comparisons.
+    fn compared(settings: impl Fn(NodeId) -> Settings) -> Self {
+        let mut test = Self::led_by_first(settings);
+        test.call(IDS[0], increment(false)).unwrap();
+        test.run(5 * SECOND);
+        test
+    }
+
+    /// The verdicts in the last status that a node has reported.
+    fn verdicts(&self, node: NodeId) -> Vec<Verdict> {
+        let status = self.cluster.events(node).iter().rev().find_map(|event| match event {
+            Event::Status(status) => Some(status),
+            _ => None,
+        });
+        status.unwrap().members.iter().map(|member| member.verdict).collect()
+    }
+}
+
+#[test]
+fn by_default_a_diverged_node_is_reported_by_all_and_still_serves() {
+    let mut test = Test::compared(with_one::<Twice<1>>(IDS[0], false));
+    for node in IDS {
+        assert_eq!(test.verdicts(node), [Diverged, Agrees, Agrees]);
+    }
+    let status = test.status(IDS[0]);
+    assert_eq!((status.verdict, status.is_ready, status.leader), (Diverged, true, Some(1)));
+    assert_eq!(test.call(IDS[0], increment(false)), Ok(4));
+}
+
+#[test]
+fn a_fenced_leader_hands_over_and_serves_again_once_it_is_repaired() {
+    let mut test = Test::compared(with_one::<Twice<1>>(IDS[0], true));
+    let status = test.status(IDS[0]);
+    assert!(!status.is_ready && status.leader > Some(1), "{status:?}");
+    for operation in [increment(false), Operation::Read(count()), Operation::ReadStale(count())] {
+        assert_eq!(test.call(IDS[0], operation), Err(Error::NotExecuted(Reason::Diverged)));
+    }
+    assert_eq!(test.call(IDS[1], increment(false)), Ok(2));
+
+    test.restart_with(with_one::<Old>(IDS[0], true)(IDS[0]));
+    test.run(3 * SECOND);
+    assert_eq!(test.verdicts(IDS[1]), [Agrees; 3]);
+    assert_eq!(test.call(IDS[0], Operation::Read(count())), Ok(2));
+}
+
+#[test]
+fn a_fenced_leader_replies_to_no_forwarded_write() {
+    let mut test = Test::led_by_first(with_one::<Twice<1>>(IDS[0], true));
+    test.call(IDS[0], increment(false)).unwrap();
+    test.cluster.run_until(|it| it.running(IDS[0]).unwrap().comparisons.is_fenced()).unwrap();
+    let leader = test.cluster.running(IDS[0]).unwrap();
+    assert!(leader.replica.leads());
+
+    let write = crate::entry::Write {
+        node: IDS[1],
+        session: 1,
+        sequence: 0,
+        ended_below: 0,
+        key: None,
+        required_version: 1,
+        command: Bytes::default(),
+    };
+    let (call, raft) = (Call::Propose(Action::Write(write)), leader.replica.raft());
+    let plan = replica::Machine::plan(leader.machine(), &call, Time::ZERO, raft);
+    assert!(matches!(plan, replica::Plan::Wait));
+}
+
+#[test]
+fn builds_of_different_versions_are_not_compared() {
+    let test = Test::compared(with_one::<Twice<2>>(IDS[2], true));
+    assert_eq!(test.verdicts(IDS[0]), [Agrees, Agrees, Unknown]);
+    assert_eq!(test.verdicts(IDS[2]), [Unknown; 3]);
+}
+
+#[test]
+fn nothing_is_compared_while_a_member_runs_an_earlier_release() {
+    let test = Test::compared(|id| {
+        let mut settings = with_one::<Old>(id, false)(id);
+        if id == IDS[2] {
+            settings.build.entry_versions.supported = 1;
+        }
+        settings
+    });
+    let log = test.cluster.running(IDS[0]).unwrap().replica.raft().log();
+    let mut entries = log.batches().iter().flat_map(raft_core::Batch::entries);
+    assert!(!entries.any(|entry| matches!(entry, Entry::Stamped(_, Action::Compare))));
+    assert_eq!(test.verdicts(IDS[0]), [Unknown; 3]);
+}
+
+#[test]
+fn a_slow_comparison_is_followed_by_a_hundred_times_its_duration() {
+    let mut test = Test::led_by_first(with_one::<Old>(IDS[0], false));
+    test.cluster.run_until(|it| it.running(IDS[0]).unwrap().is_scanning()).unwrap();
+    test.cluster.advance(SECOND / 10);
+    test.run(SECOND);
+    let first = test.status(IDS[0]).compared;
+    test.run(8 * SECOND);
+    assert!(first > 0 && test.status(IDS[0]).compared == first);
+    test.run(3 * SECOND);
+    assert!(test.status(IDS[0]).compared > first);
+}
