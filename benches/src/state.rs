@@ -3,7 +3,9 @@
 //! The nodes are real processes on loopback, with a real disk. Linux reports their CPU time and
 //! their peak resident memory.
 
+mod example;
 mod process;
+mod queue;
 mod resp;
 mod server;
 mod store;
@@ -11,6 +13,7 @@ mod store;
 use std::io;
 use std::path::PathBuf;
 
+pub use queue::snapshots;
 pub use server::{Limited, memory, restart};
 pub use store::on_disk;
 

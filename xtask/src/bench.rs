@@ -20,8 +20,9 @@ const MADSIM_PROGRAM: &str = "CONCORD_BENCH_MADSIM";
 /// The environment variable with the path of the server, for the benchmarks `serve` and `state`.
 const SERVER_PROGRAM: &str = "CONCORD_BENCH_SERVER";
 
-/// The environment variable with the path of the example `store`, for the benchmark `state`.
-const STORE_PROGRAM: &str = "CONCORD_BENCH_STORE";
+/// The examples that the benchmark `state` measures, and the environment variables with their paths.
+const STATE_EXAMPLES: [(&str, &str); 2] =
+    [("store", "CONCORD_BENCH_STORE"), ("queue", "CONCORD_BENCH_QUEUE")];
 
 /// The benchmarks that show the project's targets only on request.
 const WITH_TARGETS: [&str; 2] = ["merge", "clocks"];
@@ -94,10 +95,9 @@ pub(crate) fn run(args: &Args) -> Answer {
             let server = build(&workspace, &["--bin=concord"], "concord")?;
             command.env(SERVER_PROGRAM, server);
         }
-        if name == "state" {
-            let selection = ["--package=service-examples", "--example=store"];
-            let store = build(&workspace, &selection, "examples/store")?;
-            command.env(STORE_PROGRAM, store);
+        for (example, variable) in STATE_EXAMPLES.into_iter().filter(|_| name == "state") {
+            let selection = ["--package=service-examples", "--example", example];
+            command.env(variable, build(&workspace, &selection, &format!("examples/{example}"))?);
         }
         succeeded &= shell::show(command)?;
     }

@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use benches::state::{Figure, Limited, Place, memory, on_disk, restart};
+use benches::state::{Figure, Limited, Place, memory, on_disk, restart, snapshots};
 use benches::{Error, Options, ended, print_json, print_line};
 use clap::{Parser, ValueEnum};
 use serde_json::json;
 
 /// Memory, start time and log size of nodes whose state is large (Linux)
 ///
-/// `cargo xtask bench state` builds the two programs first. The full size needs about 3 GB of
+/// `cargo xtask bench state` builds the programs first. The full size needs about 4 GB of
 /// memory and 20 GB of disk.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench state -- --only restart --keys 1000000")]
@@ -26,6 +26,12 @@ struct Command {
     /// The example `store` of the crate `service`, for `disk`
     #[arg(long, value_name = "PATH", env = "CONCORD_BENCH_STORE")]
     store: Option<PathBuf>,
+    /// The example `queue`, for `snapshot`
+    #[arg(long, value_name = "PATH", env = "CONCORD_BENCH_QUEUE")]
+    queue: Option<PathBuf>,
+    /// `snapshot`: the state in MB [default: 230; 70 with --quick]
+    #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u64).range(10..=100_000))]
+    snapshot_mb: Option<u64>,
     /// `disk`: the larger state in MB; the smaller is a tenth [default: 2000; 100 with --quick]
     #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u64).range(10..=1_000_000))]
     disk_mb: Option<u64>,
@@ -57,6 +63,8 @@ struct Command {
 enum Part {
     /// A service on redb: memory, start after kill -9, and the log directory
     Disk,
+    /// A service in memory: the pause and the memory of its snapshots
+    Snapshot,
     /// The restart of the server, beside redis-server
     Restart,
     /// The peak memory of the server under a limit
@@ -69,6 +77,7 @@ Method
   without the page cache, which is warm at each start. Times are medians. The service on disk has two
   nodes and values of 4,000 bytes; a third node joins under writes of 0.5 MB/s. The server gets keys
   of 16 bytes in random order, from 16 connections with pipelines of 64. Redis loads an RDB file.
+  The service in memory has three nodes and jobs of 1,000 bytes, which are replaced once it is full.
 ";
 
 fn main() -> ExitCode {
@@ -86,6 +95,11 @@ fn run(command: &Command) -> Result<(), Error> {
         let store = program(command.store.as_deref(), "--store")?;
         let large = command.disk_mb.unwrap_or(if quick { 100 } else { 2_000 });
         command.measure(|place| on_disk(store, place, [large / 10, large], samples))?;
+    }
+    if wants(Part::Snapshot) {
+        let queue = program(command.queue.as_deref(), "--queue")?;
+        let size_mb = command.snapshot_mb.unwrap_or(if quick { 70 } else { 230 });
+        command.measure(|place| snapshots(queue, place, size_mb))?;
     }
     if wants(Part::Restart) {
         let concord = program(command.concord.as_deref(), "--concord")?;

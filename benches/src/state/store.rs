@@ -1,14 +1,14 @@
 //! A service with its state on disk: the example `store` of the crate `service`, at two sizes.
 
 use std::fs;
-use std::io::{self, BufRead, BufReader, Write};
-use std::path::{Path, PathBuf};
-use std::process::{ChildStdin, Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
+use std::io;
+use std::path::Path;
+use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::process::{PATIENCE, Process, free_addresses};
+use super::example::{Node, peak_bytes};
+use super::process::free_addresses;
 use super::{Figure, Place, failed, median};
 use crate::Error;
 
@@ -129,58 +129,9 @@ fn run(store: &Path, place: &Place, keys: u64, samples: usize) -> io::Result<Run
     Ok(Run { writing_bytes, joining_bytes, log_bytes, join_s, start_s, start_cpu_s })
 }
 
-fn peak_bytes(nodes: &[Node]) -> io::Result<u64> {
-    nodes.iter().try_fold(0, |peak, node| Ok(node.process.peak_bytes()?.max(peak)))
-}
-
-/// A process of the example, which answers each line of its input with one line.
-struct Node {
-    process: Process,
-    input: ChildStdin,
-    output: Receiver<String>,
-    directory: PathBuf,
-}
-
 impl Node {
-    fn start(command: &mut Command, directory: PathBuf) -> io::Result<Self> {
-        let mut process = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
-        let pipes = process.0.stdin.take().zip(process.0.stdout.take());
-        let (input, lines) = pipes.ok_or_else(|| io::Error::other("the node has no pipes"))?;
-        let (sender, output) = channel();
-        let lines = BufReader::new(lines).lines().map_while(Result::ok);
-        thread::spawn(move || {
-            lines.filter(|it| it != "started").try_for_each(|it| sender.send(it))
-        });
-        Ok(Self { process, input, output, directory })
-    }
-
-    /// Repeats a request until it succeeds. All requests of the benchmark are idempotent.
-    fn ask(&mut self, request: &str) -> io::Result<String> {
-        let Self { process, input, output, .. } = self;
-        process.until(|| {
-            writeln!(input, "{request}")?;
-            let line = output.recv_timeout(PATIENCE);
-            let line = line.map_err(io::Error::other)?;
-            if line.starts_with("error") { Err(io::Error::other(line)) } else { Ok(line) }
-        })
-    }
-
     /// Writes some keys from `first` on, below `keys`.
     fn fill(&mut self, first: u64, keys: u64) -> io::Result<()> {
         self.ask(&format!("fill {first} {} {VALUE_BYTES}", FILL_KEYS.min(keys - first))).map(drop)
-    }
-
-    fn has(&mut self, keys: u64) -> io::Result<()> {
-        match self.ask("len")? {
-            found if found == keys.to_string() => Ok(()),
-            found => Err(io::Error::other(format!("a node has {found} of {keys} keys"))),
-        }
-    }
-
-    /// The size of the data directory without the database, which has directories of its own.
-    fn log_bytes(&self) -> u64 {
-        let entries = fs::read_dir(&self.directory).into_iter().flatten().flatten();
-        let files = entries.filter_map(|entry| entry.metadata().ok()).filter(fs::Metadata::is_file);
-        files.map(|file| file.len()).sum()
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! `curl -X PUT localhost:21411/transfers/key-1 --json '{"to": "ann", "amount": 100}'`
 //! deposits once for each key, and `curl localhost:21412/balances` reads at another node.
+//! `curl localhost:21413/backup -o ledger.backup` takes a backup, and the program restores the one that
+//! is its argument. `/metrics` is for Prometheus.
 
 mod ledger;
 mod server;
@@ -10,15 +12,20 @@ use std::process::{Command, Stdio};
 use std::{env, io};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    if let [_, id, directory] = &env::args().collect::<Vec<_>>()[..] {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    if let [id, directory, backup @ ..] = &arguments[..] {
         let (id, peer) = (id.parse()?, |id: u32| format!("localhost:{}", 21_400 + id));
-        let config = service::Config::new("ledger", id, peer(id), directory)
+        let mut config = service::Config::new("ledger", id, peer(id), directory)
             .initial_members([1, 2, 3].map(|id| (id, peer(id))));
+        if let [backup] = backup {
+            config = config.restore(backup);
+        }
         return server::serve(config, &format!("127.0.0.1:{}", 21_410 + id));
     }
     let (program, data) = (env::current_exe()?, tempfile::tempdir()?);
     let nodes = ["1", "2", "3"].map(|id| {
-        Command::new(&program).arg(id).arg(data.path().join(id)).stdin(Stdio::piped()).spawn()
+        let mut command = Command::new(&program);
+        command.arg(id).arg(data.path().join(id)).args(&arguments).stdin(Stdio::piped()).spawn()
     });
     println!("Press Enter to stop the nodes and delete their data.");
     io::stdin().read_line(&mut String::new())?;

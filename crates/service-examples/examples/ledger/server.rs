@@ -26,10 +26,15 @@ pub(crate) async fn serve(config: Config, address: &str) -> Result<(), Box<dyn s
     let read = async |node: App| http(node.read(|ledger| ledger.balances.clone()).await);
     let add = async |node: App, Path(id), address: String| http(node.add(id, address).await);
     let remove = async |node: App, Path(id)| http(node.remove(id).await);
+    let backup = async |node: App| match node.backup(Vec::new()).await {
+        Ok((_, bytes)) => Ok(bytes),
+        Err(error) => Err((StatusCode::SERVICE_UNAVAILABLE, error.to_string())),
+    };
     let router = axum::Router::new()
         .route("/transfers/{key}", put(write))
         .route("/balances", get(read))
         .route("/members/{id}", put(add).delete(remove))
+        .route("/backup", get(backup))
         .route("/status", get(async |node: App| Json(node.status())));
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("node {} serves http://{address}", node.status().id);

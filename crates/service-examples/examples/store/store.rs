@@ -16,6 +16,9 @@ const APPLIED: TableDefinition<'_, (), u64> = TableDefinition::new("applied");
 const CACHE_BYTES: usize = 32 << 20;
 const PART_BYTES: usize = 128 << 10;
 
+/// The most data that `digest` reads, while the node waits.
+const DIGEST_BYTES_MAX: u64 = 32 << 20;
+
 #[derive(Deserialize, Serialize)]
 pub(crate) enum Command {
     Put(String, String),
@@ -123,6 +126,23 @@ impl DiskService for Store {
             table.insert(&*key, &*value)?;
         }
         Ok(())
+    }
+
+    /// A larger store is not compared. It would keep this sum in a table, and update it with each row.
+    fn digest(&mut self) -> Result<Option<u64>, DiskError> {
+        // A read transaction would miss the commands since the last commit.
+        let table = self.transaction()?.open_table(DATA)?;
+        let (mut sum, mut bytes) = (0_u64, 0);
+        for row in table.iter()? {
+            let (key, value) = row?;
+            let row = format!("{} {}{}", key.value().len(), key.value(), value.value());
+            sum = sum.wrapping_add(crc32fast::hash(row.as_bytes()).into());
+            bytes += row.len() as u64;
+            if bytes > DIGEST_BYTES_MAX {
+                return Ok(None);
+            }
+        }
+        Ok(Some(sum))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The example `ledger` as real processes, through kills, a join, a removal and an upgrade.
+//! The example `ledger` as real processes, through kills, a join, a removal, an upgrade and a restore.
 //!
 //! Clients repeat each transfer with its key until it succeeds. Every transfer moves one unit to
 //! the client's own account, so its reply shows whether all earlier ones applied exactly once. The
@@ -10,10 +10,12 @@ mod v2;
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::{Duration, Instant};
-use std::{env, thread};
+use std::{env, fs, thread};
 
 use serde_json::{Value, json};
 
@@ -42,20 +44,20 @@ impl Ports {
     }
 
     /// The status code and the body. `None`: no complete response.
-    fn request(self, id: u32, line: &str, body: &str) -> Option<(u16, String)> {
+    fn request(self, id: u32, line: &str, body: &str) -> Option<(u16, Vec<u8>)> {
         let mut stream = TcpStream::connect(self.http(id)).ok()?;
         stream.set_read_timeout(Some(PATIENCE)).ok()?;
         let headers = format!("content-type: application/json\r\ncontent-length: {}", body.len());
         stream.write_all(format!("{line} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes()).ok()?;
-        let mut response = String::new();
-        stream.read_to_string(&mut response).ok()?;
-        let (head, body) = response.split_once("\r\n\r\n")?;
-        Some((head.split(' ').nth(1)?.parse().ok()?, body.to_owned()))
+        let mut response = Vec::new();
+        stream.read_to_end(&mut response).ok()?;
+        let body = response.split_off(response.windows(4).position(|it| it == b"\r\n\r\n")? + 4);
+        Some((str::from_utf8(&response).ok()?.split(' ').nth(1)?.parse().ok()?, body))
     }
 
     fn json(self, id: u32, line: &str, body: &str) -> Option<Value> {
         let (_, body) = self.request(id, line, body).filter(|(code, _)| *code == 200)?;
-        serde_json::from_str(&body).ok()
+        serde_json::from_slice(&body).ok()
     }
 
     /// Repeats a request at one node after the other, from `first` on.
@@ -84,6 +86,8 @@ struct Cluster<'a> {
     ports: Ports,
     data: tempfile::TempDir,
     processes: [Option<Child>; 5],
+    /// The backup in the configuration of the nodes.
+    restores: Option<PathBuf>,
     transfers: &'a [AtomicU64; CLIENTS],
     is_over: &'a AtomicBool,
 }
@@ -92,7 +96,7 @@ impl Cluster<'_> {
     fn start(&mut self, id: u32, version: u32) {
         let mut command = Command::new(env::current_exe().unwrap());
         command.arg("node").args([id, version, self.ports.0.into()].map(|it| it.to_string()));
-        command.arg(self.data.path().join(id.to_string()));
+        command.arg(self.data.path().join(id.to_string())).args(&self.restores);
         let process = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
         assert!(self.processes[id as usize].replace(process).is_none());
     }
@@ -167,7 +171,7 @@ impl Cluster<'_> {
         wait("a rejection", || {
             let (code, text) = ports.request(3, "PUT /transfers/fee", &with_fee)?;
             assert_ne!(code, 200, "node 2 cannot apply a fee");
-            (text == rejection).then_some(())
+            (text == rejection.as_bytes()).then_some(())
         });
         self.replace(2, 2);
         assert_eq!(ports.until_done(1, "PUT /transfers/fee", &with_fee), json!({ "Ok": 9 }));
@@ -178,6 +182,50 @@ impl Cluster<'_> {
         self.start(2, 1);
         assert!(!self.exit(2), "the old build does not start");
         self.start(2, 2);
+    }
+
+    /// Takes a backup while the clients write. Returns it, and the transfers acknowledged before.
+    fn back_up(&self) -> (Vec<u8>, [u64; CLIENTS]) {
+        self.progress("node 2 has restarted");
+        let acknowledged = self.transfers.each_ref().map(|count| count.load(SeqCst));
+        let request = || self.ports.request(3, "GET /backup", "").filter(|(code, _)| *code == 200);
+        let (_, backup) = wait("a backup", request);
+        self.progress("a backup is taken");
+        (backup, acknowledged)
+    }
+
+    /// Loses all data directories, and starts the initial members from the backup.
+    fn restore(&mut self, backup: &[u8], acknowledged: [u64; CLIENTS]) {
+        (2..=4).for_each(|id| self.kill(id));
+        self.data = tempfile::tempdir().unwrap();
+        let path = self.restores.insert(self.data.path().join("backup"));
+        fs::write(path, backup).unwrap();
+        (1..=3).for_each(|id| self.start(id, 2));
+
+        let ports = self.ports;
+        let balances = ports.until_done(0, "GET /balances", "");
+        let restored: [u64; CLIENTS] =
+            std::array::from_fn(|name| balances[name.to_string()].as_u64().unwrap());
+        assert_eq!(balances, expected_balances(restored));
+        for (name, (&acknowledged, restored)) in acknowledged.iter().zip(restored).enumerate() {
+            assert!(restored >= acknowledged, "client {name}: {restored} of {acknowledged}");
+            // Each key has its first reply, so the balance is the number of keys.
+            (1..=restored).for_each(|key| transfer(ports, name, key, key));
+        }
+
+        // The option stays in the configuration, and undoes no later transfer.
+        (0..CLIENTS).for_each(|name| transfer(ports, name, restored[name] + 1, 0));
+        (1..=3).for_each(|id| self.kill(id));
+        (1..=3).for_each(|id| self.start(id, 2));
+        self.expect_balances(1..=3, restored.map(|count| count + 1));
+        println!("ok: {} transfers are restored", restored.iter().sum::<u64>());
+    }
+
+    fn expect_balances(&self, ids: RangeInclusive<u32>, counts: [u64; CLIENTS]) {
+        for id in ids {
+            let balances = wait("balances", || self.ports.json(id, "GET /balances", ""));
+            assert_eq!(balances, expected_balances(counts), "node {id}");
+        }
     }
 }
 
@@ -200,57 +248,67 @@ impl Drop for EndOnDrop<'_> {
     }
 }
 
+/// The balances after so many transfers of each client, and the one with a fee.
+fn expected_balances([first, second, third]: [u64; CLIENTS]) -> Value {
+    let bank = FUNDS - first - second - third - 10;
+    json!({ "0": first, "1": second, "2": third, "shop": 9, "bank": bank })
+}
+
+/// Sends a client's transfer number `key`, to one node after the other from `first` on.
+fn transfer(ports: Ports, name: usize, key: u64, first: u64) {
+    let body = json!({ "from": "bank", "to": name.to_string(), "amount": 1 }).to_string();
+    let reply = ports.until_done(first, &format!("PUT /transfers/{name}-{key}"), &body);
+    assert_eq!(reply, json!({ "Ok": key }), "transfer {key} of client {name}");
+}
+
 fn client(ports: Ports, name: usize, count: &AtomicU64, is_over: &AtomicBool) {
     let _guard = EndOnDrop(is_over);
-    let body = json!({ "from": "bank", "to": name.to_string(), "amount": 1 }).to_string();
     for number in (1..FUNDS / 10).take_while(|_| !is_over.load(SeqCst)) {
         // Besides the retries, an old key is sent again, at another node.
-        for (first, key) in [(number, number), (number + 1, number.div_ceil(2))] {
-            let reply = ports.until_done(first, &format!("PUT /transfers/{name}-{key}"), &body);
-            assert_eq!(reply, json!({ "Ok": key }), "transfer {key} of client {name}");
-        }
+        transfer(ports, name, number, number);
+        transfer(ports, name, number.div_ceil(2), number + 1);
         count.store(number, SeqCst);
     }
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    if let [role, id, version, base, directory] = &arguments[..]
+    if let [role, id, version, base, directory, backup @ ..] = &arguments[..]
         && role == "node"
     {
         let (id, ports) = (id.parse()?, Ports(base.parse()?));
-        let config = service::Config::new("ledger", id, ports.peer(id), directory)
+        let mut config = service::Config::new("ledger", id, ports.peer(id), directory)
             .initial_members([1, 2, 3].map(|id| (id, ports.peer(id))))
             .snapshot_entries(50);
+        if let [backup] = backup {
+            config = config.restore(backup);
+        }
         let serve = if version == "1" { v1::server::serve } else { v2::server::serve };
         return serve(config, &ports.http(id));
     }
 
     let (ports, transfers, is_over) = (Ports::find(), Default::default(), &AtomicBool::new(false));
     let (data, processes) = (tempfile::tempdir()?, Default::default());
-    let mut cluster = Cluster { ports, data, processes, transfers: &transfers, is_over };
+    let mut cluster =
+        Cluster { ports, data, processes, restores: None, transfers: &transfers, is_over };
     (1..=3).for_each(|id| cluster.start(id, 1));
     ports.until_done(
         0,
         "PUT /transfers/funds",
         &json!({ "to": "bank", "amount": FUNDS }).to_string(),
     );
-    thread::scope(|threads| {
+    let (backup, acknowledged) = thread::scope(|threads| {
         let _guard = EndOnDrop(is_over);
         for (name, count) in transfers.iter().enumerate() {
             threads.spawn(move || client(ports, name, count, is_over));
         }
         cluster.operate();
+        cluster.back_up()
     });
 
     let counts = transfers.each_ref().map(|count| count.load(SeqCst));
-    let total: u64 = counts.iter().sum();
-    let [first, second, third] = counts;
-    let expected =
-        json!({ "0": first, "1": second, "2": third, "shop": 9, "bank": FUNDS - total - 10 });
-    for id in 2..=4 {
-        assert_eq!(wait("balances", || ports.json(id, "GET /balances", "")), expected, "node {id}");
-    }
-    println!("{total} transfers applied exactly once");
+    cluster.expect_balances(2..=4, counts);
+    println!("{} transfers applied exactly once", counts.iter().sum::<u64>());
+    cluster.restore(&backup, acknowledged);
     Ok(())
 }

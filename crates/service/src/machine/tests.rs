@@ -1,5 +1,6 @@
 //! Tests of the state machine, entry by entry.
 
+mod export;
 mod release;
 
 use serde::{Deserialize, Serialize};

@@ -56,9 +56,20 @@ fn a_restore_survives_a_crash_after_any_of_its_records() {
         // Node 3 stays down, so node 1 is needed.
         IDS[..2].iter().for_each(|node| test.cluster.restart(*node).unwrap());
         assert_eq!(test.call(IDS[0], increment(false)), Ok(6), "{records} records");
-        test.restart::<Old>(IDS[0]);
+        IDS[..2].iter().for_each(|node| test.reboot(settings(*node)));
+        test.run(SECOND);
         assert_eq!(test.call(IDS[0], Operation::Read(count())), Ok(6), "{records} records");
     }
+}
+
+#[test]
+fn a_restored_cluster_knows_no_node_of_the_old_one() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut test = interrupted(backup(file.path(), 5), 0);
+    test.cluster.restart(IDS[0]).unwrap();
+    assert_eq!(test.call(IDS[0], Operation::ReadStale(count())), Ok(5));
+    let tables = test.cluster.running(IDS[0]).unwrap().machine().tables();
+    assert!(tables.addresses().is_empty() && tables.session_of(IDS[1]).is_none());
 }
 
 #[test]

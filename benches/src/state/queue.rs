@@ -1,0 +1,84 @@
+//! Snapshots of a large state in memory: three nodes of the example `queue`.
+
+use std::io;
+use std::path::Path;
+use std::process::Command;
+
+use super::example::{Node, peak_bytes};
+use super::process::free_addresses;
+use super::{Figure, Place, failed};
+use crate::Error;
+
+const JOB_BYTES: u64 = 1_000;
+
+/// How many jobs one log entry writes.
+const FILL_JOBS: u64 = 500;
+
+/// The target for the pause, in seconds for each megabyte: 0.7 s at 230 MB.
+const PAUSE_S_PER_MB_MAX: f64 = 0.7 / 230.0;
+
+/// Fills the queue, and replaces its jobs until every node has taken two snapshots of the whole state.
+///
+/// # Errors
+///
+/// A node exited, rejected a request, or lost jobs.
+pub fn snapshots(queue: &Path, place: &Place, size_mb: u64) -> Result<Vec<Figure>, Error> {
+    run(queue, place, size_mb).map_err(failed("queue"))
+}
+
+fn run(queue: &Path, place: &Place, size_mb: u64) -> io::Result<Vec<Figure>> {
+    let addresses = free_addresses(place.first_port, 3)?;
+    let start = |id: u32| {
+        let directory = place.directory.join(id.to_string());
+        let mut command = Command::new(queue);
+        command.arg(&directory).arg(id.to_string()).args(&addresses);
+        Node::start(&mut command, directory)
+    };
+    let mut nodes = [start(1)?, start(2)?, start(3)?];
+
+    let jobs = size_mb * 1_000_000 / JOB_BYTES;
+    let mut firsts = (0..jobs).step_by(FILL_JOBS as usize).cycle();
+    let mut write = |node: &mut Node| {
+        let first = firsts.next().unwrap_or(0);
+        node.ask(&format!("fill {first} {} {JOB_BYTES}", FILL_JOBS.min(jobs - first))).map(drop)
+    };
+    (0..jobs.div_ceil(FILL_JOBS)).try_for_each(|_| write(&mut nodes[0]))?;
+    nodes.iter_mut().try_for_each(|node| node.has(jobs))?;
+
+    // The first of them may have begun before the state was complete.
+    let filled = ask_all(&mut nodes, "snapshots")?;
+    let mut peaks = Vec::new();
+    for more in [1, 3] {
+        let is_behind =
+            |now: Vec<Vec<u64>>| now.iter().zip(&filled).any(|(a, b)| a[0] < b[0] + more);
+        while is_behind(ask_all(&mut nodes, "snapshots")?) {
+            write(&mut nodes[0])?;
+        }
+        peaks.push(peak_bytes(&nodes)? as f64 / (size_mb as f64 * 1e6));
+    }
+
+    let pauses = ask_all(&mut nodes, "pause")?;
+    let pause_s = pauses.iter().map(|pause| pause[0]).max().unwrap_or(0) as f64 / 1e9;
+    let mut indexes: Vec<u64> = pauses.iter().map(|pause| pause[1]).collect();
+    indexes.sort_unstable();
+    let entries = indexes.windows(2).map(|pair| pair[1] - pair[0]).min().unwrap_or(0);
+
+    let case = |what: &str| format!("{size_mb} MB in memory: {what}");
+    Ok(vec![
+        Figure::new(case("longest pause, CPU of the node's thread"), pause_s, "s")
+            .at_most(PAUSE_S_PER_MB_MAX * size_mb as f64),
+        Figure::megabytes(
+            case("least log between those of two nodes"),
+            entries * FILL_JOBS * JOB_BYTES,
+        ),
+        Figure::new(case("peak memory/state, to the first snapshot"), peaks[0], "x").at_most(3.0),
+        Figure::new(case("peak memory/state, two snapshots later"), peaks[1], "x").at_most(3.0),
+    ])
+}
+
+/// The numbers in the response of each node.
+fn ask_all(nodes: &mut [Node], request: &str) -> io::Result<Vec<Vec<u64>>> {
+    let numbers =
+        |line: String| line.split(' ').map(|it| it.parse().map_err(io::Error::other)).collect();
+    nodes.iter_mut().map(|node| node.ask(request).and_then(numbers)).collect()
+}
