@@ -20,6 +20,8 @@ pub mod disk {}
 #[doc = include_str!("../docs/divergence.md")]
 pub mod divergence {}
 
+/// [backup]: backup
+///
 #[doc = include_str!("../docs/operations.md")]
 pub mod operations {}
 

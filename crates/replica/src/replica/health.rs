@@ -63,6 +63,8 @@ pub enum Readiness {
     CatchingUp,
     /// Its disk has no room for the log.
     DiskFull,
+    /// Its state [is wrong](Machine::has_diverged).
+    Diverged,
 }
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
@@ -109,6 +111,7 @@ impl Readiness {
             Self::NoLeader => "no leader is known",
             Self::CatchingUp => "the node is catching up",
             Self::DiskFull => "the disk is full",
+            Self::Diverged => "the node has diverged",
         }
     }
 }
@@ -173,6 +176,8 @@ impl<M: Machine, W> Replica<M, W> {
             Readiness::Learner
         } else if is_loading || !health.is_some_and(|health| health.is_current) {
             Readiness::CatchingUp
+        } else if self.machine.has_diverged(self.raft.config().id()) {
+            Readiness::Diverged
         } else {
             Readiness::Ready
         }

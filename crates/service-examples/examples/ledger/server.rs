@@ -2,6 +2,7 @@
 
 use axum::extract::{Json, Path, State};
 use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
 use axum::routing::{get, put};
 use service::{Config, Error, Node};
 
@@ -30,11 +31,15 @@ pub(crate) async fn serve(config: Config, address: &str) -> Result<(), Box<dyn s
         Ok((_, bytes)) => Ok(bytes),
         Err(error) => Err((StatusCode::SERVICE_UNAVAILABLE, error.to_string())),
     };
+    let metrics = async |node: App| {
+        ([(CONTENT_TYPE, "text/plain; version=0.0.4")], node.status().to_prometheus())
+    };
     let router = axum::Router::new()
         .route("/transfers/{key}", put(write))
         .route("/balances", get(read))
         .route("/members/{id}", put(add).delete(remove))
         .route("/backup", get(backup))
+        .route("/metrics", get(metrics))
         .route("/status", get(async |node: App| Json(node.status())));
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("node {} serves http://{address}", node.status().id);

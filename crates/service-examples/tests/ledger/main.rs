@@ -145,6 +145,10 @@ impl Cluster<'_> {
     fn operate(&mut self) {
         let ports = self.ports;
         self.progress("first start");
+        wait("the metrics of a ready node", || {
+            let (_, page) = ports.request(1, "GET /metrics", "")?;
+            str::from_utf8(&page).ok()?.contains("\nconcord_ready 1\n").then_some(())
+        });
         for _ in 0..3 {
             let leader = self.leader();
             self.kill(leader);

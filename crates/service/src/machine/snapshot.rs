@@ -25,6 +25,10 @@ use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::entry::Entry;
 use crate::error::Halt;
 
+/// How many entries of a snapshot are written for one fsync: 4 MiB. Both snapshots are in memory
+/// meanwhile, and the log grows, so this must outpace the writes.
+const STEP_ENTRIES_MAX: usize = 16;
+
 /// The snapshot that is being loaded. Its state shares the memory of Raft's copy.
 #[derive(Default)]
 pub(super) struct Incoming {
@@ -113,8 +117,7 @@ impl StateMachine {
         let Some(Outgoing::Writing(entries)) = &mut self.outgoing else {
             return (Vec::new(), false);
         };
-        // The tables are often tiny, and then share a part with the state.
-        let count = entries.len().min(2);
+        let count = entries.len().min(STEP_ENTRIES_MAX);
         (entries.drain(..count).collect(), entries.is_empty())
     }
 

@@ -65,8 +65,10 @@ impl Server {
 
     /// The warning that lasts while a member's state differs.
     pub(super) fn divergence(&self) -> Option<Warning> {
-        let differing = self.comparisons.rows().iter().filter(|row| row.verdict().0.is_difference());
-        let verdicts = differing.map(|row| format!("node {}: {}", row.node.0, row.verdict().0.name()));
+        let differing =
+            self.comparisons.rows().iter().filter(|row| row.verdict().0.is_difference());
+        let verdicts =
+            differing.map(|row| format!("node {}: {}", row.node.0, row.verdict().0.name()));
         let verdicts = verdicts.collect::<Vec<_>>().join(", ");
         let why = format_args!("the states of the replicas are not equal ({verdicts})");
         (!verdicts.is_empty()).then(|| Warning::new("divergence", why))

@@ -72,7 +72,8 @@ impl Server {
 
     fn fingerprint(&self) -> Fingerprint {
         let raft = self.replica.raft();
-        let differing = self.comparisons.rows().iter().filter(|row| row.verdict().0.is_difference());
+        let differing =
+            self.comparisons.rows().iter().filter(|row| row.verdict().0.is_difference());
         Fingerprint {
             leadership: (raft.term(), raft.leader()),
             members: (raft.members_since(), raft.members_since() <= raft.commit()),

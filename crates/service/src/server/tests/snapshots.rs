@@ -67,6 +67,7 @@ fn a_restored_cluster_knows_no_node_of_the_old_one() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let mut test = interrupted(backup(file.path(), 5), 0);
     test.cluster.restart(IDS[0]).unwrap();
+    test.run(SECOND);
     assert_eq!(test.call(IDS[0], Operation::ReadStale(count())), Ok(5));
     let tables = test.cluster.running(IDS[0]).unwrap().machine().tables();
     assert!(tables.addresses().is_empty() && tables.session_of(IDS[1]).is_none());
