@@ -10,9 +10,9 @@
 //! | is empty, and it is listed | all initial members are empty, with the same list | founds the cluster with them. The IDs are the positions in the list, from 1 |
 //! | is empty | otherwise | waits, without a timeout |
 //!
-//! If all initial members are empty at once, they found a new cluster: nothing tells them of an
-//! earlier one. `src/bootstrap/machine.rs` has the rules, and why there is no second cluster
-//! otherwise.
+//! A node that has seen a cluster, or was dialled by one of its members, never founds another. But
+//! if all initial members are empty and no member reaches them, only [`Bootstrap::cluster_id`] tells
+//! them of an earlier cluster. `src/bootstrap/machine.rs` has the rules.
 //!
 //! ```
 //! use std::net::TcpListener;
@@ -24,51 +24,54 @@
 //! let assignment = bootstrap.wait(&listener, &mut |_| true)?.expect("not cancelled");
 //! assert_eq!(assignment.initial_members, [assignment.id]);
 //! let config = bootstrap.configure(runtime::Config::new("shop", assignment.id, data.path(), listener));
-//! // Next: start the runtime with `config`, and call `bootstrap.spawn_controller`.
+//! // Next: start the runtime with `config`. It completes the join, and admits other nodes.
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod rpc;
-pub(crate) use rpc::Rpc;
-
 mod controller;
-pub use controller::{Cluster, Controller};
+pub(crate) use controller::Mailbox;
+pub use controller::{Change, Cluster, Controller};
 
-mod machine;
-pub use machine::{Change, View, Waiting};
+pub(crate) mod machine;
+pub use machine::{View, Waiting};
 
-mod text;
+pub(crate) mod text;
 
-use std::fs::{self, File};
-use std::hash::{BuildHasher, Hasher, RandomState};
-use std::io::{self, ErrorKind, Write};
+use std::fs::File;
 use std::net::TcpListener;
+use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use transport::NodeId;
+use transport::{NodeId, Time, Warning};
 
+use crate::lifecycle::{self, Lifecycle, Names, Settings};
+use crate::links::Directory;
 use crate::log::{Log, OsFolder};
-use crate::{Config, Error, Tls, host_of, stopped};
-use machine::{ADDRESSES_MAX, Machine, Reply, Stage, State};
+use crate::sockets::Sockets;
+use crate::{Config, Error, Notice, Tls, host_of, runtime, stopped};
+use machine::ADDRESSES_MAX;
 
-const FILE: &str = "member";
-const PARTIAL: &str = "member.partial";
 const TICK: Duration = Duration::from_millis(10);
-const ROUND_PAUSE: Duration = Duration::from_millis(100);
-/// The most connections that a waiting node serves at once.
-const CONNECTIONS_MAX: usize = 64;
 
 /// The bootstrap of one node: see the [module](self).
 #[derive(Debug)]
 pub struct Bootstrap {
-    machine: Machine,
-    rpc: Arc<Rpc>,
+    progress: Progress,
     directory: PathBuf,
+    tls: Option<Tls>,
     /// Held until the runtime takes the directory over.
     lock: Option<File>,
+}
+
+/// The state of a bootstrap, which the runtime continues.
+#[derive(Clone, Debug)]
+pub(crate) struct Progress {
+    pub(crate) lifecycle: Lifecycle,
+    /// The zero of its clock.
+    pub(crate) origin: Instant,
+    pub(crate) mailbox: Arc<Mailbox>,
 }
 
 /// The ID and the initial membership that a node starts with.
@@ -106,113 +109,137 @@ impl Bootstrap {
         let created = crate::files::create_private_directory(directory);
         created.map_err(Error::io(format!("create {}", directory.display())))?;
         let lock = Some(stopped::lock(directory)?);
-        let stored = match fs::read(directory.join(FILE)) {
-            Ok(line) => {
-                Some(State::decode(&line).ok_or(Error::Damaged { file: FILE.into(), offset: 0 })?)
-            }
-            Err(error) if error.kind() == ErrorKind::NotFound => None,
-            Err(error) => return Err(Error::io(format!("read {FILE}"))(error)),
-        };
-        let rpc = Arc::new(Rpc::new(cluster, tls, peer_address));
-        rpc.state().report.address.clone_from(&address);
-        rpc.state().report.state = stored.clone().unwrap_or_default();
-        // The hasher's keys are random.
-        let new =
-            || State { token: RandomState::new().build_hasher().finish(), ..State::default() };
-        let mut state = stored.unwrap_or_else(new);
-        match Log::owner(&OsFolder::new(directory)) {
-            // The node was configured with an ID before.
-            Ok(owner) if state.stage.id() != Some(owner.node) => {
-                state = State { stage: Stage::Member(owner.node), ..new() };
-            }
-            Ok(_) | Err(Error::Missing { .. }) => {}
+
+        let log_owner = match Log::owner(&OsFolder::new(directory)) {
+            Ok(owner) => Ok(Some(owner.node)),
+            Err(Error::Missing { .. }) => Ok(None),
             // The runtime knows whether the log can be repaired.
-            Err(_) if state.stage != Stage::Empty => {}
+            Err(error) if directory.join(lifecycle::File::Member.name()).exists() => Err(error),
             Err(error) => return Err(error),
+        };
+
+        let mut lifecycle = Lifecycle::new(Settings::new(cluster), runtime::seed(), Time::ZERO);
+        let names = Names { address, initial_members, peer_address };
+        let owner = log_owner.clone().unwrap_or(None);
+        lifecycle.look_for_cluster(names, owner, &mut Directory::new(directory))?;
+        if lifecycle.assignment().is_none() {
+            log_owner?;
         }
-        let machine = Machine::new(address, initial_members, state);
-        let bootstrap = Self { machine, rpc, directory: directory.to_owned(), lock };
-        bootstrap.store()?;
-        Ok(bootstrap)
+
+        let progress = Progress { lifecycle, origin: Instant::now(), mailbox: Arc::default() };
+        Ok(Self { progress, directory: directory.to_owned(), tls, lock })
+    }
+
+    /// States the ID of the cluster, as [`Config::cluster_id`] does. The node then never founds a
+    /// cluster, and joins no other.
+    #[must_use]
+    pub fn cluster_id(mut self, id: NonZeroU64) -> Self {
+        self.progress.lifecycle.configure(|settings| settings.cluster_id = Some(id));
+        self
+    }
+
+    /// Identifies the backup that the initial members restore, as [`Config::origin`] does.
+    #[must_use]
+    pub fn origin(mut self, origin: u64) -> Self {
+        self.progress.lifecycle.configure(|settings| settings.origin = origin);
+        self
     }
 
     /// The node's assignment, unless it has to [`wait`](Self::wait) for one.
     #[must_use]
     pub fn assignment(&self) -> Option<Assignment> {
-        let State { stage, founders, peers, .. } = &self.machine.state;
-        let initial_members = (1..).map(NodeId).take(founders.len()).collect();
-        Some(Assignment { id: stage.id()?, initial_members, members: peers.clone() })
+        self.progress.lifecycle.assignment()
     }
 
     /// Queries the other nodes, and responds to them on the peer listener, until this node has an
-    /// ID. `proceed` is called every 10 ms, and cancels the wait by returning `false`.
+    /// ID. `proceed` is called at least every 10 ms, and cancels the wait by returning `false`.
     ///
     /// # Errors
     ///
-    /// The data directory cannot be written, or no thread can be started.
+    /// The data directory cannot be written, or the listener cannot be used.
     pub fn wait(
         &mut self,
         listener: &TcpListener,
         proceed: &mut dyn FnMut(Option<&Waiting>) -> bool,
     ) -> Result<Option<Assignment>, Error> {
-        listener.set_nonblocking(true).map_err(Error::io("listen for peers"))?;
-        let mut round: Option<JoinHandle<Vec<Reply>>> = None;
-        let (mut due, connections) = (Instant::now(), Arc::new(()));
-        while self.machine.state.stage == Stage::Empty {
-            if !proceed(self.machine.waiting.as_ref()) {
-                return Ok(None);
-            }
-            while Arc::strong_count(&connections) <= CONNECTIONS_MAX
-                && let Ok((socket, _)) = listener.accept()
-            {
-                let (rpc, slot) = (Arc::clone(&self.rpc), Arc::clone(&connections));
-                // The other side repeats a query that fails.
-                drop(thread::Builder::new().spawn(move || drop((rpc.serve(socket), slot))));
-            }
-            if let Some(ended) = round.take_if(|round| round.is_finished()) {
-                self.machine.step(&ended.join().unwrap_or_default());
-                self.store()?;
-                self.rpc.state().report.sees_cluster = self.machine.sees_cluster();
-                due = Instant::now() + ROUND_PAUSE;
-            } else if round.is_none() && due <= Instant::now() {
-                let (rpc, (query, targets)) = (Arc::clone(&self.rpc), self.machine.round());
-                let thread = thread::Builder::new().spawn(move || rpc.round(&query, targets));
-                round = Some(thread.map_err(Error::io("start a thread"))?);
-            }
-            thread::sleep(TICK);
-        }
-        Ok(self.assignment())
+        self.search(listener, &mut |waiting, _| proceed(waiting))
     }
 
-    /// Makes the runtime respond to queries, and unlocks the data directory for it. The runtime
+    /// As [`wait`](Self::wait), for a program that logs why the node waits. `proceed` gets the
+    /// warnings that the runtime later passes to [`Config::on_notice`].
+    ///
+    /// # Errors
+    ///
+    /// Those of [`wait`](Self::wait).
+    pub fn wait_with_warnings(
+        &mut self,
+        listener: &TcpListener,
+        proceed: &mut dyn FnMut(Option<Warning>) -> bool,
+    ) -> Result<Option<Assignment>, Error> {
+        self.search(listener, &mut |_, warning| proceed(warning))
+    }
+
+    /// Passes the bootstrap on to the runtime, and unlocks the data directory for it. The runtime
     /// then does not [await](crate::Runtime::awaited) the initial members: all have responded, and
     /// one may be lost since.
+    ///
+    /// If the process [names its peers](transport::Process::peers), the runtime completes its join,
+    /// dials the members, and admits other nodes while it leads.
     #[must_use]
     pub fn configure(&mut self, mut config: Config) -> Config {
         self.lock = None;
-        config.bootstrap = Some(Arc::clone(&self.rpc));
+        self.progress.mailbox.publish(&self.progress.lifecycle);
+        config.bootstrap = Some(Box::new(self.progress.clone()));
         config
     }
 
-    /// Continues beside the running node: completes its join, tracks the addresses of the members,
-    /// and admits other nodes while it leads.
+    /// Returns the handle that shows the progress of the bootstrap in the runtime.
+    #[must_use]
+    pub fn into_controller(self) -> Controller {
+        Controller::new(self.progress.mailbox)
+    }
+
+    /// As [`into_controller`](Self::into_controller), for a process that does not name its peers.
+    /// Threads pass the view of `cluster` to the runtime, and execute its changes.
     ///
     /// # Errors
     ///
     /// No thread can be started.
     pub fn spawn_controller(self, cluster: Arc<dyn Cluster>) -> Result<Controller, Error> {
-        Controller::start(self, cluster)
+        let controller = self.into_controller();
+        controller.spawn(&cluster)?;
+        Ok(controller)
     }
 
-    /// Makes a changed state durable, and only then reports it.
-    fn store(&self) -> Result<(), Error> {
-        let state = &self.machine.state;
-        if self.rpc.state().report.state != *state {
-            replace(&self.directory, &state.encode())
-                .map_err(Error::io(format!("write {FILE}")))?;
-            self.rpc.state().report.state = state.clone();
+    fn search(
+        &mut self,
+        listener: &TcpListener,
+        proceed: &mut dyn FnMut(Option<&Waiting>, Option<Warning>) -> bool,
+    ) -> Result<Option<Assignment>, Error> {
+        if self.assignment().is_some() {
+            return Ok(self.assignment());
         }
-        Ok(())
+        let Progress { lifecycle, origin, .. } = self.progress.clone();
+        let directory = Directory::new(&self.directory);
+        let mut sockets = Sockets::open(lifecycle, origin, directory, listener, self.tls.clone())
+            .map_err(Error::io("listen for peers"))?;
+
+        let mut is_cancelled = false;
+        while !is_cancelled && sockets.lifecycle.assignment().is_none() {
+            sockets.poll(Some(TICK)).map_err(Error::io("wait for the sockets"))?;
+            sockets.take_events();
+            sockets.flush(Instant::now());
+            sockets.exit.take().map_or(Ok(()), Err)?;
+
+            let warning = match sockets.notices.pop() {
+                Some(Notice::Warning(warning)) => Some(warning),
+                _ => None,
+            };
+            is_cancelled = !proceed(sockets.lifecycle.waiting(), warning);
+        }
+
+        self.progress.lifecycle = sockets.into_lifecycle();
+        Ok(self.assignment().filter(|_| !is_cancelled))
     }
 }
 
@@ -229,16 +256,6 @@ fn check(own: &String, list: &[String], peer_address: fn(&str) -> String) -> Res
         }
     }
     Ok(())
-}
-
-fn replace(directory: &Path, line: &str) -> io::Result<()> {
-    let mut file = crate::files::create_private(&directory.join(PARTIAL))?;
-    file.write_all(line.as_bytes())?;
-    file.sync_all()?;
-
-    let directory: &dyn crate::log::Folder = &OsFolder::new(directory);
-    directory.rename(PARTIAL, FILE)?;
-    directory.sync()
 }
 
 #[cfg(test)]

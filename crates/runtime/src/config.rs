@@ -1,15 +1,15 @@
 //! The configuration of a node: identity, data directory, peers and limits.
 
 use std::net::{SocketAddr, TcpListener};
+use std::num::NonZeroU64;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, FrameError, Limits, NodeId};
 
-use crate::bootstrap::Rpc;
-use crate::links::{Address, host_of};
+use crate::bootstrap::Progress;
+use crate::links::host_of;
 use crate::log::CLUSTER_BYTES_MAX;
 use crate::notice::Notifier;
 use crate::{Error, Notice, Tls};
@@ -26,6 +26,7 @@ use crate::{Error, Notice, Tls};
 /// | `requests_max` | 65,536 | requests should be rejected earlier under load |
 /// | `step_limit` | 10 s | steps take longer, or a hung node must be replaced sooner. Equal on all nodes |
 /// | `allow_lost_disks` | rejected | the protocol is safe without its records |
+/// | `cluster_id` | none | the cluster has formed: always, in production |
 /// | `on_notice` | notices are discarded | the program should learn of warnings and of the node's exit: always, in production |
 /// | `tls` | plain text | the nodes communicate over a network |
 ///
@@ -44,7 +45,10 @@ pub struct Config {
     pub(crate) node: NodeId,
     pub(crate) folder: PathBuf,
     pub(crate) listener: TcpListener,
-    pub(crate) peers: Vec<(NodeId, Address)>,
+    pub(crate) peers: Vec<(NodeId, String)>,
+    pub(crate) address: Option<String>,
+    pub(crate) cluster_id: Option<NonZeroU64>,
+    pub(crate) origin: u64,
     pub(crate) supported_version: Option<u32>,
     pub(crate) segment_bytes: u32,
     pub(crate) message_bytes_max: u32,
@@ -58,7 +62,7 @@ pub struct Config {
     pub(crate) may_lose_disks: bool,
     pub(crate) tls: Option<Tls>,
     pub(crate) notifier: Notifier,
-    pub(crate) bootstrap: Option<Arc<Rpc>>,
+    pub(crate) bootstrap: Option<Box<Progress>>,
 }
 
 impl Config {
@@ -78,6 +82,9 @@ impl Config {
             folder: folder.into(),
             listener,
             peers: Vec::new(),
+            address: None,
+            cluster_id: None,
+            origin: 0,
             supported_version: None,
             segment_bytes: 16 << 20,
             message_bytes_max: 16 << 20,
@@ -96,11 +103,8 @@ impl Config {
 
     /// Adds a peer with the address of its listener. The node's own ID is ignored.
     #[must_use]
-    pub fn peer(mut self, peer: NodeId, address: SocketAddr) -> Self {
-        if peer != self.node {
-            self.peers.push((peer, Address::Fixed(address)));
-        }
-        self
+    pub fn peer(self, peer: NodeId, address: SocketAddr) -> Self {
+        self.peer_by_name(peer, address.to_string())
     }
 
     /// As [`peer`](Self::peer), for a `host:port`. A host name is resolved at each dial, on another
@@ -108,8 +112,38 @@ impl Config {
     #[must_use]
     pub fn peer_by_name(mut self, peer: NodeId, address: impl Into<String>) -> Self {
         if peer != self.node {
-            self.peers.push((peer, Address::parse(address.into())));
+            self.peers.push((peer, address.into()));
         }
+        self
+    }
+
+    /// Sets the `host:port` at which peers dial this node. It tells them, so they find it after a
+    /// move even if the cluster has no leader that could record the address.
+    #[must_use]
+    pub fn advertise(mut self, address: impl Into<String>) -> Self {
+        self.address = Some(address.into());
+        self
+    }
+
+    /// States the [ID of the cluster](crate::Runtime::cluster_id), which exists already. The node
+    /// then never founds a cluster, and links with no other.
+    ///
+    /// An initial member with an empty data directory does not start ([`Error::WouldFound`]), and
+    /// neither does a node with the data of another cluster ([`Error::OtherCluster`]).
+    #[must_use]
+    pub const fn cluster_id(mut self, id: NonZeroU64) -> Self {
+        self.cluster_id = Some(id);
+        self
+    }
+
+    /// Identifies the backup or database from which a new node begins, for example by a checksum.
+    /// Default: 0, for none.
+    ///
+    /// Initial members found a cluster only with equal origins. A single one with an origin is not
+    /// taken for a member that has lost its disk.
+    #[must_use]
+    pub const fn origin(mut self, origin: u64) -> Self {
+        self.origin = origin;
         self
     }
 
@@ -241,10 +275,8 @@ impl Config {
             return refuse("cluster", "the name must have 1 to 63 bytes");
         }
         for (_, address) in &self.peers {
-            if let Address::Name(name) = address
-                && host_of(name).is_none()
-            {
-                return refuse("peer_by_name", &format!("`{name}` is not `host:port`"));
+            if host_of(address).is_none() && address.parse::<SocketAddr>().is_err() {
+                return refuse("peer_by_name", &format!("`{address}` is not `host:port`"));
             }
         }
         if !(4_096..=1 << 30).contains(&self.segment_bytes) {

@@ -1,17 +1,17 @@
 //! Stepping a process, and carrying out its effects behind the durability barrier (`Gate`).
 
 use std::sync::Arc;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use serde::Serialize;
 use transport::{
-    Bincode, Codec, Context, Effect, EffectOf, Effects, Gate, Input, Process, Rules, Seeded, Time,
-    Token, Warning,
+    Bincode, Codec, Context, Effect, EffectOf, Effects, Gate, Input, NodeId, Process, Rules,
+    Seeded, Token, Warning,
 };
 
 use crate::log::{Frames, Writer};
 use crate::notice::Notifier;
-use crate::sockets::SharedSockets;
+use crate::sockets::{SharedSockets, wall};
 use crate::steps::Monitor;
 use crate::{Error, Handler, Notice};
 
@@ -39,6 +39,8 @@ pub(crate) struct World<H> {
     pub(crate) unsynced_bytes_max: u64,
     /// Records of this round.
     pub(crate) frames: Frames,
+    /// The outcome of the membership change that the runtime has requested.
+    pub(crate) change_outcome: Option<Result<NodeId, String>>,
 }
 
 impl<P, H> Core<P, H>
@@ -71,9 +73,8 @@ where
 
     #[inline]
     fn call(&mut self, call: impl FnOnce(&mut P, &mut Context<'_, P>)) {
-        let wall = SystemTime::now().duration_since(UNIX_EPOCH);
-        let wall = Time::ZERO + wall.unwrap_or_default();
-        let cx = Context::new(self.monitor.steps.now(), wall, &mut self.choices, &mut self.effects);
+        let cx =
+            Context::new(self.monitor.steps.now(), wall(), &mut self.choices, &mut self.effects);
         call(
             &mut self.process,
             &mut cx.with_warnings(&mut self.warnings).with_monitor(&self.monitor),
@@ -91,6 +92,7 @@ where
         for effect in self.gate.durable(durable).chain(self.effects.drain()) {
             if let Effect::Emit { event, after } = effect
                 && after <= durable
+                && P::change_outcome(&event).is_none()
             {
                 self.world.handler.event(event);
             }
@@ -103,7 +105,7 @@ where
         let rules = self.process.rules();
         if rules != self.rules {
             // Persist the version before any peer can learn that this node has reported it.
-            self.world.sockets.lock().outbox.raise(rules)?;
+            self.world.sockets.lock().raise(rules)?;
             self.rules = rules;
         }
         if self.effects.has_marks() {
@@ -172,7 +174,7 @@ impl<H> World<H> {
             Effect::Send { to, message, .. } => {
                 // A message that cannot be sent is one that the network has lost, and is counted there.
                 let is_bulk = is_bulk(&message);
-                let sent = self.sockets.lock().outbox.send(to, &message, is_bulk);
+                let sent = self.sockets.lock().send(to, &message, is_bulk);
                 if let Err(error) = sent {
                     let reason = error.to_string();
                     self.notifier.notify(Notice::UnencodableMessage { peer: to, reason });
@@ -180,7 +182,10 @@ impl<H> World<H> {
                 Ok(())
             }
             Effect::Emit { event, .. } => {
-                self.handler.event(event);
+                match P::change_outcome(&event) {
+                    None => self.handler.event(event),
+                    outcome => self.change_outcome = outcome,
+                }
                 Ok(())
             }
             Effect::Persist { token, record } => self.persist(token, None, &record),

@@ -107,7 +107,9 @@ pub enum Error {
     },
     /// A peer knows this node with another data directory. The node has forgotten what it
     /// acknowledged, so its peers reject it and it exits: see
-    /// [`Config::allow_lost_disks`](crate::Config::allow_lost_disks).
+    /// [`Config::allow_lost_disks`](crate::Config::allow_lost_disks). If it has founded a cluster
+    /// alone meanwhile, it does not start again until the file `verdict` in its data directory is
+    /// deleted.
     #[error(
         "node {} is known to node {} with another folder: its disk was lost or replaced",
         .node.0, .peer.0
@@ -132,7 +134,7 @@ pub enum Error {
     },
     /// A peer was rolled back to an old copy of its data directory, and has since formed a majority with nodes that did not
     /// notice. Writes that only this node and the peer had stored are missing there. This node exits so that its copy of them is
-    /// not overwritten.
+    /// not overwritten, and does not start again until the file `verdict` in its data directory is deleted.
     #[error(
         "node {} was rolled back: it has lost its record {}, which node {} has seen, and continues with a majority that did not notice. Writes that only these two nodes had acknowledged are missing there, and remain in the data directory of node {}",
         .peer.0, .lost.0, .node.0, .node.0
@@ -193,6 +195,24 @@ pub enum Error {
         node: NodeId,
         /// The other one.
         peer: NodeId,
+    },
+    /// The node is an initial member with an empty data directory, but its cluster exists already:
+    /// see [`Config::cluster_id`](crate::Config::cluster_id).
+    #[error(
+        "node {} has an empty data directory and would found a cluster, but the ID of an existing one is configured",
+        .node.0
+    )]
+    WouldFound {
+        /// The node.
+        node: NodeId,
+    },
+    /// The data directory belongs to another cluster than the configured one.
+    #[error("the data directory belongs to the cluster {found:016x}, not to {stated:016x}")]
+    OtherCluster {
+        /// The configured ID.
+        stated: u64,
+        /// The ID in the data directory.
+        found: u64,
     },
     /// The log needs a cluster version that this build does not support: see
     /// [`Rules`](transport::Rules). Start a newer build.

@@ -1,9 +1,6 @@
 //! The event loop: the thread that steps the process.
 //!
-//! Before its first round, a node without a log waits for the members of its list: see
-//! `links::conflicts`. A restarted node takes no message until it has compared each reachable peer
-//! with what it knows of it, for at most [`CHECK_PATIENCE`]. Otherwise a leader that was elected
-//! with a rolled-back peer could overwrite the last copy of the lost entries first.
+//! `lifecycle` decides when the process starts, and when it takes messages.
 //!
 //! A round handles completed fsyncs, steps at most [`INPUTS_PER_WAKE`] requests and messages, and
 //! wakes the process if its deadline has passed. Records and messages are written at the end of the
@@ -12,6 +9,7 @@
 //! After slow work (see `steps`) the loop flushes and polls before the next part of the round. So
 //! the step limit applies to one step, and no kind of input starves the others.
 
+use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -19,21 +17,19 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, TryRecvError};
 use serde::{Serialize, de::DeserializeOwned};
+use transport::environment::Change;
 use transport::{INPUTS_PER_WAKE, Input, NodeId, Process, Warning};
 
 use crate::alarm::Alarm;
+use crate::bootstrap::Mailbox;
 use crate::core::Core;
-use crate::links::{Address, LinkState};
-use crate::sockets::Sockets;
 use crate::watchdog::Watchdog;
-use crate::{Error, Handler, Notice};
+use crate::{Error, Handler, LinkStatus, Notice};
 
 /// How often the view of the process is renewed.
 const LOOK_PAUSE: Duration = Duration::from_millis(20);
-/// How long a node looks for the peers that its forced recovery has excluded.
-const RESCUE_PATIENCE: Duration = Duration::from_secs(3);
-/// How long a restarted node waits for the first handshakes before it takes messages.
-const CHECK_PATIENCE: Duration = Duration::from_secs(1);
+/// How often the loop looks for the view and the outcomes of a `bootstrap::Cluster`.
+const MAILBOX_PAUSE: Duration = Duration::from_millis(100);
 
 pub(crate) struct EventLoop<P: Process, H> {
     pub(crate) alarm: Arc<Alarm>,
@@ -46,14 +42,23 @@ pub(crate) struct EventLoop<P: Process, H> {
     pub(crate) turned_away: Arc<AtomicU64>,
     /// When the view of the process was renewed. `None`: renew it in the next round.
     pub(crate) looked: Option<Instant>,
+    /// For a node that has started by name.
+    pub(crate) mailbox: Option<Arc<Mailbox>>,
+    /// Membership changes, each with the receiver of its outcome unless that is the life cycle.
+    pub(crate) changes: VecDeque<(Change, Option<OutcomeSender>)>,
+    /// Whether the first of them is in progress.
+    pub(crate) is_changing: bool,
 }
+
+type OutcomeSender = Sender<Result<NodeId, String>>;
 
 /// A request from the handle of a node to its loop.
 pub(crate) enum Order<P> {
     Inspect(Box<dyn FnOnce(&P) + Send>),
-    Links(Sender<(Vec<LinkState>, u64, u64)>),
-    Connect(NodeId, Address),
+    Links(Sender<(Vec<LinkStatus>, u64, u64)>),
+    Connect(NodeId, String),
     Disconnect(NodeId),
+    Change(Change, OutcomeSender),
     Stop,
 }
 
@@ -73,6 +78,7 @@ where
             this.look(Instant::now());
             ran
         });
+        self.core.world.sockets.lock().close();
         self.core.monitor.end_work();
         self.core.monitor.entry_file.remove();
         if let (Err(Error::Panicked { reason }), Some(index)) =
@@ -106,7 +112,6 @@ where
         let _watchdog = Watchdog::start::<P::Message>(steps, sockets, notifier)?;
         self.core.monitor.begin_work(Instant::now());
         self.core.step(Input::Start)?;
-        let mut checks_until = Some(Instant::now() + CHECK_PATIENCE);
         loop {
             self.core.take_durable()?;
             let mut was_slow = self.flush_if_slow()?;
@@ -117,11 +122,8 @@ where
             was_slow |= self.flush_if_slow()?;
             let mut is_busy = self.take_requests(INPUTS_PER_WAKE / 2)?;
             was_slow |= self.flush_if_slow()?;
-            checks_until.take_if(|until| {
-                Instant::now() >= *until
-                    || !self.core.world.sockets.lock().outbox.is_checking_peers()
-            });
-            is_busy |= self.take_messages(checks_until.is_none())?;
+            is_busy |= self.take_messages()?;
+            self.advance_changes()?;
             was_slow |= self.flush_if_slow()?;
             if was_slow {
                 // The process must not take its disk for a hanging one.
@@ -134,35 +136,26 @@ where
                 self.core.step(Input::Wake)?;
             }
             self.hand_over(now);
-            self.wait(is_busy || was_slow, checks_until.is_some(), now)?;
+            self.wait(is_busy || was_slow, now)?;
         }
     }
 
     /// Waits for the initial members, or for the peers that a forced recovery has excluded.
     /// `false`: the node must stop.
     fn meet(&mut self) -> Result<bool, Error> {
-        let (begin, sockets) = (Instant::now(), Arc::clone(&self.core.world.sockets));
-        let meeting = Arc::clone(sockets.lock().outbox.identity().lives().meeting());
+        let sockets = Arc::clone(&self.core.world.sockets);
         loop {
             self.look(Instant::now());
-            let awaited = sockets.lock().outbox.awaited(begin.elapsed() < RESCUE_PATIENCE);
-            let is_over = awaited.is_empty();
-            *meeting.awaited.lock().unwrap_or_else(PoisonError::into_inner) = awaited;
-            if is_over {
-                sockets.lock().outbox.identity().lives().go_on_alone()?;
-                meeting.is_over.store(true, Ordering::Release);
+            if sockets.lock().begin()? {
                 return Ok(true);
             }
             if self.take_orders() {
                 return Ok(false);
             }
+
             // The process has not begun: what others send is lost, as on a network.
-            let mut locked = sockets.lock();
-            while locked.outbox.next_answer::<P::Message>().is_some() {}
-            locked.inbox.close_ignorant();
-            let lost = std::iter::from_fn(|| locked.inbox.next_message::<P::Message>(true));
+            let lost = std::iter::from_fn(|| sockets.lock().next_message::<P::Message>());
             lost.take(INPUTS_PER_WAKE).for_each(drop);
-            drop(locked);
             self.hand_over(Instant::now());
             self.poll(Some(LOOK_PAUSE), Instant::now())?;
         }
@@ -170,13 +163,53 @@ where
 
     /// Renews the view of the process, by which this node compares itself with others.
     fn look(&mut self, now: Instant) {
-        if self.looked.is_none_or(|looked| now >= looked + LOOK_PAUSE) {
-            let (standing, founding) = (self.core.process.standing(), self.core.process.founding());
-            // A node that has just founded a cluster must not present itself as new: a peer would make it exit.
-            let is_founding = !standing.is_founded && !standing.members.is_empty();
-            self.looked = (!is_founding).then_some(now);
-            self.core.world.sockets.lock().outbox.identity().lives().stand(standing, founding);
+        if self.looked.is_some_and(|looked| now < looked + LOOK_PAUSE) {
+            return;
         }
+        let standing = self.core.process.standing();
+        let founding = self.core.process.founding();
+        let peers = self.core.process.peers();
+
+        // A node that has just founded a cluster must not present itself as new: a peer would make it exit.
+        let is_founding = !standing.is_founded && !standing.members.is_empty();
+        self.looked = (!is_founding).then_some(now);
+
+        let lifecycle = &mut self.core.world.sockets.lock().lifecycle;
+        lifecycle.observe(standing, founding, peers);
+        if let Some(mailbox) = &self.mailbox {
+            mailbox.exchange(lifecycle);
+        }
+    }
+
+    /// Passes on the outcome of the membership change in progress, and begins the next one.
+    fn advance_changes(&mut self) -> Result<(), Error> {
+        if let Some(mailbox) = &self.mailbox {
+            let world = &mut self.core.world;
+            self.changes.extend(world.sockets.lock().change.take().map(|change| (change, None)));
+            world.change_outcome = world.change_outcome.take().or_else(|| mailbox.take_outcome());
+        }
+
+        if let Some(outcome) = self.core.world.change_outcome.take() {
+            self.is_changing = false;
+            self.looked = None;
+            match self.changes.pop_front() {
+                Some((_, Some(sender))) => drop(sender.send(outcome)),
+                _ => self.core.world.sockets.lock().lifecycle.changed(outcome),
+            }
+        }
+
+        let Some((change, sender)) = self.changes.front().filter(|_| !self.is_changing) else {
+            return Ok(());
+        };
+        self.is_changing = true;
+        match (self.core.process.change_request(change), &self.mailbox) {
+            (Some(request), _) => self.core.step(Input::Request(request))?,
+            (None, Some(mailbox)) if sender.is_none() => mailbox.request(change.clone()),
+            (None, _) => {
+                self.core.world.change_outcome = Some(Err("the process changes no members".into()));
+            }
+        }
+        Ok(())
     }
 
     fn is_slow(&self) -> bool {
@@ -200,12 +233,14 @@ where
             match self.orders.try_recv() {
                 Ok(Order::Inspect(inspect)) => inspect(&self.core.process),
                 Ok(Order::Links(answer)) => {
-                    let Sockets { outbox, inbox, .. } = &*sockets.lock();
-                    let links = outbox.states().into_iter().chain(inbox.states()).collect();
-                    let _ = answer.send((links, outbox.dropped(), inbox.refused()));
+                    let sockets = sockets.lock();
+                    let _ = answer.send((sockets.links(), sockets.dropped, sockets.refused()));
                 }
-                Ok(Order::Connect(peer, address)) => sockets.lock().outbox.connect(peer, address),
-                Ok(Order::Disconnect(peer)) => sockets.lock().outbox.disconnect(peer),
+                Ok(Order::Connect(peer, address)) => {
+                    sockets.lock().lifecycle.connect(peer, address)
+                }
+                Ok(Order::Disconnect(peer)) => sockets.lock().lifecycle.disconnect(peer),
+                Ok(Order::Change(change, sender)) => self.changes.push_back((change, Some(sender))),
                 Ok(Order::Stop) | Err(TryRecvError::Disconnected) => return true,
                 Err(TryRecvError::Empty) => break,
             }
@@ -231,39 +266,29 @@ where
         Ok(true)
     }
 
-    /// Whether there may be more. With `takes` false it only answers handshakes.
-    fn take_messages(&mut self, takes: bool) -> Result<bool, Error> {
-        const LIMIT: usize = INPUTS_PER_WAKE / 2;
-        let (mut has_answers, mut has_all) = (takes, true);
-        for taken in 0..LIMIT {
-            let mut sockets = self.core.world.sockets.lock();
-            if taken == 0 {
-                sockets.inbox.close_ignorant();
-            }
-            // Answers on the links of this node leave half of the round to others.
-            let asks = has_answers && taken < LIMIT / 2;
-            let answer = asks.then(|| sockets.outbox.next_answer()).flatten();
-            has_answers &= !asks || answer.is_some();
-            let next = answer.or_else(|| sockets.inbox.next_message(takes));
-            drop(sockets);
-            let Some((from, message)) = next else {
-                has_all = !has_answers;
-                break;
-            };
+    /// Whether there may be more.
+    fn take_messages(&mut self) -> Result<bool, Error> {
+        let takes = self.core.world.sockets.lock().lifecycle.takes_messages();
+        let mut has_more = false;
+        for _ in 0..if takes { INPUTS_PER_WAKE / 2 } else { 0 } {
+            let next = self.core.world.sockets.lock().next_message();
+            has_more = next.is_some();
+            let Some((from, message)) = next else { break };
+
             if self.core.has_room() {
                 self.core.step(Input::Message { from, message })?;
             } else {
                 self.turned_away.fetch_add(1, Ordering::Relaxed);
             }
-            has_all = false;
             if self.is_slow() {
                 break;
             }
         }
-        if self.core.monitor.catch_up(has_all && takes) {
-            self.core.world.sockets.lock().outbox.identity().lives().set_backlog(false);
+
+        if self.core.monitor.catch_up(takes && !has_more) {
+            self.core.world.sockets.lock().lifecycle.set_backlog(false);
         }
-        Ok(!has_all)
+        Ok(has_more)
     }
 
     /// Gives the log, the sockets and the clients what this round has made.
@@ -272,20 +297,20 @@ where
         world.writer.push(&mut world.frames);
         let mut sockets = world.sockets.lock();
         sockets.flush(now);
-        let mut notices = std::mem::take(&mut sockets.inbox.notices);
-        notices.append(&mut sockets.outbox.notices);
+        let notices = std::mem::take(&mut sockets.notices);
         drop(sockets);
         notices.into_iter().for_each(|notice| world.notifier.notify(notice));
         world.handler.flush();
     }
 
-    fn wait(&mut self, is_busy: bool, is_checking: bool, now: Instant) -> Result<(), Error> {
+    fn wait(&mut self, is_busy: bool, now: Instant) -> Result<(), Error> {
         self.alarm.arm();
         let has_work = is_busy || self.has_work();
         let timeout = if has_work {
             Some(Duration::ZERO)
         } else {
-            self.core.patience(now).into_iter().chain(is_checking.then_some(LOOK_PAUSE)).min()
+            let mailbox = self.mailbox.as_ref().map(|_| MAILBOX_PAUSE);
+            self.core.patience(now).into_iter().chain(mailbox).min()
         };
         self.poll(timeout, now)
     }
@@ -294,12 +319,11 @@ where
     fn poll(&mut self, timeout: Option<Duration>, now: Instant) -> Result<(), Error> {
         let mut sockets = self.core.world.sockets.lock();
         let timeout = if self.core.monitor.end_work() {
-            sockets.outbox.identity().lives().set_backlog(true);
+            sockets.lifecycle.set_backlog(true);
             // The watchdog has taken events that the loop has not acted on.
             Some(Duration::ZERO)
         } else {
-            let dial = sockets.outbox.due().map(|due| due.saturating_duration_since(now));
-            dial.into_iter().chain(timeout).min()
+            sockets.patience(now).into_iter().chain(timeout).min()
         };
         let polled = sockets.poll(timeout);
         self.alarm.disarm();
@@ -310,15 +334,7 @@ where
         let mut sockets = self.core.world.sockets.lock();
         sockets.take_events();
         self.core.monitor.begin_work(now);
-        let refusal = sockets.outbox.refusal().or_else(|| sockets.inbox.refusal());
-        let mut lives = sockets.outbox.identity().lives();
-        let Some(refusal) = refusal.or_else(|| lives.ending()) else {
-            return Ok(());
-        };
-        if let Error::Removed { peer, .. } = refusal {
-            lives.leave(peer);
-        }
-        Err(refusal)
+        sockets.exit.take().map_or(Ok(()), Err)
     }
 
     /// Whether somebody left work before the alarm was armed.
@@ -326,5 +342,6 @@ where
         !self.orders.is_empty()
             || (!self.requests.is_empty() && self.core.has_room())
             || self.core.has_news()
+            || self.core.world.change_outcome.is_some()
     }
 }

@@ -31,6 +31,9 @@ pub mod files;
 mod handler;
 pub use handler::Handler;
 
+#[doc(hidden)]
+pub mod lifecycle;
+
 mod links;
 pub use links::host_of;
 

@@ -25,8 +25,10 @@ pub enum Notice {
     /// | `entry-failed` | the process has panicked while it applied a log entry; the node exits |
     /// | `entry-aborted` | the previous run was aborted or killed while it replayed a log entry |
     /// | `duplicate-node` | two processes have the ID of a peer, or of this node; the later one waits |
+    /// | `foreign-cluster` | a node of another cluster of the same name has reached this one, or was dialled |
+    /// | `waiting`, `waiting-for-quorum` | a [bootstrap by name](crate::bootstrap) makes no progress |
     ///
-    /// Each but the last names the entry that the process has announced with [`Context::applying`](transport::Context::applying).
+    /// Each of the first four names the entry that the process has announced with [`Context::applying`](transport::Context::applying).
     Warning(Warning),
     /// A link was closed because the peer sent a message that this node cannot decode. The peer dials again.
     UndecodableMessage {

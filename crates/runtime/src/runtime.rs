@@ -1,27 +1,32 @@
 //! `Runtime`: the handle of a running node.
 
+use std::collections::VecDeque;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TrySendError, bounded, unbounded};
 use serde::{Serialize, de::DeserializeOwned};
-use transport::{NodeId, Process, Recover, Warning};
+use transport::{NodeId, Process, Recover, Time, Token, Warning};
 
 use crate::alarm::Alarm;
+use crate::bootstrap::{self, Cluster, View};
 use crate::core::{Core, World};
 use crate::entry_file::EntryFile;
 use crate::event_loop::{EventLoop, Order};
-use crate::links::{Address, Meeting, Refusals, StorageIds};
+use crate::lifecycle::{Lifecycle, Settings};
+use crate::links::Directory;
 use crate::log::{Frames, Log, OsFolder, Owner, Progress, Writer};
-use crate::sockets::SharedSockets;
+use crate::sockets::{Published, SharedSockets, Sockets};
 use crate::status::Status;
 use crate::steps::{Monitor, Steps};
 use crate::stopped;
 use crate::{Config, Error, Handler, Notice};
+
+const VIEW_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A running node: a process with its event loop, write-ahead log and links.
 ///
@@ -35,8 +40,7 @@ pub struct Runtime<P: Process> {
     address: SocketAddr,
     progress: Arc<Progress>,
     turned_away: Arc<AtomicU64>,
-    refusals: Refusals,
-    meeting: Arc<Meeting>,
+    published: Arc<Published>,
     steps: Arc<Steps>,
     /// The thread until it is joined, and then how it ended.
     thread: Mutex<Ending>,
@@ -139,15 +143,9 @@ where
         })?;
         process.fit_messages(config.message_limits());
 
-        let folder = Arc::new(OsFolder::new(&config.folder));
-        let supported = config.supported_version.unwrap_or(P::RULES);
-        let mut lives = StorageIds::open(folder, config.node, config.may_lose_disks, supported)?;
-        lives.check_removed()?;
-        lives.begin_epoch(newest)?;
-        let refusals = Arc::clone(lives.refusals());
-        let meeting = Arc::clone(lives.meeting());
-        let (sockets, alarm, address) = SharedSockets::open(&config, lives, supported, newest)
-            .map_err(Error::io("prepare the sockets"))?;
+        let mailbox = config.bootstrap.as_ref().map(|progress| Arc::clone(&progress.mailbox));
+        let (sockets, alarm, address) = open_sockets(&mut config, &process, newest)?;
+        let published = Arc::clone(&sockets.published);
         let alarm = Arc::new(alarm);
         let ring = Arc::clone(&alarm);
         let notify = move || {
@@ -164,24 +162,26 @@ where
         let (entry_file, aborted) = EntryFile::open(&config.folder);
         let monitor = Monitor::new(Arc::clone(&steps), entry_file);
         let world = World {
-            sockets: Arc::new(sockets),
+            sockets: Arc::new(SharedSockets::new(sockets, config.link_bytes_max, newest)),
             writer,
             handler,
             notifier: Arc::clone(&notifier),
             record_bytes_max: config.record_bytes_max as usize,
             unsynced_bytes_max: config.unsynced_bytes_max as u64,
             frames: Frames::default(),
+            change_outcome: None,
         };
-        // The hasher's keys are random, and differ from node to node.
-        let seed = RandomState::new().build_hasher().finish();
         let event_loop = EventLoop {
             alarm: Arc::clone(&alarm),
-            core: Core::new(process, newest, seed, is_bulk, monitor, world),
+            core: Core::new(process, newest, seed(), is_bulk, monitor, world),
             requests: requests_in,
             is_closed: Arc::clone(&is_closed),
             orders: orders_in,
             turned_away: Arc::clone(&turned_away),
             looked: None,
+            mailbox,
+            changes: VecDeque::new(),
+            is_changing: false,
         };
         let thread = thread::Builder::new()
             .name(format!("node {}", config.node))
@@ -205,8 +205,7 @@ where
             address,
             progress,
             turned_away,
-            refusals,
-            meeting,
+            published,
             steps,
             thread: Mutex::new(Ending::Open(thread)),
         })
@@ -305,14 +304,14 @@ impl<P: Process> Runtime<P> {
     /// names the missing nodes. The call is cheap.
     #[must_use]
     pub fn has_begun(&self) -> bool {
-        self.meeting.is_over.load(Ordering::Acquire)
+        self.published.has_begun.load(Ordering::Acquire)
     }
 
     /// The random ID of the cluster. A cluster whose process reports members gets one some seconds after all of them have first
     /// followed one leader. The call is cheap.
     #[must_use]
     pub fn cluster_id(&self) -> Option<std::num::NonZeroU64> {
-        std::num::NonZeroU64::new(self.meeting.cluster_id.load(Ordering::Relaxed))
+        std::num::NonZeroU64::new(self.published.cluster_id.load(Ordering::Relaxed))
     }
 
     /// The nodes that this one must reach before its process starts.
@@ -326,7 +325,7 @@ impl<P: Process> Runtime<P> {
         if self.has_begun() {
             return Vec::new();
         }
-        self.meeting.awaited.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.published.awaited.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Whether the disk has no room for the next segment of the log. Nothing is lost yet. Reject
@@ -340,20 +339,20 @@ impl<P: Process> Runtime<P> {
     /// were excluded by a forced recovery. Each is the [`Error`] with which that peer exits.
     #[must_use]
     pub fn refusals(&self) -> Vec<Error> {
-        let refusals = self.refusals.lock();
+        let refusals = self.published.rejections.lock();
         std::mem::take(&mut refusals.unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Adds a peer, or changes its address.
+    /// Adds a peer, or changes its address. A process that [names its peers](Process::peers) needs
+    /// this only to override the address in its log.
     pub fn connect(&self, peer: NodeId, address: SocketAddr) {
-        let _ = self.orders.send(Order::Connect(peer, Address::Fixed(address)));
-        self.ring();
+        self.connect_by_name(peer, address.to_string());
     }
 
     /// As [`connect`](Self::connect), for a `host:port`: see [`Config::peer_by_name`]. An address
     /// that cannot be resolved shows in [`LinkStatus::down`](crate::LinkStatus::down).
     pub fn connect_by_name(&self, peer: NodeId, address: impl Into<String>) {
-        let _ = self.orders.send(Order::Connect(peer, Address::parse(address.into())));
+        let _ = self.orders.send(Order::Connect(peer, address.into()));
         self.ring();
     }
 
@@ -424,6 +423,22 @@ impl<P: Process> Runtime<P> {
     }
 }
 
+/// A process that [names its peers](Process::peers) is its own [`Cluster`].
+impl<P: Process<Request: Send>> Cluster for Runtime<P> {
+    fn view(&self) -> Option<View> {
+        let links = self.status_within(VIEW_WAIT_MAX).ok()?.links;
+        let peers = self.inspect_within(VIEW_WAIT_MAX, |process| process.peers()).ok()??;
+        let connected = links.iter().filter(|link| link.down.is_none());
+        Some(View::of(&peers, connected.map(|link| link.peer).collect()))
+    }
+
+    fn change(&self, change: &bootstrap::Change) -> Result<NodeId, String> {
+        let (sender, outcome) = bounded(1);
+        let order = Order::Change(change.clone().into(), sender);
+        self.ask(order, &outcome, Duration::MAX).map_err(|error| error.to_string())?
+    }
+}
+
 impl<P: Process> Drop for Runtime<P> {
     fn drop(&mut self) {
         let _ = self.stop();
@@ -437,4 +452,49 @@ impl<P: Process> std::fmt::Debug for Runtime<P> {
             .field("is_running", &self.is_running())
             .finish_non_exhaustive()
     }
+}
+
+/// A random number that differs from call to call, and from node to node.
+pub(crate) fn seed() -> u64 {
+    // The hasher's keys are random.
+    RandomState::new().build_hasher().finish()
+}
+
+/// Opens the life cycle of a recovered process, and its sockets. Also returns the alarm of their
+/// poll, and the address of the listener.
+fn open_sockets<P: Process>(
+    config: &mut Config,
+    process: &P,
+    newest: Token,
+) -> Result<(Sockets, Alarm, SocketAddr), Error> {
+    let (mut lifecycle, origin) = match config.bootstrap.take() {
+        Some(progress) => (progress.lifecycle, progress.origin),
+        None => (Lifecycle::new(Settings::new(""), seed(), Time::ZERO), Instant::now()),
+    };
+    lifecycle.configure(|settings| {
+        *settings = Settings {
+            cluster: config.cluster.clone(),
+            message_bytes_max: config.message_bytes_max,
+            may_lose_disks: config.may_lose_disks,
+            supported_version: config.supported_version.unwrap_or(P::RULES),
+            cluster_id: config.cluster_id.or(settings.cluster_id),
+            origin: config.origin.max(settings.origin),
+            address: config.address.clone(),
+            peers: config.peers.clone(),
+        };
+    });
+    lifecycle.advance_clock(Time::ZERO + origin.elapsed());
+
+    let mut directory = Directory::new(&config.folder);
+    lifecycle.open(config.node, newest, process.standing(), process.founding(), &mut directory)?;
+    lifecycle.observe(process.standing(), process.founding(), process.peers());
+    directory.watch_log();
+
+    let open = || {
+        let tls = config.tls.clone();
+        let sockets = Sockets::open(lifecycle, origin, directory, &config.listener, tls)?;
+        let alarm = sockets.alarm()?;
+        Ok((sockets, alarm, config.listener.local_addr()?))
+    };
+    open().map_err(Error::io("prepare the sockets"))
 }

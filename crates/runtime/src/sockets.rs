@@ -1,20 +1,36 @@
-//! The sockets of a node, which the loop and the watchdog share.
+//! The sockets of a node: they carry out the actions of its `lifecycle`, and move the messages.
 //!
-//! The loop never holds the lock while it runs code of the process or the handler. So the watchdog gets it during a long step, and
-//! otherwise nobody waits for it.
+//! The loop and the watchdog share them. The loop never holds the lock while it runs code of the
+//! process or the handler. So the watchdog gets it during a long step, and otherwise nobody waits
+//! for it.
 
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::net::TcpListener;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use mio::{Events, Poll};
+use mio::{Events, Interest, Poll};
 use serde::{Serialize, de::DeserializeOwned};
-use transport::{Bincode, Codec, Effects, Keepalives, Process, Time, Token};
+use transport::environment::{Change, Rules};
+use transport::{Bincode, Codec, Effects, FrameError, Keepalives, NodeId, Process, Time, Token};
 
-use crate::links::{Identity, Inbox, Outbox, StorageIds, WAKER};
-use crate::{Alarm, Config};
+use crate::lifecycle::{Action, ConnectionId, Lifecycle, LinkView, Route};
+use crate::links::{CHUNK_BYTES, Connection, Directory, Queue, Socket, Target};
+use crate::{Alarm, Error, LinkStatus, Notice, Tls};
+
+/// Connections have the tokens from 1 on.
+const WAKER: mio::Token = mio::Token(0);
+const LISTENER: mio::Token = mio::Token(usize::MAX);
+/// A peer has one connection, and perhaps an old one that has not ended yet.
+const INBOUND_MAX: usize = 256;
+/// The most addresses whose resolution is remembered while nothing dials them.
+const TARGETS_MAX: usize = 256;
+/// The most rejections that wait for the program.
+const REJECTIONS_MAX: usize = 64;
+/// How often lookups and writes on other threads are polled.
+const THREAD_POLL: Duration = Duration::from_millis(2);
 
 pub(crate) struct SharedSockets {
     sockets: Mutex<Sockets>,
@@ -23,60 +39,66 @@ pub(crate) struct SharedSockets {
 }
 
 pub(crate) struct Sockets {
+    pub(crate) lifecycle: Lifecycle,
+    /// The zero of its clock.
+    origin: Instant,
+    directory: Directory,
     poll: Poll,
     events: Events,
-    pub(crate) inbox: Inbox,
-    pub(crate) outbox: Outbox,
+    listener: mio::net::TcpListener,
+    tls: Option<Tls>,
+    connections: BTreeMap<ConnectionId, Connection>,
+    targets: BTreeMap<String, Target>,
+    /// Messages that wait for the first handshake of a link.
+    held: BTreeMap<NodeId, Held>,
+    /// The connection of the last message. The next search begins after it.
+    last_read: ConnectionId,
+    /// Where bytes arrive, so that buffers need not be filled with zeros first.
+    scratch: Vec<u8>,
+    /// How many bytes may wait for one peer, and how many of its bytes for the end of a step.
+    link_bytes_max: usize,
     /// Encoded, because messages need not be `Clone`.
     keepalives: Keepalives<Vec<u8>>,
     durable_to: Token,
-    /// How many bytes of one peer may wait for the end of a step.
-    backlog_bytes_max: usize,
+    /// Whether the life cycle took messages when the sockets were last polled.
+    took_messages: bool,
+    /// Inbound connections that had no certificate, or sent a malformed message.
+    refused: u64,
+    /// Messages that were not sent.
+    pub(crate) dropped: u64,
+    pub(crate) published: Arc<Published>,
+    /// These three wait for the event loop.
+    pub(crate) notices: Vec<Notice>,
+    pub(crate) change: Option<Change>,
+    pub(crate) exit: Option<Error>,
+}
+
+/// The state that the handle of a node reads without its loop.
+#[derive(Default)]
+pub(crate) struct Published {
+    pub(crate) has_begun: AtomicBool,
+    pub(crate) awaited: Mutex<Vec<NodeId>>,
+    /// 0: none.
+    pub(crate) cluster_id: AtomicU64,
+    /// Rejected peers that the program has not fetched yet.
+    pub(crate) rejections: Mutex<Vec<Error>>,
+}
+
+#[derive(Default)]
+struct Held {
+    queue: Queue,
+    messages: u64,
 }
 
 impl SharedSockets {
-    /// Also returns the alarm of the poll, and the address of the listener.
-    pub(crate) fn open(
-        config: &Config,
-        lives: StorageIds,
-        known: u32,
-        durable_to: Token,
-    ) -> io::Result<(Self, Alarm, SocketAddr)> {
-        let identity = Identity {
-            cluster: config.cluster.clone(),
-            node: config.node,
-            message_bytes_max: config.message_bytes_max,
-            tls: config.tls.clone(),
-            known,
-            bootstrap: config.bootstrap.clone(),
-            lives: Arc::new(Mutex::new(lives)),
-        };
-        let listener = config.listener.try_clone()?;
-        listener.set_nonblocking(true)?;
-        let address = listener.local_addr()?;
-        let listener = mio::net::TcpListener::from_std(listener);
-        let poll = Poll::new()?;
-        let alarm = Alarm::new(&poll, WAKER)?;
-        let registry = || poll.registry().try_clone();
-        let inbox = Inbox::new(registry()?, listener, identity.clone())?;
-        let mut outbox = Outbox::new(registry()?, identity, config.link_bytes_max);
-        for (peer, address) in &config.peers {
-            outbox.connect(*peer, address.clone());
-        }
-        let sockets = Mutex::new(Sockets {
-            poll,
-            events: Events::with_capacity(1_024),
-            inbox,
-            outbox,
-            keepalives: Keepalives::default(),
-            durable_to,
-            backlog_bytes_max: config.link_bytes_max,
-        });
-        Ok((Self { sockets, keepalive_pause_ns: AtomicU64::new(u64::MAX) }, alarm, address))
+    pub(crate) fn new(mut sockets: Sockets, link_bytes_max: usize, durable_to: Token) -> Self {
+        sockets.link_bytes_max = link_bytes_max;
+        sockets.durable_to = durable_to;
+        Self { sockets: Mutex::new(sockets), keepalive_pause_ns: AtomicU64::new(u64::MAX) }
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Sockets> {
-        self.sockets.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.sockets)
     }
 
     /// Takes the marks of a step.
@@ -100,8 +122,109 @@ impl SharedSockets {
 }
 
 impl Sockets {
+    pub(crate) fn open(
+        lifecycle: Lifecycle,
+        origin: Instant,
+        directory: Directory,
+        listener: &TcpListener,
+        tls: Option<Tls>,
+    ) -> io::Result<Self> {
+        let listener = listener.try_clone()?;
+        listener.set_nonblocking(true)?;
+        // Peers come together, and one that finds the queue full tries again after a second.
+        socket2::SockRef::from(&listener).listen(i32::MAX)?;
+
+        let poll = Poll::new()?;
+        let mut listener = mio::net::TcpListener::from_std(listener);
+        poll.registry().register(&mut listener, LISTENER, Interest::READABLE)?;
+
+        let sockets = Self {
+            lifecycle,
+            origin,
+            directory,
+            poll,
+            events: Events::with_capacity(1_024),
+            listener,
+            tls,
+            connections: BTreeMap::new(),
+            targets: BTreeMap::new(),
+            held: BTreeMap::new(),
+            last_read: ConnectionId(0),
+            scratch: vec![0; CHUNK_BYTES],
+            link_bytes_max: 0,
+            keepalives: Keepalives::default(),
+            durable_to: Token::NONE,
+            took_messages: false,
+            refused: 0,
+            dropped: 0,
+            published: Arc::default(),
+            notices: Vec::new(),
+            change: None,
+            exit: None,
+        };
+        sockets.publish_cluster_id();
+        Ok(sockets)
+    }
+
+    pub(crate) fn alarm(&self) -> io::Result<Alarm> {
+        Alarm::new(&self.poll, WAKER)
+    }
+
+    /// Whether the process may start.
+    pub(crate) fn begin(&mut self) -> Result<bool, Error> {
+        let has_begun = self.lifecycle.begin(&mut self.directory)?;
+        *lock(&self.published.awaited) = self.lifecycle.awaited();
+        self.published.has_begun.store(has_begun, Ordering::Release);
+        Ok(has_begun)
+    }
+
+    pub(crate) fn raise(&mut self, rules: Rules) -> Result<(), Error> {
+        self.lifecycle.raise(rules, &mut self.directory)?;
+        self.act();
+        Ok(())
+    }
+
+    /// Takes note that every record up to `token` is durable.
+    pub(crate) const fn durable(&mut self, token: Token) {
+        self.durable_to = token;
+        self.lifecycle.durable(token);
+    }
+
+    /// Stores what a later start must know.
+    pub(crate) fn close(&mut self) {
+        self.lifecycle.close(&mut self.directory);
+    }
+
+    /// Closes all connections, so that other sockets can continue the life cycle.
+    pub(crate) fn into_lifecycle(mut self) -> Lifecycle {
+        self.directory.finish_writes();
+        while let Some((file, result)) = self.directory.take_written() {
+            self.lifecycle.stored(file, result);
+        }
+        for id in self.connections.keys() {
+            self.lifecycle.closed(*id, "the node is starting");
+        }
+        self.lifecycle
+    }
+
+    /// How long after `now` there is something to do, if no event comes before.
+    pub(crate) fn patience(&self, now: Instant) -> Option<Duration> {
+        // Messages that have waited for the check of the peers cause no further event.
+        let has_unblocked = self.lifecycle.takes_messages() && !self.took_messages;
+        if has_unblocked || self.exit.is_some() || self.change.is_some() && self.took_messages {
+            return Some(Duration::ZERO);
+        }
+
+        let is_resolving =
+            self.connections.values().any(|it| matches!(it.socket, Socket::Resolving));
+        let threads = (is_resolving || self.directory.is_writing()).then_some(THREAD_POLL);
+        let timers = self.lifecycle.deadline().map(|deadline| deadline.since(self.time(now)));
+        threads.into_iter().chain(timers).min()
+    }
+
     /// Waits for events. [`take_events`](Self::take_events) must follow.
     pub(crate) fn poll(&mut self, timeout: Option<Duration>) -> io::Result<()> {
+        self.took_messages = self.lifecycle.takes_messages();
         // The clock of `poll` counts milliseconds, and rounds up.
         match self.poll.poll(&mut self.events, timeout) {
             Err(error) if error.kind() != ErrorKind::Interrupted => Err(error),
@@ -109,24 +232,112 @@ impl Sockets {
         }
     }
 
+    /// Accepts connections, and advances their handshakes. Messages stay where they are.
     pub(crate) fn take_events(&mut self) {
-        for event in self.events.iter().filter(|event| event.token() != WAKER) {
-            if !self.outbox.on_event(event) {
-                self.inbox.on_event(event);
+        self.lifecycle.tick(self.time(Instant::now()), wall());
+        self.act();
+
+        let mut has_callers = false;
+        let mut handshakes = Vec::new();
+        for event in &self.events {
+            has_callers |= event.token() == LISTENER;
+            let id = ConnectionId(event.token().0 as u64);
+            if let Some(connection) = self.connections.get_mut(&id) {
+                connection.on_event(event);
+                handshakes.extend(self.lifecycle.sender(id).is_none().then_some(id));
+            }
+        }
+
+        if has_callers {
+            self.accept(&mut handshakes);
+        }
+        for id in handshakes {
+            if let Err(error) = self.advance_handshake(id) {
+                self.fail(id, &error);
             }
         }
     }
 
-    /// Every record up to `token` is durable.
-    pub(crate) fn durable(&mut self, token: Token) {
-        self.durable_to = token;
-        self.outbox.identity().lives().durable(token);
+    /// Queues a message. Drops it when there is no connection or its buffer is full, as a network may.
+    ///
+    /// # Errors
+    ///
+    /// The message cannot be encoded, or is longer than the limit.
+    pub(crate) fn send<M: Serialize>(
+        &mut self,
+        peer: NodeId,
+        message: &M,
+        is_bulk: bool,
+    ) -> Result<(), FrameError> {
+        let mut held_count = None;
+        let destination = match self.lifecycle.route(peer) {
+            Route::Send(id) => {
+                self.connections.get_mut(&id).and_then(|it| Some((it.format?, &mut it.queue)))
+            }
+            Route::Hold => {
+                let Held { queue, messages } = self.held.entry(peer).or_default();
+                held_count = Some(messages);
+                Some((self.lifecycle.newest_format(), queue))
+            }
+            Route::Drop => None,
+        };
+
+        let encoded = destination.and_then(|(format, queue)| {
+            let place = queue.place(is_bulk, self.link_bytes_max)?;
+            Some(format.encode(self.lifecycle.header(peer), message, place))
+        });
+        match (&encoded, held_count) {
+            (Some(Ok(())), Some(count)) => *count += 1,
+            (Some(Ok(())), None) => {}
+            _ => self.dropped += 1,
+        }
+        encoded.unwrap_or(Ok(()))
     }
 
-    /// Writes what waits, and dials what is due.
+    /// The next message. Connections take turns.
+    pub(crate) fn next_message<M: DeserializeOwned>(&mut self) -> Option<(NodeId, M)> {
+        for _ in 0..self.connections.len() {
+            let after = self.connections.range(ConnectionId(self.last_read.0 + 1)..).next();
+            let id = *after.or(self.connections.first_key_value())?.0;
+            self.last_read = id;
+
+            match self.receive(id) {
+                Ok(None) => {}
+                Ok(message) => return message,
+                Err(error) => self.fail(id, &error),
+            }
+        }
+        None
+    }
+
+    /// Runs the timers, dials, and writes what waits.
     pub(crate) fn flush(&mut self, now: Instant) {
-        self.outbox.flush(now);
-        self.inbox.send_answers(&mut self.outbox);
+        while let Some((file, result)) = self.directory.take_written() {
+            self.lifecycle.stored(file, result);
+        }
+        self.publish_cluster_id();
+        if self.directory.is_deleted(now) {
+            self.exit.get_or_insert(Error::Deleted);
+        }
+        self.lifecycle.tick(self.time(now), wall());
+        self.act();
+
+        let mut failed = Vec::new();
+        for (id, connection) in &mut self.connections {
+            let result = match (&connection.socket, &connection.address) {
+                (Socket::Resolving, Some(address)) => {
+                    let target = self.targets.entry(address.clone());
+                    let target = target.or_insert_with(|| Target::new(address));
+                    self.lifecycle.resolving(*id);
+                    connection.dial(target, self.poll.registry(), token(*id))
+                }
+                _ => connection.flush(),
+            };
+            failed.extend(result.err().map(|error| (*id, error)));
+        }
+        for (id, error) in failed {
+            self.fail(id, &error);
+        }
     }
 
     /// One turn of the watchdog, for a loop that has been working since `began`.
@@ -141,15 +352,228 @@ impl Sockets {
         if self.poll(Some(Duration::ZERO)).is_ok() {
             self.take_events();
         }
-        self.inbox.next_message::<M>(false);
-        self.inbox.read_ahead(self.backlog_bytes_max);
-        self.outbox.read_ahead(self.backlog_bytes_max);
-        for (peer, bytes) in self.keepalives.take_due(began, now, self.durable_to) {
-            if let Ok(message) = Bincode.decode::<M>(bytes) {
-                // An error was reported when the message was first sent.
-                let _ = self.outbox.send(peer, &message, false);
+        for (id, connection) in &mut self.connections {
+            if self.lifecycle.sender(*id).is_some() {
+                connection.read_ahead(&mut self.scratch, self.link_bytes_max);
             }
+        }
+
+        let due = self.keepalives.take_due(began, now, self.durable_to);
+        let due: Vec<_> = due.map(|(peer, bytes)| (peer, Bincode.decode::<M>(bytes))).collect();
+        for (peer, message) in due {
+            // An error was reported when the message was first sent.
+            let _ = message.and_then(|message| self.send(peer, &message, false));
         }
         self.flush(Instant::now());
     }
+
+    pub(crate) fn links(&self) -> Vec<LinkStatus> {
+        self.lifecycle.link_views().into_iter().map(|view| self.link(view)).collect()
+    }
+
+    /// Connections that were closed for malformed data or an invalid certificate.
+    pub(crate) const fn refused(&self) -> u64 {
+        self.refused + self.lifecycle.malformed_count()
+    }
+
+    /// Carries out the actions of the life cycle.
+    fn act(&mut self) {
+        while let Some(action) = self.lifecycle.next_action() {
+            match action {
+                Action::Dial(id, address) => {
+                    self.forget_targets();
+                    self.connections.insert(id, Connection::outbound(address));
+                }
+                Action::Send(id, bytes) => {
+                    let sent = self.connections.get_mut(&id).map(|it| it.send(&bytes));
+                    if let Some(Err(error)) = sent {
+                        self.connections.remove(&id);
+                        self.lifecycle.closed(id, &error.to_string());
+                    }
+                }
+                Action::Close(id) => drop(self.connections.remove(&id)),
+                Action::Store(file, bytes) => self.directory.begin_write(file, bytes),
+                Action::Change(change) => self.change = Some(change),
+                Action::Warn(warning) => self.notices.push(Notice::Warning(warning)),
+                Action::Rejected(error) => {
+                    let mut rejections = lock(&self.published.rejections);
+                    if rejections.len() < REJECTIONS_MAX {
+                        rejections.push(error);
+                    }
+                }
+                Action::Exit(error) => self.exit = Some(error),
+            }
+        }
+        self.release_held();
+    }
+
+    /// Passes on or drops the messages that have waited for a handshake that is over.
+    fn release_held(&mut self) {
+        let is_over = |peer: &&NodeId| self.lifecycle.route(**peer) != Route::Hold;
+        for peer in self.held.keys().filter(is_over).copied().collect::<Vec<_>>() {
+            let held = self.held.remove(&peer).unwrap_or_default();
+            if let Route::Send(id) = self.lifecycle.route(peer)
+                && self.lifecycle.format(id).is_some_and(|format| format.has_parcels())
+                && let Some(connection) = self.connections.get_mut(&id)
+            {
+                connection.queue.append(held.queue);
+            } else {
+                self.dropped += held.messages;
+            }
+        }
+    }
+
+    fn accept(&mut self, accepted: &mut Vec<ConnectionId>) {
+        loop {
+            let socket = match self.listener.accept() {
+                Ok((socket, _)) => socket,
+                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+                // A connection that ended before it was accepted is no fault of the listener.
+                Err(error) if error.kind() == ErrorKind::ConnectionAborted => continue,
+                Err(_) => return,
+            };
+            if self.connections.values().filter(|it| it.address.is_none()).count() >= INBOUND_MAX {
+                continue;
+            }
+
+            let id = self.lifecycle.accepted();
+            match Connection::inbound(socket, self.poll.registry(), token(id), self.tls.as_ref()) {
+                Ok(connection) => {
+                    self.connections.insert(id, connection);
+                    accepted.push(id);
+                }
+                Err(error) => self.lifecycle.closed(id, &error.to_string()),
+            }
+        }
+    }
+
+    /// Passes the progress of a connection to the life cycle, until it carries messages.
+    fn advance_handshake(&mut self, id: ConnectionId) -> io::Result<()> {
+        while let Some(connection) = self.connections.get_mut(&id) {
+            let target = connection.address.as_ref().and_then(|it| self.targets.get_mut(it));
+
+            // Only a link knows whether it has reached the right node.
+            let format = self.lifecycle.format(id);
+            let is_connected = matches!(connection.socket, Socket::Connected(_));
+            let is_reached = format.is_some() || is_connected && self.lifecycle.is_exchange(id);
+            connection.format = format;
+
+            let has_progressed = match target {
+                Some(target) if !is_connected => {
+                    let is_connected = connection.connect(target, self.tls.as_ref())?;
+                    if is_connected {
+                        self.lifecycle.connected(id);
+                    }
+                    is_connected
+                }
+                target => {
+                    target.filter(|_| is_reached).into_iter().for_each(Target::keep);
+                    let is_handshake = self.lifecycle.sender(id).is_none();
+                    let consume = |bytes: &[u8], is_abandoned| match is_abandoned {
+                        true => self.lifecycle.received_last(id, bytes),
+                        false => self.lifecycle.received(id, bytes),
+                    };
+                    is_handshake && connection.offer(&mut self.scratch, consume)?
+                }
+            };
+            if !has_progressed {
+                break;
+            }
+            self.act();
+        }
+        Ok(())
+    }
+
+    /// The next message of one connection. Pulses before it are passed to the life cycle.
+    fn receive<M: DeserializeOwned>(
+        &mut self,
+        id: ConnectionId,
+    ) -> io::Result<Option<(NodeId, M)>> {
+        while self.lifecycle.sender(id).is_some()
+            && let Some(connection) = self.connections.get_mut(&id)
+            && let Some(parcel) = connection.next_parcel(&mut self.scratch)?
+        {
+            if let Some(message) = self.lifecycle.unpack(id, parcel) {
+                return Ok(Some(message));
+            }
+            self.act();
+        }
+        Ok(None)
+    }
+
+    fn fail(&mut self, id: ConnectionId, error: &io::Error) {
+        let Some(mut connection) = self.connections.remove(&id) else { return };
+        if connection.address.is_none() {
+            if error.kind() == ErrorKind::Unsupported {
+                connection.require_encryption();
+            }
+            let is_invalid =
+                matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::Unsupported);
+            self.refused += u64::from(is_invalid);
+        }
+
+        let undecodable = error.get_ref().and_then(|error| error.downcast_ref::<FrameError>());
+        if let Some((peer, error)) = self.lifecycle.sender(id).zip(undecodable) {
+            self.notices.push(Notice::UndecodableMessage { peer, reason: error.to_string() });
+        }
+
+        // The errors of TLS have a text of their own.
+        let reason = match error.kind() {
+            ErrorKind::UnexpectedEof if error.get_ref().is_none() => {
+                let advice = self
+                    .lifecycle
+                    .is_exchange(id)
+                    .then_some(": compare its TLS and member options");
+                format!("it closed the connection{}", advice.unwrap_or_default())
+            }
+            _ => error.to_string(),
+        };
+        self.lifecycle.closed(id, &reason);
+        self.act();
+    }
+
+    fn forget_targets(&mut self) {
+        if self.targets.len() >= TARGETS_MAX {
+            let is_used = |address: &String| {
+                self.connections.values().any(|it| it.address.as_ref() == Some(address))
+            };
+            self.targets.retain(|address, _| is_used(address));
+        }
+    }
+
+    fn link(&self, view: LinkView) -> LinkStatus {
+        let LinkView { peer, address, connection, down, clock_ahead_ms } = view;
+        let connection = connection.and_then(|id| self.connections.get(&id));
+        let held_bytes = self.held.get(&peer).map_or(0, |held| held.queue.len());
+        let waiting_bytes = held_bytes + connection.map_or(0, |it| it.queue.len());
+
+        let unresolved = Target::new(address.as_deref().unwrap_or("0.0.0.0:0"));
+        let target = address.as_ref().and_then(|it| self.targets.get(it)).unwrap_or(&unresolved);
+        let remote = connection.and_then(Connection::remote_address);
+        let name = target.name.clone();
+        let address = remote.unwrap_or(target.resolved);
+        LinkStatus { peer, address, name, down, waiting_bytes, clock_ahead_ms }
+    }
+
+    fn publish_cluster_id(&self) {
+        let id = self.lifecycle.cluster_id().map_or(0, u64::from);
+        self.published.cluster_id.store(id, Ordering::Relaxed);
+    }
+
+    fn time(&self, instant: Instant) -> Time {
+        Time::ZERO + instant.saturating_duration_since(self.origin)
+    }
+}
+
+/// The time since 1970.
+pub(crate) fn wall() -> Time {
+    Time::ZERO + SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+const fn token(id: ConnectionId) -> mio::Token {
+    mio::Token(id.0 as usize)
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use transport::NodeId;
 
-use crate::links::LinkState;
 use crate::log::Progress;
 
 /// Counters of a node's write-ahead log and links since its start.
@@ -57,19 +56,11 @@ pub struct LinkStatus {
 impl Status {
     pub(crate) fn new(
         progress: &Progress,
-        links: Vec<LinkState>,
+        links: Vec<LinkStatus>,
         dropped: u64,
         refused: u64,
         awaited: Vec<NodeId>,
     ) -> Self {
-        let link = |link: LinkState| LinkStatus {
-            peer: link.peer,
-            address: link.address,
-            name: link.name,
-            down: (!link.is_up).then_some(link.reason),
-            waiting_bytes: link.waiting_bytes,
-            clock_ahead_ms: link.clock_ahead_ms,
-        };
         Self {
             // First, so that no sync is counted here and not in their number.
             syncs_within: progress.syncs_within(),
@@ -79,7 +70,7 @@ impl Status {
             is_disk_full: progress.is_disk_full(),
             dropped,
             refused,
-            links: links.into_iter().map(link).collect(),
+            links,
             awaited,
         }
     }

@@ -9,9 +9,10 @@ use fs4::FileExt;
 use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, NodeId, Stored, Token};
 
-use crate::Error;
-use crate::links::StorageIds;
-use crate::log::{Folder, Frames, Log, OsFolder, Owner};
+use crate::links::Directory;
+use crate::log::{Frames, Log, OsFolder, Owner};
+use crate::runtime::seed;
+use crate::{Error, lifecycle};
 
 const SEGMENT_BYTES: u32 = 16 << 20;
 
@@ -30,7 +31,7 @@ const SEGMENT_BYTES: u32 = 16 << 20;
 pub struct StoppedLog {
     log: Log,
     owner: Owner,
-    folder: Arc<dyn Folder>,
+    files: Directory,
     _lock: File,
 }
 
@@ -48,10 +49,11 @@ impl StoppedLog {
         // Before the lock, which makes a file.
         let owner = Log::owner(&OsFolder::new(folder))?;
         let lock = lock(folder)?;
-        let folder: Arc<dyn Folder> = Arc::new(OsFolder::new(folder));
-        let (log, stream) = Log::open(Arc::clone(&folder), owner.clone(), SEGMENT_BYTES.into())?;
+        let files = Directory::new(folder);
+        let (log, stream) =
+            Log::open(Arc::new(OsFolder::new(folder)), owner.clone(), SEGMENT_BYTES.into())?;
         let records = stream.read(|records| records.collect())?;
-        Ok((Self { log, owner, folder, _lock: lock }, records))
+        Ok((Self { log, owner, files, _lock: lock }, records))
     }
 
     /// The node to which the log belongs.
@@ -118,7 +120,7 @@ impl StoppedLog {
     ///
     /// The same.
     pub fn give_up_peers_and(&mut self, others: &[NodeId]) -> Result<(), Error> {
-        self.storage_ids()?.give_up_peers(others)
+        lifecycle::give_up_peers(&mut self.files, self.owner.node, others, seed())
     }
 
     /// Gives a copied data directory another cluster ID. Copies with the same new ID form a cluster of their own, and neither they
@@ -128,7 +130,7 @@ impl StoppedLog {
     ///
     /// The file `identity` cannot be read or written.
     pub fn fork(&mut self, cluster_id: NonZeroU64) -> Result<(), Error> {
-        self.storage_ids()?.fork(cluster_id)
+        lifecycle::fork(&mut self.files, self.owner.node, cluster_id, seed())
     }
 
     /// The [cluster ID](crate::Runtime::cluster_id) in a data directory, if it has one. The directory may be in use.
@@ -137,12 +139,7 @@ impl StoppedLog {
     ///
     /// The directory or its file `identity` cannot be read.
     pub fn cluster_id_in(folder: &Path) -> Result<Option<NonZeroU64>, Error> {
-        StorageIds::read_cluster_id(&OsFolder::new(folder))
-    }
-
-    fn storage_ids(&self) -> Result<StorageIds, Error> {
-        // A tool applies no entries, so it accepts any cluster version.
-        StorageIds::open(Arc::clone(&self.folder), self.owner.node, false, u32::MAX)
+        lifecycle::cluster_id_in(&mut Directory::new(folder))
     }
 }
 

@@ -315,8 +315,8 @@ fn nodes_of_an_earlier_build_connect_in_both_directions() {
     for version in [1, 2, 3, 4] {
         let (mut stream, _) = earlier.accept().unwrap();
         let hello: Hello = FRAMING.decode(&receive(&mut stream)).unwrap();
-        assert_eq!(hello, (5, "test".into(), ONE, TWO, 16 << 20));
-        (0..4).for_each(|_| drop(receive(&mut stream)));
+        assert_eq!(hello, (6, "test".into(), ONE, TWO, 16 << 20));
+        (0..5).for_each(|_| drop(receive(&mut stream)));
         stream.write_all(&frame(&(1_u8, version))).unwrap();
         drop(stream);
         let (mut stream, _) = earlier.accept().unwrap();
@@ -353,7 +353,10 @@ fn nodes_of_an_earlier_build_connect_in_both_directions() {
         stream.write_all(&greeting).unwrap();
         assert_eq!(receive(&mut stream), frame(&0_u8));
         if version > 2 {
-            assert_eq!(receive(&mut stream), frame(&(1_u32, None::<(u64, u64)>)));
+            // The node offers responses on this connection, and the peer accepts them.
+            let reply: (u32, Option<(u64, u64)>) = FRAMING.decode(&receive(&mut stream)).unwrap();
+            assert!(matches!(reply, (1, Some(_))), "{reply:?}");
+            stream.write_all(&frame(&0_u8)).unwrap();
         }
         let count = u64::from(version) + 4;
         let message = (count, Vec::<u8>::new());
@@ -373,7 +376,7 @@ fn messages_wait_while_a_link_falls_back_to_version_4() {
     wait(|| node.status().unwrap().links[0].waiting_bytes > 0);
 
     let (mut stream, _) = earlier.accept().unwrap();
-    (0..5).for_each(|_| drop(receive(&mut stream)));
+    (0..6).for_each(|_| drop(receive(&mut stream)));
     stream.write_all(&frame(&(1_u8, 4_u32))).unwrap();
     let (mut stream, _) = earlier.accept().unwrap();
     (0..4).for_each(|_| drop(receive(&mut stream)));
@@ -539,14 +542,14 @@ fn peers_that_do_not_know_the_rules_in_force_are_refused_and_cut_off() {
     // The rules 1 are in force.
     node.request(1_011).unwrap();
     assert_eq!(stream.read(&mut [0]).unwrap(), 0, "the link is closed");
-    assert_eq!(greet(&node, &frame(&hello)).1, frame(&(1_u8, 5_u32)), "it speaks version 5");
+    assert_eq!(greet(&node, &frame(&hello)).1, frame(&(1_u8, 6_u32)), "it speaks version 6");
 
     // The node dials with no version that has no rules either.
     for _ in 0..2 {
         let (mut stream, _) = earlier.accept().unwrap();
         let hello: Hello = FRAMING.decode(&receive(&mut stream)).unwrap();
-        assert_eq!(hello.0, 5);
-        (0..4).for_each(|_| drop(receive(&mut stream)));
+        assert_eq!(hello.0, 6);
+        (0..5).for_each(|_| drop(receive(&mut stream)));
         stream.write_all(&frame(&(1_u8, 2_u32))).unwrap();
     }
 
@@ -667,10 +670,24 @@ fn a_node_checks_the_peer_that_it_dials() {
     // The old copy has a wrong address for the first node, and so never greets it.
     pair.two = start(pair.folder.path(), TWO, (ONE, listen().local_addr().unwrap()));
     pair.one.connect(TWO, pair.two.address());
-    wait(|| {
-        let down = pair.one.status().unwrap().links.remove(0).down;
-        down.expect("no link to an old copy").contains("another log")
-    });
+    wait(|| !pair.two.is_running());
+    assert_eq!(pair.two.stop(), Err(Error::OldFolder { node: TWO, peer: ONE }));
+}
+
+#[test]
+fn a_node_responds_on_the_connection_of_a_peer_that_it_cannot_dial() {
+    let folder = tempfile::tempdir().unwrap();
+    let nowhere = listen().local_addr().unwrap();
+    let one = start(folder.path(), ONE, (TWO, nowhere));
+    let two = start(folder.path(), TWO, (ONE, one.address()));
+    two.request(7).unwrap();
+    wait(|| heard(&one) == Some(1));
+
+    one.request(7).unwrap();
+    wait(|| heard(&two) == Some(1));
+    one.disconnect(TWO);
+    one.request(7).unwrap();
+    wait(|| heard(&two) == Some(2));
 }
 
 #[test]

@@ -1,19 +1,24 @@
-//! The threads that continue the bootstrap beside a running node.
-//!
-//! One completes this node's join and stores the addresses of the members. The other admits new
-//! nodes while this one leads.
+//! The handle of a bootstrap that a runtime continues, and the adapter for a process that does not
+//! name its peers.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
+use std::time::Duration;
 
 use transport::NodeId;
+use transport::environment::Change as Step;
 
-use super::machine::{Change, Query, Stage, View, Waiting};
-use super::rpc::Rpc;
-use super::{Bootstrap, ROUND_PAUSE, TICK};
+use super::{View, Waiting};
 use crate::Error;
+use crate::lifecycle::Lifecycle;
+use crate::sockets::lock;
+
+const PAUSE: Duration = Duration::from_millis(50);
 
 /// The replicated process of a running node, as the bootstrap needs it. Calls may block.
+///
+/// A process that implements [`peers`](transport::Process::peers) and
+/// [`change_request`](transport::Process::change_request) needs none.
 pub trait Cluster: Send + Sync {
     /// Returns the node's view. `None`: it is busy, or has exited.
     fn view(&self) -> Option<View>;
@@ -26,115 +31,142 @@ pub trait Cluster: Send + Sync {
     fn change(&self, change: &Change) -> Result<NodeId, String>;
 }
 
-/// The handle of the threads of [`Bootstrap::spawn_controller`]. After it is dropped they write nothing, and
-/// exit when their current call returns.
-#[derive(Debug)]
-pub struct Controller(Arc<Shared>);
+/// A step by which the leader admits a node. Each is complete when it is committed, and can be
+/// repeated.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Change {
+    /// Allocates an ID that was never used, for a node at this address.
+    Reserve(String),
+    /// Removes a member.
+    Remove(NodeId),
+    /// Adds a learner at this address.
+    Learn(NodeId, String),
+    /// Promotes the learner at this address.
+    Promote(NodeId, String),
+}
 
+/// The progress of a bootstrap in a running node. After it is dropped, the threads of
+/// [`Bootstrap::spawn_controller`](super::Bootstrap::spawn_controller) exit when their current call
+/// returns.
 #[derive(Debug)]
-struct Shared {
-    rpc: Arc<Rpc>,
-    /// `None`: the handle was dropped.
-    bootstrap: Mutex<Option<Bootstrap>>,
-    waiting: Mutex<Option<Waiting>>,
+pub struct Controller(Arc<Mailbox>);
+
+/// The state that a controller shares with the event loop.
+#[derive(Debug, Default)]
+pub(crate) struct Mailbox(Mutex<Letters>);
+
+#[derive(Debug, Default)]
+struct Letters {
+    members: Vec<(NodeId, String)>,
+    has_joined: bool,
+    waiting: Option<Waiting>,
+    view: Option<View>,
+    change: Option<Step>,
+    outcome: Option<Result<NodeId, String>>,
+    is_dropped: bool,
 }
 
 impl Controller {
-    pub(super) fn start(bootstrap: Bootstrap, cluster: Arc<dyn Cluster>) -> Result<Self, Error> {
-        let (rpc, bootstrap) = (Arc::clone(&bootstrap.rpc), Mutex::new(Some(bootstrap)));
-        let controller = Self(Arc::new(Shared { rpc, bootstrap, waiting: Mutex::default() }));
-        for job in [Shared::follow, Shared::admit] {
-            let (shared, cluster) = (Arc::clone(&controller.0), Arc::clone(&cluster));
-            let run = move || while job(&shared, &*cluster).is_some() {};
-            let thread = thread::Builder::new().name("bootstrap".into()).spawn(run);
-            thread.map_err(Error::io("start a thread"))?;
-        }
-        Ok(controller)
+    pub(super) const fn new(mailbox: Arc<Mailbox>) -> Self {
+        Self(mailbox)
     }
 
     /// The addresses at which to dial the members, this node included. They replace those in the
     /// log, and change with the membership.
     #[must_use]
     pub fn members(&self) -> Vec<(NodeId, String)> {
-        self.0.rpc.state().report.state.peers.clone()
+        lock(&self.0.0).members.clone()
     }
 
     /// Whether this node has founded the cluster, or has completed its join.
     #[must_use]
     pub fn has_joined(&self) -> bool {
-        matches!(self.0.rpc.state().report.state.stage, Stage::Member(_))
+        lock(&self.0.0).has_joined
     }
 
     /// Why its join is not complete.
     #[must_use]
     pub fn waiting(&self) -> Option<Waiting> {
-        lock(&self.0.waiting).clone()
+        lock(&self.0.0).waiting.clone()
+    }
+
+    /// A change can take seconds, so the view has a thread of its own.
+    pub(super) fn spawn(&self, cluster: &Arc<dyn Cluster>) -> Result<(), Error> {
+        for job in [Mailbox::renew_view, Mailbox::execute_change] {
+            let mailbox = Arc::clone(&self.0);
+            let cluster = Arc::clone(cluster);
+            let run = move || {
+                while !lock(&mailbox.0).is_dropped {
+                    job(&mailbox, &*cluster);
+                    thread::sleep(PAUSE);
+                }
+            };
+            let thread = thread::Builder::new().name("bootstrap".into()).spawn(run);
+            thread.map_err(Error::io("start a thread"))?;
+        }
+        Ok(())
     }
 }
 
 impl Drop for Controller {
     fn drop(&mut self) {
-        lock(&self.0.bootstrap).take();
+        lock(&self.0.0).is_dropped = true;
     }
 }
 
-/// Each method is one turn of a thread, and returns `None` when the thread must exit.
-impl Shared {
-    fn follow(&self, cluster: &dyn Cluster) -> Option<()> {
-        let view = cluster.view();
-        let mut guard = lock(&self.bootstrap);
-        let bootstrap = guard.as_mut()?;
-        let mut round = None;
-        if let Some(view) = view {
-            let needs_round = bootstrap.machine.observe(&view);
-            // A full disk must not stop a member. The next turn tries again.
-            if bootstrap.store().is_ok() && needs_round {
-                round = Some(bootstrap.machine.round());
-            }
-            let mut state = self.rpc.state();
-            state.report.has_leader = view.leader.is_some();
-            state.leads = view.leader == bootstrap.machine.state.stage.id();
-        }
-        drop(guard);
-        let mut pause = ROUND_PAUSE;
-        if let Some((query, targets)) = round {
-            // A member only looks for the addresses of nodes that were configured with an ID.
-            pause *= if query.stage.is_some() { 1 } else { 10 };
-            let replies = self.rpc.round(&query, targets);
-            let mut guard = lock(&self.bootstrap);
-            let bootstrap = guard.as_mut()?;
-            bootstrap.machine.step(&replies);
-            let _ = bootstrap.store();
-            lock(&self.waiting).clone_from(&bootstrap.machine.waiting);
-        }
-        thread::sleep(pause);
-        Some(())
+impl Mailbox {
+    /// Passes a new view to the life cycle, and publishes its progress.
+    pub(crate) fn exchange(&self, lifecycle: &mut Lifecycle) {
+        let view = lock(&self.0).view.take();
+        view.into_iter().for_each(|view| lifecycle.observe_view(view));
+        self.publish(lifecycle);
     }
 
-    fn admit(&self, cluster: &dyn Cluster) -> Option<()> {
-        lock(&self.bootstrap).as_ref()?;
-        let Some(query) = self.rpc.state().requests.first().cloned() else {
-            thread::sleep(5 * TICK);
-            return Some(());
-        };
-        let named = self.rpc.ask(&Query { stage: None, ..query.clone() }, &query.address);
+    pub(crate) fn publish(&self, lifecycle: &Lifecycle) {
+        let mut letters = lock(&self.0);
+        lifecycle.members().clone_into(&mut letters.members);
+        letters.has_joined = lifecycle.has_joined();
+        letters.waiting = lifecycle.waiting().cloned();
+    }
+
+    pub(crate) fn request(&self, change: Step) {
+        lock(&self.0).change = Some(change);
+    }
+
+    pub(crate) fn take_outcome(&self) -> Option<Result<NodeId, String>> {
+        lock(&self.0).outcome.take()
+    }
+
+    fn renew_view(&self, cluster: &dyn Cluster) {
         let view = cluster.view();
-        let change = {
-            let mut guard = lock(&self.bootstrap);
-            let machine = &mut guard.as_mut()?.machine;
-            view.filter(|view| view.leader == machine.state.stage.id()).map(|view| {
-                // The namesake may have joined since the other thread's last turn.
-                machine.observe(&view);
-                machine.state.admit(&view, &query, named)
-            })
+        lock(&self.0).view = view;
+    }
+
+    fn execute_change(&self, cluster: &dyn Cluster) {
+        let Some(step) = lock(&self.0).change.take() else { return };
+        let outcome = match step {
+            Step::Reserve(address) => cluster.change(&Change::Reserve(address)),
+            Step::Learn(id, address) => cluster.change(&Change::Learn(id, address)),
+            Step::Replace { old, new, address } => cluster
+                .change(&Change::Remove(old))
+                .and_then(|_| cluster.change(&Change::Learn(new, address))),
+            Step::Remove(id) => cluster.change(&Change::Remove(id)),
+            Step::Promote(id, address) => cluster.change(&Change::Promote(id, address)),
         };
-        let execute = |change: Change| cluster.change(&change).map(|id| change.completed(id));
-        let verdict = change.and_then(|change| change.and_then(execute).transpose());
-        self.rpc.state().finish(verdict);
-        Some(())
+
+        // The next step must not be planned with a view from before this one.
+        self.renew_view(cluster);
+        lock(&self.0).outcome = Some(outcome);
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+impl From<Change> for Step {
+    fn from(change: Change) -> Self {
+        match change {
+            Change::Reserve(address) => Self::Reserve(address),
+            Change::Remove(id) => Self::Remove(id),
+            Change::Learn(id, address) => Self::Learn(id, address),
+            Change::Promote(id, address) => Self::Promote(id, address),
+        }
+    }
 }

@@ -8,8 +8,8 @@
 //! | empty | one has this node's token among those of the initial members | member, with the ID of that position |
 //! | empty | the leader has reserved an ID | reserved |
 //! | empty | one is of a cluster | empty; it requests an ID |
-//! | empty | all initial members are empty and know of no cluster, with the same list and the tokens of the previous round | member, with its position in the list as ID, if it is listed |
-//! | reserved | the leader has added it | learner |
+//! | empty | all initial members are empty, have never seen a cluster and expect none, with the same list and the tokens of the previous round | member, with its position in the list as ID, if it is listed |
+//! | reserved | the leader has added it, or its log says so | learner |
 //! | learner | the leader has promoted it, or it leads itself | member |
 //! | any | otherwise | the same, without a timeout |
 //!
@@ -19,6 +19,10 @@
 //!   equal rounds prove that all initial members were empty at one instant between them. Whatever
 //!   was founded before the last such instant has left no trace on them, and each later initial member has
 //!   a token of that instant. One round would not do: its reports can be of different times.
+//! - **A node that has seen a cluster never founds one**, also after a restart. A report of a member,
+//!   and a query or handshake from one, all count.
+//! - **A node joins one cluster.** It stores the cluster ID with its reserved ID, and ignores reports
+//!   with another one. It takes no address from its log before it votes.
 //! - **An initial member that is late still founds**, by the first row. Otherwise the first one would wait
 //!   for a majority that waits to be added.
 //! - **A removed node never rejoins**: only the stage *reserved* asks to be added.
@@ -28,15 +32,18 @@
 use std::fmt;
 
 use transport::NodeId;
+use transport::environment::{Change, Peers};
+
+use crate::lifecycle::differ;
 
 /// The most addresses in a round, in a report, and in each list of the state.
-pub(super) const ADDRESSES_MAX: usize = 128;
+pub(crate) const ADDRESSES_MAX: usize = 128;
 
 /// A node and the address at which it is dialled.
-pub(super) type Peer = (NodeId, String);
+pub(crate) type Peer = (NodeId, String);
 
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(super) enum Stage {
+pub(crate) enum Stage {
     #[default]
     Empty,
     Reserved(NodeId),
@@ -46,42 +53,52 @@ pub(super) enum Stage {
 
 /// The durable state of a node.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(super) struct State {
-    pub(super) token: u64,
-    pub(super) stage: Stage,
+pub(crate) struct State {
+    pub(crate) token: u64,
+    pub(crate) stage: Stage,
     /// The tokens of the initial members, if this node is one of them.
-    pub(super) founders: Vec<u64>,
+    pub(crate) founders: Vec<u64>,
     /// The addresses of the initial members, as configured.
-    pub(super) list: Vec<String>,
+    pub(crate) list: Vec<String>,
     /// The members, this node included.
-    pub(super) peers: Vec<Peer>,
+    pub(crate) peers: Vec<Peer>,
     /// Addresses that an edit of the list has replaced. They are never dialled.
-    pub(super) replaced: Vec<String>,
+    pub(crate) replaced: Vec<String>,
+    /// The ID of the cluster that has admitted this node; 0: it is not known.
+    pub(crate) cluster_id: u64,
+    /// Whether this node has learned of a cluster while it was empty.
+    pub(crate) has_seen_cluster: bool,
 }
 
 /// A request to the leader. Other nodes only report.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Query {
-    pub(super) address: String,
-    pub(super) token: u64,
+pub(crate) struct Query {
+    pub(crate) address: String,
+    pub(crate) token: u64,
     /// The stage that the node wants to leave. `None`: it has no request.
-    pub(super) stage: Option<Stage>,
+    pub(crate) stage: Option<Stage>,
+    /// The cluster that the node belongs to or wants to join; 0: any.
+    pub(crate) cluster_id: u64,
+    /// Whether the node has a log.
+    pub(crate) is_member: bool,
 }
 
 /// The response to a query.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(super) struct Report {
-    pub(super) address: String,
-    pub(super) state: State,
-    pub(super) has_leader: bool,
-    /// From an empty node: its last round has found a cluster, perhaps at nodes that are not listed.
-    pub(super) sees_cluster: bool,
+pub(crate) struct Report {
+    pub(crate) address: String,
+    pub(crate) state: State,
+    pub(crate) has_leader: bool,
+    /// From an empty node: it has seen a cluster, or expects one, and takes no part in founding.
+    pub(crate) sees_cluster: bool,
+    /// From an empty node: the backup that it restores; 0: none.
+    pub(crate) origin: u64,
     /// From the leader: the next stage of the querying node, or why it has to wait.
-    pub(super) verdict: Option<Result<Stage, String>>,
+    pub(crate) verdict: Option<Result<Stage, String>>,
 }
 
 /// The address that was queried, and its report or why there is none.
-pub(super) type Reply = (String, Result<Report, String>);
+pub(crate) type Reply = (String, Result<Report, String>);
 
 /// Why a node is not a member yet.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -95,6 +112,10 @@ pub enum Waiting {
     NoLeader,
     /// The leader is adding this node. The text is its last objection, or empty.
     Leader(String),
+    /// A cluster exists, because this node has seen it or its ID is configured, but no member responds.
+    NoMember,
+    /// The node at this address belongs to a cluster with another ID than the configured one.
+    OtherCluster(String),
 }
 
 /// A running node's view of its cluster.
@@ -113,33 +134,39 @@ pub struct View {
     pub connected: Vec<NodeId>,
 }
 
-/// A step by which the leader admits a node. Each is complete when it is committed, and can be
-/// repeated.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Change {
-    /// Allocates an ID that was never used, for a node at this address.
-    Reserve(String),
-    /// Removes a member.
-    Remove(NodeId),
-    /// Adds a learner at this address.
-    Learn(NodeId, String),
-    /// Promotes the learner at this address.
-    Promote(NodeId, String),
-}
-
 #[derive(Clone, Debug)]
-pub(super) struct Machine {
-    pub(super) address: String,
-    pub(super) state: State,
+pub(crate) struct Machine {
+    pub(crate) address: String,
+    pub(crate) state: State,
+    pub(crate) waiting: Option<Waiting>,
+    /// The configured cluster ID; 0: none. With one, the node never founds a cluster.
+    pub(crate) stated_cluster: u64,
+    /// The backup that this node restores; 0: none.
+    pub(crate) origin: u64,
+    /// The node has just started, and an existing cluster may not have dialled it yet.
+    pub(crate) is_listening: bool,
     /// The tokens of the previous round, if all initial members were empty in it.
     previous: Option<Vec<u64>>,
     /// The members that the previous round has named. Empty if it has found no cluster.
     hints: Vec<String>,
-    pub(super) waiting: Option<Waiting>,
+    /// The ID of their cluster.
+    found_cluster: u64,
+    /// Members that have queried this empty node, until it has queried them.
+    callers: Vec<String>,
 }
 
 impl Stage {
-    pub(super) const fn id(self) -> Option<NodeId> {
+    /// The stage of a new node once a change is committed. `id` is the result of `Reserve`.
+    pub(crate) const fn after(change: &Change, id: NodeId) -> Option<Self> {
+        match change {
+            Change::Reserve(_) => Some(Self::Reserved(id)),
+            Change::Remove(_) => None,
+            Change::Learn(id, _) | Change::Replace { new: id, .. } => Some(Self::Learner(*id)),
+            Change::Promote(id, _) => Some(Self::Member(*id)),
+        }
+    }
+
+    pub(crate) const fn id(self) -> Option<NodeId> {
         match self {
             Self::Empty => None,
             Self::Reserved(id) | Self::Learner(id) | Self::Member(id) => Some(id),
@@ -147,121 +174,285 @@ impl Stage {
     }
 }
 
+impl View {
+    pub(crate) fn of(peers: &Peers, connected: Vec<NodeId>) -> Self {
+        let mut view = Self { leader: peers.leader, connected, ..Self::default() };
+        for member in &peers.members {
+            let name = member.name.as_ref().or(member.address.as_ref());
+            view.members.push(member.id);
+            view.voters.extend(member.is_voter.then_some(member.id));
+            view.addresses.extend(name.map(|name| (member.id, name.clone())));
+        }
+        view
+    }
+}
+
 impl Machine {
     /// Starts with a stored state, and with the address and list of the configuration.
-    pub(super) fn new(address: String, list: Vec<String>, mut state: State) -> Self {
+    pub(crate) fn new(address: String, list: Vec<String>, mut state: State) -> Self {
         state.relist(list);
         if let Some(id) = state.stage.id() {
-            state.replaced.retain(|old| *old != address);
-            state.set_address(id, &address);
+            state.correct_address(id, &address);
         }
-        Self { address, state, previous: None, hints: Vec::new(), waiting: None }
-    }
-
-    /// The query of the next round, and its targets. A round begins after the previous one has ended.
-    pub(super) fn round(&self) -> (Query, Vec<String>) {
-        let State { token, stage, list, peers, replaced, .. } = &self.state;
-        let stage = match stage {
-            Stage::Empty if self.hints.is_empty() => None,
-            Stage::Member(_) => None,
-            stage => Some(*stage),
-        };
-        let mut targets = list.clone();
-        for address in self.hints.iter().chain(peers.iter().map(|peer| &peer.1)) {
-            if !targets.contains(address) && !replaced.contains(address) {
-                targets.push(address.clone());
-            }
+        Self {
+            address,
+            state,
+            waiting: None,
+            stated_cluster: 0,
+            origin: 0,
+            is_listening: false,
+            previous: None,
+            hints: Vec::new(),
+            found_cluster: 0,
+            callers: Vec::new(),
         }
-        targets.truncate(ADDRESSES_MAX);
-        (Query { address: self.address.clone(), token: *token, stage }, targets)
     }
 
-    pub(super) const fn sees_cluster(&self) -> bool {
-        !self.hints.is_empty()
-    }
-
-    /// Takes the replies of a round.
-    pub(super) fn step(&mut self, replies: &[Reply]) {
-        // A stale name can lead to another node, whose report says nothing about the one queried.
-        let reports = replies.iter().filter_map(|(target, reply)| {
-            reply.as_ref().ok().filter(|report| report.address == *target)
-        });
-        let is_other = |report: &&Report| report.state.token != self.state.token;
-        let members: Vec<&Report> =
-            reports.filter(is_other).filter(|it| it.state.stage != Stage::Empty).collect();
-        let previous = self.previous.take();
+    /// Takes the replies of a round, in the order of its [`targets`](Self::targets).
+    pub(crate) fn step(&mut self, replies: &[Reply]) {
+        self.callers.retain(|caller| replies.iter().all(|(target, _)| target != caller));
         self.hints.clear();
-        if self.state.stage == Stage::Empty && members.is_empty() {
-            return self.found(replies, previous);
+        let previous = self.previous.take();
+
+        // A stale name can lead to another node, whose report says nothing about the one queried.
+        let mut reports: Vec<&Report> = Vec::new();
+        for (target, reply) in replies {
+            reports.extend(reply.as_ref().ok().filter(|report| report.address == *target));
         }
-        let named = members.iter().flat_map(|report| &report.state.peers);
-        self.hints.extend(named.map(|peer| peer.1.clone()));
-        self.waiting = Some(match members.iter().any(|report| report.has_leader) {
-            true => Waiting::Leader(String::new()),
-            false => Waiting::NoLeader,
-        });
-        if self.state.stage == Stage::Empty {
-            members.iter().for_each(|report| self.adopt(&report.state));
+        reports.retain(|report| report.state.token != self.state.token);
+        if reports.iter().any(|report| report.state.has_seen_cluster) {
+            self.hear_of_cluster(None);
         }
-        for report in members {
-            self.follow(report);
+        reports.retain(|report| report.state.stage != Stage::Empty);
+
+        // Listed addresses come first, so their cluster is preferred to that of a caller.
+        let mut known = reports.iter().map(|report| report.state.cluster_id);
+        let first = known.find(|id| *id != 0).unwrap_or(0);
+        self.found_cluster = if self.cluster_id() == 0 { first } else { self.cluster_id() };
+        let (foreign, members): (Vec<_>, Vec<_>) =
+            reports.into_iter().partition(|it| differ(it.state.cluster_id, self.found_cluster));
+
+        if !members.is_empty() {
+            self.join(&members);
+        } else if self.state.stage == Stage::Empty && !self.knows_cluster() {
+            self.found(replies, previous);
+        } else {
+            let other = foreign.first().map(|report| Waiting::OtherCluster(report.address.clone()));
+            self.waiting = Some(other.unwrap_or(Waiting::NoMember));
         }
         if matches!(self.state.stage, Stage::Member(_)) {
             self.waiting = None;
         }
     }
 
+    /// Takes evidence of a cluster from outside a round. `caller` is the address of a member.
+    pub(crate) fn hear_of_cluster(&mut self, caller: Option<&str>) {
+        if self.state.stage != Stage::Empty {
+            return;
+        }
+        self.state.has_seen_cluster = true;
+        if let Some(caller) = caller
+            && self.callers.len() < ADDRESSES_MAX
+            && self.callers.iter().all(|known| known != caller)
+        {
+            self.callers.push(caller.to_owned());
+        }
+    }
+
+    /// Takes note that the log of this node has named it as a member. The leader's verdict may
+    /// have been lost, and asking again could undo a removal.
+    pub(crate) const fn confirm_addition(&mut self) {
+        if let Stage::Reserved(own) = self.state.stage {
+            self.state.stage = Stage::Learner(own);
+        }
+    }
+
+    /// Takes the view of the running node.
+    pub(crate) fn observe(&mut self, view: &View) {
+        let Some(own) = self.state.stage.id() else { return };
+
+        // Only a committed learner is promoted.
+        if view.voters.contains(&own) {
+            self.confirm_addition();
+            if view.leader == Some(own) {
+                self.state.stage = Stage::Member(own);
+                self.waiting = None;
+            }
+            if view.leader.is_some() {
+                // A greater ID may belong to a member that this node's log does not name yet.
+                let is_newer = |id: &NodeId| view.members.iter().all(|member| member < id);
+                self.state.peers.retain(|(id, _)| view.members.contains(id) || is_newer(id));
+            }
+        }
+
+        // A joining node replays old addresses: in a copy, those of the original.
+        if self.state.stage == Stage::Member(own) {
+            for (id, address) in &view.addresses {
+                if *id != own && view.members.contains(id) {
+                    self.state.set_address(*id, address);
+                }
+            }
+        }
+    }
+
+    /// Whether the node has to join, or lacks the address of a member.
+    pub(crate) fn needs_round(&self, view: Option<&View>) -> bool {
+        let mut members = view.iter().flat_map(|view| &view.members);
+        !matches!(self.state.stage, Stage::Member(_))
+            || members.any(|id| self.state.address_of(*id).is_none())
+    }
+
+    /// The addresses to query in the next round, which begins after the previous one has ended.
+    pub(crate) fn targets(&self) -> Vec<String> {
+        let State { list, peers, replaced, .. } = &self.state;
+        let peers = peers.iter().map(|(_, address)| address);
+
+        let mut targets = list.clone();
+        for address in self.hints.iter().chain(peers).chain(&self.callers) {
+            if !targets.contains(address) && !replaced.contains(address) {
+                targets.push(address.clone());
+            }
+        }
+        targets.truncate(ADDRESSES_MAX);
+        targets
+    }
+
+    /// The listed addresses at which no member is `connected`.
+    pub(crate) fn silent_initial_members(&self, connected: &[NodeId]) -> Vec<String> {
+        let is_connected =
+            |address: &str| connected.iter().any(|id| self.state.address_of(*id) == Some(address));
+        let others = self.state.list.iter().filter(|address| **address != self.address);
+        others.filter(|address| !is_connected(address)).cloned().collect()
+    }
+
+    /// The stage that this node asks the leader to end.
+    pub(crate) const fn request(&self) -> Option<Stage> {
+        match self.state.stage {
+            Stage::Empty if self.hints.is_empty() => None,
+            Stage::Member(_) => None,
+            stage => Some(stage),
+        }
+    }
+
+    pub(crate) fn query(&self, stage: Option<Stage>, is_member: bool) -> Query {
+        let cluster_id =
+            if self.cluster_id() == 0 { self.found_cluster } else { self.cluster_id() };
+        Query {
+            address: self.address.clone(),
+            token: self.state.token,
+            stage,
+            cluster_id,
+            is_member,
+        }
+    }
+
+    /// The report of this node, whose file has the state `durable`.
+    pub(crate) fn report(&self, durable: &State) -> Report {
+        Report {
+            address: self.address.clone(),
+            // A fork changes the cluster ID in another file, which is durable already.
+            state: State { cluster_id: self.state.cluster_id, ..durable.clone() },
+            sees_cluster: self.knows_cluster(),
+            origin: self.origin,
+            ..Report::default()
+        }
+    }
+
+    /// The ID of the only cluster that this node may belong to; 0: any.
+    pub(crate) const fn cluster_id(&self) -> u64 {
+        if self.state.cluster_id == 0 { self.stated_cluster } else { self.state.cluster_id }
+    }
+
+    const fn knows_cluster(&self) -> bool {
+        self.state.has_seen_cluster || self.stated_cluster != 0
+    }
+
+    fn join(&mut self, members: &[&Report]) {
+        let named = members.iter().flat_map(|report| &report.state.peers);
+        self.hints.extend(named.map(|(_, address)| address.clone()));
+        let has_leader = members.iter().any(|report| report.has_leader);
+        self.waiting =
+            Some(if has_leader { Waiting::Leader(String::new()) } else { Waiting::NoLeader });
+
+        if self.state.stage == Stage::Empty {
+            members.iter().for_each(|report| self.adopt(&report.state));
+        }
+        members.iter().for_each(|report| self.follow(report));
+        self.hear_of_cluster(None);
+    }
+
     fn found(&mut self, replies: &[Reply], previous: Option<Vec<u64>>) {
         let Some(position) = self.state.list.iter().position(|it| *it == self.address) else {
-            return self.waiting = Some(Waiting::Unlisted);
+            self.waiting = Some(Waiting::Unlisted);
+            return;
         };
-        let (mut tokens, mut missing) = (Vec::new(), Vec::new());
+
+        let mut tokens = Vec::new();
+        let mut missing = Vec::new();
         for listed in &self.state.list {
-            let reply = replies.iter().find(|(target, _)| target == listed);
-            let why = match reply.map(|(_, reply)| reply) {
-                None => "no response".to_owned(),
-                Some(Err(why)) => why.clone(),
-                Some(Ok(it)) if it.address != *listed => format!("it leads to {}", it.address),
-                Some(Ok(it)) if it.sees_cluster => "it has found a cluster".to_owned(),
-                Some(Ok(it)) if it.state.list != self.state.list => {
-                    format!("it has another list: {}", it.state.list.join(","))
-                }
-                Some(Ok(it))
-                    if (*listed == self.address) != (it.state.token == self.state.token) =>
-                {
-                    "two nodes have this name, or copies of one data directory".to_owned()
-                }
-                Some(Ok(it)) => {
-                    tokens.push(it.state.token);
-                    continue;
-                }
-            };
-            missing.push((listed.clone(), why));
+            match self.founding_token(listed, replies) {
+                Ok(token) => tokens.push(token),
+                Err(why) => missing.push((listed.clone(), why)),
+            }
         }
         if !missing.is_empty() {
-            return self.waiting = Some(Waiting::InitialMembers(missing));
+            self.waiting = Some(Waiting::InitialMembers(missing));
+            return;
         }
+
         self.waiting = None;
-        if previous.as_ref() != Some(&tokens) {
-            return self.previous = Some(tokens);
+        if self.is_listening || previous.as_ref() != Some(&tokens) {
+            self.previous = Some(tokens);
+            return;
         }
+
         self.state.peers = (1..).map(NodeId).zip(self.state.list.iter().cloned()).collect();
-        (self.state.stage, self.state.founders) = (Stage::Member(founder(position)), tokens);
+        self.state.stage = Stage::Member(founder(position));
+        self.state.founders = tokens;
+    }
+
+    /// The token of the initial member at `listed`, or why it prevents founding.
+    fn founding_token(&self, listed: &str, replies: &[Reply]) -> Result<u64, String> {
+        let (_, reply) = replies.iter().find(|it| it.0 == listed).ok_or("no response")?;
+        let report = reply.as_ref().map_err(String::clone)?;
+
+        if report.address != listed {
+            return Err(format!("it leads to {}", report.address));
+        }
+        if report.sees_cluster {
+            return Err("it has found a cluster, or expects one".to_owned());
+        }
+        if report.state.list != self.state.list {
+            return Err(format!("it has another list: {}", report.state.list.join(",")));
+        }
+        if report.origin != self.origin {
+            return Err("it restores another backup, or none".to_owned());
+        }
+        if (listed == self.address) != (report.state.token == self.state.token) {
+            return Err("two nodes have this name, or copies of one data directory".to_owned());
+        }
+        Ok(report.state.token)
     }
 
     /// Takes the ID that another initial member has recorded for this data directory.
     fn adopt(&mut self, other: &State) {
         let position = other.founders.iter().position(|token| *token == self.state.token);
-        let id = position.map(founder).filter(|id| other.address_of(*id).is_some());
-        if let Some(id) = id {
-            (self.state.stage, self.state.founders) = (Stage::Member(id), other.founders.clone());
+        if let Some(id) = position.map(founder).filter(|id| other.address_of(*id).is_some()) {
+            self.state.stage = Stage::Member(id);
+            self.state.founders.clone_from(&other.founders);
         }
     }
 
     /// Takes the verdict and the addresses in the report of a member.
     fn follow(&mut self, report: &Report) {
         match (self.state.stage, &report.verdict) {
-            (Stage::Empty, Some(Ok(next @ Stage::Reserved(_)))) => self.state.stage = *next,
+            (Stage::Empty, Some(Ok(next @ Stage::Reserved(_)))) => {
+                self.state.stage = *next;
+                self.state.cluster_id = report.state.cluster_id;
+                // In a copy, these are the addresses of the original, which the log still has.
+                self.state.replaced.clone_from(&report.state.replaced);
+                self.state.replaced.retain(|address| !self.state.list.contains(address));
+            }
             (Stage::Reserved(id), Some(Ok(Stage::Learner(_)))) => {
                 self.state.stage = Stage::Learner(id);
             }
@@ -271,49 +462,28 @@ impl Machine {
             (_, Some(Err(why))) => self.waiting = Some(Waiting::Leader(why.clone())),
             _ => {}
         }
-        let Some(own) = self.state.stage.id() else {
-            return;
-        };
-        self.state.set_address(own, &self.address);
+
+        let Some(own) = self.state.stage.id() else { return };
+        self.state.correct_address(own, &self.address);
         for (id, address) in &report.state.peers {
             if self.state.address_of(*id).is_none() {
                 self.state.set_address(*id, address);
             }
         }
     }
-
-    /// Takes the view of the running node. Returns whether it needs another round.
-    pub(super) fn observe(&mut self, view: &View) -> bool {
-        let Some(own) = self.state.stage.id() else {
-            return true;
-        };
-        let is_voter = view.voters.contains(&own);
-        // The leader's verdict may have been lost, and only a committed learner is promoted.
-        if is_voter && self.state.stage == Stage::Reserved(own) {
-            self.state.stage = Stage::Learner(own);
-        }
-        if is_voter && view.leader == Some(own) {
-            self.state.stage = Stage::Member(own);
-        }
-        if is_voter && view.leader.is_some() {
-            // A greater ID may belong to a member that this node's log does not name yet.
-            let is_kept =
-                |id: &NodeId| view.members.contains(id) || view.members.iter().all(|it| it < id);
-            self.state.peers.retain(|(id, _)| is_kept(id));
-        }
-        for (id, address) in &view.addresses {
-            if *id != own && view.members.contains(id) {
-                self.state.set_address(*id, address);
-            }
-        }
-        let lacks_address = view.members.iter().any(|id| self.state.address_of(*id).is_none());
-        self.state.stage != Stage::Member(own) || lacks_address
-    }
 }
 
 impl State {
-    pub(super) fn address_of(&self, id: NodeId) -> Option<&str> {
+    pub(crate) fn address_of(&self, id: NodeId) -> Option<&str> {
         self.peers.iter().find(|peer| peer.0 == id).map(|peer| peer.1.as_str())
+    }
+
+    /// Takes the address that a node states for itself. Returns whether it is a new one.
+    pub(crate) fn correct_address(&mut self, id: NodeId, address: &str) -> bool {
+        let is_new = self.address_of(id) != Some(address);
+        self.replaced.retain(|old| old != address);
+        self.set_address(id, address);
+        is_new
     }
 
     fn set_address(&mut self, id: NodeId, address: &str) {
@@ -327,28 +497,34 @@ impl State {
         }
     }
 
-    /// Takes an edited list: each new address replaces the one that has left its position. If all
-    /// have left, the cluster was moved or copied, and the unlisted addresses are outdated too.
+    /// Takes an edited list: each new address replaces the one that has left its position, unless
+    /// it is that of another member. If all are replaced, the cluster was moved or copied, and the
+    /// unlisted addresses are outdated too.
     fn relist(&mut self, list: Vec<String>) {
-        let old = std::mem::replace(&mut self.list, list);
+        let old_list = std::mem::replace(&mut self.list, list);
         if self.stage == Stage::Empty {
             return;
         }
-        let is_moved = !old.is_empty() && old.iter().all(|it| !self.list.contains(it));
+
+        let is_taken = |address: &String| self.peers.iter().any(|peer| peer.1 == *address);
+        let is_fresh = |address: &String| !old_list.contains(address) && !is_taken(address);
+        let is_moved = !old_list.is_empty() && self.list.iter().all(is_fresh);
+        let mut moves: Vec<_> = old_list.iter().zip(&self.list).collect();
+        moves.retain(|(old, new)| is_fresh(new) && !self.list.contains(old));
+
         if is_moved && self.list.iter().any(|it| self.replaced.contains(it)) {
             // A return to an earlier list, for example after a typing error.
             self.replaced.clear();
         }
-        for (old, new) in old.iter().zip(&self.list).filter(|(_, new)| !old.contains(new)) {
-            if !self.list.contains(old) {
-                self.peers.iter_mut().filter(|it| it.1 == *old).for_each(|it| it.1.clone_from(new));
-                self.replaced.push(old.clone());
-            }
+        for (old, new) in moves {
+            self.peers.iter_mut().filter(|it| it.1 == *old).for_each(|it| it.1.clone_from(new));
+            self.replaced.push(old.clone());
         }
         if is_moved {
             let unlisted = self.peers.extract_if(.., |peer| !self.list.contains(&peer.1));
             self.replaced.extend(unlisted.map(|peer| peer.1));
         }
+
         self.replaced.retain(|it| !self.list.contains(it));
         self.replaced.drain(..self.replaced.len().saturating_sub(ADDRESSES_MAX));
     }
@@ -358,7 +534,7 @@ impl State {
     /// # Errors
     ///
     /// Why the node has to wait.
-    pub(super) fn admit(
+    pub(crate) fn admit(
         &self,
         view: &View,
         query: &Query,
@@ -369,6 +545,7 @@ impl State {
         if named.state.token != query.token {
             return Err(format!("at the leader, {address} leads to another process"));
         }
+
         let Some(id) = query.stage.and_then(Stage::id) else {
             return Ok(Change::Reserve(address));
         };
@@ -376,6 +553,7 @@ impl State {
         if is_learner && !view.members.contains(&id) {
             return Err(format!("node {} was removed: it needs an empty data directory", id.0));
         }
+
         let is_silent = |it: &&NodeId| !view.connected.contains(it) && view.leader != Some(**it);
         let mut silent = view.voters.iter().filter(is_silent);
         // It may be the namesake, and would stay a voter.
@@ -385,26 +563,31 @@ impl State {
                 "node {node} is silent and has no known address: start or remove it"
             ));
         }
+
         let is_namesake = |it: &&NodeId| **it != id && self.address_of(**it) == Some(&address);
         match view.members.iter().find(is_namesake) {
             Some(old) if view.connected.contains(old) || view.leader == Some(*old) => {
                 Err(format!("node {} has the same address, and still responds", old.0))
             }
-            Some(old) => Ok(Change::Remove(*old)),
+            Some(old) if view.members.contains(&id) => Ok(Change::Remove(*old)),
+            Some(old) => Ok(Change::Replace { old: *old, new: id, address }),
             None if is_learner => Ok(Change::Promote(id, address)),
             None => Ok(Change::Learn(id, address)),
         }
     }
 }
 
-impl Change {
-    /// The stage of the new node once this change is committed. `id` is the result of `Reserve`.
-    pub(super) const fn completed(&self, id: NodeId) -> Option<Stage> {
+impl Waiting {
+    /// Whether the wait will end by itself.
+    pub(crate) const fn is_progress(&self) -> bool {
+        matches!(self, Self::Leader(objection) if objection.is_empty())
+    }
+
+    /// The kind of its warning.
+    pub(crate) const fn kind(&self) -> &'static str {
         match self {
-            Self::Reserve(_) => Some(Stage::Reserved(id)),
-            Self::Remove(_) => None,
-            Self::Learn(id, _) => Some(Stage::Learner(*id)),
-            Self::Promote(id, _) => Some(Stage::Member(*id)),
+            Self::NoLeader | Self::NoMember => "waiting-for-quorum",
+            _ => "waiting",
         }
     }
 }
@@ -420,6 +603,10 @@ impl fmt::Display for Waiting {
                 f.write_str("no cluster was found, and this node's address is not listed")
             }
             Self::NoLeader => f.write_str("a cluster exists, but it has no leader"),
+            Self::NoMember => f.write_str("a cluster exists, but none of its members responds"),
+            Self::OtherCluster(address) => {
+                write!(f, "{address} belongs to a cluster with another ID")
+            }
             Self::Leader(why) if why.is_empty() => f.write_str("the leader is adding this node"),
             Self::Leader(why) => write!(f, "the leader has not added this node yet: {why}"),
         }

@@ -1,8 +1,9 @@
 //! Random schedules of the state machine, with delayed reports, crashes and lost volumes.
 
 use transport::NodeId;
+use transport::environment::Change;
 
-use super::machine::{Change, Machine, Query, Reply, Report, Stage, State, View, Waiting};
+use super::machine::{Machine, Query, Reply, Report, Stage, State, View, Waiting};
 
 const PODS: usize = 4;
 
@@ -19,8 +20,7 @@ fn empty(pod: usize, token: u64) -> Machine {
 }
 
 fn report(machine: &Machine) -> Report {
-    let (address, state) = (machine.address.clone(), machine.state.clone());
-    Report { address, state, sees_cluster: machine.sees_cluster(), ..Report::default() }
+    machine.report(&machine.state)
 }
 
 /// A round in which each pod responds at once.
@@ -71,7 +71,8 @@ impl World {
     /// Begins a round, lets one target respond, or ends the round.
     fn advance(&mut self, pod: usize, is_lossy: bool) {
         let Some((query, mut targets, mut replies)) = self.pods[pod].round.take() else {
-            let (query, targets) = self.pods[pod].machine.round();
+            let machine = &self.pods[pod].machine;
+            let (query, targets) = (machine.query(machine.request(), false), machine.targets());
             return self.pods[pod].round = Some((query, targets, Vec::new()));
         };
         if targets.is_empty() {
@@ -107,6 +108,13 @@ impl World {
                 members.retain(|it| it != id);
                 voters.retain(|it| it != id);
             }
+            Change::Replace { old, new, address } => {
+                assert!(!connected.contains(old), "a running member is replaced");
+                members.retain(|it| it != old);
+                voters.retain(|it| it != old);
+                members.push(*new);
+                addresses.push((*new, address.clone()));
+            }
             Change::Learn(id, address) if !members.contains(id) => {
                 members.push(*id);
                 addresses.push((*id, address.clone()));
@@ -114,7 +122,7 @@ impl World {
             Change::Promote(id, _) if !voters.contains(id) => voters.push(*id),
             _ => {}
         }
-        change.completed(NodeId(self.last_id)).map(Ok)
+        Stage::after(&change, NodeId(self.last_id)).map(Ok)
     }
 
     /// Two data directories with one ID could each be part of a majority: two clusters.
@@ -225,6 +233,7 @@ fn founding_needs_each_listed_name_to_report_empty_with_the_same_list() {
     for (at, reply, why) in [
         (1, Err("silence".to_owned()), "silence"),
         (1, Ok(Report { sees_cluster: true, ..report(&empty(1, 11)) }), "has found a cluster"),
+        (1, Ok(Report { origin: 9, ..report(&empty(1, 11)) }), "another backup"),
         (1, Ok(report(&other_list)), "another list"),
         (1, Ok(report(&empty(3, 13))), "leads to pod-3"),
         (0, Ok(report(&empty(0, 20))), "two nodes"),
@@ -253,9 +262,10 @@ fn leader() -> (State, View) {
 #[test]
 fn the_leader_replaces_only_a_silent_namesake_and_adds_no_removed_node() {
     let (state, mut view) = leader();
-    let query = |stage| Query { address: name(1), token: 7, stage: Some(stage) };
+    let query = |stage| empty(1, 7).query(Some(stage), false);
     let (new, named) = (query(Stage::Reserved(NodeId(5))), || Ok(report(&empty(1, 7))));
-    assert_eq!(state.admit(&view, &new, named()), Ok(Change::Remove(NodeId(2))));
+    let replacement = Change::Replace { old: NodeId(2), new: NodeId(5), address: name(1) };
+    assert_eq!(state.admit(&view, &new, named()), Ok(replacement));
     assert!(state.admit(&view, &new, Ok(report(&empty(1, 8)))).is_err(), "another process");
     assert!(state.admit(&view, &new, Err("silence".into())).is_err());
     assert!(state.admit(&view, &query(Stage::Learner(NodeId(5))), named()).is_err(), "removed");
@@ -267,7 +277,7 @@ fn the_leader_replaces_only_a_silent_namesake_and_adds_no_removed_node() {
     let state = State { stage: Stage::Reserved(NodeId(2)), ..state };
     let mut voter = Machine::new(name(1), list(), state);
     voter.observe(&view);
-    assert_eq!(voter.round().0.stage, Some(Stage::Learner(NodeId(2))), "its log names it");
+    assert_eq!(voter.request(), Some(Stage::Learner(NodeId(2))), "its log names it");
 }
 
 #[test]
@@ -277,7 +287,7 @@ fn a_copy_never_dials_the_addresses_of_the_original() {
     let mut machine = Machine::new(copies[0].clone(), copies.clone(), state);
     for _restart in 0..2 {
         machine.observe(&view);
-        assert_eq!(machine.round().1, copies);
+        assert_eq!(machine.targets(), copies);
         assert!(machine.state.peers.iter().map(|peer| &peer.1).eq(&copies));
         machine = Machine::new(copies[0].clone(), copies.clone(), machine.state);
     }
@@ -292,6 +302,57 @@ fn a_copy_never_dials_the_addresses_of_the_original() {
 }
 
 #[test]
+fn a_node_that_joins_a_copy_never_learns_the_addresses_of_the_original() {
+    let (state, view) = leader();
+    let copies: Vec<String> = (0..3).map(|pod| format!("copy-{pod}:1")).collect();
+    let copy = Machine::new(copies[0].clone(), copies.clone(), State { cluster_id: 6, ..state });
+    let mut joiner = Machine::new(copies[2].clone(), copies.clone(), empty(2, 12).state);
+    let own = NodeId(5);
+
+    // The log also has an address that the leader has long forgotten.
+    let mut replay = View { members: [&view.members[..], &[own]].concat(), ..view };
+    replay.addresses[1].1 = "older:1".to_owned();
+    for next in [Stage::Reserved(own), Stage::Learner(own), Stage::Member(own)] {
+        joiner.observe(&replay);
+        let verdict = Report { verdict: Some(Ok(next)), ..report(&copy) };
+        joiner.step(&[(copies[0].clone(), Ok(verdict))]);
+        assert_eq!(joiner.targets(), copies);
+    }
+
+    replay.addresses.remove(1);
+    joiner.observe(&replay);
+    assert_eq!(joiner.state.address_of(NodeId(1)), Some(&*copies[0]));
+    assert_eq!(joiner.query(None, true).cluster_id, 6);
+}
+
+#[test]
+fn an_edited_list_gives_no_member_the_address_of_another() {
+    let (state, view) = leader();
+    let edited = Machine::new(name(0), [0, 1, 3].map(name).to_vec(), state.clone());
+    assert_eq!(edited.state.peers, view.addresses);
+    assert!(edited.state.replaced.is_empty());
+
+    // The new address is no member yet, and node 3 still runs at its old one.
+    let mut early = Machine::new(name(0), [0, 1, 7].map(name).to_vec(), state);
+    assert!(early.state.correct_address(NodeId(3), &name(2)));
+    assert_eq!(early.state.peers, view.addresses);
+}
+
+#[test]
+fn lines_of_the_first_release_are_read() {
+    let line = |text: &str| format!("{text} sum={}\n", crc32fast::hash(text.as_bytes()));
+    let stored = line("STATE token=7 stage=learner:4 founders= list=a:1 peers=1=a:1 replaced=");
+    let state = State::decode(stored.as_bytes()).unwrap();
+    assert_eq!((state.stage, state.cluster_id), (Stage::Learner(NodeId(4)), 0));
+
+    let query = line("QUERY cluster=9 address=pod-1:1 token=7 stage=empty");
+    assert_eq!(
+        Query::decode(query.as_bytes()),
+        Some((9, empty(1, 7).query(Some(Stage::Empty), false)))
+    );
+}
+
+#[test]
 fn a_line_with_any_changed_byte_is_rejected() {
     let verdict = Some(Err("no room".to_owned()));
     let report = Report {
@@ -299,6 +360,7 @@ fn a_line_with_any_changed_byte_is_rejected() {
         state: leader().0,
         has_leader: true,
         sees_cluster: true,
+        origin: 3,
         verdict,
     };
     let line = report.encode(9).into_bytes();

@@ -5,9 +5,11 @@
 //!
 //! | keyword | fields |
 //! |---|---|
-//! | `STATE` | `token`, `stage`, `founders`, `list`, `peers`, `replaced` |
-//! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, and `stage` for a request |
-//! | `REPORT` | `cluster`, `address`, `leader`, `found`, those of `STATE`, and `next` or `wait` for a verdict |
+//! | `STATE` | `token`, `stage`, `founders`, `list`, `peers`, `replaced`, `id` (of the cluster), `seen` |
+//! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, `id`, `member`, and `stage` for a request |
+//! | `REPORT` | `cluster`, `address`, `leader`, `found`, `origin`, those of `STATE`, and `next` or `wait` for a verdict |
+//!
+//! Earlier releases omit `id`, `seen`, `member` and `origin`, which then are 0 or false.
 
 use std::str::FromStr;
 
@@ -15,23 +17,23 @@ use transport::NodeId;
 
 use super::machine::{ADDRESSES_MAX, Query, Report, Stage, State};
 
-pub(super) const QUERY: &str = "QUERY ";
+pub(crate) const QUERY: &str = "QUERY ";
 /// Three full lists of the longest addresses.
-pub(super) const LINE_BYTES_MAX: usize = 128 << 10;
+pub(crate) const LINE_BYTES_MAX: usize = 128 << 10;
 const ADDRESS_BYTES_MAX: usize = 300;
 
 /// Whether a text can be a value in a list.
-pub(super) fn is_address(text: &str) -> bool {
+pub(crate) fn is_address(text: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_graphic() && !matches!(byte, b',' | b'=');
     (1..=ADDRESS_BYTES_MAX).contains(&text.len()) && text.bytes().all(is_allowed)
 }
 
 impl State {
-    pub(super) fn encode(&self) -> String {
+    pub(crate) fn encode(&self) -> String {
         seal(format!("STATE {}", self.fields()))
     }
 
-    pub(super) fn decode(line: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(line: &[u8]) -> Option<Self> {
         Fields::open("STATE ", line)?.state()
     }
 
@@ -40,47 +42,56 @@ impl State {
         let peers: Vec<String> =
             self.peers.iter().map(|(id, address)| format!("{}={address}", id.0)).collect();
         format!(
-            "token={} stage={} founders={} list={} peers={} replaced={}",
+            "token={} stage={} founders={} list={} peers={} replaced={} id={} seen={}",
             self.token,
             encode_stage(self.stage),
             founders.join(","),
             self.list.join(","),
             peers.join(","),
-            self.replaced.join(",")
+            self.replaced.join(","),
+            self.cluster_id,
+            self.has_seen_cluster
         )
     }
 }
 
 impl Query {
-    pub(super) fn encode(&self, cluster: u32) -> String {
-        let Self { address, token, stage } = self;
+    pub(crate) fn encode(&self, cluster: u32) -> String {
+        let Self { address, token, stage, cluster_id, is_member } = self;
         let stage = stage.map_or(String::new(), |it| format!(" stage={}", encode_stage(it)));
-        seal(format!("{QUERY}cluster={cluster} address={address} token={token}{stage}"))
+        let head = format!("cluster={cluster} address={address} token={token}");
+        seal(format!("{QUERY}{head} id={cluster_id} member={is_member}{stage}"))
     }
 
     /// Also returns the cluster.
-    pub(super) fn decode(line: &[u8]) -> Option<(u32, Self)> {
+    pub(crate) fn decode(line: &[u8]) -> Option<(u32, Self)> {
         let fields = Fields::open(QUERY, line)?;
-        let stage = fields.get("stage").and_then(decode_stage);
-        let query = Self { address: fields.address()?, token: fields.number("token")?, stage };
+        let query = Self {
+            address: fields.address()?,
+            token: fields.number("token")?,
+            stage: fields.get("stage").and_then(decode_stage),
+            cluster_id: fields.number("id").unwrap_or(0),
+            is_member: fields.get("member") == Some("true"),
+        };
         Some((fields.number("cluster")?, query))
     }
 }
 
 impl Report {
-    pub(super) fn encode(&self, cluster: u32) -> String {
+    pub(crate) fn encode(&self, cluster: u32) -> String {
         let verdict = match &self.verdict {
             None => String::new(),
             Some(Ok(stage)) => format!(" next={}", encode_stage(*stage)),
             Some(Err(why)) => format!(" wait={}", why.replace([' ', '\r', '\n'], "+")),
         };
-        let (address, leader, state) = (&self.address, self.has_leader, self.state.fields());
-        let head = format!("cluster={cluster} address={address} leader={leader}");
-        seal(format!("REPORT {head} found={} {state}{verdict}", self.sees_cluster))
+        let Self { address, has_leader, sees_cluster, origin, .. } = self;
+        let head = format!("cluster={cluster} address={address} leader={has_leader}");
+        let state = self.state.fields();
+        seal(format!("REPORT {head} found={sees_cluster} origin={origin} {state}{verdict}"))
     }
 
     /// Also returns the cluster.
-    pub(super) fn decode(line: &[u8]) -> Option<(u32, Self)> {
+    pub(crate) fn decode(line: &[u8]) -> Option<(u32, Self)> {
         let fields = Fields::open("REPORT ", line)?;
         let next = fields.get("next").and_then(decode_stage).map(Ok);
         let report = Self {
@@ -88,6 +99,7 @@ impl Report {
             state: fields.state()?,
             has_leader: fields.get("leader")? == "true",
             sees_cluster: fields.get("found")? == "true",
+            origin: fields.number("origin").unwrap_or(0),
             verdict: next.or_else(|| fields.get("wait").map(|why| Err(why.replace('+', " ")))),
         };
         Some((fields.number("cluster")?, report))
@@ -160,6 +172,8 @@ impl<'a> Fields<'a> {
                 Some((NodeId(id.parse().ok()?), address(text)?))
             })?,
             replaced: self.list("replaced", address)?,
+            cluster_id: self.number("id").unwrap_or(0),
+            has_seen_cluster: self.get("seen") == Some("true"),
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Peer addresses: fixed socket addresses, and host names that are resolved at each dial.
 //!
-//! The system's resolver blocks, so each lookup runs on a thread of its own. A link has one lookup
-//! at most, and polls it. If a name has several addresses, each failed dial moves on to the next.
+//! The system's resolver blocks, so each lookup runs on a thread of its own. An address has one lookup
+//! at most, which is polled. If a name has several addresses, each failed dial moves on to the next.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
@@ -27,20 +27,6 @@ pub fn host_of(address: &str) -> Option<&str> {
     ((1..=254).contains(&host.len()) && host.chars().all(is_allowed)).then_some(host)
 }
 
-/// Where a peer listens.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) enum Address {
-    Fixed(SocketAddr),
-    /// `host:port`
-    Name(String),
-}
-
-impl Address {
-    pub(crate) fn parse(address: String) -> Self {
-        address.parse().map_or(Self::Name(address), Self::Fixed)
-    }
-}
-
 /// The host that was dialled, for the verification of its certificate.
 pub(crate) struct Host {
     /// A host name, or the text of `ip`.
@@ -48,66 +34,70 @@ pub(crate) struct Host {
     pub(crate) ip: IpAddr,
 }
 
-/// The address of a link, with the state of its resolution.
-pub(super) struct Target {
-    pub(super) address: Address,
+/// An address that is dialled, with the state of its resolution.
+pub(crate) struct Target {
+    /// `None`: it is an IP address.
+    pub(crate) name: Option<String>,
     /// The socket address of the last dial. Unspecified until a name has been resolved.
-    pub(super) resolved: SocketAddr,
+    pub(crate) resolved: SocketAddr,
     lookup: Option<JoinHandle<io::Result<Vec<SocketAddr>>>>,
-    /// Selects one of the addresses of a name.
+    /// The position of `resolved` among the addresses of the name, and that for the next dial.
+    position: usize,
     turn: usize,
     resolve: fn(&str) -> io::Result<Vec<SocketAddr>>,
 }
 
 impl Target {
-    pub(super) fn new(address: Address) -> Self {
-        let resolved = match address {
-            Address::Fixed(address) => address,
-            Address::Name(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
-        };
-        let resolve = |name: &str| name.to_socket_addrs().map(Iterator::collect);
-        Self { address, resolved, lookup: None, turn: 0, resolve }
+    pub(crate) fn new(address: &str) -> Self {
+        let fixed = address.parse().ok();
+        Self {
+            name: fixed.is_none().then(|| address.to_owned()),
+            resolved: fixed.unwrap_or((Ipv4Addr::UNSPECIFIED, 0).into()),
+            lookup: None,
+            position: 0,
+            turn: 0,
+            resolve: |name| name.to_socket_addrs().map(Iterator::collect),
+        }
     }
 
     /// The socket address for a dial. `None`: a lookup is running, so call again soon.
-    pub(super) fn poll(&mut self) -> io::Result<Option<SocketAddr>> {
-        let Address::Name(name) = &self.address else {
+    pub(crate) fn poll(&mut self) -> io::Result<Option<SocketAddr>> {
+        let Some(name) = &self.name else {
             return Ok(Some(self.resolved));
         };
         let Some(lookup) = self.lookup.take_if(|lookup| lookup.is_finished()) else {
             if self.lookup.is_none() {
-                let (name, resolve) = (name.clone(), self.resolve);
+                let name = name.clone();
+                let resolve = self.resolve;
                 let thread = thread::Builder::new().name("resolver".to_owned());
                 self.lookup = Some(thread.spawn(move || resolve(&name))?);
             }
             return Ok(None);
         };
+
         let failed = |why: &str| io::Error::other(format!("cannot resolve {name}: {why}"));
         let found = lookup.join().map_err(|_| failed("the resolver panicked"))?;
         let mut found = found.map_err(|error| failed(&error.to_string()))?;
+
         // Name servers rotate their answers.
         found.sort_unstable();
-        let at = self.turn.checked_rem(found.len()).ok_or_else(|| failed("it has no address"))?;
-        (self.resolved, self.turn) = (found[at], at + 1);
+        let position = self.turn.checked_rem(found.len());
+        self.position = position.ok_or_else(|| failed("it has no address"))?;
+        self.turn = self.position + 1;
+        self.resolved = found[self.position];
         Ok(Some(self.resolved))
     }
 
-    /// The last dial has succeeded, so the next one begins with the same address.
-    pub(super) const fn keep(&mut self) {
-        self.turn = self.turn.saturating_sub(1);
+    /// Makes the next dial begin with the address of the last one, which has succeeded.
+    pub(crate) const fn keep(&mut self) {
+        self.turn = self.position;
     }
 
-    pub(super) fn name(&self) -> Option<&str> {
-        if let Address::Name(name) = &self.address { Some(name) } else { None }
-    }
-
-    /// What the peer's certificate must be valid for.
-    pub(super) fn host(&self) -> Host {
+    /// The host for which the peer's certificate must be valid.
+    pub(crate) fn host(&self) -> Host {
         let ip = self.resolved.ip();
-        Host {
-            name: self.name().and_then(host_of).map_or_else(|| ip.to_string(), str::to_owned),
-            ip,
-        }
+        let name = self.name.as_deref().and_then(host_of);
+        Host { name: name.map_or_else(|| ip.to_string(), str::to_owned), ip }
     }
 }
 
@@ -124,7 +114,7 @@ mod tests {
             let ports = PORTS.lock().unwrap();
             Ok(ports.iter().map(|&port| (Ipv4Addr::LOCALHOST, port).into()).collect())
         };
-        let mut target = Target { resolve, ..Target::new(Address::parse("peer:1".into())) };
+        let mut target = Target { resolve, ..Target::new("peer:1") };
         let dial = |target: &mut Target| loop {
             match target.poll() {
                 Ok(None) => thread::yield_now(),

@@ -17,7 +17,7 @@ const KEPT_BYTES: usize = 1 << 18;
 
 /// The frames for one peer.
 #[derive(Default)]
-pub(super) struct Queue {
+pub(crate) struct Queue {
     ordinary: Frames,
     bulk: Frames,
     /// Bytes that overtook the first frame of bulk.
@@ -35,7 +35,7 @@ struct Frames {
 
 impl Queue {
     /// Where to append a frame; `None`: there is no room. Bulk leaves half of the room to others.
-    pub(super) fn place(&mut self, is_bulk: bool, bytes_max: usize) -> Option<&mut Vec<u8>> {
+    pub(crate) fn place(&mut self, is_bulk: bool, bytes_max: usize) -> Option<&mut Vec<u8>> {
         let waiting = self.len();
         match is_bulk {
             true => (waiting < bytes_max / 2).then_some(&mut self.bulk.bytes),
@@ -43,16 +43,22 @@ impl Queue {
         }
     }
 
-    pub(super) const fn len(&self) -> usize {
+    /// Appends the frames of a queue from which nothing was sent.
+    pub(crate) fn append(&mut self, mut other: Self) {
+        self.ordinary.bytes.append(&mut other.ordinary.bytes);
+        self.bulk.bytes.append(&mut other.bulk.bytes);
+    }
+
+    pub(crate) const fn len(&self) -> usize {
         self.ordinary.len() + self.bulk.len()
     }
 
-    pub(super) const fn is_empty(&self) -> bool {
+    pub(crate) const fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// Writes as much as the socket takes. `false`: it takes no more for now.
-    pub(super) fn write_to(&mut self, stream: &mut Stream) -> io::Result<bool> {
+    pub(crate) fn write_to(&mut self, stream: &mut Stream) -> io::Result<bool> {
         loop {
             let written = match self.is_empty() {
                 true => match stream.flush() {

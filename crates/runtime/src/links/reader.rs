@@ -2,18 +2,17 @@
 
 use std::io;
 
-use serde::de::DeserializeOwned;
-use transport::{Bincode, FrameError, Framing};
+use transport::FrameError;
 
 use crate::Stream;
 
 /// How much is read at once.
-pub(super) const CHUNK_BYTES: usize = 1 << 16;
+pub(crate) const CHUNK_BYTES: usize = 1 << 16;
 
 /// Bytes received, of which the first `taken` are used. It holds at most one unfinished frame and a chunk, and what
 /// was read ahead.
 #[derive(Default)]
-pub(super) struct Reader {
+pub(crate) struct Reader {
     buffer: Vec<u8>,
     taken: usize,
     /// What ended reading ahead. It is reported after the frames before it.
@@ -22,7 +21,7 @@ pub(super) struct Reader {
 
 impl Reader {
     /// The next frames: `decode` returns the bytes that it leaves. `None`: they have not arrived yet.
-    pub(super) fn take<T>(
+    pub(crate) fn take<T>(
         &mut self,
         decode: impl FnOnce(&[u8]) -> Result<(T, &[u8]), FrameError>,
     ) -> Result<Option<T>, FrameError> {
@@ -41,16 +40,16 @@ impl Reader {
         }
     }
 
-    /// The next frame.
-    pub(super) fn next<T: DeserializeOwned>(
-        &mut self,
-        framing: &Framing<Bincode>,
-    ) -> Result<Option<T>, FrameError> {
-        self.take(|unread| framing.decode_first(unread))
+    /// Offers the unread bytes to `consume`, and returns how many it has used.
+    pub(crate) fn offer(&mut self, consume: impl FnOnce(&[u8]) -> usize) -> usize {
+        let unread = &self.buffer[self.taken..];
+        let used = if unread.is_empty() { 0 } else { consume(unread) };
+        self.taken += used;
+        used
     }
 
     /// Reads what has arrived, until `bytes_max` bytes wait.
-    pub(super) fn read_ahead(&mut self, stream: &mut Stream, scratch: &mut [u8], bytes_max: usize) {
+    pub(crate) fn read_ahead(&mut self, stream: &mut Stream, scratch: &mut [u8], bytes_max: usize) {
         while self.failure.is_none()
             && stream.is_readable()
             && self.buffer.len() - self.taken < bytes_max
@@ -60,7 +59,7 @@ impl Reader {
     }
 
     /// Reads one chunk.
-    pub(super) fn read(&mut self, stream: &mut Stream, scratch: &mut [u8]) -> io::Result<()> {
+    pub(crate) fn read(&mut self, stream: &mut Stream, scratch: &mut [u8]) -> io::Result<()> {
         if let Some(failure) = self.failure.take() {
             return Err(failure);
         }

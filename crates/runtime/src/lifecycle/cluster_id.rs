@@ -21,7 +21,11 @@ use transport::sorted::SortedMap;
 use transport::{NodeId, Standing};
 
 /// A term and its leader.
-type Reign = (u64, NodeId);
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Leadership {
+    pub(super) term: u64,
+    pub(super) leader: NodeId,
+}
 
 /// The identity of a cluster. 0: the value is not known.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -39,11 +43,17 @@ pub(super) struct Reported {
 }
 
 /// The state of the agreement at one node.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Agreement {
     pub(super) id: ClusterId,
-    /// For each peer, the newest reign in which it had no random ID.
-    lacking: SortedMap<NodeId, Reign>,
+    /// For each peer, the newest term in which it had no random ID.
+    lacking: SortedMap<NodeId, Leadership>,
+}
+
+impl Leadership {
+    pub(super) fn of(standing: &Standing) -> Option<Self> {
+        standing.reign.map(|(term, leader)| Self { term, leader })
+    }
 }
 
 impl ClusterId {
@@ -60,7 +70,7 @@ impl ClusterId {
 }
 
 /// Whether both values are known, and differ.
-pub(super) const fn differ(one: u64, other: u64) -> bool {
+pub(crate) const fn differ(one: u64, other: u64) -> bool {
     one != 0 && other != 0 && one != other
 }
 
@@ -87,27 +97,31 @@ impl Agreement {
         if !initial_members.is_empty() {
             self.id.initial_members = checksum(initial_members).max(1);
         }
-        let leads = |&(_, leader): &Reign| leader == node && standing.commit > 0;
-        let Some(reign) = standing.reign.filter(leads).filter(|_| self.id.random == 0) else {
+
+        let leads = |it: &Leadership| it.leader == node && standing.commit > 0;
+        let leadership = Leadership::of(standing).filter(leads);
+        if leadership.is_none() || self.id.random != 0 {
             return;
-        };
-        let lacks = |member: &NodeId| *member == node || self.lacking.get(member) == Some(&reign);
+        }
+
+        let lacks = |it: &NodeId| *it == node || self.lacking.get(it) == leadership.as_ref();
         if standing.members.iter().all(lacks) {
             self.id.random = random().max(1);
         }
     }
 
-    /// Takes the report of a linked peer. Each node comes with its reign.
+    /// Takes the report of a linked peer. Each node comes with the leader that it follows.
     pub(super) fn hear(
         &mut self,
-        (node, own): (NodeId, Option<Reign>),
-        (peer, theirs): (NodeId, Option<Reign>),
+        (node, own): (NodeId, Option<Leadership>),
+        (peer, theirs): (NodeId, Option<Leadership>),
         reported: &Reported,
     ) {
-        let is_between = |&(_, leader): &Reign| leader == node || leader == peer;
-        let Some(reign) = own.filter(|_| own == theirs).filter(is_between) else {
+        let is_between = |it: &Leadership| it.leader == node || it.leader == peer;
+        let Some(leadership) = own.filter(|_| own == theirs).filter(is_between) else {
             return;
         };
+
         if self.id.initial_members == 0 {
             self.id.initial_members = reported.id.initial_members;
         }
@@ -115,7 +129,7 @@ impl Agreement {
             self.id.random = reported.id.random;
         }
         if self.id.random == 0 && !reported.is_storing {
-            self.lacking.insert(peer, reign);
+            self.lacking.insert(peer, leadership);
         }
     }
 }
@@ -159,11 +173,8 @@ mod tests {
                     _ => {
                         let next = choices.choose(wire.len() as u64) as usize;
                         let (peer, theirs, reported) = wire.swap_remove(next);
-                        agreement.hear(
-                            (members[at], Some(*reign)),
-                            (peer, Some(theirs)),
-                            &reported,
-                        );
+                        let led = |(term, leader)| Some(Leadership { term, leader });
+                        agreement.hear((members[at], led(*reign)), (peer, led(theirs)), &reported);
                     }
                 }
             }

@@ -6,29 +6,29 @@
 //! - Pulses that arrive together have waited, for example for a paused node. They are one reading: the last.
 //! - Pulses that have waited behind a long step are no reading.
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use transport::NodeId;
 use transport::sorted::SortedMap;
+use transport::{NodeId, Time};
 
 /// Half the interval of pulses.
 const BURST: Duration = Duration::from_millis(500);
 
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Clocks {
     /// The readings of each peer, and when its last pulse came.
-    peers: SortedMap<NodeId, ([i64; 3], Instant)>,
+    peers: SortedMap<NodeId, ([i64; 3], Time)>,
     pub(super) has_backlog: bool,
 }
 
 impl Clocks {
-    pub(super) fn hear(&mut self, peer: NodeId, sent_ms: u64, (now_ms, now): (u64, Instant)) {
+    pub(super) fn hear(&mut self, peer: NodeId, sent_ms: u64, (now_ms, now): (u64, Time)) {
         if self.has_backlog {
             return;
         }
         let ahead = sent_ms.cast_signed().saturating_sub(now_ms.cast_signed());
         let (last, heard) = self.peers.entry(peer).or_insert(([ahead; 3], now));
-        if now.duration_since(*heard) >= BURST {
+        if now.since(*heard) >= BURST {
             last.rotate_left(1);
         }
         (last[2], *heard) = (ahead, now);
@@ -40,12 +40,6 @@ impl Clocks {
     }
 }
 
-/// Milliseconds since 1970.
-pub(super) fn wall_ms() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -53,9 +47,8 @@ mod tests {
     const PEER: NodeId = NodeId(2);
 
     /// Both clocks of this node at so many milliseconds.
-    fn clock() -> impl Fn(u64) -> (u64, Instant) {
-        let origin = Instant::now();
-        move |ms| (ms, origin + Duration::from_millis(ms))
+    fn clock() -> impl Fn(u64) -> (u64, Time) {
+        |ms| (ms, Time::from_millis(ms))
     }
 
     #[test]

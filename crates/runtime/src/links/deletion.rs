@@ -13,18 +13,18 @@ const CHECK_PAUSE: Duration = Duration::from_secs(1);
 
 /// A periodic search for the write-ahead log. It has a thread of its own, because the loop waits for no disk.
 #[derive(Debug)]
-pub(super) struct DeletionCheck {
+pub(crate) struct DeletionCheck {
     due: Instant,
     running: Option<JoinHandle<bool>>,
 }
 
 impl DeletionCheck {
-    pub(super) fn new(now: Instant) -> Self {
+    pub(crate) fn new(now: Instant) -> Self {
         Self { due: now + CHECK_PAUSE, running: None }
     }
 
     /// Starts a search if one is due, and returns whether the last one has found the log to be gone.
-    pub(super) fn poll(&mut self, folder: &Arc<dyn Folder>, now: Instant) -> bool {
+    pub(crate) fn poll(&mut self, folder: &Arc<dyn Folder>, now: Instant) -> bool {
         if let Some(finished) = self.running.take_if(|running| running.is_finished()) {
             return finished.join().unwrap_or(false);
         }

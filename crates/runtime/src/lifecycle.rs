@@ -1,0 +1,493 @@
+//! The life cycle of a node, sans-IO: bootstrap, dialling, handshakes and identity checks.
+//!
+//! [`Runtime`](crate::Runtime) drives a [`Lifecycle`] with sockets and files, and a simulation
+//! drives the same code with its own. This module is internal to the workspace.
+//!
+//! | phase | the node | ends with |
+//! |---|---|---|
+//! | searching (by name only) | queries the other nodes for an ID: `discovery` | [`assignment`](Lifecycle::assignment), then [`open`](Lifecycle::open) |
+//! | meeting | links with its peers, and drops their messages. A new node waits for its initial members, and a rescued one for the excluded peers | [`begin`](Lifecycle::begin) |
+//! | checking | steps its process, but takes no message until it has compared each reachable peer with what it knows of it | at most [`CHECK_MAX`] |
+//! | running | follows the peers that its process names: `dialling` | [`Action::Exit`], or a stop; then [`close`](Lifecycle::close) |
+//!
+//! Without the third phase, a leader that was elected with a rolled-back peer could overwrite the
+//! last copy of the lost entries.
+//!
+//! The environment calls [`tick`](Lifecycle::tick) before every input, and drains
+//! [`next_action`](Lifecycle::next_action) after it.
+
+mod clocks;
+mod cluster_id;
+mod conflicts;
+mod connections;
+mod dialling;
+mod discovery;
+mod duplicates;
+mod epochs;
+mod files;
+mod handshake;
+mod hello;
+mod identity;
+mod storage_ids;
+
+pub(crate) use cluster_id::differ;
+pub(crate) use dialling::LinkView;
+pub use dialling::Route;
+pub use discovery::Names;
+pub use files::{File, Files, MemoryFiles, cluster_id_in, fork, give_up_peers};
+pub(crate) use hello::{MessageFormat, Parcel, encryption_required};
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::num::NonZeroU64;
+use std::time::Duration;
+
+use transport::environment::{Change, Choose, Founding, Peers, Rules, Seeded, Standing};
+use transport::{NodeId, Time, Token, Warning};
+
+use crate::Error;
+use crate::bootstrap::{Assignment, View, Waiting};
+use clocks::Clocks;
+use connections::Connection;
+use dialling::Links;
+use discovery::Discovery;
+use files::Verdict;
+use identity::Identity;
+
+/// How long a node looks for the peers that its forced recovery has excluded.
+const RESCUE_WAIT_MAX: Duration = Duration::from_secs(3);
+/// How long a restarted node waits for the first handshakes before it takes messages.
+const CHECK_MAX: Duration = Duration::from_secs(1);
+/// Between two warnings of one kind.
+const WARNING_PAUSE: Duration = Duration::from_secs(60);
+
+/// The life cycle of one process of a node: see the [module](self).
+#[derive(Clone, Debug)]
+pub struct Lifecycle {
+    settings: Settings,
+    random: Seeded,
+    now: Time,
+    wall: Time,
+    phase: Phase,
+    /// `None`: the node is configured with an ID.
+    discovery: Option<Discovery>,
+    /// `None`: the node is still searching.
+    identity: Option<Identity>,
+    links: Links,
+    connections: BTreeMap<ConnectionId, Connection>,
+    connection_count: u64,
+    /// Inbound connections that were closed for malformed data.
+    malformed_count: u64,
+    next_pulse: Time,
+    clocks: Clocks,
+    /// When each kind of warning was last issued.
+    warned: BTreeMap<&'static str, Time>,
+    actions: VecDeque<Action>,
+}
+
+/// The part of a node's configuration that its life cycle depends on.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// The name of the cluster.
+    pub cluster: String,
+    /// See [`Config::message_bytes_max`](crate::Config::message_bytes_max).
+    pub message_bytes_max: u32,
+    /// See [`Config::allow_lost_disks`](crate::Config::allow_lost_disks).
+    pub may_lose_disks: bool,
+    /// The newest cluster version that the process supports.
+    pub supported_version: u32,
+    /// See [`Config::cluster_id`](crate::Config::cluster_id).
+    pub cluster_id: Option<NonZeroU64>,
+    /// See [`Config::origin`](crate::Config::origin).
+    pub origin: u64,
+    /// See [`Config::advertise`](crate::Config::advertise).
+    pub address: Option<String>,
+    /// The configured addresses of peers.
+    pub peers: Vec<(NodeId, String)>,
+}
+
+/// A connection, inbound or outbound. A process never uses an ID twice.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub struct ConnectionId(pub u64);
+
+/// An instruction to the environment.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Action {
+    /// Connects to a `host:port`. [`Lifecycle::connected`] or [`Lifecycle::closed`] follows.
+    Dial(ConnectionId, String),
+    /// Sends whole frames, or a whole line.
+    Send(ConnectionId, Vec<u8>),
+    /// Closes a connection, after what was sent on it.
+    Close(ConnectionId),
+    /// Replaces a file in the background. [`Lifecycle::stored`] follows.
+    Store(File, Vec<u8>),
+    /// Asks the process for a membership change. [`Lifecycle::changed`] follows.
+    Change(Change),
+    /// Warns the operator.
+    Warn(Warning),
+    /// Reports a peer that was rejected, by the error with which it exits.
+    Rejected(Error),
+    /// Stops the node. [`Lifecycle::close`] follows.
+    Exit(Error),
+}
+
+#[derive(Clone, Debug)]
+enum Phase {
+    Searching,
+    Meeting {
+        since: Time,
+    },
+    /// This includes the checking phase.
+    Running {
+        since: Time,
+    },
+    Exited(Error),
+}
+
+impl Settings {
+    /// The defaults of [`Config`](crate::Config), without peers.
+    pub fn new(cluster: impl Into<String>) -> Self {
+        Self {
+            cluster: cluster.into(),
+            message_bytes_max: 16 << 20,
+            may_lose_disks: false,
+            supported_version: 0,
+            cluster_id: None,
+            origin: 0,
+            address: None,
+            peers: Vec::new(),
+        }
+    }
+}
+
+impl Lifecycle {
+    /// Creates the life cycle of a process. `seed` must differ from start to start.
+    #[must_use]
+    pub fn new(settings: Settings, seed: u64, now: Time) -> Self {
+        Self {
+            settings,
+            random: Seeded::new(seed),
+            now,
+            wall: Time::ZERO,
+            phase: Phase::Searching,
+            discovery: None,
+            identity: None,
+            links: Links::default(),
+            connections: BTreeMap::new(),
+            connection_count: 0,
+            malformed_count: 0,
+            next_pulse: now,
+            clocks: Clocks::default(),
+            warned: BTreeMap::new(),
+            actions: VecDeque::new(),
+        }
+    }
+
+    /// Begins the bootstrap by name. `log_owner` is the node whose log is in the data directory.
+    ///
+    /// # Errors
+    ///
+    /// The file `member` is damaged, or cannot be read or written.
+    pub fn look_for_cluster(
+        &mut self,
+        names: Names,
+        log_owner: Option<NodeId>,
+        files: &mut dyn Files,
+    ) -> Result<(), Error> {
+        let token = self.random.choose(u64::MAX);
+        let mut discovery = Discovery::open(names, log_owner, token, self.now, files)?;
+        discovery.configure(&self.settings);
+        self.discovery = Some(discovery);
+        Ok(())
+    }
+
+    /// Changes the settings before [`open`](Self::open).
+    pub(crate) fn configure(&mut self, change: impl FnOnce(&mut Settings)) {
+        change(&mut self.settings);
+        if let Some(discovery) = &mut self.discovery {
+            discovery.configure(&self.settings);
+        }
+    }
+
+    /// Takes the process of `node`, which has recovered from the records up to `newest`.
+    ///
+    /// # Errors
+    ///
+    /// The node must not start, or its files cannot be read or written.
+    pub fn open(
+        &mut self,
+        node: NodeId,
+        newest: Token,
+        standing: Standing,
+        founding: Founding,
+        files: &mut dyn Files,
+    ) -> Result<(), Error> {
+        if let Some(verdict) = Verdict::read(files)? {
+            return Err(verdict.error(node));
+        }
+
+        let seed = self.random.choose(u64::MAX);
+        let mut identity = Identity::read(node, &self.settings, seed, files)?;
+        identity.observe(standing, founding);
+        identity.begin_epoch(newest, files)?;
+
+        // A joining node has no cluster ID of its own yet, but knows the one that admits it.
+        let admitting = self.discovery.as_ref().and_then(Discovery::cluster_id);
+        identity.expected_cluster = identity.expected_cluster.or(admitting);
+
+        self.links.configure(&self.settings.peers);
+        self.identity = Some(identity);
+        self.phase = Phase::Meeting { since: self.now };
+        self.share_cluster_id();
+        self.follow_peers();
+        Ok(())
+    }
+
+    /// Takes the view of the process.
+    pub fn observe(&mut self, standing: Standing, founding: Founding, peers: Option<Peers>) {
+        let Some(identity) = &mut self.identity else { return };
+        if let Some(discovery) = &mut self.discovery {
+            discovery.observe_standing(&standing);
+        }
+        identity.observe(standing, founding);
+
+        if self.links.named != peers {
+            self.links.named = peers;
+            self.share_peers();
+            self.follow_peers();
+        }
+    }
+
+    /// Takes the view of a [`Cluster`](crate::bootstrap::Cluster), unless the process names its peers.
+    pub(crate) fn observe_view(&mut self, view: View) {
+        if let Some(discovery) = self.discovery.as_mut().filter(|_| self.links.named.is_none()) {
+            discovery.observe_view(view);
+        }
+    }
+
+    /// Whether the process may start now. Call it until it returns `true`.
+    ///
+    /// # Errors
+    ///
+    /// The file `identity` cannot be written.
+    pub fn begin(&mut self, files: &mut dyn Files) -> Result<bool, Error> {
+        if !matches!(self.phase, Phase::Meeting { .. }) || !self.awaited().is_empty() {
+            return Ok(false);
+        }
+        if let Some(identity) = &mut self.identity {
+            identity.begin_process(files)?;
+        }
+        self.phase = Phase::Running { since: self.now };
+        Ok(true)
+    }
+
+    /// Takes note that every record up to `newest` is durable.
+    pub const fn durable(&mut self, newest: Token) {
+        if let Some(identity) = &mut self.identity {
+            identity.ids.own.newest = newest.0;
+        }
+    }
+
+    /// Stores higher cluster versions, and closes the links of peers that do not support the one
+    /// in force.
+    ///
+    /// # Errors
+    ///
+    /// This build does not support them, or the file `identity` cannot be written.
+    pub fn raise(&mut self, rules: Rules, files: &mut dyn Files) -> Result<(), Error> {
+        let Some(identity) = &mut self.identity else { return Ok(()) };
+        identity.ids.raise(rules, files)?;
+        identity.ids.check_version(self.settings.supported_version)?;
+
+        let needed = identity.ids.rules.begun;
+        self.close_unsupporting(needed);
+        self.share_cluster_id();
+        Ok(())
+    }
+
+    /// Stores what a later start must know: the newest tokens of the peers, and the cause of an
+    /// exit that a restart must not undo.
+    pub fn close(&mut self, files: &mut dyn Files) {
+        let Some(identity) = &mut self.identity else { return };
+
+        // After a failed write, the next start has to hear the cause again.
+        if let Phase::Exited(error) = &self.phase {
+            if let Error::Removed { peer, .. } = error {
+                identity.ids.mark_removed(*peer);
+            }
+            if let Some(verdict) = Verdict::of(error, identity.is_sole_founder()) {
+                let _ = verdict.store(files);
+            }
+        }
+        let _ = identity.ids.store_changes(files);
+    }
+
+    /// Sets the monotonic and the wall clock, and runs the timers that are due.
+    pub fn tick(&mut self, now: Time, wall: Time) {
+        self.advance_clock(now);
+        self.wall = wall;
+        if matches!(self.phase, Phase::Exited(_)) {
+            return;
+        }
+
+        self.expire_connections();
+        self.dial_due_links();
+        self.send_due_pulses();
+        self.advance_discovery();
+    }
+
+    /// Sets the monotonic clock without running a timer.
+    pub(crate) fn advance_clock(&mut self, now: Time) {
+        self.now = self.now.max(now);
+    }
+
+    /// When [`tick`](Self::tick) has something to do.
+    #[must_use]
+    pub fn deadline(&self) -> Option<Time> {
+        let phase_end = match self.phase {
+            Phase::Exited(_) => return None,
+            Phase::Searching => None,
+            Phase::Meeting { since } => Some(since + RESCUE_WAIT_MAX),
+            Phase::Running { since } => Some(since + CHECK_MAX),
+        };
+        let deadlines = [
+            phase_end.filter(|end| *end > self.now),
+            self.connection_deadline(),
+            self.links.deadline(),
+            self.identity.as_ref().and_then(|identity| identity.ids.deadline()),
+            self.discovery.as_ref().and_then(Discovery::deadline),
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+
+    /// Takes the next instruction.
+    pub fn next_action(&mut self) -> Option<Action> {
+        if let Some(action) = self.actions.pop_front() {
+            return Some(action);
+        }
+        if matches!(self.phase, Phase::Exited(_)) {
+            return None;
+        }
+
+        // A file is encoded only now, so that no queued write can overwrite a later, blocking one.
+        if let Some(bytes) = self.identity.as_mut().and_then(|it| it.ids.begin_store(self.now)) {
+            return Some(Action::Store(File::Identity, bytes));
+        }
+        let bytes = self.discovery.as_mut()?.begin_store(self.now)?;
+        Some(Action::Store(File::Member, bytes))
+    }
+
+    /// Takes the result of an [`Action::Store`]. A failed one is repeated later.
+    pub fn stored(&mut self, file: File, result: io::Result<()>) {
+        match (file, &mut self.identity, &mut self.discovery) {
+            (File::Identity, Some(identity), _) => {
+                identity.ids.end_store(result.is_ok(), self.now);
+                self.share_cluster_id();
+            }
+            (File::Member, identity, Some(discovery)) => {
+                discovery.end_store(result.is_ok(), self.now);
+                // A full disk must not stop a member, but an empty node cannot begin on one.
+                if let (Err(error), None) = (result, identity) {
+                    self.exit(file.write_error(error));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Takes the outcome of an [`Action::Change`].
+    pub fn changed(&mut self, outcome: Result<NodeId, String>) {
+        if let Some(discovery) = &mut self.discovery {
+            discovery.end_change(outcome);
+        }
+    }
+
+    /// Whether messages may be passed to the process, or have to wait.
+    #[must_use]
+    pub fn takes_messages(&self) -> bool {
+        let (Phase::Running { since }, Some(identity)) = (&self.phase, &self.identity) else {
+            return false;
+        };
+        let has_known_records = |peer| identity.ids.mark(peer).token > 0;
+        self.now >= *since + CHECK_MAX || !self.links.opening().any(has_known_records)
+    }
+
+    /// The nodes that this one must reach before its process starts.
+    #[must_use]
+    pub fn awaited(&self) -> Vec<NodeId> {
+        let (Phase::Meeting { since }, Some(identity)) = (&self.phase, &self.identity) else {
+            return Vec::new();
+        };
+
+        // A bootstrap by name has heard all initial members, and one may be lost since.
+        let mut awaited = if self.discovery.is_some() { Vec::new() } else { identity.unmet() };
+
+        if self.now < *since + RESCUE_WAIT_MAX {
+            awaited.extend(self.links.opening().filter(|peer| identity.ids.is_excluded(*peer)));
+            // A node that joined late may have no address here. It dials this one.
+            let unaddressed = identity.ids.newly_excluded().filter(|it| !self.links.contains(*it));
+            awaited.extend(unaddressed);
+        }
+        awaited
+    }
+
+    /// The durable ID of the cluster.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<NonZeroU64> {
+        NonZeroU64::new(self.identity.as_ref()?.ids.reported_cluster().id.random)
+    }
+
+    /// The ID and the initial membership that the bootstrap by name has found and stored.
+    #[must_use]
+    pub fn assignment(&self) -> Option<Assignment> {
+        self.discovery.as_ref()?.assignment()
+    }
+
+    /// Whether the node was configured with an ID, has founded the cluster, or has completed its join.
+    #[must_use]
+    pub fn has_joined(&self) -> bool {
+        self.discovery.as_ref().is_none_or(Discovery::has_joined)
+    }
+
+    /// Why the bootstrap by name is not complete.
+    #[must_use]
+    pub fn waiting(&self) -> Option<&Waiting> {
+        self.discovery.as_ref()?.machine.waiting.as_ref()
+    }
+
+    /// The addresses of the members according to the bootstrap by name, this node included.
+    #[must_use]
+    pub fn members(&self) -> &[(NodeId, String)] {
+        self.discovery.as_ref().map_or(&[], |discovery| &discovery.machine.state.peers)
+    }
+
+    /// Says whether messages wait behind slow work, so that pulses say nothing about clocks.
+    pub(crate) const fn set_backlog(&mut self, has_backlog: bool) {
+        self.clocks.has_backlog = has_backlog;
+    }
+
+    /// Lets queries and reports carry the cluster ID.
+    fn share_cluster_id(&mut self) {
+        if let (Some(id), Some(discovery)) = (self.cluster_id(), &mut self.discovery) {
+            discovery.machine.state.cluster_id = id.get();
+        }
+    }
+
+    /// Issues a warning, unless one of its kind is recent.
+    fn warn(&mut self, warning: Warning) {
+        if self.warned.get(warning.kind).is_none_or(|last| self.now >= *last + WARNING_PAUSE) {
+            self.warned.insert(warning.kind, self.now);
+            self.actions.push_back(Action::Warn(warning));
+        }
+    }
+
+    fn exit(&mut self, error: Error) {
+        if !matches!(self.phase, Phase::Exited(_)) {
+            self.phase = Phase::Exited(error.clone());
+            self.actions.push_back(Action::Exit(error));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,338 @@
+//! The state of each connection, and the messages and pulses on those that are open.
+//!
+//! | state | waits for | then |
+//! |---|---|---|
+//! | accepted | a greeting, or a query | replied, or closed after a response |
+//! | replied | the peer's acceptance of this node | open |
+//! | dialling | the connection | greeted |
+//! | greeted | the peer's response | open |
+//! | querying | the connection, and then a report | closed |
+//! | open | messages and pulses | closed when the socket fails, or a pulse conflicts |
+//!
+//! All states but the last have a timeout. `handshake` has the transitions of links, and
+//! `discovery` those of queries.
+
+use std::time::Duration;
+
+use transport::{FrameError, NodeId, Time};
+
+use super::dialling::Retry;
+use super::discovery::Exchange;
+use super::epochs::Mark;
+use super::hello::{
+    Credentials, Greeting, IdentifiedPulse, MessageFormat, Parcel, Pulse, Response, V4, V5, V6,
+    VERSION,
+};
+use super::{Action, ConnectionId, Lifecycle, Phase, Route};
+
+pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(3);
+/// A round of queries waits for its slowest target, so a host that is down must fail sooner.
+pub(super) const QUERY_DIAL_MAX: Duration = Duration::from_secs(1);
+const PULSE_INTERVAL: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Debug)]
+pub(super) struct Connection {
+    pub(super) state: State,
+    /// When the present state times out.
+    pub(super) deadline: Option<Time>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum State {
+    Accepted,
+    Replied(Session),
+    Dialling(NodeId),
+    Greeted {
+        peer: NodeId,
+        version: u32,
+        /// The peer's newest known record when the greeting left.
+        mark: Mark,
+    },
+    Querying(Exchange),
+    Open(Session),
+}
+
+/// A link whose peer has passed the checks.
+#[derive(Clone, Debug)]
+pub(super) struct Session {
+    pub(super) peer: NodeId,
+    pub(super) version: u32,
+    pub(super) credentials: Credentials,
+    pub(super) is_inbound: bool,
+    /// Whether messages may also travel towards the node that has dialled.
+    pub(super) is_duplex: bool,
+}
+
+impl Lifecycle {
+    /// Takes a new inbound connection.
+    pub fn accepted(&mut self) -> ConnectionId {
+        self.add_connection(State::Accepted, HANDSHAKE_MAX)
+    }
+
+    /// Restarts the timeout of a dial whose host name is still being resolved.
+    pub(crate) fn resolving(&mut self, id: ConnectionId) {
+        if let Some(connection) = self.connections.get_mut(&id) {
+            connection.deadline = connection.deadline.max(Some(self.now + QUERY_DIAL_MAX));
+        }
+    }
+
+    /// Takes note that an [`Action::Dial`] has succeeded.
+    pub fn connected(&mut self, id: ConnectionId) {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        match &connection.state {
+            State::Dialling(peer) => {
+                let peer = *peer;
+                self.greet(id, peer);
+            }
+            State::Querying(exchange) => {
+                connection.deadline = Some(self.now + HANDSHAKE_MAX);
+                self.actions.push_back(Action::Send(id, exchange.line.clone().into_bytes()));
+            }
+            _ => {}
+        }
+    }
+
+    /// Takes the bytes of a connection that are not messages, and returns how many it has used.
+    /// The others must be passed again, with those that follow them.
+    pub fn received(&mut self, id: ConnectionId, bytes: &[u8]) -> usize {
+        let Some(connection) = self.connections.get(&id) else { return bytes.len() };
+        if matches!(self.phase, Phase::Exited(_)) {
+            return bytes.len();
+        }
+
+        let is_accepted = matches!(connection.state, State::Accepted);
+        let mut rest = bytes;
+        let result = match connection.state {
+            State::Accepted if self.is_query(bytes) => self.receive_query(id, &mut rest),
+            State::Accepted => self.receive_greeting(id, &mut rest),
+            State::Replied(_) => self.receive_acceptance(id, &mut rest),
+            State::Greeted { peer, version, mark } => {
+                self.receive_response(id, peer, version, mark, &mut rest)
+            }
+            State::Querying(_) => self.receive_report(id, &mut rest),
+            State::Dialling(_) | State::Open(_) => self.receive_pulses(id, &mut rest),
+        };
+
+        match result {
+            Ok(()) => bytes.len() - rest.len(),
+            Err(FrameError::Truncated { .. }) => 0,
+            Err(error) => {
+                self.malformed_count += u64::from(is_accepted);
+                self.close_connection(id, &error.to_string());
+                bytes.len()
+            }
+        }
+    }
+
+    /// As [`received`](Self::received), if the other side has closed the connection since.
+    ///
+    /// A node that was paused finds the greetings of peers that have given up and dialled again.
+    /// Of an earlier release, one of them would confirm the other.
+    pub(crate) fn received_last(&mut self, id: ConnectionId, bytes: &[u8]) -> usize {
+        let is_new =
+            self.connections.get(&id).is_some_and(|it| matches!(it.state, State::Accepted));
+        if is_new && Greeting::take(&mut &*bytes).is_ok() {
+            self.close_connection(id, "");
+            return bytes.len();
+        }
+        self.received(id, bytes)
+    }
+
+    /// Takes note that a connection has failed, or that the other side has closed it.
+    pub fn closed(&mut self, id: ConnectionId, reason: &str) {
+        let Some(connection) = self.connections.remove(&id) else { return };
+        if let Some(identity) = &mut self.identity {
+            identity.incumbents.close(id);
+        }
+        match connection.state {
+            State::Querying(exchange) => self.end_exchange(exchange, Err(reason.to_owned())),
+            _ => self.links.retry(id, Retry::Backoff, reason, self.now),
+        }
+    }
+
+    /// Takes the header of a message, and returns its sender. `None`: the message must be dropped.
+    pub fn accept(&mut self, id: ConnectionId, header: u64) -> Option<NodeId> {
+        let State::Open(session) = &self.connections.get(&id)?.state else { return None };
+        if matches!(self.phase, Phase::Exited(_)) {
+            return None;
+        }
+        self.identity.as_mut()?.ids.advance(session.peer, session.credentials.mark(header));
+        Some(session.peer)
+    }
+
+    /// Takes a frame of an open connection, and returns it with its sender if it is a message.
+    pub(crate) fn unpack<M>(&mut self, id: ConnectionId, parcel: Parcel<M>) -> Option<(NodeId, M)> {
+        match parcel {
+            Parcel::Message { newest, message } => {
+                return Some((self.accept(id, newest)?, message));
+            }
+            Parcel::Pulse(pulse) => self.hear_pulse(id, &pulse),
+            Parcel::IdentifiedPulse(IdentifiedPulse { mut pulse, cluster }) => {
+                pulse.claim.identity = Some(cluster);
+                self.hear_pulse(id, &pulse);
+            }
+            Parcel::Addresses(addresses) => self.hear_addresses(id, addresses),
+        }
+        None
+    }
+
+    /// The encoding of messages on a connection. `None`: it is not open.
+    pub(crate) fn format(&self, id: ConnectionId) -> Option<MessageFormat> {
+        Some(self.format_of(self.session(id)?.version))
+    }
+
+    /// The encoding of messages that wait for the first handshake.
+    pub(crate) const fn newest_format(&self) -> MessageFormat {
+        self.format_of(VERSION)
+    }
+
+    /// The peer whose messages arrive on a connection. `None`: its bytes belong to
+    /// [`received`](Self::received).
+    pub(crate) fn sender(&self, id: ConnectionId) -> Option<NodeId> {
+        self.session(id).filter(|it| it.is_inbound || it.is_duplex).map(|it| it.peer)
+    }
+
+    pub(crate) fn is_exchange(&self, id: ConnectionId) -> bool {
+        self.connections.get(&id).is_some_and(|it| matches!(it.state, State::Querying(_)))
+    }
+
+    pub(crate) const fn malformed_count(&self) -> u64 {
+        self.malformed_count
+    }
+
+    pub(super) fn add_connection(&mut self, state: State, timeout: Duration) -> ConnectionId {
+        self.connection_count += 1;
+        let id = ConnectionId(self.connection_count);
+        self.connections.insert(id, Connection { state, deadline: Some(self.now + timeout) });
+        id
+    }
+
+    pub(super) fn set_state(&mut self, id: ConnectionId, state: State) {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        if matches!(state, State::Open(_)) {
+            connection.deadline = None;
+            self.next_pulse = self.now;
+        }
+        connection.state = state;
+    }
+
+    pub(super) fn close_connection(&mut self, id: ConnectionId, reason: &str) {
+        self.actions.push_back(Action::Close(id));
+        self.closed(id, reason);
+    }
+
+    /// Closes the links of peers that do not support the cluster version `needed`.
+    pub(super) fn close_unsupporting(&mut self, needed: u32) {
+        let mut unsupporting = Vec::new();
+        for (id, connection) in &self.connections {
+            if let State::Replied(session) | State::Open(session) = &connection.state
+                && session.credentials.supported_version < needed
+            {
+                unsupporting.push(*id);
+            }
+        }
+        for id in unsupporting {
+            self.close_connection(id, &unsupported(needed));
+        }
+    }
+
+    pub(super) fn expire_connections(&mut self) {
+        let now = self.now;
+        let is_overdue = |it: &Connection| it.deadline.is_some_and(|deadline| deadline <= now);
+        while let Some((&id, _)) = self.connections.iter().find(|(_, it)| is_overdue(it)) {
+            let reason =
+                if self.is_exchange(id) { "no response" } else { "the handshake takes too long" };
+            self.close_connection(id, reason);
+        }
+    }
+
+    /// Sends this node's view of the cluster on each connection that carries its messages.
+    pub(super) fn send_due_pulses(&mut self) {
+        let Some(identity) = self.identity.as_ref().filter(|_| self.next_pulse <= self.now) else {
+            return;
+        };
+        self.next_pulse = self.now + PULSE_INTERVAL;
+
+        let addresses = Parcel::<()>::Addresses(self.addresses());
+        let mut pulses = Vec::new();
+        for (id, Session { peer, version, .. }) in self.sessions() {
+            if *version < V4 || self.route(*peer) != Route::Send(id) {
+                continue;
+            }
+            let claim = identity.claim(*peer);
+            let pulse = Pulse { newest: self.header(*peer), claim, wall_ms: self.wall_ms() };
+            let pulse = match claim.identity.filter(|_| *version >= V5) {
+                Some(cluster) => Parcel::<()>::IdentifiedPulse(IdentifiedPulse { pulse, cluster }),
+                None => Parcel::Pulse(pulse),
+            };
+
+            // Under a tiny limit on messages, the peer gets no pulses or no addresses.
+            let framing = self.format_of(*version).framing();
+            let mut bytes = Vec::new();
+            let _ = framing.encode(&pulse, &mut bytes);
+            if *version >= V6 {
+                let _ = framing.encode(&addresses, &mut bytes);
+            }
+            pulses.push(Action::Send(id, bytes));
+        }
+        self.actions.extend(pulses);
+    }
+
+    pub(super) fn connection_deadline(&self) -> Option<Time> {
+        self.connections.values().map(|it| it.deadline.unwrap_or(self.next_pulse)).min()
+    }
+
+    pub(super) fn session(&self, id: ConnectionId) -> Option<&Session> {
+        match &self.connections.get(&id)?.state {
+            State::Open(session) => Some(session),
+            _ => None,
+        }
+    }
+
+    /// The open connections, oldest first.
+    pub(super) fn sessions(&self) -> impl DoubleEndedIterator<Item = (ConnectionId, &Session)> {
+        self.connections.iter().filter_map(|(id, connection)| match &connection.state {
+            State::Open(session) => Some((*id, session)),
+            _ => None,
+        })
+    }
+
+    fn receive_pulses(&mut self, id: ConnectionId, bytes: &mut &[u8]) -> Result<(), FrameError> {
+        let Some(format) = self.format(id).filter(|_| self.sender(id).is_some()) else {
+            self.close_connection(id, "it sends more than an answer");
+            return Ok(());
+        };
+        while !bytes.is_empty() {
+            let (parcel, rest) = format.decode::<()>(bytes)?;
+            *bytes = rest;
+            self.unpack(id, parcel);
+        }
+        Ok(())
+    }
+
+    fn hear_pulse(&mut self, id: ConnectionId, pulse: &Pulse) {
+        let Some(peer) = self.accept(id, pulse.newest) else { return };
+        self.clocks.hear(peer, pulse.wall_ms, (self.wall_ms(), self.now));
+
+        let run = self.session(id).and_then(|session| session.credentials.run);
+        let Some(identity) = &mut self.identity else { return };
+        if let Some(run) = run {
+            identity.incumbents.hear(peer, run, id, self.now);
+        }
+        if !identity.hear_pulse(peer, &pulse.claim) {
+            self.close_connection(id, &Response::Apart.to_string());
+        }
+    }
+
+    const fn format_of(&self, version: u32) -> MessageFormat {
+        MessageFormat { version, message_bytes_max: self.settings.message_bytes_max }
+    }
+
+    const fn wall_ms(&self) -> u64 {
+        self.wall.as_nanos() / 1_000_000
+    }
+}
+
+pub(super) fn unsupported(needed: u32) -> String {
+    format!("it does not support cluster version {needed}")
+}

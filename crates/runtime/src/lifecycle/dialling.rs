@@ -1,0 +1,396 @@
+//! Dialling: which peers get a link, at which address, and on which connection a message leaves.
+//!
+//! | the process | the node dials |
+//! |---|---|
+//! | names no peers | the configured ones |
+//! | names members without this node | those and the configured ones: to join, or to learn of its removal |
+//! | names members with this node | those |
+//!
+//! A peer that a forced recovery has excluded stays dialled, because it must hear of that. The
+//! address comes from the bootstrap by name if there is one, else from the configuration, else from
+//! the log.
+//!
+//! # Peers that have moved
+//!
+//! While a link is down, messages leave on the newest inbound connection of that peer. So a node at
+//! a new address finds the leader, and can record the address in the log. If the leader has moved
+//! too, neither can dial the other. Therefore linked nodes tell each other where they and their
+//! peers listen, and a link that is down tries that *hint* in turn with its address. A configured
+//! address has no hint.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use transport::environment::Peers;
+use transport::{NodeId, Time};
+
+use super::connections::{HANDSHAKE_MAX, State};
+use super::hello::{Addresses, VERSION};
+use super::{Action, ConnectionId, Lifecycle, Phase};
+use crate::host_of;
+
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+pub(super) const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// The way of a message to a peer.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Route {
+    /// It leaves on this connection.
+    Send(ConnectionId),
+    /// It may wait for the first handshake of a new link, whose peer may already send requests.
+    Hold,
+    /// There is no connection.
+    Drop,
+}
+
+/// A link as the operator sees it.
+#[derive(Clone, Debug)]
+pub(crate) struct LinkView {
+    pub(crate) peer: NodeId,
+    /// The address that is dialled. `None`: only the peer dials.
+    pub(crate) address: Option<String>,
+    pub(crate) connection: Option<ConnectionId>,
+    /// Why the link is down.
+    pub(crate) down: Option<String>,
+    pub(crate) clock_ahead_ms: Option<i64>,
+}
+
+/// The outbound links.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Links {
+    /// The peers according to the process.
+    pub(super) named: Option<Peers>,
+    configured: BTreeMap<NodeId, String>,
+    /// Peers that the program has connected at run time, until the process names them.
+    requested: BTreeSet<NodeId>,
+    links: BTreeMap<NodeId, Link>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Link {
+    address: String,
+    hint: Option<String>,
+    /// The address of the last dial.
+    dialled: String,
+    state: LinkState,
+    /// It has neither been up nor failed.
+    is_opening: bool,
+    /// The backoff after the next failure.
+    pause: Duration,
+    /// Why it is down.
+    reason: String,
+    /// The version of the next handshake.
+    pub(super) version: u32,
+    /// The nonce that the peer has last asked for.
+    pub(super) nonce: u64,
+    /// The token in a greeting that has no response yet.
+    pub(super) greeted_with: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum LinkState {
+    Down { due: Time },
+    Handshake(ConnectionId),
+    Up(ConnectionId),
+}
+
+/// The next dial after a handshake that has not opened the link.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Retry {
+    /// At once. The link has not failed.
+    Deferred { version: u32 },
+    /// At once.
+    Soon { version: u32 },
+    /// After a growing pause.
+    Backoff,
+    /// After the longest pause.
+    Rarely,
+}
+
+impl Lifecycle {
+    /// Adds a peer, or changes its configured address.
+    pub fn connect(&mut self, peer: NodeId, address: String) {
+        self.links.configured.insert(peer, address);
+        self.links.requested.insert(peer);
+        self.follow_peers();
+    }
+
+    /// Forgets the configured address of a peer.
+    pub fn disconnect(&mut self, peer: NodeId) {
+        self.links.configured.remove(&peer);
+        self.links.requested.remove(&peer);
+        self.follow_peers();
+    }
+
+    /// The way of a message to `peer`.
+    #[must_use]
+    pub fn route(&self, peer: NodeId) -> Route {
+        match self.links.links.get(&peer) {
+            _ if matches!(self.phase, Phase::Exited(_)) => Route::Drop,
+            Some(Link { state: LinkState::Up(id), .. }) => Route::Send(*id),
+            // Switching connections at every start would reorder the first messages.
+            Some(link) if link.is_opening => Route::Hold,
+            _ => self.inbound(peer).map_or(Route::Drop, Route::Send),
+        }
+    }
+
+    /// The durable token to report to `peer`, with each message.
+    ///
+    /// It never overtakes a greeting: an earlier release would take that for a rollback.
+    #[must_use]
+    pub fn header(&self, peer: NodeId) -> u64 {
+        let greeted_with = self.links.links.get(&peer).and_then(|link| link.greeted_with);
+        greeted_with.or(self.identity.as_ref().map(|it| it.ids.own.newest)).unwrap_or(0)
+    }
+
+    /// The outbound links, and then the inbound ones of peers that are not dialled.
+    pub(crate) fn link_views(&self) -> Vec<LinkView> {
+        let view = |peer, address, connection, down| {
+            let clock_ahead_ms = self.clocks.ahead_ms(peer);
+            LinkView { peer, address, connection, down, clock_ahead_ms }
+        };
+
+        let mut views = Vec::new();
+        for (&peer, link) in self.links.links.iter().filter(|(peer, _)| !self.is_excluded(**peer)) {
+            let down = (!matches!(link.state, LinkState::Up(_))).then(|| link.reason.clone());
+            views.push(view(peer, Some(link.dialled.clone()), link.connection(), down));
+        }
+
+        let mut inbound = BTreeMap::new();
+        for (id, session) in self.sessions().filter(|(_, it)| !self.links.contains(it.peer)) {
+            let reason = "it speaks version 2 of the links and hears no answers: this node needs its address";
+            let down = (!session.is_duplex).then(|| reason.to_owned());
+            inbound.insert(session.peer, view(session.peer, None, Some(id), down));
+        }
+        views.extend(inbound.into_values());
+        views
+    }
+
+    /// Creates, moves and closes links, by the table in the module's documentation.
+    pub(super) fn follow_peers(&mut self) {
+        let Some(node) = self.identity.as_ref().map(|identity| identity.ids.node) else { return };
+        let mut wanted = self.wanted(node);
+        wanted.remove(&node);
+
+        for peer in self.links.links.keys().copied().collect::<Vec<_>>() {
+            if !wanted.contains_key(&peer) && !self.is_excluded(peer) {
+                let link = self.links.links.remove(&peer);
+                if let Some(id) = link.and_then(|link| link.connection()) {
+                    self.close_connection(id, "the peer has left");
+                }
+            }
+        }
+
+        for (peer, address) in wanted {
+            let now = self.now;
+            let link = self.links.links.entry(peer).or_insert_with(|| Link::new(&address, now));
+            if let Some(outdated) = link.move_to(address, now) {
+                self.close_connection(outdated, "");
+            }
+        }
+    }
+
+    pub(super) fn dial_due_links(&mut self) {
+        while let Some(peer) = self.links.next_due(self.now) {
+            let id = self.add_connection(State::Dialling(peer), HANDSHAKE_MAX);
+            let link = self.links.get_mut(peer).expect("a link that is due");
+            link.state = LinkState::Handshake(id);
+            self.actions.push_back(Action::Dial(id, link.dialled.clone()));
+        }
+    }
+
+    /// The addresses that this node tells its peers.
+    pub(super) fn addresses(&self) -> Addresses {
+        let own = match &self.discovery {
+            Some(discovery) => Some(discovery.listener_of(&discovery.machine.address)),
+            None => self.settings.address.clone(),
+        };
+        let node = self.identity.as_ref().map(|identity| identity.ids.node);
+
+        let mut listeners = Vec::from_iter(node.zip(own));
+        for (peer, link) in &self.links.links {
+            if matches!(link.state, LinkState::Up(_)) {
+                listeners.push((*peer, link.dialled.clone()));
+            }
+        }
+        let name = self.discovery.as_ref().map(|discovery| discovery.machine.address.clone());
+        Addresses { name, listeners }
+    }
+
+    pub(super) fn hear_addresses(&mut self, id: ConnectionId, addresses: Addresses) {
+        let Some(sender) = self.session(id).map(|session| session.peer) else { return };
+        if let Some((discovery, name)) = self.discovery.as_mut().zip(addresses.name)
+            && discovery.hear_name(sender, &name)
+        {
+            self.follow_peers();
+        }
+
+        for (peer, hint) in addresses.listeners {
+            let is_fixed = self.discovery.is_none() && self.links.configured.contains_key(&peer);
+            if let Some(link) = self.links.get_mut(peer)
+                && !is_fixed
+                && hint != link.address
+                && host_of(&hint).is_some()
+            {
+                link.hint = Some(hint);
+            }
+        }
+    }
+
+    /// The peers with a connection on which this node can send.
+    pub(super) fn reachable_peers(&self) -> Vec<NodeId> {
+        let sending = self.sessions().filter(|(_, it)| !it.is_inbound || it.is_duplex);
+        sending.map(|(_, session)| session.peer).collect()
+    }
+
+    fn wanted(&mut self, node: NodeId) -> BTreeMap<NodeId, String> {
+        let Some(Peers { members, .. }) = &self.links.named else {
+            return self.links.configured.clone();
+        };
+        let is_member = |id: NodeId| members.iter().any(|member| member.id == id);
+        self.links.requested.retain(|peer| !is_member(*peer));
+
+        let mut wanted = self.links.configured.clone();
+        if let Some(discovery) = &self.discovery {
+            // The log of a copy has the addresses of the original, so only the bootstrap reads it.
+            wanted.retain(|peer, _| self.links.requested.contains(peer));
+            wanted.extend(self.members().iter().map(|(id, it)| (*id, discovery.listener_of(it))));
+        } else {
+            for member in members {
+                if let Some(logged) = &member.address {
+                    wanted.entry(member.id).or_insert_with(|| logged.clone());
+                }
+            }
+        }
+
+        if is_member(node) {
+            wanted.retain(|peer, _| is_member(*peer) || self.links.requested.contains(peer));
+        }
+        wanted
+    }
+
+    /// The newest inbound connection on which `peer` takes messages.
+    fn inbound(&self, peer: NodeId) -> Option<ConnectionId> {
+        let mut sessions = self.sessions().rev();
+        sessions.find(|(_, it)| it.peer == peer && it.is_inbound && it.is_duplex).map(|(id, _)| id)
+    }
+
+    fn is_excluded(&self, peer: NodeId) -> bool {
+        self.identity.as_ref().is_some_and(|identity| identity.ids.is_excluded(peer))
+    }
+}
+
+impl Links {
+    pub(super) fn configure(&mut self, peers: &[(NodeId, String)]) {
+        self.configured.extend(peers.iter().cloned());
+    }
+
+    pub(super) fn get_mut(&mut self, peer: NodeId) -> Option<&mut Link> {
+        self.links.get_mut(&peer)
+    }
+
+    /// Takes note that the handshake with `peer` is complete.
+    pub(super) fn open(&mut self, peer: NodeId) {
+        if let Some(link) = self.links.get_mut(&peer)
+            && let LinkState::Handshake(id) = link.state
+        {
+            link.state = LinkState::Up(id);
+            link.is_opening = false;
+            link.pause = PAUSE_MIN;
+            link.greeted_with = None;
+        }
+    }
+
+    /// Takes the end of a connection, if it belongs to a link.
+    pub(super) fn retry(&mut self, id: ConnectionId, retry: Retry, reason: &str, now: Time) {
+        if let Some(link) = self.links.values_mut().find(|link| link.connection() == Some(id)) {
+            link.go_down(retry, reason, now);
+        }
+    }
+
+    pub(super) fn contains(&self, peer: NodeId) -> bool {
+        self.links.contains_key(&peer)
+    }
+
+    /// The peers whose first handshake is under way.
+    pub(super) fn opening(&self) -> impl Iterator<Item = NodeId> {
+        self.links.iter().filter(|(_, link)| link.is_opening).map(|(peer, _)| *peer)
+    }
+
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.links.values().filter_map(Link::due).min()
+    }
+
+    fn next_due(&self, now: Time) -> Option<NodeId> {
+        let mut links = self.links.iter();
+        links.find(|(_, link)| link.due().is_some_and(|due| due <= now)).map(|(peer, _)| *peer)
+    }
+}
+
+impl Link {
+    fn new(address: &str, now: Time) -> Self {
+        Self {
+            address: address.to_owned(),
+            hint: None,
+            dialled: address.to_owned(),
+            state: LinkState::Down { due: now },
+            is_opening: true,
+            pause: PAUSE_MIN,
+            reason: "not connected yet".into(),
+            version: VERSION,
+            nonce: 0,
+            greeted_with: None,
+        }
+    }
+
+    /// Takes the present address of the peer, and returns the connection that is outdated by it.
+    fn move_to(&mut self, address: String, now: Time) -> Option<ConnectionId> {
+        if address == self.address {
+            return None;
+        }
+        self.address = address;
+        self.hint = None;
+        if self.address == self.dialled {
+            return None;
+        }
+
+        let outdated = self.connection();
+        let version = VERSION;
+        let retry =
+            if self.is_opening { Retry::Deferred { version } } else { Retry::Soon { version } };
+        self.go_down(retry, "its address has changed", now);
+        self.dialled.clone_from(&self.address);
+        outdated
+    }
+
+    fn go_down(&mut self, retry: Retry, reason: &str, now: Time) {
+        // After a failure the peer may be upgraded, so the newest version is tried again.
+        let (pause, version) = match retry {
+            Retry::Deferred { version } | Retry::Soon { version } => (PAUSE_MIN, version),
+            Retry::Backoff => (self.pause, VERSION),
+            Retry::Rarely => (PAUSE_MAX, VERSION),
+        };
+
+        if matches!(retry, Retry::Backoff | Retry::Rarely) {
+            let hint = self.hint.as_ref().filter(|_| self.dialled == self.address);
+            self.dialled = hint.unwrap_or(&self.address).clone();
+        }
+        self.is_opening &= matches!(retry, Retry::Deferred { .. });
+        self.state = LinkState::Down { due: now + pause };
+        self.pause = (pause * 2).min(PAUSE_MAX);
+        self.version = version;
+        self.greeted_with = None;
+        reason.clone_into(&mut self.reason);
+    }
+
+    const fn connection(&self) -> Option<ConnectionId> {
+        match self.state {
+            LinkState::Down { .. } => None,
+            LinkState::Handshake(id) | LinkState::Up(id) => Some(id),
+        }
+    }
+
+    const fn due(&self) -> Option<Time> {
+        if let LinkState::Down { due } = self.state { Some(due) } else { None }
+    }
+}

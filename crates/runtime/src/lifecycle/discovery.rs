@@ -1,0 +1,501 @@
+//! The timing, queries and storage of the bootstrap by name. `bootstrap::machine` has its rules.
+//!
+//! | a node that | queries |
+//! |---|---|
+//! | is no member yet | the listed and the known addresses, in rounds |
+//! | lacks the address of a member | the same, each second |
+//! | is a member | the listed addresses to which it has no link, each second: an empty node there learns of the cluster |
+//! | leads | the address of a node that asks to be admitted, before each step |
+//!
+//! A connection carries one query and one report. A response never waits: the leader queues a
+//! request, and a later query fetches the verdict. Reports and requests show only durable state.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::num::NonZeroU64;
+use std::time::Duration;
+
+use transport::environment::{Change, Standing};
+use transport::{FrameError, NodeId, Time, Warning};
+
+use super::conflicts;
+use super::connections::{QUERY_DIAL_MAX, State as ConnectionState};
+use super::dialling::PAUSE_MAX;
+use super::hello::Greeting;
+use super::{Action, ConnectionId, File, Files, Lifecycle, Settings, WARNING_PAUSE, differ};
+use crate::Error;
+use crate::bootstrap::machine::{Machine, Query, Reply, Report, Stage, State};
+use crate::bootstrap::text::{LINE_BYTES_MAX, QUERY, is_address};
+use crate::bootstrap::{Assignment, View, Waiting};
+
+const ROUND_PAUSE: Duration = Duration::from_millis(100);
+/// An empty node listens for this long before it founds a cluster. The members of an existing one
+/// dial it twice meanwhile.
+const LISTEN_MIN: Duration = PAUSE_MAX.saturating_mul(2);
+/// How long a node waits before it warns, and between two reasons. Nodes start at different times.
+const QUIET: Duration = Duration::from_secs(3);
+/// The most requests, and the most verdicts, that a leader holds.
+const REQUESTS_MAX: usize = 64;
+
+/// The configuration of a bootstrap by name: see [`Bootstrap::open`](crate::bootstrap::Bootstrap::open).
+#[derive(Clone, Debug)]
+pub struct Names {
+    /// The address of this node.
+    pub address: String,
+    /// The addresses of the initial members.
+    pub initial_members: Vec<String>,
+    /// Returns the `host:port` of the peer listener for an address.
+    pub peer_address: fn(&str) -> String,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Discovery {
+    pub(super) machine: Machine,
+    peer_address: fn(&str) -> String,
+    /// A checksum of the cluster name.
+    cluster: u32,
+    started: Time,
+
+    /// The content of the file `member`.
+    durable: State,
+    storing: Option<State>,
+    next_store: Time,
+
+    /// The replies of the open round, in the order of its targets.
+    round: Option<Vec<Option<Reply>>>,
+    next_round: Time,
+
+    /// The view of the running process, without its links.
+    view: Option<View>,
+    has_log: bool,
+    /// The peers that have stated their addresses on a link that is still up.
+    stated: BTreeSet<NodeId>,
+
+    /// The nodes that ask this one to admit them, one request for each token.
+    requests: VecDeque<Query>,
+    /// The progress of the first request.
+    admission: Admission,
+    verdicts: VecDeque<(Query, Result<Stage, String>)>,
+
+    /// The reason to wait that was reported last, and when.
+    warned: Option<Waiting>,
+    warned_at: Time,
+}
+
+/// A query on its way.
+#[derive(Clone, Debug)]
+pub(super) struct Exchange {
+    pub(super) line: String,
+    target: String,
+    purpose: Purpose,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Purpose {
+    /// The target has this position in the open round.
+    Round(usize),
+    /// The report is not needed.
+    Notification,
+    Admission,
+}
+
+#[derive(Clone, Debug)]
+enum Admission {
+    Idle,
+    Verifying,
+    Changing(Change),
+}
+
+impl Lifecycle {
+    /// Begins the queries that are due, and warns of a long wait.
+    pub(super) fn advance_discovery(&mut self) {
+        let now = self.now;
+        if self.discovery.as_ref().is_some_and(|it| it.is_round_due(now)) {
+            self.share_peers();
+            self.follow_peers();
+            self.begin_round();
+        }
+
+        let Some(discovery) = &mut self.discovery else { return };
+        self.actions.extend(discovery.warning(now).map(Action::Warn));
+        if let Some(query) = discovery.begin_admission() {
+            let target = query.address.clone();
+            let query = discovery.machine.query(None, discovery.has_log);
+            self.begin_exchange(&query, target, Purpose::Admission);
+        }
+    }
+
+    /// Passes the members that the process names, and their links, to the bootstrap.
+    pub(super) fn share_peers(&mut self) {
+        let connected = self.reachable_peers();
+        let Some((discovery, peers)) = self.discovery.as_mut().zip(self.links.named.as_ref())
+        else {
+            return;
+        };
+        discovery.stated.retain(|peer| connected.contains(peer));
+
+        // A peer knows its address better than the log does, and a replay has old addresses.
+        let mut view = View::of(peers, connected);
+        view.addresses.retain(|(id, _)| peers.has_caught_up && !discovery.stated.contains(id));
+        discovery.observe_view(view);
+    }
+
+    /// Whether the first bytes of a connection may begin a query. No greeting begins like one.
+    pub(super) fn is_query(&self, bytes: &[u8]) -> bool {
+        self.discovery.is_some() && bytes.iter().zip(QUERY.as_bytes()).all(|(a, b)| a == b)
+    }
+
+    pub(super) fn receive_query(
+        &mut self,
+        id: ConnectionId,
+        bytes: &mut &[u8],
+    ) -> Result<(), FrameError> {
+        let Some((line, discovery)) = take_line(bytes).zip(self.discovery.as_mut()) else {
+            return Ok(());
+        };
+        let Some((cluster, query)) = Query::decode(line) else {
+            self.malformed_count += 1;
+            self.close_connection(id, "");
+            return Ok(());
+        };
+
+        let mut report = discovery.report();
+        let is_foreign = differ(query.cluster_id, discovery.machine.cluster_id());
+        let is_namesake = cluster == discovery.cluster;
+        let warning = (is_namesake && is_foreign && query.is_member).then(|| {
+            let text =
+                "belongs to another cluster of the same name, which lists this node's address";
+            Warning::new("foreign-cluster", format_args!("{} {text}", query.address))
+        });
+        if is_namesake && !is_foreign {
+            report.verdict = discovery.hear_query(query);
+        }
+
+        self.actions.push_back(Action::Send(id, report.encode(discovery.cluster).into_bytes()));
+        self.close_connection(id, "");
+        warning.into_iter().for_each(|warning| self.warn(warning));
+        Ok(())
+    }
+
+    pub(super) fn receive_report(
+        &mut self,
+        id: ConnectionId,
+        bytes: &mut &[u8],
+    ) -> Result<(), FrameError> {
+        let Some((line, discovery)) = take_line(bytes).zip(self.discovery.as_ref()) else {
+            return Ok(());
+        };
+        let report = match Report::decode(line) {
+            Some((cluster, report)) if cluster == discovery.cluster => Ok(report),
+            Some(_) => Err("it has another cluster name".to_owned()),
+            None => Err("its response is not a report".to_owned()),
+        };
+
+        self.actions.push_back(Action::Close(id));
+        if let Some(ConnectionState::Querying(exchange)) =
+            self.connections.remove(&id).map(|connection| connection.state)
+        {
+            self.end_exchange(exchange, report);
+        }
+        Ok(())
+    }
+
+    /// Takes a greeting at a node without an ID. One from a member proves that a cluster exists.
+    pub(super) fn hear_greeting_without_id(&mut self, greeting: &Greeting) {
+        let Some((discovery, claim)) = self.discovery.as_mut().zip(greeting.credentials.claim)
+        else {
+            return;
+        };
+        if greeting.hello.cluster == self.settings.cluster
+            && claim.stage == conflicts::Stage::Member
+        {
+            discovery.machine.hear_of_cluster(None);
+        }
+    }
+
+    pub(super) fn end_exchange(&mut self, exchange: Exchange, report: Result<Report, String>) {
+        if matches!(exchange.purpose, Purpose::Admission) {
+            // The namesake may have been linked since the last round.
+            self.share_peers();
+        }
+        let Some(discovery) = &mut self.discovery else { return };
+
+        match exchange.purpose {
+            Purpose::Round(position) => {
+                discovery.hear_reply(position, (exchange.target, report), self.now);
+                self.follow_peers();
+            }
+            Purpose::Notification => {}
+            Purpose::Admission => self.actions.extend(discovery.admit(report).map(Action::Change)),
+        }
+    }
+
+    fn begin_round(&mut self) {
+        let Some(discovery) = &mut self.discovery else { return };
+        let machine = &discovery.machine;
+        let connected = discovery.view.as_ref().map_or(&[][..], |view| &view.connected);
+        discovery.next_round = self.now + PAUSE_MAX;
+
+        if machine.needs_round(discovery.view.as_ref()) {
+            let query = machine.query(machine.request(), discovery.has_log);
+            let targets = machine.targets();
+            discovery.round = Some(vec![None; targets.len()]);
+            for (position, target) in targets.into_iter().enumerate() {
+                self.begin_exchange(&query, target, Purpose::Round(position));
+            }
+        } else if discovery.has_log {
+            let query = machine.query(None, true);
+            for target in machine.silent_initial_members(connected) {
+                if !self.is_querying(&target) {
+                    self.begin_exchange(&query, target, Purpose::Notification);
+                }
+            }
+        }
+    }
+
+    fn begin_exchange(&mut self, query: &Query, target: String, purpose: Purpose) {
+        let Some(discovery) = &self.discovery else { return };
+        let listener = discovery.listener_of(&target);
+        let exchange = Exchange { line: query.encode(discovery.cluster), target, purpose };
+        let id = self.add_connection(ConnectionState::Querying(exchange), QUERY_DIAL_MAX);
+        self.actions.push_back(Action::Dial(id, listener));
+    }
+
+    fn is_querying(&self, target: &str) -> bool {
+        self.connections.values().any(|connection| {
+            matches!(&connection.state, ConnectionState::Querying(it) if it.target == target)
+        })
+    }
+}
+
+impl Discovery {
+    /// Reads the file `member`, and stores what the configuration changes in it. An empty data
+    /// directory gets `token`.
+    pub(super) fn open(
+        names: Names,
+        log_owner: Option<NodeId>,
+        token: u64,
+        now: Time,
+        files: &mut dyn Files,
+    ) -> Result<Self, Error> {
+        let stored = match File::Member.read(files)? {
+            Some(line) => Some(State::decode(&line).ok_or_else(|| File::Member.damaged())?),
+            None => None,
+        };
+        let mut state = stored.clone().unwrap_or(State { token, ..State::default() });
+        if let Some(owner) = log_owner.filter(|owner| state.stage.id() != Some(*owner)) {
+            // The node was configured with an ID before.
+            state = State { token, stage: Stage::Member(owner), ..State::default() };
+        }
+
+        let machine = Machine::new(names.address, names.initial_members, state);
+        if stored.as_ref() != Some(&machine.state) {
+            let written = files.replace(File::Member, machine.state.encode().as_bytes());
+            written.map_err(|error| File::Member.write_error(error))?;
+        }
+
+        Ok(Self {
+            durable: machine.state.clone(),
+            machine,
+            peer_address: names.peer_address,
+            cluster: 0,
+            started: now,
+            storing: None,
+            next_store: now,
+            round: None,
+            next_round: now,
+            view: None,
+            has_log: false,
+            stated: BTreeSet::new(),
+            requests: VecDeque::new(),
+            admission: Admission::Idle,
+            verdicts: VecDeque::new(),
+            warned: None,
+            warned_at: now,
+        })
+    }
+
+    pub(super) fn configure(&mut self, settings: &Settings) {
+        self.cluster = crc32fast::hash(settings.cluster.as_bytes());
+        self.machine.stated_cluster = settings.cluster_id.map_or(0, NonZeroU64::get);
+        self.machine.origin = settings.origin;
+    }
+
+    pub(super) fn observe_standing(&mut self, standing: &Standing) {
+        self.has_log = standing.is_founded;
+        if standing.is_founded && standing.was_member {
+            self.machine.confirm_addition();
+        }
+    }
+
+    pub(super) fn observe_view(&mut self, view: View) {
+        self.machine.observe(&view);
+        self.view = Some(view);
+    }
+
+    /// Takes the address that a linked peer states for itself. Returns whether it is a new one.
+    pub(super) fn hear_name(&mut self, peer: NodeId, name: &str) -> bool {
+        let is_member = self.view.as_ref().is_some_and(|view| view.members.contains(&peer));
+        if !is_member || !is_address(name) {
+            return false;
+        }
+        self.stated.insert(peer);
+        self.machine.state.correct_address(peer, name)
+    }
+
+    /// The content for a background write, if one is due.
+    pub(super) fn begin_store(&mut self, now: Time) -> Option<Vec<u8>> {
+        if self.storing.is_some() || now < self.next_store || self.machine.state == self.durable {
+            return None;
+        }
+        self.storing = Some(self.machine.state.clone());
+        Some(self.machine.state.encode().into_bytes())
+    }
+
+    pub(super) fn end_store(&mut self, is_durable: bool, now: Time) {
+        match self.storing.take() {
+            Some(state) if is_durable => self.durable = state,
+            _ => self.next_store = now + PAUSE_MAX,
+        }
+    }
+
+    pub(super) fn end_change(&mut self, outcome: Result<NodeId, String>) {
+        if let Admission::Changing(change) = &self.admission {
+            let verdict = outcome.map(|id| Stage::after(change, id)).transpose();
+            self.end_admission(verdict);
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Time> {
+        if matches!(self.admission, Admission::Idle) && !self.requests.is_empty() {
+            return Some(Time::ZERO);
+        }
+        if self.machine.state.stage != self.durable.stage {
+            return self.storing.is_none().then_some(self.next_store);
+        }
+        self.round.is_none().then_some(self.next_round)
+    }
+
+    pub(super) fn assignment(&self) -> Option<Assignment> {
+        let State { stage, founders, peers, .. } = &self.durable;
+        let id = stage.id()?;
+        let initial_members = (1..).map(NodeId).take(founders.len()).collect();
+        Some(Assignment { id, initial_members, members: peers.clone() })
+    }
+
+    pub(super) const fn has_joined(&self) -> bool {
+        matches!(self.durable.stage, Stage::Member(_))
+    }
+
+    /// The ID of the cluster that has admitted this node.
+    pub(super) const fn cluster_id(&self) -> Option<NonZeroU64> {
+        NonZeroU64::new(self.durable.cluster_id)
+    }
+
+    pub(super) fn listener_of(&self, address: &str) -> String {
+        (self.peer_address)(address)
+    }
+
+    fn is_round_due(&self, now: Time) -> bool {
+        let is_durable = self.machine.state.stage == self.durable.stage;
+        self.next_round <= now && self.round.is_none() && is_durable
+    }
+
+    fn hear_reply(&mut self, position: usize, reply: Reply, now: Time) {
+        let Some(round) = &mut self.round else { return };
+        round[position] = Some(reply);
+        let Some(round) = self.round.take_if(|round| round.iter().all(Option::is_some)) else {
+            return;
+        };
+
+        self.machine.is_listening = now < self.started + LISTEN_MIN;
+        self.machine.step(&round.into_iter().flatten().collect::<Vec<_>>());
+        let is_member = matches!(self.machine.state.stage, Stage::Member(_));
+        self.next_round = now + if is_member { PAUSE_MAX } else { ROUND_PAUSE };
+    }
+
+    fn report(&self) -> Report {
+        let has_leader = self.view.as_ref().is_some_and(|view| view.leader.is_some());
+        Report { has_leader, ..self.machine.report(&self.durable) }
+    }
+
+    fn leads(&self) -> bool {
+        let leader = self.view.as_ref().and_then(|view| view.leader);
+        leader.is_some() && leader == self.durable.stage.id()
+    }
+
+    /// Queues the request in a query unless it has succeeded, and returns its last verdict.
+    fn hear_query(&mut self, query: Query) -> Option<Result<Stage, String>> {
+        if query.is_member {
+            self.machine.hear_of_cluster(Some(&query.address));
+        }
+        if query.stage.is_none() || !self.leads() {
+            return None;
+        }
+
+        let is_same = |it: &Query| it.token == query.token && it.stage == query.stage;
+        let verdict = self.verdicts.iter().find(|it| is_same(&it.0)).map(|it| it.1.clone());
+        let is_queued = self.requests.iter().any(|it| it.token == query.token);
+        if !matches!(verdict, Some(Ok(_))) && !is_queued && self.requests.len() < REQUESTS_MAX {
+            self.requests.push_back(query);
+        }
+        verdict
+    }
+
+    /// The next request, whose address has to be verified first.
+    fn begin_admission(&mut self) -> Option<&Query> {
+        if !matches!(self.admission, Admission::Idle) || self.requests.is_empty() {
+            return None;
+        }
+        self.admission = Admission::Verifying;
+        self.requests.front()
+    }
+
+    /// The change for the first request. `named` is the report from its address.
+    fn admit(&mut self, named: Result<Report, String>) -> Option<Change> {
+        let decision = match (&self.view, self.requests.front()) {
+            (Some(view), Some(query)) if self.leads() => {
+                Some(self.machine.state.admit(view, query, named))
+            }
+            _ => None,
+        };
+        match decision {
+            Some(Ok(change)) => {
+                self.admission = Admission::Changing(change.clone());
+                return Some(change);
+            }
+            Some(Err(objection)) => self.end_admission(Some(Err(objection))),
+            None => self.end_admission(None),
+        }
+        None
+    }
+
+    /// Ends the first request. Without a verdict it continues at the next query.
+    fn end_admission(&mut self, verdict: Option<Result<Stage, String>>) {
+        self.admission = Admission::Idle;
+        let Some(query) = self.requests.pop_front() else { return };
+
+        self.verdicts.retain(|it| it.0.token != query.token);
+        if self.verdicts.len() == REQUESTS_MAX {
+            self.verdicts.pop_front();
+        }
+        self.verdicts.extend(verdict.map(|verdict| (query, verdict)));
+    }
+
+    /// The warning about a new reason to wait, or the reminder of an old one.
+    fn warning(&mut self, now: Time) -> Option<Warning> {
+        let waiting = self.machine.waiting.as_ref().filter(|waiting| !waiting.is_progress())?;
+        let pause = if self.warned.as_ref() == Some(waiting) { WARNING_PAUSE } else { QUIET };
+        if now < self.warned_at + pause {
+            return None;
+        }
+
+        self.warned = Some(waiting.clone());
+        self.warned_at = now;
+        Some(Warning::new(waiting.kind(), format_args!("this node waits: {waiting}")))
+    }
+}
+
+/// Takes all bytes if they are a whole line, or too many for one.
+fn take_line<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+    (bytes.ends_with(b"\n") || bytes.len() >= LINE_BYTES_MAX).then(|| std::mem::take(bytes))
+}

@@ -1,0 +1,100 @@
+//! Duplicate nodes: detect a second process with the node ID of a peer that is still running.
+//!
+//! It runs on a copy of that peer's data directory, or has reached this cluster by a wrong address. Accepted, it would vote in the
+//! name of the peer. Rejected as a lost disk, it would advise the removal of a healthy member. So it is made to wait.
+//!
+//! Each process draws a random *run ID*. The *incumbent* of a node ID is the process whose pulse arrived last.
+//!
+//! | a handshake has another run ID, and the incumbent | verdict |
+//! |---|---|
+//! | has closed its connection, or has been silent for [`SILENCE_MAX`] | [`Verdict::Sole`]: the peer has restarted |
+//! | has sent a pulse at least [`IN_FLIGHT_MAX`] after the first such handshake | [`Verdict::Duplicate`] |
+//! | otherwise | [`Verdict::Undecided`]: the newcomer dials again |
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use transport::{NodeId, Time};
+
+use super::ConnectionId;
+
+/// Three pulses.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
+/// How long after the exit of a process its last pulse may be read.
+const IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
+
+/// The incumbents, at most one for each open connection.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Incumbents(BTreeMap<NodeId, Incumbent>);
+
+#[derive(Clone, Debug)]
+struct Incumbent {
+    run: u64,
+    connection: ConnectionId,
+    heard: Time,
+    /// The run ID of a newcomer, and the time of its first handshake.
+    challenge: Option<(u64, Time)>,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Verdict {
+    Sole,
+    Undecided,
+    Duplicate,
+}
+
+impl Incumbents {
+    /// Takes note of a pulse.
+    pub(super) fn hear(&mut self, peer: NodeId, run: u64, connection: ConnectionId, now: Time) {
+        let challenge = self.0.get(&peer).and_then(|incumbent| incumbent.challenge);
+        self.0.insert(peer, Incumbent { run, connection, heard: now, challenge });
+    }
+
+    pub(super) fn close(&mut self, connection: ConnectionId) {
+        self.0.retain(|_, incumbent| incumbent.connection != connection);
+    }
+
+    /// Compares the process of a handshake with the incumbent. Earlier releases have no run ID.
+    pub(super) fn check(&mut self, peer: NodeId, run: Option<u64>, now: Time) -> Verdict {
+        let Some((incumbent, run)) = self.0.get_mut(&peer).zip(run) else {
+            return Verdict::Sole;
+        };
+        if incumbent.run == run || now >= incumbent.heard + SILENCE_MAX {
+            return Verdict::Sole;
+        }
+
+        incumbent.challenge.take_if(|(challenger, _)| *challenger != run);
+        let (_, since) = *incumbent.challenge.get_or_insert((run, now));
+        if incumbent.heard >= since + IN_FLIGHT_MAX {
+            Verdict::Duplicate
+        } else {
+            Verdict::Undecided
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PEER: NodeId = NodeId(2);
+    const LINK: ConnectionId = ConnectionId(1);
+
+    #[test]
+    fn a_process_is_a_duplicate_only_while_the_incumbent_is_heard() {
+        let mut incumbents = Incumbents::default();
+        let at = Time::from_millis;
+        incumbents.hear(PEER, 7, LINK, at(0));
+        assert_eq!(incumbents.check(PEER, Some(7), at(1)), Verdict::Sole, "a second connection");
+        assert_eq!(incumbents.check(NodeId(3), Some(8), at(1)), Verdict::Sole);
+        assert_eq!(incumbents.check(PEER, Some(8), at(10)), Verdict::Undecided);
+        incumbents.hear(PEER, 7, LINK, at(20));
+        assert_eq!(incumbents.check(PEER, Some(8), at(30)), Verdict::Undecided, "in flight");
+        incumbents.hear(PEER, 7, LINK, at(1_020));
+        assert_eq!(incumbents.check(PEER, Some(8), at(1_030)), Verdict::Duplicate);
+        assert_eq!(incumbents.check(PEER, Some(8), at(4_020)), Verdict::Sole, "a power failure");
+        incumbents.hear(PEER, 7, LINK, at(5_000));
+        incumbents.close(LINK);
+        assert_eq!(incumbents.check(PEER, Some(8), at(5_001)), Verdict::Sole, "a restart");
+    }
+}

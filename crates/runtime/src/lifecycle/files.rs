@@ -1,0 +1,202 @@
+//! The small files of a data directory, and the changes that an operator makes to them offline.
+//!
+//! The file `verdict` keeps a node from starting, so that a supervisor's restart cannot destroy
+//! the evidence for its exit. It is one line, with the reason for a human reader after the colon:
+//!
+//! | line | the node has exited because |
+//! |---|---|
+//! | `rolled-back PEER TOKEN: …` | it may have the last copy of writes that the peer has lost |
+//! | `second-cluster PEER: …` | it has founded a cluster, although it is a member of the peer's |
+
+use std::collections::BTreeMap;
+use std::io;
+use std::num::NonZeroU64;
+
+use transport::environment::{Choose, Seeded};
+use transport::{NodeId, Token};
+
+use super::storage_ids::StorageIds;
+use crate::Error;
+
+/// A file beside the write-ahead log.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub enum File {
+    /// The state of the bootstrap by name.
+    Member,
+    /// The storage IDs of the node and its peers, and the cluster ID.
+    Identity,
+    /// The cause of an exit that lasts until an operator deletes this file.
+    Verdict,
+}
+
+/// Blocking access to the files of a data directory.
+pub trait Files {
+    /// Reads a file. `None`: it does not exist.
+    ///
+    /// # Errors
+    ///
+    /// The disk fails.
+    fn read(&mut self, file: File) -> io::Result<Option<Vec<u8>>>;
+
+    /// Replaces a file atomically and durably, after any [`Action::Store`](super::Action::Store)
+    /// that is in progress.
+    ///
+    /// # Errors
+    ///
+    /// The disk fails or is full.
+    fn replace(&mut self, file: File, bytes: &[u8]) -> io::Result<()>;
+
+    /// Removes a file durably, if it exists.
+    ///
+    /// # Errors
+    ///
+    /// The disk fails.
+    fn remove(&mut self, file: File) -> io::Result<()>;
+}
+
+/// Files in memory, for tests and simulations.
+pub type MemoryFiles = BTreeMap<File, Vec<u8>>;
+
+/// The content of the file `verdict`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Verdict {
+    RolledBack { peer: NodeId, lost: Token },
+    SecondCluster { peer: NodeId },
+}
+
+/// Gives a copied data directory another cluster ID: see [`StoppedLog::fork`](crate::StoppedLog::fork).
+///
+/// # Errors
+///
+/// A file cannot be read or written.
+pub fn fork(files: &mut dyn Files, node: NodeId, id: NonZeroU64, seed: u64) -> Result<(), Error> {
+    let mut random = Seeded::new(seed);
+    let mut ids = StorageIds::read(node, random.choose(u64::MAX), files)?;
+    ids.fork(id, random.choose(u64::MAX));
+    ids.store_changes(files)?;
+    Verdict::clear(files)
+}
+
+/// Excludes all known peers and `others`: see [`StoppedLog::give_up_peers`](crate::StoppedLog::give_up_peers).
+///
+/// # Errors
+///
+/// A file cannot be read or written.
+pub fn give_up_peers(
+    files: &mut dyn Files,
+    node: NodeId,
+    others: &[NodeId],
+    seed: u64,
+) -> Result<(), Error> {
+    let mut ids = StorageIds::read(node, Seeded::new(seed).choose(u64::MAX), files)?;
+    ids.exclude_peers(others);
+    ids.store_changes(files)?;
+    Verdict::clear(files)
+}
+
+/// The cluster ID in a data directory, if it has one.
+///
+/// # Errors
+///
+/// The file `identity` cannot be read.
+pub fn cluster_id_in(files: &mut dyn Files) -> Result<Option<NonZeroU64>, Error> {
+    Ok(NonZeroU64::new(StorageIds::read(NodeId(0), 0, files)?.cluster().random))
+}
+
+impl File {
+    /// The name of the file in the data directory.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Member => "member",
+            Self::Identity => "identity",
+            Self::Verdict => "verdict",
+        }
+    }
+
+    pub(super) fn read(self, files: &mut dyn Files) -> Result<Option<Vec<u8>>, Error> {
+        files.read(self).map_err(Error::io(format!("read {}", self.name())))
+    }
+
+    pub(super) fn write_error(self, error: io::Error) -> Error {
+        Error::io(format!("write {}", self.name()))(error)
+    }
+
+    pub(super) fn damaged(self) -> Error {
+        Error::Damaged { file: self.name().into(), offset: 0 }
+    }
+}
+
+impl Files for MemoryFiles {
+    fn read(&mut self, file: File) -> io::Result<Option<Vec<u8>>> {
+        Ok(self.get(&file).cloned())
+    }
+
+    fn replace(&mut self, file: File, bytes: &[u8]) -> io::Result<()> {
+        self.insert(file, bytes.to_vec());
+        Ok(())
+    }
+
+    fn remove(&mut self, file: File) -> io::Result<()> {
+        Self::remove(self, &file);
+        Ok(())
+    }
+}
+
+impl Verdict {
+    /// The verdict for an exit, if a restart could do harm.
+    pub(super) const fn of(error: &Error, is_sole_founder: bool) -> Option<Self> {
+        match *error {
+            Error::PeerRolledBack { peer, lost, .. } => Some(Self::RolledBack { peer, lost }),
+            Error::OtherFolder { peer, .. } if is_sole_founder => {
+                Some(Self::SecondCluster { peer })
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn read(files: &mut dyn Files) -> Result<Option<Self>, Error> {
+        let Some(bytes) = File::Verdict.read(files)? else { return Ok(None) };
+        Self::parse(&bytes).map(Some).ok_or_else(|| File::Verdict.damaged())
+    }
+
+    pub(super) fn store(self, files: &mut dyn Files) -> io::Result<()> {
+        let cause = match self {
+            Self::RolledBack { peer, lost } => format!(
+                "rolled-back {} {}: this directory may have the last copy of acknowledged writes",
+                peer.0, lost.0
+            ),
+            Self::SecondCluster { peer } => format!(
+                "second-cluster {}: this node lost its data, and founded a second cluster",
+                peer.0
+            ),
+        };
+        let line = format!("{cause}. The node does not start while this file exists.\n");
+        files.replace(File::Verdict, line.as_bytes())
+    }
+
+    pub(super) const fn error(self, node: NodeId) -> Error {
+        match self {
+            Self::RolledBack { peer, lost } => Error::PeerRolledBack { node, peer, lost },
+            Self::SecondCluster { peer } => Error::OtherFolder { node, peer },
+        }
+    }
+
+    fn clear(files: &mut dyn Files) -> Result<(), Error> {
+        files.remove(File::Verdict).map_err(Error::io("remove verdict"))
+    }
+
+    fn parse(line: &[u8]) -> Option<Self> {
+        let (head, _) = str::from_utf8(line).ok()?.split_once(':')?;
+        let mut words = head.split(' ');
+        let kind = words.next()?;
+        let peer = NodeId(words.next()?.parse().ok()?);
+        match kind {
+            "rolled-back" => {
+                Some(Self::RolledBack { peer, lost: Token(words.next()?.parse().ok()?) })
+            }
+            "second-cluster" => Some(Self::SecondCluster { peer }),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,415 @@
+//! The frames of a link: the handshake, and the parcels after it.
+//!
+//! | version | the dialling node sends | responses |
+//! |---|---|---|
+//! | 1 | `Hello` | `Welcome` to `OtherLimit` |
+//! | 2 | `Hello`, `Introduction` | `Welcome` to `Encrypted` |
+//! | 3 | the same, and the newest cluster version that it supports | `Welcome` to `OtherRules`; `Welcome` is followed by `Reply` |
+//! | 4 | the same, and `Claim` | `Welcome` to `OtherSurvivor`; `Welcome` is followed by `Reply` and `Claim` |
+//! | 5 | the same, and `Lineage` | `Welcome` to `Duplicate`; `Welcome` is followed by `Reply`, `Claim` and `Lineage` |
+//! | 6 | the same, and `Proof` | the same, and `Confirm` |
+//!
+//! With TLS, all of this is encrypted. `Encrypted` alone is plain text, for a node that dials without TLS.
+//!
+//! A node accepts all versions. One that is rejected for its version dials again with that of its
+//! peer, so a cluster can be upgraded node by node.
+//!
+//! Up to version 3, each frame after the handshake is a message. From version 4 on it is a `Parcel`.
+
+use std::fmt;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use transport::{Bincode, FrameError, Framing, NodeId};
+
+use super::Settings;
+use super::cluster_id::Reported;
+use super::conflicts::Claim;
+use super::epochs::{Mark, Report};
+use crate::Error;
+
+pub(super) const V1: u32 = 1;
+pub(super) const V2: u32 = 2;
+pub(super) const V3: u32 = 3;
+pub(super) const V4: u32 = 4;
+pub(super) const V5: u32 = 5;
+pub(super) const V6: u32 = 6;
+/// The newest version of the links.
+pub(super) const VERSION: u32 = V6;
+
+/// The frames of a handshake, whatever the limit on messages is.
+const FRAMING: Framing<Bincode> = Framing::new(Bincode, 256);
+/// So many bytes a parcel has besides its message.
+const PARCEL_BYTES: u32 = 16;
+
+/// The frames of the dialling node.
+#[derive(Clone, Debug)]
+pub(super) struct Greeting {
+    pub(super) hello: Hello,
+    pub(super) credentials: Credentials,
+}
+
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Hello {
+    pub(super) version: u32,
+    pub(super) cluster: String,
+    pub(super) source: NodeId,
+    pub(super) target: NodeId,
+    pub(super) message_bytes_max: u32,
+}
+
+/// The first frame after `Welcome`.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Reply {
+    pub(super) supported_version: u32,
+    /// The node offers to send on this connection too. Earlier releases do that only if they have
+    /// no address for the peer.
+    pub(super) introduction: Option<Introduction>,
+}
+
+/// The storage ID of a node, and its newest durable token.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Introduction {
+    pub(super) storage_id: u64,
+    pub(super) newest: u64,
+}
+
+/// The frame that version 5 adds to both sides of the handshake.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Lineage {
+    /// Repeated here, because a `Reply` may lack it.
+    pub(super) introduction: Introduction,
+    pub(super) cluster: Reported,
+    pub(super) epochs: Report,
+    /// The receiver's token whose epoch the sender wants to know.
+    pub(super) asks: u64,
+    /// The random ID of the sender's process.
+    pub(super) run: u64,
+}
+
+/// The frame that version 6 adds to a greeting. 0 stands for an absent value.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Proof {
+    /// The storage ID with which the sender knows the receiver.
+    pub(super) known_storage_id: u64,
+    /// From the receiver's last `Confirm`.
+    pub(super) nonce: u64,
+}
+
+/// All that a peer has said about itself in a handshake, as far as its version has it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Credentials {
+    /// The newest cluster version that its process supports.
+    pub(super) supported_version: u32,
+    pub(super) introduction: Option<Introduction>,
+    pub(super) claim: Option<Claim>,
+    pub(super) epochs: Option<Report>,
+    pub(super) asks: u64,
+    pub(super) run: Option<u64>,
+    pub(super) proof: Option<Proof>,
+}
+
+/// The frames of a node that accepts a greeting.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Welcome {
+    pub(super) credentials: Credentials,
+    /// It sends on this connection once it is accepted in turn.
+    pub(super) offers_responses: bool,
+}
+
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) enum Response {
+    Welcome,
+    OtherVersion {
+        version: u32,
+    },
+    OtherCluster {
+        cluster: String,
+    },
+    OtherNode {
+        node: NodeId,
+    },
+    OtherLimit {
+        message_bytes_max: u32,
+    },
+    /// The receiver must dial again, for example after its storage ID was stored.
+    Later,
+    OtherStorage,
+    RolledBack,
+    Excluded,
+    Encrypted,
+    OtherRules {
+        needed: u32,
+    },
+    /// The two nodes contradict each other, and the receiver need not exit.
+    Apart,
+    /// The cluster is older than the receiver, which is no member.
+    Stranger,
+    OtherHistory,
+    Removed,
+    OtherSurvivor,
+    /// The receiver must report the epoch of this token, and dial again.
+    AskEpoch {
+        token: u64,
+    },
+    /// The two nodes belong to different clusters of the same name. The receiver need not exit.
+    Foreign,
+    /// Another process is linked under the ID of the receiver, which waits.
+    Duplicate,
+    /// The receiver must dial again with this nonce, to prove that its greeting is recent.
+    Confirm {
+        nonce: u64,
+    },
+}
+
+/// A frame after the handshake, from version 4 on.
+#[derive(Deserialize, Serialize)]
+pub(crate) enum Parcel<M> {
+    Message {
+        /// The newest durable token of the sender.
+        newest: u64,
+        message: M,
+    },
+    /// The pulse of version 4.
+    Pulse(Pulse),
+    /// The pulse from version 5 on.
+    IdentifiedPulse(IdentifiedPulse),
+    /// Follows each pulse from version 6 on.
+    Addresses(Addresses),
+}
+
+/// The state of the sender, each second.
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+pub(crate) struct Pulse {
+    pub(super) newest: u64,
+    pub(super) claim: Claim,
+    /// The wall clock of the sender, in milliseconds since 1970.
+    pub(super) wall_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+pub(crate) struct IdentifiedPulse {
+    pub(super) pulse: Pulse,
+    pub(super) cluster: Reported,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) struct Addresses {
+    /// The sender's own address in a bootstrap by name.
+    pub(super) name: Option<String>,
+    /// The peer listeners of the sender, and of the nodes that it has dialled with success.
+    pub(super) listeners: Vec<(NodeId, String)>,
+}
+
+/// The encoding of messages on a link.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MessageFormat {
+    pub(super) version: u32,
+    pub(super) message_bytes_max: u32,
+}
+
+/// The plain text with which a node with TLS rejects one without.
+pub(crate) fn encryption_required() -> Vec<u8> {
+    let mut bytes = Vec::new();
+    append(&Response::Encrypted, &mut bytes);
+    bytes
+}
+
+/// Appends a frame of the handshake.
+pub(super) fn append(frame: &impl Serialize, out: &mut Vec<u8>) {
+    FRAMING.encode(frame, out).expect("the cluster name and the epochs are bounded");
+}
+
+/// Decodes a frame of the handshake, and advances `bytes`.
+pub(super) fn take<T: DeserializeOwned>(bytes: &mut &[u8]) -> Result<T, FrameError> {
+    let (frame, rest) = FRAMING.decode_first(bytes)?;
+    *bytes = rest;
+    Ok(frame)
+}
+
+impl Greeting {
+    /// Decodes a greeting. Of an unknown version, only `Hello` is read.
+    pub(super) fn take(bytes: &mut &[u8]) -> Result<Self, FrameError> {
+        let hello: Hello = take(bytes)?;
+        let version = if hello.version <= VERSION { hello.version } else { V1 };
+
+        let mut credentials = Credentials::default();
+        if version >= V2 {
+            credentials.introduction = Some(take(bytes)?);
+        }
+        if version >= V3 {
+            credentials.supported_version = take(bytes)?;
+        }
+        credentials.take_view(version, bytes)?;
+        if version >= V6 {
+            credentials.proof = Some(take(bytes)?);
+        }
+        Ok(Self { hello, credentials })
+    }
+
+    /// The reason to reject the greeting before its sender's identity is checked. `needed` is the
+    /// cluster version in force.
+    pub(super) fn mismatch(
+        &self,
+        settings: &Settings,
+        node: NodeId,
+        needed: u32,
+    ) -> Option<Response> {
+        let hello = &self.hello;
+        let lacks_version = self.credentials.supported_version < needed;
+
+        // Before version 3, a node cannot decode `OtherRules`.
+        if !(V1..=VERSION).contains(&hello.version) || lacks_version && hello.version < V3 {
+            return Some(Response::OtherVersion { version: VERSION });
+        }
+        if hello.cluster != settings.cluster {
+            return Some(Response::OtherCluster { cluster: settings.cluster.clone() });
+        }
+        if hello.target != node || hello.source == node {
+            return Some(Response::OtherNode { node });
+        }
+        if hello.message_bytes_max != settings.message_bytes_max {
+            return Some(Response::OtherLimit { message_bytes_max: settings.message_bytes_max });
+        }
+        lacks_version.then_some(Response::OtherRules { needed })
+    }
+}
+
+impl Welcome {
+    /// Decodes the frames after [`Response::Welcome`].
+    pub(super) fn take(version: u32, bytes: &mut &[u8]) -> Result<Self, FrameError> {
+        if version < V3 {
+            return Ok(Self::default());
+        }
+        let Reply { supported_version, introduction } = take(bytes)?;
+        let mut credentials =
+            Credentials { supported_version, introduction, ..Credentials::default() };
+        credentials.take_view(version, bytes)?;
+        Ok(Self { credentials, offers_responses: introduction.is_some() })
+    }
+}
+
+impl Credentials {
+    /// The mark of a token that the peer reports on this connection.
+    pub(super) fn mark(&self, token: u64) -> Mark {
+        self.epochs.as_ref().map_or(Mark { token, ..Mark::default() }, |epochs| epochs.mark(token))
+    }
+
+    /// Decodes `Claim` and `Lineage`, as far as the version has them.
+    fn take_view(&mut self, version: u32, bytes: &mut &[u8]) -> Result<(), FrameError> {
+        if version < V4 {
+            return Ok(());
+        }
+        let mut claim: Claim = take(bytes)?;
+
+        if version >= V5 {
+            let lineage: Lineage = take(bytes)?;
+            claim.identity = Some(lineage.cluster);
+            self.introduction = Some(lineage.introduction);
+            self.epochs = Some(lineage.epochs);
+            self.asks = lineage.asks;
+            self.run = Some(lineage.run);
+        }
+        self.claim = Some(claim);
+        Ok(())
+    }
+}
+
+impl MessageFormat {
+    /// Whether messages travel in parcels. All such versions encode them alike.
+    pub(crate) const fn has_parcels(self) -> bool {
+        self.version >= V4
+    }
+
+    /// Appends a message, with the [`header`](super::Lifecycle::header) for its receiver.
+    pub(crate) fn encode<M: Serialize>(
+        self,
+        newest: u64,
+        message: &M,
+        out: &mut Vec<u8>,
+    ) -> Result<(), FrameError> {
+        let encoded = match self.has_parcels() {
+            true => self.framing().encode(&Parcel::Message { newest, message }, out),
+            false => self.framing().encode(message, out),
+        };
+        encoded.map(drop)
+    }
+
+    /// Decodes the first frame, and returns the bytes after it.
+    pub(crate) fn decode<M: DeserializeOwned>(
+        self,
+        bytes: &[u8],
+    ) -> Result<(Parcel<M>, &[u8]), FrameError> {
+        if self.has_parcels() {
+            return self.framing().decode_first(bytes);
+        }
+        let (message, rest) = self.framing().decode_first(bytes)?;
+        Ok((Parcel::Message { newest: 0, message }, rest))
+    }
+
+    pub(super) const fn framing(self) -> Framing<Bincode> {
+        let overhead = if self.has_parcels() { PARCEL_BYTES } else { 0 };
+        Framing::new(Bincode, self.message_bytes_max.saturating_add(overhead))
+    }
+}
+
+impl Response {
+    /// Why `node` must exit when it gets this response from `peer`.
+    pub(super) const fn exit(&self, node: NodeId, peer: NodeId) -> Option<Error> {
+        match self {
+            Self::OtherStorage => Some(Error::OtherFolder { node, peer }),
+            Self::RolledBack => Some(Error::OldFolder { node, peer }),
+            Self::Excluded => Some(Error::GivenUp { node, peer }),
+            Self::Stranger => Some(Error::Stranger { node, peer }),
+            Self::OtherHistory => Some(Error::OtherHistory { node, peer }),
+            Self::Removed => Some(Error::Removed { node, peer }),
+            Self::OtherSurvivor => Some(Error::OtherSurvivor { node, peer }),
+            _ => None,
+        }
+    }
+
+    /// Whether the next handshake is expected to get further.
+    pub(super) const fn is_deferral(&self) -> bool {
+        matches!(self, Self::Later | Self::AskEpoch { .. } | Self::Confirm { .. })
+    }
+
+    /// The same response for a node that speaks this version.
+    pub(super) fn for_version(self, version: u32) -> Self {
+        let needs_v4 = matches!(
+            self,
+            Self::Apart | Self::Stranger | Self::OtherHistory | Self::Removed | Self::OtherSurvivor
+        );
+        if needs_v4 && version < V4 { Self::Later } else { self }
+    }
+}
+
+impl fmt::Display for Response {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Welcome => f.write_str("connected"),
+            Self::OtherVersion { version } => write!(f, "it speaks version {version} of the links"),
+            Self::OtherCluster { cluster } => write!(f, "it belongs to cluster `{cluster}`"),
+            Self::OtherNode { node } => write!(f, "it is node {node}"),
+            Self::OtherLimit { message_bytes_max } => {
+                write!(f, "it takes messages of {message_bytes_max} bytes")
+            }
+            Self::Later => f.write_str("it stores the identity of this node first"),
+            Self::OtherStorage => f.write_str("it knows this node with another data directory"),
+            Self::Excluded => f.write_str("it has given up this node"),
+            Self::Encrypted => f.write_str("it takes links with TLS only"),
+            Self::RolledBack => f.write_str("it knows later records of this node"),
+            Self::OtherRules { needed } => {
+                write!(f, "it needs cluster version {needed}, which this build does not support")
+            }
+            Self::Apart => f.write_str("it has other members or another log than this node"),
+            Self::Stranger => f.write_str("it belongs to a cluster without this node"),
+            Self::OtherHistory => f.write_str("it has another log"),
+            Self::Removed => f.write_str("this node was removed"),
+            Self::OtherSurvivor => f.write_str("both went on without each other"),
+            Self::AskEpoch { .. } => f.write_str("it checks an older record of this node first"),
+            Self::Foreign => f.write_str("it belongs to another cluster of the same name"),
+            Self::Duplicate => f.write_str("it is linked to another process with this node's ID"),
+            Self::Confirm { .. } => f.write_str("it confirms a conflict with this node first"),
+        }
+    }
+}

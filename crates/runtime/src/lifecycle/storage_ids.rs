@@ -1,0 +1,350 @@
+//! Storage IDs: the durable knowledge by which a node detects a peer whose data directory was lost,
+//! replaced or rolled back.
+//!
+//! A node that returns without its records has forgotten votes and acknowledged writes, and its
+//! peers must not count it as the node that they knew. So a data directory gets a random storage ID
+//! when it is created. A node introduces itself with that ID, its newest durable token and its
+//! `epochs`, and each peer keeps them in the `file`.
+//!
+//! | change | is durable |
+//! |---|---|
+//! | a new epoch, cluster version or exclusion | before the call returns |
+//! | the storage ID of a new peer | before that peer is accepted |
+//! | the cluster ID | before it is reported |
+//! | a newer token of a peer | within a second, or when the node stops |
+
+mod file;
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::num::NonZeroU64;
+use std::time::Duration;
+
+use transport::environment::Rules;
+use transport::{NodeId, Time, Token};
+
+use super::cluster_id::{ClusterId, Reported};
+use super::conflicts::{Exclusion, Storage};
+use super::epochs::{Epochs, Mark};
+use super::hello::{Credentials, Introduction};
+use super::{File, Files};
+use crate::Error;
+
+/// Between two writes of new tokens.
+const STORE_PAUSE: Duration = Duration::from_secs(1);
+/// A slow disk rests for this many times the duration of its last write.
+const SLOW_DISK_FACTOR: u32 = 20;
+/// More peers than any cluster has: links without TLS are not authenticated, and must not fill the disk.
+pub(super) const PEERS_MAX: usize = 4_096;
+
+/// The content of the file `identity`, and the progress of writing it.
+#[derive(Clone, Debug)]
+pub(super) struct StorageIds {
+    pub(super) node: NodeId,
+    pub(super) own: Introduction,
+    pub(super) epochs: Epochs,
+    /// The cluster versions that this data directory requires.
+    pub(super) rules: Rules,
+    /// The node has founded a cluster alone, and was not imported, forked or rescued.
+    pub(super) has_founded_alone: bool,
+    /// The member that has told this node of its removal.
+    removed_by: Option<NodeId>,
+    cluster: ClusterId,
+    peers: BTreeMap<NodeId, Peer>,
+    writes: Writes,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Peer {
+    Known {
+        storage_id: u64,
+        mark: Mark,
+        /// The first revision with this storage ID.
+        since: u64,
+    },
+    /// A forced recovery of this node has excluded it.
+    Excluded { storage_id: Option<u64>, exclusion: Exclusion },
+}
+
+/// Each change of the content has the next revision.
+#[derive(Clone, Debug, Default)]
+struct Writes {
+    revision: u64,
+    durable: u64,
+    /// The first revision with the random cluster ID.
+    cluster_since: u64,
+    /// The revision that is being written in the background, and since when.
+    in_progress: Option<(u64, Time)>,
+    /// When the next background write may begin.
+    due: Time,
+}
+
+impl StorageIds {
+    /// Reads the file. Without one, the data directory gets the ID `new_storage_id`.
+    pub(super) fn read(
+        node: NodeId,
+        new_storage_id: u64,
+        files: &mut dyn Files,
+    ) -> Result<Self, Error> {
+        let mut ids = Self {
+            node,
+            own: Introduction { storage_id: new_storage_id, newest: 0 },
+            epochs: Epochs::default(),
+            rules: Rules::default(),
+            has_founded_alone: false,
+            removed_by: None,
+            cluster: ClusterId::default(),
+            peers: BTreeMap::new(),
+            writes: Writes::default(),
+        };
+        match File::Identity.read(files)? {
+            Some(bytes) => ids.decode(&bytes)?,
+            None => ids.writes.revision += 1,
+        }
+        Ok(ids)
+    }
+
+    /// Begins an epoch after the records up to `newest`.
+    pub(super) fn begin_epoch(
+        &mut self,
+        epoch: u64,
+        newest: Token,
+        files: &mut dyn Files,
+    ) -> Result<(), Error> {
+        self.own.newest = newest.0;
+        let previous = self.epochs.clone();
+        self.epochs.begin(epoch, newest.0);
+
+        let Err(error) = files.replace(File::Identity, &self.encode()) else {
+            self.writes.durable = self.writes.revision;
+            return Ok(());
+        };
+
+        // On a full disk the last epoch continues, so that the node can still serve reads.
+        let is_full = matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded);
+        if is_full && File::Identity.read(files)?.is_some() {
+            self.epochs = previous;
+            return Ok(());
+        }
+        Err(File::Identity.write_error(error))
+    }
+
+    /// Makes a copy part of another cluster. Its new storage ID makes nodes of earlier releases
+    /// reject it too. A removed node stays removed.
+    pub(super) fn fork(&mut self, id: NonZeroU64, new_storage_id: u64) {
+        if self.cluster.random == id.get() {
+            return;
+        }
+        self.cluster.random = id.get();
+        self.own.storage_id = new_storage_id;
+        self.has_founded_alone = false;
+        self.peers.clear();
+        self.writes.revision += 1;
+    }
+
+    /// Permanently excludes all known peers and `others`. A removed node counts as a member again.
+    pub(super) fn exclude_peers(&mut self, others: &[NodeId]) {
+        for peer in self.known_peers().iter().chain(others) {
+            if *peer != self.node && !self.is_excluded(*peer) {
+                let storage_id = self.storage_id(*peer);
+                let exclusion = Exclusion::BeforeClients;
+                self.peers.insert(*peer, Peer::Excluded { storage_id, exclusion });
+            }
+        }
+        self.removed_by = None;
+        self.has_founded_alone = false;
+        self.writes.revision += 1;
+    }
+
+    /// Records that this node serves clients without the peers that it has excluded.
+    pub(super) fn serve_clients(&mut self, files: &mut dyn Files) -> Result<(), Error> {
+        if self.newly_excluded().next().is_none() {
+            return Ok(());
+        }
+        for peer in self.peers.values_mut() {
+            if let Peer::Excluded { exclusion, .. } = peer {
+                *exclusion = Exclusion::ServedClients;
+            }
+        }
+        self.writes.revision += 1;
+        self.store_changes(files)
+    }
+
+    pub(super) const fn mark_removed(&mut self, by: NodeId) {
+        self.removed_by = Some(by);
+        self.writes.revision += 1;
+    }
+
+    /// Stores higher cluster versions.
+    pub(super) fn raise(&mut self, rules: Rules, files: &mut dyn Files) -> Result<(), Error> {
+        let raised = self.rules.max(rules);
+        if raised == self.rules {
+            return Ok(());
+        }
+        self.rules = raised;
+        self.writes.revision += 1;
+        self.store_changes(files)
+    }
+
+    pub(super) fn set_cluster(&mut self, cluster: ClusterId) {
+        if cluster == self.cluster {
+            return;
+        }
+        self.writes.revision += 1;
+        self.writes.due = Time::ZERO;
+        if cluster.random != self.cluster.random {
+            self.writes.cluster_since = self.writes.revision;
+        }
+        self.cluster = cluster;
+    }
+
+    /// Takes note of a peer that has passed the checks, and returns whether its storage ID is
+    /// durable. Until then it must not be accepted.
+    pub(super) fn remember(&mut self, peer: NodeId, storage_id: u64, storage: Storage) -> bool {
+        let is_known = storage == Storage::Intact && self.peers.contains_key(&peer);
+        if !is_known {
+            if !self.peers.contains_key(&peer) && self.peers.len() >= PEERS_MAX {
+                return false;
+            }
+            // A rolled-back peer keeps its storage ID, if lost disks are allowed.
+            self.writes.revision += 1;
+            let since = match self.peers.get(&peer) {
+                Some(Peer::Known { storage_id: id, since, .. }) if *id == storage_id => *since,
+                _ => self.writes.revision,
+            };
+            self.peers.insert(peer, Peer::Known { storage_id, mark: Mark::default(), since });
+        }
+
+        self.writes.due = Time::ZERO;
+        let durable = self.writes.durable;
+        matches!(self.peers.get(&peer), Some(Peer::Known { since, .. }) if *since <= durable)
+    }
+
+    /// Takes note of a record that the peer has had. A mark from an earlier release gains its epoch.
+    pub(super) fn advance(&mut self, peer: NodeId, new: Mark) {
+        if let Some(Peer::Known { mark, .. }) = self.peers.get_mut(&peer)
+            && (mark.token, mark.epoch) < (new.token, new.epoch)
+        {
+            *mark = new;
+            self.writes.revision += 1;
+        }
+    }
+
+    /// Blocks until all changes are durable.
+    pub(super) fn store_changes(&mut self, files: &mut dyn Files) -> Result<(), Error> {
+        if self.writes.durable < self.writes.revision {
+            let written = files.replace(File::Identity, &self.encode());
+            written.map_err(|error| File::Identity.write_error(error))?;
+            self.writes.durable = self.writes.revision;
+        }
+        Ok(())
+    }
+
+    /// The content for a background write, if one is due.
+    pub(super) fn begin_store(&mut self, now: Time) -> Option<Vec<u8>> {
+        self.deadline().filter(|due| *due <= now)?;
+        self.writes.in_progress = Some((self.writes.revision, now));
+        self.writes.due = now + STORE_PAUSE;
+        Some(self.encode())
+    }
+
+    pub(super) fn end_store(&mut self, is_durable: bool, now: Time) {
+        let Some((revision, since)) = self.writes.in_progress.take() else { return };
+        if is_durable {
+            self.writes.durable = self.writes.durable.max(revision);
+        }
+
+        // An urgent change has reset the time meanwhile, and waits for no slow disk.
+        if self.writes.due > since {
+            self.writes.due = self.writes.due.max(now + SLOW_DISK_FACTOR * now.since(since));
+        }
+    }
+
+    /// When the next background write is due.
+    pub(super) fn deadline(&self) -> Option<Time> {
+        let Writes { revision, durable, in_progress, due, .. } = self.writes;
+        (durable < revision && in_progress.is_none()).then_some(due)
+    }
+
+    /// Fails if this node was removed.
+    pub(super) fn check_removed(&self) -> Result<(), Error> {
+        self.removed_by.map_or(Ok(()), |peer| Err(Error::Removed { node: self.node, peer }))
+    }
+
+    /// Fails unless a process that supports the cluster versions up to `known` may use the log.
+    pub(super) fn check_version(&self, known: u32) -> Result<(), Error> {
+        let needed = self.rules.stated.max(self.rules.begun);
+        if needed > known { Err(Error::Rules { needed, known }) } else { Ok(()) }
+    }
+
+    /// Compares the data directory of a peer with the known one, which had the record `mark`.
+    /// `None`: the peer has not reported the epoch of that record.
+    pub(super) fn compare(&self, peer: NodeId, shown: &Credentials, mark: Mark) -> Option<Storage> {
+        let Some((known, introduction)) = self.storage_id(peer).zip(shown.introduction) else {
+            return Some(Storage::Intact);
+        };
+        if known != introduction.storage_id {
+            return Some(Storage::Replaced);
+        }
+
+        let has_lost_mark = match &shown.epochs {
+            _ if introduction.newest < mark.token => true,
+            Some(epochs) => epochs.contradicts(mark)?,
+            None => false,
+        };
+        Some(if has_lost_mark { Storage::RolledBack } else { Storage::Intact })
+    }
+
+    pub(super) const fn cluster(&self) -> ClusterId {
+        self.cluster
+    }
+
+    /// The cluster identity, without a random ID that is not durable.
+    pub(super) const fn reported_cluster(&self) -> Reported {
+        let is_storing = self.writes.cluster_since > self.writes.durable;
+        let random = if is_storing { 0 } else { self.cluster.random };
+        Reported { id: ClusterId { random, ..self.cluster }, is_storing }
+    }
+
+    /// All peers that this node has met or excluded.
+    pub(super) fn known_peers(&self) -> Vec<NodeId> {
+        self.peers.keys().copied().collect()
+    }
+
+    pub(super) fn knows(&self, peer: NodeId) -> bool {
+        self.peers.contains_key(&peer)
+    }
+
+    /// The newest record that a peer is known to have had.
+    pub(super) fn mark(&self, peer: NodeId) -> Mark {
+        match self.peers.get(&peer) {
+            Some(Peer::Known { mark, .. }) => *mark,
+            _ => Mark::default(),
+        }
+    }
+
+    /// The storage ID with which this node has met a peer, also one that it has excluded since.
+    pub(super) fn storage_id(&self, peer: NodeId) -> Option<u64> {
+        match *self.peers.get(&peer)? {
+            Peer::Known { storage_id, .. } => Some(storage_id),
+            Peer::Excluded { storage_id, .. } => storage_id,
+        }
+    }
+
+    pub(super) fn exclusion(&self, peer: NodeId) -> Option<Exclusion> {
+        match *self.peers.get(&peer)? {
+            Peer::Known { .. } => None,
+            Peer::Excluded { exclusion, .. } => Some(exclusion),
+        }
+    }
+
+    pub(super) fn is_excluded(&self, peer: NodeId) -> bool {
+        self.exclusion(peer).is_some()
+    }
+
+    /// The excluded peers without which this node has not served clients yet.
+    pub(super) fn newly_excluded(&self) -> impl Iterator<Item = NodeId> {
+        let peers = self.peers.keys().copied();
+        peers.filter(|peer| self.exclusion(*peer) == Some(Exclusion::BeforeClients))
+    }
+}

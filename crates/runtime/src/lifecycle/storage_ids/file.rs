@@ -1,0 +1,123 @@
+//! The file `identity`: one frame of `transport::Framing` with the codec `Bincode`, replaced as a whole.
+//!
+//! | format | content |
+//! |---|---|
+//! | 0 | the storage ID of this data directory, and for each peer its node ID, storage ID and its newest known token |
+//! | 1 | the same, and two numbers of `transport::Rules`: stated, begun |
+//! | 2 | as 1, with the epoch after each peer's token; then the random cluster ID and the checksum of the initial members; then the ID and the starting token of each own epoch |
+//! | 3 | as 2, for a node that has founded its cluster alone |
+//!
+//! The token of an excluded peer is [`EXCLUDED`]. Its storage ID is then 0, and 1 once this node has
+//! served clients without it; from format 2 on, its former storage ID takes the place of the epoch.
+//! A node that was removed has such an entry for itself, with the member that said so as the
+//! storage ID.
+//!
+//! All formats are read, and 2 or 3 is written. A release without epochs must not open these.
+
+use serde::{Deserialize, Serialize};
+use transport::environment::Rules;
+use transport::{Bincode, Framing, NodeId};
+
+use super::{ClusterId, Epochs, Exclusion, File, Mark, Peer, StorageIds};
+use crate::Error;
+
+const FRAMING: Framing<Bincode> = Framing::new(Bincode, 1 << 20);
+/// No node has records after this token.
+const EXCLUDED: u64 = u64::MAX;
+
+/// Later formats are later variants.
+#[derive(Deserialize, Serialize)]
+enum Stored {
+    First { own: u64, peers: Vec<(NodeId, u64, u64)> },
+    WithRules { own: u64, peers: Vec<(NodeId, u64, u64)>, rules: Rules },
+    WithEpochs(Content),
+    FoundedAlone(Content),
+}
+
+#[derive(Default, Deserialize, Serialize)]
+struct Content {
+    own: u64,
+    peers: Vec<(NodeId, u64, Mark)>,
+    rules: Rules,
+    cluster: ClusterId,
+    epochs: Epochs,
+}
+
+impl StorageIds {
+    pub(super) fn decode(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        let stored = FRAMING.decode(bytes).map_err(|error| Error::Undecodable {
+            file: File::Identity.name().into(),
+            offset: 0,
+            reason: error.to_string(),
+        })?;
+        self.has_founded_alone = matches!(stored, Stored::FoundedAlone(_));
+        let content = match stored {
+            Stored::First { own, peers } => Content::without_epochs(own, peers, Rules::default()),
+            Stored::WithRules { own, peers, rules } => Content::without_epochs(own, peers, rules),
+            Stored::WithEpochs(content) | Stored::FoundedAlone(content) => content,
+        };
+
+        self.own.storage_id = content.own;
+        self.rules = content.rules;
+        self.cluster = content.cluster;
+        self.epochs = content.epochs;
+        for (id, number, mark) in content.peers {
+            if id == self.node {
+                self.removed_by = Some(NodeId(u32::try_from(number).unwrap_or_default()));
+            } else {
+                self.peers.insert(id, Peer::decode(number, mark));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut peers: Vec<_> = self.peers.iter().map(|(id, peer)| peer.encode(*id)).collect();
+        if let Some(by) = self.removed_by {
+            peers.push((self.node, by.0.into(), Mark { token: EXCLUDED, epoch: 0 }));
+        }
+        let content = Content {
+            own: self.own.storage_id,
+            peers,
+            rules: self.rules,
+            cluster: self.cluster,
+            epochs: self.epochs.clone(),
+        };
+        let stored = match self.has_founded_alone {
+            true => Stored::FoundedAlone(content),
+            false => Stored::WithEpochs(content),
+        };
+
+        let mut bytes = Vec::new();
+        FRAMING.encode(&stored, &mut bytes).expect("the peers and epochs are bounded");
+        bytes
+    }
+}
+
+impl Content {
+    fn without_epochs(own: u64, peers: Vec<(NodeId, u64, u64)>, rules: Rules) -> Self {
+        let with_mark = |(id, storage_id, token)| (id, storage_id, Mark { token, epoch: 0 });
+        Self { own, peers: peers.into_iter().map(with_mark).collect(), rules, ..Self::default() }
+    }
+}
+
+impl Peer {
+    fn decode(number: u64, mark: Mark) -> Self {
+        if mark.token != EXCLUDED {
+            return Self::Known { storage_id: number, mark, since: 0 };
+        }
+        let exclusion =
+            if number == 1 { Exclusion::ServedClients } else { Exclusion::BeforeClients };
+        Self::Excluded { storage_id: Some(mark.epoch).filter(|id| *id != 0), exclusion }
+    }
+
+    fn encode(self, id: NodeId) -> (NodeId, u64, Mark) {
+        match self {
+            Self::Known { storage_id, mark, .. } => (id, storage_id, mark),
+            Self::Excluded { storage_id, exclusion } => {
+                let mark = Mark { token: EXCLUDED, epoch: storage_id.unwrap_or(0) };
+                (id, u64::from(exclusion == Exclusion::ServedClients), mark)
+            }
+        }
+    }
+}

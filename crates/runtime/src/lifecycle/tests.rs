@@ -1,0 +1,474 @@
+//! Scenarios of life cycles on a network without delays. The processes are scripted views.
+
+use std::collections::BTreeMap;
+
+use transport::environment::Peer;
+
+use super::*;
+
+const ONE: NodeId = NodeId(1);
+const TWO: NodeId = NodeId(2);
+const THREE: NodeId = NodeId(3);
+
+struct Host {
+    lifecycle: Lifecycle,
+    files: MemoryFiles,
+    standing: Standing,
+    peers: Option<Peers>,
+    /// All actions that the network does not carry out.
+    actions: Vec<Action>,
+}
+
+type End = (String, ConnectionId);
+
+#[derive(Default)]
+struct Network {
+    hosts: BTreeMap<String, Host>,
+    wires: BTreeMap<End, End>,
+    /// All that was sent to each address.
+    sent: Vec<(String, Vec<u8>)>,
+    now: Time,
+    starts: u64,
+}
+
+fn address(host: u32) -> String {
+    format!("host-{host}:1")
+}
+
+fn dialling(peers: &[u32]) -> Settings {
+    let peers = peers.iter().map(|id| (NodeId(*id), address(*id))).collect();
+    Settings { peers, ..Settings::new("test") }
+}
+
+/// The view of a member with a log. `leader` has a quorum.
+fn member(members: &[u32], leader: Option<NodeId>) -> Standing {
+    Standing {
+        members: members.iter().copied().map(NodeId).collect(),
+        is_founded: true,
+        was_member: true,
+        commit: 1,
+        reign: leader.map(|leader| (1, leader)),
+        ..Standing::default()
+    }
+}
+
+/// Voters, each with the host at which the log places it.
+fn logged(members: &[(u32, u32)], leader: Option<NodeId>) -> Option<Peers> {
+    let peer = |&(id, host): &(u32, u32)| Peer::new(NodeId(id), true, Some(address(host)));
+    Some(Peers::new(members.iter().map(peer).collect(), leader, true))
+}
+
+impl Network {
+    fn lifecycle(&mut self, settings: Settings) -> Lifecycle {
+        self.starts += 1;
+        Lifecycle::new(settings, self.starts, self.now)
+    }
+
+    fn insert(&mut self, host: u32, lifecycle: Lifecycle, files: MemoryFiles, standing: Standing) {
+        let new = Host { lifecycle, files, standing, peers: None, actions: Vec::new() };
+        self.hosts.insert(address(host), new);
+    }
+
+    /// Starts `node` with the records up to `newest`.
+    fn start(
+        &mut self,
+        (host, node): (u32, NodeId),
+        settings: Settings,
+        (mut files, newest): (MemoryFiles, u64),
+        standing: Standing,
+    ) -> Result<(), Error> {
+        let mut lifecycle = self.lifecycle(settings);
+        lifecycle.open(node, Token(newest), standing.clone(), Founding::default(), &mut files)?;
+        self.insert(host, lifecycle, files, standing);
+        Ok(())
+    }
+
+    fn start_member(&mut self, id: u32, settings: Settings, standing: Standing) {
+        self.start((id, NodeId(id)), settings, (MemoryFiles::new(), 0), standing).unwrap();
+    }
+
+    /// Starts a node by name. Hosts 1 to 3 are the initial members.
+    fn start_by_name(&mut self, host: u32, settings: Settings, mut files: MemoryFiles) {
+        let mut lifecycle = self.lifecycle(settings);
+        lifecycle.look_for_cluster(names(host), None, &mut files).unwrap();
+        self.insert(host, lifecycle, files, Standing::default());
+    }
+
+    /// Starts an unlisted leader by name, which is the only member of the cluster `id`.
+    fn start_leader_by_name(&mut self, host: u32, id: u64) {
+        let node = NodeId(host);
+        let mut files = MemoryFiles::new();
+        fork(&mut files, node, NonZeroU64::new(id).unwrap(), 7).unwrap();
+
+        let mut lifecycle = self.lifecycle(Settings::new("test"));
+        let standing = member(&[host], Some(node));
+        lifecycle.look_for_cluster(names(host), Some(node), &mut files).unwrap();
+        lifecycle.open(node, Token(1), standing.clone(), Founding::default(), &mut files).unwrap();
+        self.insert(host, lifecycle, files, standing);
+        self.host(host).peers = logged(&[(host, host)], Some(node));
+    }
+
+    fn stop(&mut self, host: u32) -> MemoryFiles {
+        self.cut(host);
+        let mut stopped = self.hosts.remove(&address(host)).unwrap();
+        stopped.lifecycle.close(&mut stopped.files);
+        stopped.files
+    }
+
+    /// Breaks all connections of a host.
+    fn cut(&mut self, host: u32) {
+        let ends: Vec<End> =
+            self.wires.keys().filter(|it| it.0 == address(host)).cloned().collect();
+        for end in ends {
+            self.host(host).lifecycle.closed(end.1, "cut");
+            self.hang_up(&end);
+        }
+    }
+
+    fn host(&mut self, host: u32) -> &mut Host {
+        self.hosts.get_mut(&address(host)).unwrap()
+    }
+
+    fn exit(&mut self, host: u32) -> Option<Error> {
+        self.host(host).actions.iter().find_map(|action| match action {
+            Action::Exit(error) => Some(error.clone()),
+            _ => None,
+        })
+    }
+
+    fn has_warned(&mut self, host: u32, kind: &str) -> bool {
+        self.host(host).actions.iter().any(|it| matches!(it, Action::Warn(it) if it.kind == kind))
+    }
+
+    fn reaches(&mut self, host: u32, peer: NodeId) -> bool {
+        matches!(self.host(host).lifecycle.route(peer), Route::Send(_))
+    }
+
+    fn run(&mut self, seconds: u64) {
+        for _ in 0..seconds * 50 {
+            self.now = self.now + Duration::from_millis(20);
+            for host in self.hosts.values_mut() {
+                host.lifecycle.tick(self.now, self.now);
+                let peers = host.peers.clone();
+                host.lifecycle.observe(host.standing.clone(), Founding::default(), peers);
+                host.lifecycle.begin(&mut host.files).unwrap();
+            }
+            while let Some((source, action)) = self.next_action() {
+                self.carry_out(source, action);
+            }
+        }
+    }
+
+    fn next_action(&mut self) -> Option<(String, Action)> {
+        let mut hosts = self.hosts.iter_mut();
+        hosts.find_map(|(address, host)| Some((address.clone(), host.lifecycle.next_action()?)))
+    }
+
+    fn carry_out(&mut self, source: String, action: Action) {
+        match action {
+            Action::Dial(id, target) => {
+                let accepted = self.hosts.get_mut(&target).map(|host| host.lifecycle.accepted());
+                let lifecycle = &mut self.hosts.get_mut(&source).unwrap().lifecycle;
+                let Some(accepted) = accepted else { return lifecycle.closed(id, "refused") };
+                lifecycle.connected(id);
+                self.wires.insert((source.clone(), id), (target.clone(), accepted));
+                self.wires.insert((target, accepted), (source, id));
+            }
+            Action::Send(id, bytes) => {
+                if let Some((target, id)) = self.wires.get(&(source, id)) {
+                    self.hosts.get_mut(target).unwrap().lifecycle.received(*id, &bytes);
+                    self.sent.push((target.clone(), bytes));
+                }
+            }
+            Action::Close(id) => self.hang_up(&(source, id)),
+            Action::Store(file, bytes) => {
+                let host = self.hosts.get_mut(&source).unwrap();
+                host.files.insert(file, bytes);
+                host.lifecycle.stored(file, Ok(()));
+            }
+            other => self.hosts.get_mut(&source).unwrap().actions.push(other),
+        }
+    }
+
+    fn hang_up(&mut self, end: &End) {
+        if let Some(other) = self.wires.remove(end) {
+            self.wires.remove(&other);
+            self.hosts.get_mut(&other.0).unwrap().lifecycle.closed(other.1, "closed");
+        }
+    }
+}
+
+fn names(host: u32) -> Names {
+    let initial_members = (1..=3).map(address).collect();
+    Names { address: address(host), initial_members, peer_address: str::to_owned }
+}
+
+/// Node 2 leads and has written ten records. Node 1 has heard of them, and has no leader now.
+fn witness_and_leader() -> Network {
+    let mut network = Network::default();
+    network.start_member(1, dialling(&[]), member(&[1, 2, 3], None));
+    network.start_member(2, dialling(&[1]), member(&[1, 2, 3], Some(TWO)));
+    network.run(1);
+    network.host(2).lifecycle.durable(Token(10));
+    network.run(2);
+    network
+}
+
+#[test]
+fn delayed_greetings_make_no_node_exit() {
+    let mut network = witness_and_leader();
+    let (_, greeting) = network.sent[0].clone();
+    for _ in 0..3 {
+        let lifecycle = &mut network.host(1).lifecycle;
+        let late = lifecycle.accepted();
+        lifecycle.received(late, &greeting);
+    }
+    network.cut(1);
+    network.run(2);
+
+    assert_eq!(network.host(1).actions, []);
+    assert!(network.reaches(1, TWO));
+}
+
+#[test]
+fn the_witness_of_a_rollback_does_not_start_until_its_verdict_is_deleted() {
+    let mut network = witness_and_leader();
+    let files = network.stop(2);
+    network.start((2, TWO), dialling(&[1]), (files, 5), member(&[1, 2, 3], Some(TWO))).unwrap();
+    network.run(1);
+    let verdict = Error::PeerRolledBack { node: ONE, peer: TWO, lost: Token(10) };
+    assert_eq!(network.exit(1), Some(verdict.clone()));
+
+    let files = network.stop(1);
+    let mut restart = |files: &MemoryFiles| {
+        network.start((1, ONE), dialling(&[]), (files.clone(), 0), member(&[1, 2, 3], None))
+    };
+    assert_eq!(restart(&files), Err(verdict));
+
+    let mut cleared = files.clone();
+    cleared.remove(&File::Verdict);
+    assert_eq!(restart(&cleared), Ok(()));
+
+    let mut rescued = files;
+    give_up_peers(&mut rescued, ONE, &[], 0).unwrap();
+    assert_eq!(restart(&rescued), Ok(()));
+}
+
+#[test]
+fn no_message_reports_a_newer_token_than_an_unanswered_greeting() {
+    let mut network = witness_and_leader();
+    let lifecycle = &mut network.host(1).lifecycle;
+    lifecycle.connect(TWO, address(2));
+    lifecycle.tick(Time::ZERO, Time::ZERO);
+    let Some(Action::Dial(id, _)) = lifecycle.next_action() else { panic!("no dial") };
+    lifecycle.connected(id);
+
+    lifecycle.durable(Token(3));
+    assert_eq!(lifecycle.header(TWO), 0);
+    lifecycle.closed(id, "reset");
+    assert_eq!(lifecycle.header(TWO), 3);
+}
+
+/// Node 1 has lost its disk, and has founded a cluster alone. Then the leader of the original dials it.
+fn second_cluster(settings: Settings, change: fn(&mut MemoryFiles)) -> Network {
+    let mut network = Network::default();
+    network.start_member(1, dialling(&[]), member(&[1, 2], Some(TWO)));
+    network.start_member(2, dialling(&[1]), member(&[1, 2], Some(TWO)));
+    network.run(3);
+    let original = network.stop(2);
+    network.stop(1);
+
+    let empty = Standing { members: vec![ONE], ..Standing::default() };
+    network.start_member(1, settings, empty);
+    let mut files = network.stop(1);
+    change(&mut files);
+    network.start((1, ONE), dialling(&[]), (files, 1), member(&[1], Some(ONE))).unwrap();
+    network.run(1);
+
+    network.start((2, TWO), dialling(&[1]), (original, 0), member(&[1, 2], Some(TWO))).unwrap();
+    network.run(2);
+    network
+}
+
+#[test]
+fn a_sole_founder_that_lost_its_disk_stops_for_good() {
+    let mut network = second_cluster(dialling(&[]), |_| {});
+    let verdict = Error::OtherFolder { node: ONE, peer: TWO };
+    assert_eq!(network.exit(1), Some(verdict.clone()));
+    assert_eq!(network.exit(2), None);
+
+    let files = network.stop(1);
+    let restarted = network.start((1, ONE), dialling(&[]), (files, 1), member(&[1], None));
+    assert_eq!(restarted, Err(verdict));
+}
+
+#[test]
+fn an_imported_forked_or_rescued_single_node_only_warns() {
+    let networks = [
+        second_cluster(Settings { origin: 9, ..dialling(&[]) }, |_| {}),
+        second_cluster(dialling(&[]), |files| fork(files, ONE, NonZeroU64::MAX, 0).unwrap()),
+        second_cluster(dialling(&[]), |files| give_up_peers(files, ONE, &[], 0).unwrap()),
+    ];
+    for mut network in networks {
+        assert_eq!([network.exit(1), network.exit(2)], [None, None]);
+        assert!(
+            network.has_warned(1, "foreign-cluster") && network.has_warned(2, "foreign-cluster")
+        );
+    }
+}
+
+#[test]
+fn a_stated_cluster_id_prevents_founding_and_other_clusters() {
+    let stated = Settings { cluster_id: NonZeroU64::new(5), ..dialling(&[2]) };
+    let mut foreign = MemoryFiles::new();
+    fork(&mut foreign, TWO, NonZeroU64::new(6).unwrap(), 0).unwrap();
+
+    let mut network = Network::default();
+    let listed = Standing { members: vec![ONE], ..Standing::default() };
+    let started = network.start((1, ONE), stated.clone(), (MemoryFiles::new(), 0), listed);
+    assert_eq!(started, Err(Error::WouldFound { node: ONE }));
+    let started = network.start((2, TWO), stated.clone(), (foreign.clone(), 1), member(&[2], None));
+    assert_eq!(started, Err(Error::OtherCluster { stated: 5, found: 6 }));
+
+    // A node that waits to be added starts, but not with that cluster.
+    network.start((2, TWO), dialling(&[1]), (foreign, 1), member(&[1, 2], Some(TWO))).unwrap();
+    network.start_member(1, stated, Standing::default());
+    network.run(2);
+    assert!(!network.reaches(1, TWO) && !network.reaches(2, ONE));
+}
+
+#[test]
+fn the_node_dials_the_members_that_its_process_names() {
+    let mut network = Network::default();
+    network.start_member(1, dialling(&[2]), Standing::default());
+    let mut dialled = |peers| {
+        network.host(1).peers = peers;
+        network.run(1);
+        let links = network.host(1).lifecycle.link_views();
+        links.into_iter().map(|link| link.address.unwrap()).collect::<Vec<_>>()
+    };
+
+    assert_eq!(dialled(None), [address(2)]);
+    assert_eq!(dialled(logged(&[(3, 3)], None)), [address(2), address(3)], "it is no member");
+    assert_eq!(dialled(logged(&[(1, 1), (3, 7)], None)), [address(7)]);
+    assert_eq!(dialled(logged(&[(1, 1), (2, 8)], None)), [address(2)], "the configured one wins");
+}
+
+#[test]
+fn moved_nodes_get_responses_and_find_each_other_without_a_leader() {
+    let mut network = Network::default();
+    for (host, node) in [(1, ONE), (12, TWO), (13, THREE)] {
+        let settings = Settings { address: Some(address(host)), ..dialling(&[1]) };
+        let standing = member(&[1, 2, 3], None);
+        network.start((host, node), settings, (MemoryFiles::new(), 0), standing).unwrap();
+        network.host(host).peers = logged(&[(1, 1), (2, 2), (3, 3)], None);
+    }
+    network.run(5);
+    assert!(network.reaches(1, TWO) && network.reaches(12, THREE) && network.reaches(13, TWO));
+}
+
+#[test]
+fn a_peer_with_a_wrong_configured_address_gets_responses_on_its_own_connection() {
+    let mut network = Network::default();
+    network.start_member(1, dialling(&[2]), member(&[1, 2], None));
+    let moved = Settings { address: Some(address(12)), ..dialling(&[1]) };
+    network.start((12, TWO), moved, (MemoryFiles::new(), 0), member(&[1, 2], None)).unwrap();
+    network.run(5);
+
+    assert!(network.reaches(1, TWO));
+    assert_eq!(network.host(1).lifecycle.link_views()[0].down.as_deref(), Some("refused"));
+}
+
+fn start_empty_initial_members(network: &mut Network) {
+    for host in 1..=3 {
+        network.start_by_name(host, Settings::new("test"), MemoryFiles::new());
+    }
+}
+
+fn assigned(network: &mut Network) -> Vec<Option<u32>> {
+    (1..=3).map(|host| Some(network.host(host).lifecycle.assignment()?.id.0)).collect()
+}
+
+#[test]
+fn empty_nodes_listen_before_they_found_a_cluster() {
+    let mut network = Network::default();
+    start_empty_initial_members(&mut network);
+    network.run(1);
+    assert_eq!(assigned(&mut network), [None; 3]);
+    network.run(2);
+    assert_eq!(assigned(&mut network), [Some(1), Some(2), Some(3)]);
+}
+
+#[test]
+fn empty_nodes_join_through_an_unlisted_member_that_queries_them() {
+    let mut network = Network::default();
+    network.start_leader_by_name(4, 5);
+    start_empty_initial_members(&mut network);
+    network.run(3);
+    assert_eq!(assigned(&mut network), [None; 3]);
+
+    let reserve = Action::Change(Change::Reserve(address(1)));
+    assert_eq!(network.host(4).actions, [reserve]);
+    network.host(4).lifecycle.changed(Ok(NodeId(8)));
+    network.run(1);
+    assert_eq!(assigned(&mut network), [Some(8), None, None]);
+}
+
+#[test]
+fn empty_nodes_that_a_member_has_dialled_found_nothing_even_after_a_restart() {
+    let mut network = Network::default();
+    network.start_member(4, dialling(&[2]), member(&[1, 2, 3, 4], None));
+    start_empty_initial_members(&mut network);
+    network.run(1);
+    network.stop(4);
+
+    // They lose their volumes in turn, and the others remember for each.
+    for host in 1..=3 {
+        let files = network.stop(host);
+        let files = if host == 3 { files } else { MemoryFiles::new() };
+        network.start_by_name(host, Settings::new("test"), files);
+        network.run(4);
+    }
+    assert_eq!(assigned(&mut network), [None; 3]);
+    assert_eq!(network.host(1).lifecycle.waiting(), Some(&Waiting::NoMember));
+    assert!(network.has_warned(1, "waiting-for-quorum"));
+
+    // The operator abandons the cluster.
+    (1..=3).for_each(|host| drop(network.stop(host)));
+    start_empty_initial_members(&mut network);
+    network.run(3);
+    assert_eq!(assigned(&mut network), [Some(1), Some(2), Some(3)]);
+}
+
+#[test]
+fn one_stated_cluster_id_prevents_founding_by_name_until_it_is_removed() {
+    let mut network = Network::default();
+    start_empty_initial_members(&mut network);
+    let stated = Settings { cluster_id: NonZeroU64::new(5), ..Settings::new("test") };
+    network.start_by_name(2, stated, MemoryFiles::new());
+    network.run(4);
+    assert_eq!(assigned(&mut network), [None; 3]);
+
+    let files = network.stop(2);
+    network.start_by_name(2, Settings::new("test"), files);
+    network.run(3);
+    assert_eq!(assigned(&mut network), [Some(1), Some(2), Some(3)]);
+}
+
+#[test]
+fn a_leader_executes_no_request_of_another_cluster() {
+    let mut network = Network::default();
+    network.start_leader_by_name(1, 5);
+    network.start_by_name(2, Settings::new("test"), MemoryFiles::new());
+    network.run(1);
+    network.host(1).lifecycle.changed(Ok(NodeId(8)));
+    network.run(1);
+    assert!(network.host(2).lifecycle.assignment().is_some());
+
+    // The address of the leader now leads into a copy.
+    network.stop(1);
+    network.start_leader_by_name(1, 6);
+    network.run(2);
+    assert_eq!(network.host(1).actions, []);
+    assert_eq!(network.host(2).lifecycle.waiting(), Some(&Waiting::OtherCluster(address(1))));
+}

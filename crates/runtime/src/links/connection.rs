@@ -1,0 +1,194 @@
+//! One TCP connection with a peer, and its buffers.
+
+use std::io::{self, ErrorKind, Write};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use mio::event::Event;
+use mio::net::TcpStream;
+use mio::{Interest, Registry, Token};
+use serde::de::DeserializeOwned;
+
+use super::address::Target;
+use super::queue::Queue;
+use super::reader::Reader;
+use crate::lifecycle::{MessageFormat, Parcel, encryption_required};
+use crate::tls::notice_silence;
+use crate::{Stream, Tls};
+
+/// How long a silent network may keep a connection. Raft says something several times a second.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+
+pub(crate) struct Connection {
+    pub(crate) socket: Socket,
+    /// The address that is dialled. `None`: the connection is inbound.
+    pub(crate) address: Option<String>,
+    /// Set when the handshake is complete.
+    pub(crate) format: Option<MessageFormat>,
+    pub(crate) queue: Queue,
+    reader: Reader,
+    is_writable: bool,
+}
+
+pub(crate) enum Socket {
+    Resolving,
+    Connecting(TcpStream),
+    /// The TLS handshake may still be in progress.
+    Connected(Stream),
+}
+
+impl Connection {
+    pub(crate) fn outbound(address: String) -> Self {
+        Self::new(Socket::Resolving, Some(address))
+    }
+
+    pub(crate) fn inbound(
+        mut socket: TcpStream,
+        registry: &Registry,
+        token: Token,
+        tls: Option<&Tls>,
+    ) -> io::Result<Self> {
+        registry.register(&mut socket, token, Interest::READABLE | Interest::WRITABLE)?;
+        configure(&socket)?;
+        Ok(Self::new(Socket::Connected(Stream::accept_peer(socket, tls)?), None))
+    }
+
+    /// Begins to connect, if the address is resolved.
+    pub(crate) fn dial(
+        &mut self,
+        target: &mut Target,
+        registry: &Registry,
+        token: Token,
+    ) -> io::Result<()> {
+        let Some(address) = target.poll()? else { return Ok(()) };
+        let mut socket = TcpStream::connect(address)?;
+        registry.register(&mut socket, token, Interest::READABLE | Interest::WRITABLE)?;
+        self.socket = Socket::Connecting(socket);
+        Ok(())
+    }
+
+    pub(crate) fn on_event(&mut self, event: &Event) {
+        self.is_writable |= event.is_writable();
+        if let Socket::Connected(stream) = &mut self.socket {
+            stream.on_event(event);
+        }
+    }
+
+    /// Completes a dial. `false`: it is still in progress.
+    pub(crate) fn connect(&mut self, target: &Target, tls: Option<&Tls>) -> io::Result<bool> {
+        let Socket::Connecting(socket) = &self.socket else { return Ok(false) };
+        if let Some(error) = socket.take_error()? {
+            return Err(error);
+        }
+        match socket.peer_addr() {
+            Err(error) if error.kind() == ErrorKind::NotConnected => return Ok(false),
+            connected => connected?,
+        };
+        configure(socket)?;
+
+        if let Socket::Connecting(socket) = std::mem::replace(&mut self.socket, Socket::Resolving) {
+            self.socket = Socket::Connected(Stream::connect_peer(socket, tls, &target.host())?);
+        }
+        Ok(true)
+    }
+
+    /// Sends a part of the handshake at once, or queues a pulse.
+    pub(crate) fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if self.format.is_some() {
+            self.queue.place(false, usize::MAX).into_iter().for_each(|it| it.extend(bytes));
+        } else if let Socket::Connected(stream) = &mut self.socket {
+            // The buffer of a new socket has room for it.
+            stream.write_all(bytes)?;
+        }
+        Ok(())
+    }
+
+    /// Writes as much of the queue as the socket takes.
+    pub(crate) fn flush(&mut self) -> io::Result<()> {
+        if let Socket::Connected(stream) = &mut self.socket
+            && self.is_writable
+            && (!self.queue.is_empty() || stream.has_unsent())
+        {
+            self.is_writable = self.queue.write_to(stream)?;
+        }
+        Ok(())
+    }
+
+    /// Offers the bytes that have arrived to `consume`, which returns how many it has used. It also
+    /// learns whether the other side has closed the connection since. `false`: it needs more.
+    pub(crate) fn offer(
+        &mut self,
+        scratch: &mut [u8],
+        mut consume: impl FnMut(&[u8], bool) -> usize,
+    ) -> io::Result<bool> {
+        let Socket::Connected(stream) = &mut self.socket else { return Ok(false) };
+        loop {
+            let is_abandoned = || match stream.socket().peek(&mut [0]) {
+                Ok(count) => count == 0,
+                Err(error) => {
+                    !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted)
+                }
+            };
+            if self.reader.offer(|bytes| consume(bytes, is_abandoned())) > 0 {
+                return Ok(true);
+            }
+            if !stream.is_readable() {
+                return Ok(false);
+            }
+            self.reader.read(stream, scratch)?;
+        }
+    }
+
+    /// The next frame after the handshake.
+    pub(crate) fn next_parcel<M: DeserializeOwned>(
+        &mut self,
+        scratch: &mut [u8],
+    ) -> io::Result<Option<Parcel<M>>> {
+        let (Socket::Connected(stream), Some(format)) = (&mut self.socket, self.format) else {
+            return Ok(None);
+        };
+        loop {
+            let parcel = self.reader.take(|bytes| format.decode(bytes));
+            let parcel = parcel.map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
+            if parcel.is_some() || !stream.is_readable() {
+                return Ok(parcel);
+            }
+            self.reader.read(stream, scratch)?;
+        }
+    }
+
+    /// Reads without decoding, until `bytes_max` bytes wait.
+    pub(crate) fn read_ahead(&mut self, scratch: &mut [u8], bytes_max: usize) {
+        if let (Socket::Connected(stream), Some(_)) = (&mut self.socket, self.format) {
+            self.reader.read_ahead(stream, scratch, bytes_max);
+        }
+    }
+
+    /// Tells a node without TLS why it is rejected.
+    pub(crate) fn require_encryption(&mut self) {
+        if let Socket::Connected(stream) = &mut self.socket {
+            let _ = stream.write_plain(&encryption_required());
+        }
+    }
+
+    pub(crate) fn remote_address(&self) -> Option<SocketAddr> {
+        let Socket::Connected(stream) = &self.socket else { return None };
+        stream.socket().peer_addr().ok()
+    }
+
+    fn new(socket: Socket, address: Option<String>) -> Self {
+        Self {
+            socket,
+            address,
+            format: None,
+            queue: Queue::default(),
+            reader: Reader::default(),
+            is_writable: true,
+        }
+    }
+}
+
+fn configure(socket: &TcpStream) -> io::Result<()> {
+    socket.set_nodelay(true)?;
+    notice_silence(socket, SILENCE_MAX)
+}
