@@ -1,6 +1,7 @@
 //! `serve`: configuration and main loop of a server node.
 
 mod advice;
+mod boot;
 mod by_name;
 mod file;
 mod join;
@@ -22,7 +23,6 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use advice::Contacts;
-use by_name::Admitted;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use redis_machine::{Eviction, Member, NodeConfig, Server, ServerConfig, StartupProbes};
 use runtime::bootstrap::Bootstrap;
@@ -116,7 +116,8 @@ pub struct Serve {
     /// With --join, an older name for --advertise.
     #[arg(long, value_name = "HOST:PORT", requires = "join")]
     address: Option<String>,
-    /// With --join, join only the cluster with this ID.
+    /// The ID of the existing cluster, as `ctl status` shows it. The node then never founds a
+    /// cluster, and joins no other. Set it on every node after the first start.
     #[arg(long, value_name = "ID", value_parser = identity::parse)]
     cluster_id: Option<NonZeroU64>,
     /// TOML file with options, such as data = "..." and member = ["1=...", "2=..."]
@@ -234,6 +235,9 @@ impl Serve {
         // Invalid files must be detected before the node joins.
         let tls = self.tls.read()?;
         let password = read_password(self.password_file.as_deref())?;
+        if !self.await_network(stop) {
+            return Ok(Ending::Holds);
+        }
         let http = self.listen_for_http()?;
         let probes = http.as_ref().map(StartupProbes::start).transpose()?;
         let Some(prepared) = self.prepare(tls.as_ref(), stop)? else {
@@ -251,6 +255,9 @@ impl Serve {
         if let Some(tls) = &tls {
             runtime = runtime.tls(tls.clone());
         }
+        if let Some(id) = self.cluster_id {
+            runtime = runtime.cluster_id(id);
+        }
         if let Some(bootstrap) = &mut bootstrap {
             runtime = bootstrap.configure(runtime);
         }
@@ -263,14 +270,10 @@ impl Serve {
             clients_max: self.clients(),
         };
         let mut contacts = Contacts::new(naming.clone());
-        let ended = |error: &Error, contacts: &Contacts| {
-            self.ended_by_name(error).unwrap_or_else(|| self.ended(error, &topology.own, contacts))
-        };
+        let ended = |error: &Error, contacts: &Contacts| self.ended(error, &topology.own, contacts);
         let server = Server::start_with_names(config, tls.clone(), naming);
         let server = server.map_err(|error| ended(&error, &contacts))?;
-        let mut admitted = bootstrap
-            .map(|it| Admitted::start(it, self.initial_members.len(), own.id, &server))
-            .transpose()?;
+        let mut admitted = bootstrap.map(|bootstrap| self.admitted(bootstrap, own.id));
         contacts.learn(&server);
         drop(probes);
         http.map(|listener| server.observe(listener)).transpose()?;

@@ -49,7 +49,7 @@ use transport::RequestId;
 use crate::{Endpoint, Event, Member, Node, NodeConfig, Request};
 pub use addresses::Naming;
 use counters::Counts;
-use errands::{Admission, Errands};
+use errands::Errands;
 use event_loop::EventLoop;
 use mailbox::{Mailbox, MailboxWriter};
 pub use probes::StartupProbes;
@@ -152,8 +152,10 @@ impl Server {
         let writer = MailboxWriter { mailbox: Arc::clone(&mailbox), events: Vec::new() };
         naming.complete(&config.members);
         let peers = naming.endpoints.iter().filter(|peer| peer.ports().1 != 0);
-        let runtime =
-            peers.fold(config.runtime, |runtime, it| runtime.peer_by_name(it.id(), it.peer()));
+        let runtime = peers.fold(config.runtime, |runtime, peer| match peer.id() {
+            own if own == config.node.id() => runtime.advertise(peer.peer()),
+            id => runtime.peer_by_name(id, peer.peer()),
+        });
         let runtime =
             Runtime::start_with_bulk(runtime, &config.node, writer, crate::Message::is_bulk)?;
         let runtime = Arc::new(runtime);
@@ -212,10 +214,7 @@ impl Server {
     /// the form of [`Endpoint::parse`].
     #[must_use]
     pub fn cluster(&self) -> Arc<dyn Cluster> {
-        Arc::new(Admission {
-            runtime: Arc::clone(&self.runtime),
-            mailbox: Arc::clone(&self.mailbox),
-        })
+        self.runtime.clone()
     }
 
     /// Takes the queued events that [need an operator's attention](Warning::is_fault).

@@ -162,10 +162,10 @@ impl Bootstrap {
         listener: &TcpListener,
         proceed: &mut dyn FnMut(Option<&Waiting>) -> bool,
     ) -> Result<Option<Assignment>, Error> {
-        self.search(listener, &mut |waiting, _| proceed(waiting))
+        self.wait_with_warnings(listener, &mut |waiting, _| proceed(waiting))
     }
 
-    /// As [`wait`](Self::wait), for a program that logs why the node waits. `proceed` gets the
+    /// As [`wait`](Self::wait), for a program that logs why the node waits. `proceed` also gets the
     /// warnings that the runtime later passes to [`Config::on_notice`].
     ///
     /// # Errors
@@ -174,9 +174,32 @@ impl Bootstrap {
     pub fn wait_with_warnings(
         &mut self,
         listener: &TcpListener,
-        proceed: &mut dyn FnMut(Option<Warning>) -> bool,
+        proceed: &mut dyn FnMut(Option<&Waiting>, Option<Warning>) -> bool,
     ) -> Result<Option<Assignment>, Error> {
-        self.search(listener, &mut |_, warning| proceed(warning))
+        if self.assignment().is_some() {
+            return Ok(self.assignment());
+        }
+        let Progress { lifecycle, origin, .. } = self.progress.clone();
+        let directory = Directory::new(&self.directory);
+        let mut sockets = Sockets::open(lifecycle, origin, directory, listener, self.tls.clone())
+            .map_err(Error::io("listen for peers"))?;
+
+        let mut is_cancelled = false;
+        while !is_cancelled && sockets.lifecycle.assignment().is_none() {
+            sockets.poll(Some(TICK)).map_err(Error::io("wait for the sockets"))?;
+            sockets.take_events();
+            sockets.flush(Instant::now());
+            sockets.exit.take().map_or(Ok(()), Err)?;
+
+            let warning = match sockets.notices.pop() {
+                Some(Notice::Warning(warning)) => Some(warning),
+                _ => None,
+            };
+            is_cancelled = !proceed(sockets.lifecycle.waiting(), warning);
+        }
+
+        self.progress.lifecycle = sockets.into_lifecycle();
+        Ok(self.assignment().filter(|_| !is_cancelled))
     }
 
     /// Passes the bootstrap on to the runtime, and unlocks the data directory for it. The runtime
@@ -209,37 +232,6 @@ impl Bootstrap {
         let controller = self.into_controller();
         controller.spawn(&cluster)?;
         Ok(controller)
-    }
-
-    fn search(
-        &mut self,
-        listener: &TcpListener,
-        proceed: &mut dyn FnMut(Option<&Waiting>, Option<Warning>) -> bool,
-    ) -> Result<Option<Assignment>, Error> {
-        if self.assignment().is_some() {
-            return Ok(self.assignment());
-        }
-        let Progress { lifecycle, origin, .. } = self.progress.clone();
-        let directory = Directory::new(&self.directory);
-        let mut sockets = Sockets::open(lifecycle, origin, directory, listener, self.tls.clone())
-            .map_err(Error::io("listen for peers"))?;
-
-        let mut is_cancelled = false;
-        while !is_cancelled && sockets.lifecycle.assignment().is_none() {
-            sockets.poll(Some(TICK)).map_err(Error::io("wait for the sockets"))?;
-            sockets.take_events();
-            sockets.flush(Instant::now());
-            sockets.exit.take().map_or(Ok(()), Err)?;
-
-            let warning = match sockets.notices.pop() {
-                Some(Notice::Warning(warning)) => Some(warning),
-                _ => None,
-            };
-            is_cancelled = !proceed(sockets.lifecycle.waiting(), warning);
-        }
-
-        self.progress.lifecycle = sockets.into_lifecycle();
-        Ok(self.assignment().filter(|_| !is_cancelled))
     }
 }
 

@@ -2,8 +2,8 @@
 
 mod operations;
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, TcpListener};
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -35,6 +35,7 @@ pub struct Config {
     names: Option<Vec<String>>,
     /// What the bootstrap has found for such a node.
     assignment: Option<Assignment>,
+    cluster_id: Option<NonZeroU64>,
     listen: Option<String>,
     listener: Option<TcpListener>,
     tls: Option<Tls>,
@@ -53,7 +54,6 @@ pub struct Config {
 pub(crate) struct Parts {
     pub(crate) runtime: runtime::Config,
     pub(crate) settings: Settings,
-    pub(crate) initial_members: BTreeMap<u32, String>,
 }
 
 impl Config {
@@ -76,6 +76,7 @@ impl Config {
             initial_members: Vec::new(),
             names: None,
             assignment: None,
+            cluster_id: None,
             listen: None,
             listener: None,
             tls: None,
@@ -121,6 +122,16 @@ impl Config {
     ) -> Self {
         let members = members.into_iter().map(|(id, address)| (id, address.into()));
         self.initial_members = members.collect();
+        self
+    }
+
+    /// States the ID of the existing cluster, from [`Node::cluster_id`](crate::Node::cluster_id).
+    /// Set it on every node after the first start.
+    ///
+    /// The node then never founds a cluster, and joins no other. With an empty data directory, an
+    /// initial member does not start; [by name](Self::by_name) it waits until it is admitted.
+    pub const fn cluster_id(mut self, id: NonZeroU64) -> Self {
+        self.cluster_id = Some(id);
         self
     }
 
@@ -252,8 +263,16 @@ impl Config {
     }
 
     fn open_bootstrap(&self, names: Vec<String>) -> Result<Bootstrap, Failure> {
-        let (address, tls) = (self.address.clone(), self.tls.clone());
-        Ok(Bootstrap::open(&self.cluster, address, names, &self.directory, tls, str::to_owned)?)
+        let Self { cluster, address, directory, tls, .. } = self;
+        let bootstrap = Bootstrap::open(
+            cluster,
+            address.clone(),
+            names,
+            directory,
+            tls.clone(),
+            str::to_owned,
+        )?;
+        Ok(self.cluster_id.into_iter().fold(bootstrap, Bootstrap::cluster_id))
     }
 
     pub(crate) const fn limits(&self) -> Limits {
@@ -275,18 +294,23 @@ impl Config {
         let restore = self.backup().filter(|_| is_initial);
         let mut runtime = runtime::Config::new(self.cluster, raft.id(), self.directory, listener)
             .supported_version(build.version)
+            .advertise(&self.address)
+            .origin((self.imports || restore.is_some()).into())
             .step_limit(self.step_limit)
-            // Two more, for the leadership transfer of a shutdown and for the bootstrap.
-            .requests_max(self.limits.requests_max + WATCH_READS_MAX + 2);
+            // One more, for the leadership transfer of a shutdown.
+            .requests_max(self.limits.requests_max + WATCH_READS_MAX + 1);
         for (id, address) in &self.initial_members {
             runtime = runtime.peer_by_name(NodeId(*id), address);
+        }
+        if let Some(id) = self.cluster_id {
+            runtime = runtime.cluster_id(id);
         }
         if let Some(tls) = self.tls {
             runtime = runtime.tls(tls);
         }
         let settings =
             Settings { build, raft, address: self.address, limits: self.limits, location, restore };
-        Ok(Parts { runtime, settings, initial_members: self.initial_members.into_iter().collect() })
+        Ok(Parts { runtime, settings })
     }
 
     fn check(&self, build: Build) -> Result<(), String> {

@@ -1,9 +1,8 @@
 //! `Node`: the handle of a running node.
 //!
 //! A handle encodes a request, queues it for the runtime, and awaits its final event. `shared` has
-//! the table of open requests, and `supervisor` the thread that dials peers and stops the node.
+//! the table of open requests, and `supervisor` the thread that starts and stops the node.
 
-mod admission;
 mod backup;
 mod blocking;
 mod controls;
@@ -21,6 +20,7 @@ pub use watch::Watch;
 
 use std::fmt;
 use std::marker::PhantomData;
+use std::num::NonZeroU64;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Mutex};
 
@@ -201,6 +201,13 @@ impl<S: Replicated> Node<S> {
     #[must_use]
     pub fn status(&self) -> Status {
         self.handle.shared.status()
+    }
+
+    /// Returns the random ID of the cluster, for [`Config::cluster_id`]. A cluster gets it some
+    /// seconds after all its members have first followed one leader.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<NonZeroU64> {
+        self.handle.cluster_id()
     }
 
     /// Stops the node for all handles. It rejects new requests, transfers its leadership, and gives

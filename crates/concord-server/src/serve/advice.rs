@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use redis_machine::{Endpoint, Member, Naming, Node, Server};
 use runtime::{Error, StoppedLog};
-use transport::NodeId;
+use transport::{NodeId, Warning};
 
 use super::{Serve, member};
-use crate::ctl::client::Access;
+use crate::ctl::client::{Access, Client};
 use crate::ctl::{identity, volume};
 use crate::exit::BadInput;
 use crate::program;
@@ -45,6 +45,31 @@ const SURVIVOR: &str = "Only one of the two can continue, and each may have writ
 - to keep the data of node {peer}, leave this node off, start node {peer}, and join with a new data directory:
   {join}
 - to keep the data in {data}, stop node {peer} for good, move its data directory away, and start this node again";
+
+const WOULD_FOUND: &str = "If this node has lost its data directory, remove it at a running member, and join under a new number:
+  {remove} {node}
+  {join}
+To found a new cluster instead, start without --cluster-id.";
+
+/// With `--initial-members`, these replace the templates that have `{join}`.
+const REJOIN: &str = "To join again under a new ID, start it with the same options and an empty data directory. Keep the old one if something in it is still needed.";
+const ROLLED_BACK_BY_NAME: &str = "Do not delete {data}: it may be the only copy of those writes. Save its keys:
+  {program} ctl backup --folder {data} FILE
+Then choose:
+- to continue with the running cluster, write the missing keys again from the backup, and start this node with another data directory
+- to continue with this node's data, stop the other nodes for good, and recover this one:
+  {program} ctl rescue {data}";
+
+/// The preface of advice that needs a running cluster, if none was found.
+const NO_LEADER: &str = "Keep {data}: no leader of the cluster was found, so its data may still be needed. Start the other members. If no majority of them can run, as after volume snapshots were restored, stop all nodes, and recover the one with the newest data:
+  {program} ctl rescue DIR
+The following applies only once the cluster has a leader.
+";
+const VERDICT: &str = "
+This node does not start again until it is rescued or forked, or {data}/verdict is deleted.";
+
+/// For a node that waits to be admitted.
+const NO_MAJORITY: &str = "Start its members. If a majority of them is lost for good, stop a surviving node, and force its recovery: {program} ctl rescue DIR. To abandon that cluster instead, stop all its nodes and all initial members, empty the data directories of the initial members, and start those without --cluster-id.";
 
 /// The preface of advice whose cluster is known only by an address.
 const UNVERIFIED: &str = "First check that {server} belongs to your cluster, because this node cannot: if it does not, correct the address instead.\n";
@@ -84,7 +109,8 @@ impl Contacts {
     /// accepts connections.
     fn server(&self, own: &Endpoint, peer: NodeId) -> Option<String> {
         let others = self.naming.endpoints.iter().chain(&self.logged);
-        let known = others.clone().find(|it| it.id() == peer && it.ports().0 > 0);
+        let known = others.clone().find(|it| it.id() == peer && peer != own.id());
+        let known = known.filter(|it| it.ports().0 > 0);
         let answers = |it: &&Endpoint| {
             let dial = |found: Member| TcpStream::connect_timeout(&found.client_address, DIAL_MAX);
             it.client() != own.client() && member::look_up(it).and_then(dial).is_ok()
@@ -99,34 +125,65 @@ impl Contacts {
 impl Serve {
     /// The error with which the node exits, followed by recovery steps if a peer rejected it.
     pub(super) fn ended(&self, error: &Error, own: &Endpoint, contacts: &Contacts) -> BadInput {
-        let (peer, advice) = match error {
-            Error::OtherFolder { peer, .. } | Error::OldFolder { peer, .. } => (peer, LOST),
-            Error::PeerRolledBack { peer, .. } => (peer, ROLLED_BACK),
-            Error::GivenUp { peer, .. } => (peer, GIVEN_UP),
-            Error::Stranger { peer, .. } => (peer, STRANGER),
-            Error::OtherHistory { peer, .. } => (peer, OTHER_HISTORY),
-            Error::Removed { peer, .. } => (peer, REMOVED),
-            Error::OtherSurvivor { peer, .. } => (peer, SURVIVOR),
+        let (peer, template) = match error {
+            Error::OtherFolder { peer, .. } | Error::OldFolder { peer, .. } => (*peer, LOST),
+            Error::PeerRolledBack { peer, .. } => (*peer, ROLLED_BACK),
+            Error::GivenUp { peer, .. } => (*peer, GIVEN_UP),
+            Error::Stranger { peer, .. } => (*peer, STRANGER),
+            Error::OtherHistory { peer, .. } => (*peer, OTHER_HISTORY),
+            Error::Removed { peer, .. } => (*peer, REMOVED),
+            Error::OtherSurvivor { peer, .. } => (*peer, SURVIVOR),
+            Error::WouldFound { .. } => (own.id(), WOULD_FOUND),
             _ => return BadInput::new(error),
         };
-        let advice = self.fill(advice, own, *peer, contacts);
+        let server = contacts.server(own, peer);
+
+        let mut advice = match template {
+            _ if self.initial_members.is_empty() => self.fill(template, own, peer, server.clone()),
+            ROLLED_BACK => ROLLED_BACK_BY_NAME.to_owned(),
+            SURVIVOR => self.fill(template, own, peer, server.clone()),
+            _ => REJOIN.to_owned(),
+        };
+
+        // Without a leader, an old copy may be one of the few that are left.
+        let has_data = matches!(error, Error::OldFolder { .. } | Error::OtherHistory { .. });
+        if has_data && !server.is_some_and(|server| self.has_leader(&server)) {
+            advice.insert_str(0, NO_LEADER);
+        }
+        if self.data.join("verdict").exists() {
+            advice.push_str(VERDICT);
+        }
+
+        let advice = program::fill(&advice).replace("{data}", &self.data.display().to_string());
         BadInput::new(format_args!("{error}.\n{advice}"))
     }
 
     /// The cluster ID of the data directory, unless the advice is to join a cluster that may have another one.
     fn own_cluster(&self, advice: &str) -> Option<NonZeroU64> {
         let is_leaving = [OTHER_HISTORY, SURVIVOR, GIVEN_UP].contains(&advice);
-        StoppedLog::cluster_id_in(&self.data).ok().flatten().filter(|_| !is_leaving)
+        // A node that has founded a second cluster has the ID of that one.
+        let is_second = advice == LOST && self.data.join("verdict").exists();
+        let stored = StoppedLog::cluster_id_in(&self.data).ok().flatten().or(self.cluster_id);
+        stored.filter(|_| !is_leaving && !is_second)
+    }
+
+    fn client(&self, server: &str) -> Option<Client> {
+        let access = Access::read(self.password_file.as_deref(), self.tls.authority()).ok()?;
+        access.connect(server).ok()
     }
 
     fn cluster_of(&self, server: &str) -> Option<NonZeroU64> {
-        let access = Access::read(self.password_file.as_deref(), self.tls.authority()).ok()?;
-        identity::of(&mut access.connect(server).ok()?).ok()?
+        identity::of(&mut self.client(server)?).ok()?
+    }
+
+    fn has_leader(&self, server: &str) -> bool {
+        let info = self.client(server).and_then(|mut client| client.ask_text(&["INFO"]).ok());
+        let info = info.unwrap_or_default();
+        info.lines().filter_map(|it| it.strip_prefix("raft_leader_id:")).any(|id| id != "none")
     }
 
     /// Puts the options of this node into the commands.
-    fn fill(&self, advice: &str, own: &Endpoint, peer: NodeId, contacts: &Contacts) -> String {
-        let server = contacts.server(own, peer);
+    fn fill(&self, advice: &str, own: &Endpoint, peer: NodeId, server: Option<String>) -> String {
         let own_id = self.own_cluster(advice);
         let id = own_id.or_else(|| self.cluster_of(server.as_deref()?));
         let id = id.map_or(String::new(), |id| format!(" --cluster-id {id:016x}"));
@@ -169,6 +226,14 @@ impl Serve {
             text = text.replace(name, &value);
         }
         text
+    }
+}
+
+/// The text of a warning, followed by the operator's steps if it has any.
+pub(super) fn with_steps(warning: &Warning) -> String {
+    match warning.kind {
+        "waiting-for-quorum" => format!("{warning}. {}", program::fill(NO_MAJORITY)),
+        _ => warning.to_string(),
     }
 }
 

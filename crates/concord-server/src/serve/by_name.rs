@@ -3,39 +3,23 @@
 
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 use redis_machine::{Endpoint, Server};
+use runtime::Tls;
 use runtime::bootstrap::{Bootstrap, Controller, Waiting};
-use runtime::{Error, Tls};
-use transport::NodeId;
+use transport::{NodeId, Warning};
 
 use super::topology::Topology;
-use super::{Serve, member};
+use super::{Serve, advice, member};
 use crate::exit::BadInput;
-use crate::program;
 use crate::say::{log, note};
-
-/// How long a reason to wait must last before it is logged. Nodes start at different times.
-const QUIET: Duration = Duration::from_secs(3);
-const REMINDER: Duration = Duration::from_secs(60);
-
-const NO_MAJORITY: &str = "Start its members. If a majority of them is lost for good, stop a surviving node, and force its recovery: {program} ctl rescue DIR";
-const REJOIN: &str = "To join again under a new ID, start it with the same options and an empty data directory. Keep the old one if something in it is still needed.";
-
-/// Logs why a node waits.
-pub(super) struct Wait {
-    since: Instant,
-    logged: Option<(Instant, Waiting)>,
-}
 
 /// Passes the results of the bootstrap to a running server.
 pub(super) struct Admitted {
     controller: Controller,
     own: NodeId,
     members: Vec<(NodeId, String)>,
-    /// Until the node has completed its join.
-    wait: Option<Wait>,
+    is_joining: bool,
     /// The length of a list below three, until it has been warned of.
     short_list: Option<usize>,
 }
@@ -84,17 +68,23 @@ impl Serve {
             tls.cloned(),
             peer,
         )?;
+        if let Some(id) = self.cluster_id {
+            bootstrap = bootstrap.cluster_id(id);
+        }
         if bootstrap.assignment().is_none() {
             note!("the data directory is empty: {address} looks for its cluster");
         }
-        let mut wait = Wait::new();
-        let mut proceed = |waiting: Option<&Waiting>| {
-            wait.log(waiting);
+
+        let mut proceed = |_: Option<&Waiting>, warning: Option<Warning>| {
+            if let Some(warning) = warning {
+                log!("warning: {}", advice::with_steps(&warning));
+            }
             !stop.load(Ordering::Relaxed)
         };
-        let Some(assignment) = bootstrap.wait(links, &mut proceed)? else {
+        let Some(assignment) = bootstrap.wait_with_warnings(links, &mut proceed)? else {
             return Ok(None);
         };
+
         let members = assignment.members.iter().filter_map(|(id, text)| Endpoint::parse(*id, text));
         let own = Endpoint::parse(assignment.id, &address).unwrap_or(own);
         let topology =
@@ -102,41 +92,20 @@ impl Serve {
         Ok(Some((topology, bootstrap)))
     }
 
-    /// The error of a node that an empty data directory would cure. Other advice has `--join`.
-    pub(super) fn ended_by_name(&self, error: &Error) -> Option<BadInput> {
-        use Error::{GivenUp, OldFolder, OtherFolder, OtherHistory, Removed, Stranger};
-        let is_cured = matches!(
-            error,
-            Removed { .. }
-                | GivenUp { .. }
-                | Stranger { .. }
-                | OtherFolder { .. }
-                | OldFolder { .. }
-                | OtherHistory { .. }
-        );
-        (is_cured && !self.initial_members.is_empty())
-            .then(|| BadInput::new(format_args!("{error}.\n{REJOIN}")))
+    pub(super) fn admitted(&self, bootstrap: Bootstrap, own: NodeId) -> Admitted {
+        let controller = bootstrap.into_controller();
+        let listed = self.initial_members.len();
+        Admitted {
+            is_joining: !controller.has_joined(),
+            controller,
+            own,
+            members: Vec::new(),
+            short_list: (listed < 3 && self.cluster_id.is_none()).then_some(listed),
+        }
     }
 }
 
 impl Admitted {
-    pub(super) fn start(
-        bootstrap: Bootstrap,
-        listed: usize,
-        own: NodeId,
-        server: &Server,
-    ) -> Result<Self, BadInput> {
-        let controller = bootstrap.spawn_controller(server.cluster())?;
-        let wait = (!controller.has_joined()).then(Wait::new);
-        Ok(Self {
-            controller,
-            own,
-            members: Vec::new(),
-            wait,
-            short_list: (listed < 3).then_some(listed),
-        })
-    }
-
     pub(super) fn look(&mut self, server: &Server) {
         let members = self.controller.members();
         let new = members.iter().filter(|member| !self.members.contains(member));
@@ -145,36 +114,12 @@ impl Admitted {
         self.members = members;
         if let Some(listed) = self.short_list.take_if(|listed| self.members.len() > *listed) {
             log!(
-                "warning: --initial-members names only {listed} of the members. If those lose their data, they found a second cluster: list at least three on every node"
+                "warning: --initial-members names only {listed} of the members. If those lose their data, they found a second cluster: set --cluster-id, or list at least three on every node"
             );
         }
-        if self.wait.take_if(|_| self.controller.has_joined()).is_some() {
+        if self.is_joining && self.controller.has_joined() {
+            self.is_joining = false;
             note!("node {} is a member", self.own.0);
-        }
-        if let Some(wait) = &mut self.wait {
-            wait.log(self.controller.waiting().as_ref());
-        }
-    }
-}
-
-impl Wait {
-    fn new() -> Self {
-        Self { since: Instant::now(), logged: None }
-    }
-
-    fn log(&mut self, waiting: Option<&Waiting>) {
-        let Some(waiting) = waiting.filter(|_| self.since.elapsed() >= QUIET) else {
-            return;
-        };
-        if self.logged.as_ref().is_some_and(|(at, it)| it == waiting && at.elapsed() < REMINDER) {
-            return;
-        }
-        (self.since, self.logged) = (Instant::now(), Some((Instant::now(), waiting.clone())));
-        match waiting {
-            Waiting::NoLeader => {
-                log!("warning: this node waits: {waiting}. {}", program::fill(NO_MAJORITY))
-            }
-            _ => log!("warning: this node waits: {waiting}"),
         }
     }
 }

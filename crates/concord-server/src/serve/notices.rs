@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use runtime::Notice;
 
+use super::advice;
 use crate::exit::BadInput;
 use crate::journal::Journal;
 
@@ -29,7 +30,7 @@ pub(super) fn log(
                 Notice::Warning(warning) if warning.kind == "entry-failed" => {
                     return Some(warning.message);
                 }
-                Notice::Warning(warning) => journal.warn(warning),
+                Notice::Warning(warning) => journal.warn(advice::with_steps(&warning)),
                 _ if link_notice.is_some_and(|at| at.elapsed() < LINK_NOTICE_PAUSE) => {}
                 _ => {
                     link_notice = Some(Instant::now());

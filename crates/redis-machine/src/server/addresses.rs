@@ -14,7 +14,7 @@
 //! |---|---|
 //! | is up at the announced address | adopt that address |
 //! | is up at another address | none: a host may know itself by a name that others cannot use |
-//! | is down | try both addresses alternately |
+//! | is down | try both addresses alternately. The runtime does that itself, unless the options have the address |
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::PoisonError;
@@ -83,12 +83,6 @@ fn step<'a>(known: &'a str, told: &'a str, link: (&str, bool), failed_attempts: 
     }
 }
 
-/// Whether to dial `peer`, given the members in this node's log. A joining node replays memberships
-/// that lack both itself and the present leader, so it keeps its configured peers until it is named.
-fn needs_link(members: &[NodeId], own: NodeId, peer: NodeId, is_configured: bool) -> bool {
-    members.is_empty() || members.contains(&peer) || is_configured && !members.contains(&own)
-}
-
 impl Naming {
     /// Adds the members that have no endpoint.
     pub(super) fn complete(&mut self, members: &[Member]) {
@@ -132,29 +126,25 @@ impl Addresses {
 }
 
 impl Shared {
-    /// Connects to the nodes that need a link, and to no other.
+    /// Takes the members of the log, and the addresses that the program has introduced.
     pub(super) fn renew_members(&mut self, ids: &[NodeId], joined: Vec<Member>) {
         if !ids.is_empty() {
             self.ids = ids.to_vec();
         }
         joined.into_iter().for_each(|member| self.addresses.log(member.into()));
+
         let introduced = self.mailbox.introduced.lock();
         for endpoint in introduced.unwrap_or_else(PoisonError::into_inner).drain(..) {
+            if endpoint.ports().1 != 0 {
+                self.runtime.connect_by_name(endpoint.id(), endpoint.peer());
+            }
             put(&mut self.addresses.naming.endpoints, endpoint);
         }
+
         let Addresses { naming, logged, .. } = &self.addresses;
         let known: Vec<NodeId> = naming.endpoints.iter().chain(logged).map(Endpoint::id).collect();
         for id in known {
             self.resolve(id, None);
-            let Some(endpoint) = self.addresses.of(id).filter(|_| id != self.settings.id) else {
-                continue;
-            };
-            let is_configured = find(&self.addresses.naming.endpoints, id).is_some();
-            if !needs_link(&self.ids, self.settings.id, id, is_configured) {
-                self.runtime.disconnect(id);
-            } else if endpoint.ports().1 != 0 {
-                self.runtime.connect_by_name(id, endpoint.peer());
-            }
         }
     }
 
@@ -234,8 +224,10 @@ impl Shared {
         let step = step(known.peer(), told.peer(), (dialled, is_up), *failed_attempts);
         *failed_attempts = if is_up { 0 } else { *failed_attempts + 1 };
         match step {
-            Step::Wait => {}
-            Step::Try(address) => self.runtime.connect_by_name(id, address),
+            Step::Try(address) if find(&self.addresses.naming.endpoints, id).is_some() => {
+                self.runtime.connect_by_name(id, address);
+            }
+            Step::Wait | Step::Try(_) => {}
             Step::Adopt => {
                 let stated = self.addresses.stated(id).cloned();
                 self.addresses.moved.retain(|(before, _)| before.id() != id);
@@ -310,14 +302,5 @@ mod tests {
         assert_eq!(addresses.of(NodeId(4)), Some(&at(4, "joined")));
         addresses.naming.ignores_log = true;
         assert_eq!(addresses.of(NodeId(4)), None);
-    }
-
-    #[test]
-    fn a_joining_node_keeps_its_link_to_a_leader_that_an_old_membership_lacks() {
-        let (old, new) = ([1, 2, 3].map(NodeId), [5, 6, 8].map(NodeId));
-        assert!(needs_link(&old, NodeId(8), NodeId(4), true));
-        assert!(!needs_link(&old, NodeId(8), NodeId(4), false));
-        assert!(!needs_link(&new, NodeId(8), NodeId(4), true));
-        assert!(needs_link(&new, NodeId(8), NodeId(5), false));
     }
 }

@@ -1,21 +1,15 @@
-//! Requests that the server makes for itself: readiness probes, its own address, and the membership
-//! changes of the bootstrap.
+//! Requests that the server makes for itself: readiness probes, its own address, and its handover.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use raft_core::Members;
 use runtime::Runtime;
-use runtime::bootstrap::{Change, Cluster, View};
-use transport::{Ends, NodeId, RequestId};
+use transport::{Ends, RequestId};
 
-use super::mailbox::Mailbox;
-use crate::{Calls, Endpoint, Event, Node, Request};
+use crate::{Calls, Event, Node, Request};
 
 /// Between the IDs of connections and the fixed IDs at the end of the range.
 const IDS: std::ops::Range<u64> = 0xe << 60..0xf << 60;
-const VIEW_WAIT_MAX: Duration = Duration::from_secs(1);
-const CHANGE_WAIT_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Errands {
@@ -68,61 +62,3 @@ impl Errands {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
-
-/// A server as its bootstrap sees it. Addresses have the form of [`Endpoint::parse`].
-pub(super) struct Admission {
-    pub(super) runtime: Arc<Runtime<Node>>,
-    pub(super) mailbox: Arc<Mailbox>,
-}
-
-impl Admission {
-    fn order(&self, words: &[&str]) -> Result<String, String> {
-        let request = (Calls::new([words]), false);
-        let reply = self.mailbox.errands.run(&self.runtime, request, CHANGE_WAIT_MAX);
-        let reply = reply.ok_or("no majority has responded")?;
-        reply.strip_prefix('-').map(str::to_owned).map_or(Ok(reply), Err)
-    }
-}
-
-impl Cluster for Admission {
-    fn view(&self) -> Option<View> {
-        let links = self.runtime.status_within(VIEW_WAIT_MAX).ok()?.links;
-        let view = self.runtime.inspect_within(VIEW_WAIT_MAX, |node| {
-            let (raft, mut view) = (node.raft(), View::default());
-            view.leader = raft.leader();
-            view.members = raft.members().map_or(Vec::new(), Members::ids);
-            view.voters.clone_from(&view.members);
-            view.voters.retain(|id| raft.members().is_some_and(|it| it.is_voter(*id)));
-            for id in raft.members_at(raft.commit()).map_or(Vec::new(), Members::ids) {
-                view.members.extend((!view.members.contains(&id)).then_some(id));
-            }
-            let known = node.endpoints().into_iter().filter(|it| it.ports().1 != 0);
-            view.addresses = known.map(|it| (it.id(), it.to_string())).collect();
-            view
-        });
-        let mut view = view.ok()?;
-        view.connected = links.iter().filter(|it| it.down.is_none()).map(|it| it.peer).collect();
-        Some(view)
-    }
-
-    fn change(&self, change: &Change) -> Result<NodeId, String> {
-        let (name, id) = match change {
-            Change::Reserve(address) => {
-                let endpoint = Endpoint::parse(NodeId(0), address).ok_or("not an address")?;
-                let reply = match self.order(&["MEET", endpoint.client(), endpoint.peer()]) {
-                    // The log takes names from cluster version 5 on, which a lost member can hold
-                    // back. The new node dials the others, and records its name later.
-                    Err(why) if why.starts_with("ERR") => self.order(&["MEET", NOWHERE, NOWHERE]),
-                    reply => reply,
-                }?;
-                return reply.trim_start_matches(':').parse().map(NodeId).map_err(|_| reply);
-            }
-            Change::Remove(id) => ("FORGET", id),
-            Change::Learn(id, _) => ("LEARN", id),
-            Change::Promote(id, _) => ("VOTE", id),
-        };
-        self.order(&[name, &id.0.to_string()]).map(|_| *id)
-    }
-}
-
-const NOWHERE: &str = "0.0.0.0:0";

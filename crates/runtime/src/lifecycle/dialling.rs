@@ -19,6 +19,7 @@
 //! address has no hint.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use transport::environment::Peers;
@@ -230,7 +231,7 @@ impl Lifecycle {
             if let Some(link) = self.links.get_mut(peer)
                 && !is_fixed
                 && hint != link.address
-                && host_of(&hint).is_some()
+                && host_of(&hint).is_some_and(|host| !is_wildcard(host))
             {
                 link.hint = Some(hint);
             }
@@ -253,7 +254,8 @@ impl Lifecycle {
         let mut wanted = self.links.configured.clone();
         if let Some(discovery) = &self.discovery {
             // The log of a copy has the addresses of the original, so only the bootstrap reads it.
-            wanted.retain(|peer, _| self.links.requested.contains(peer));
+            self.links.requested.clear();
+            wanted.clear();
             wanted.extend(self.members().iter().map(|(id, it)| (*id, discovery.listener_of(it))));
         } else {
             for member in members {
@@ -393,4 +395,8 @@ impl Link {
     const fn due(&self) -> Option<Time> {
         if let LinkState::Down { due } = self.state { Some(due) } else { None }
     }
+}
+
+fn is_wildcard(host: &str) -> bool {
+    host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified())
 }

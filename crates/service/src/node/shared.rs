@@ -178,6 +178,7 @@ impl Shared {
     pub(super) fn on_notice(&self, notice: &Notice) {
         match notice {
             Notice::Exited(_) => self.stop_now(),
+            Notice::Warning(it) if it.kind.starts_with("waiting") => self.warn(STARTING, it),
             Notice::Warning(warning) => self.warn(warning.kind, warning),
             _ => self.warn("link", notice),
         }

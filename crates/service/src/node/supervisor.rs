@@ -1,12 +1,13 @@
 //! The supervisor: a thread that does what the runtime's own thread cannot.
 //!
-//! It dials the members, samples the links, and stops the runtime. It also times out requests that
+//! It samples the links, and stops the runtime. It also times out requests that
 //! the server never sees: before the cluster has formed, and while the node hangs. A node
 //! without an ID has no runtime until its bootstrap has found one, and the supervisor waits for that.
 
 use std::collections::BTreeMap;
 use std::mem;
 use std::net::TcpListener;
+use std::num::NonZeroU64;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -15,13 +16,11 @@ use std::time::{Duration, Instant};
 
 use replica::{Released, StartupPhase, StartupQueue};
 use runtime::bootstrap::{Bootstrap, Controller, Waiting};
-use runtime::{Refused, Runtime, Unavailable};
-use transport::{Bytes, NodeId, Time};
+use runtime::{Notice, Refused, Runtime, Unavailable};
+use transport::{Bytes, Time, Warning};
 
-use super::admission::Admission;
 use super::events;
 use super::shared::{Budget, Handler, Response, Shared, lock};
-use super::warnings::STARTING;
 use crate::application::Build;
 use crate::config::Parts;
 use crate::server::{Operation, Request, Server};
@@ -45,9 +44,9 @@ pub(super) struct Handle {
 }
 
 /// The way of a request into the runtime.
-pub(super) struct Queue {
+struct Queue {
     /// Set when the node has an ID.
-    pub(super) runtime: OnceLock<Runtime<Server>>,
+    runtime: OnceLock<Runtime<Server>>,
     held: Mutex<StartupQueue<Request>>,
     /// The origin of the times in `held`.
     started: Instant,
@@ -58,12 +57,8 @@ struct Supervisor {
     shared: Arc<Shared>,
     queue: Arc<Queue>,
     timeout: Duration,
-    initial_members: BTreeMap<u32, String>,
-    dialled: BTreeMap<u32, String>,
-    /// For a node that has started by name: it knows the addresses to dial.
+    /// For a node that has started by name.
     controller: Option<Controller>,
-    /// The reason to wait that was reported last.
-    waiting: Option<Waiting>,
 }
 
 /// What a node needs to start its runtime.
@@ -89,10 +84,7 @@ impl Handle {
             shared: Arc::clone(&shared),
             queue: Arc::clone(&queue),
             timeout: limits.timeout,
-            initial_members: BTreeMap::new(),
-            dialled: BTreeMap::new(),
             controller: None,
-            waiting: None,
         };
         let has_id = bootstrap.as_ref().is_none_or(|bootstrap| bootstrap.assignment().is_some());
         let mut pending = Some(Launch { config, build, listener, bootstrap });
@@ -139,6 +131,10 @@ impl Handle {
         Ok(response)
     }
 
+    pub(super) fn cluster_id(&self) -> Option<NonZeroU64> {
+        self.queue.runtime.get()?.cluster_id()
+    }
+
     /// Blocks on a future of this node.
     #[track_caller]
     pub(super) fn block_on<F: Future>(&self, future: F) -> F::Output {
@@ -148,7 +144,7 @@ impl Handle {
     }
 }
 
-pub(super) async fn response(admitted: Result<Response, Reason>) -> Result<Bytes, Error> {
+async fn response(admitted: Result<Response, Reason>) -> Result<Bytes, Error> {
     admitted.map_err(Error::NotExecuted)?.await.unwrap_or(Err(Error::Unknown(Reason::Stopped)))
 }
 
@@ -167,7 +163,7 @@ impl Drop for Handle {
 }
 
 impl Queue {
-    pub(super) fn push(&self, request: Request, shared: &Shared) {
+    fn push(&self, request: Request, shared: &Shared) {
         let mut held = lock(&self.held);
         let is_running = held.phase() == StartupPhase::Running;
         let deadline = if is_running { Time::MAX } else { self.now() + self.timeout };
@@ -223,7 +219,6 @@ impl Supervisor {
             if result.is_ok() {
                 self.supervise(runtime);
             }
-            self.controller = None;
             result = result.and(self.stop_runtime(runtime));
         }
         self.queue.advance(StartupPhase::Running, &self.shared);
@@ -235,20 +230,20 @@ impl Supervisor {
         let Launch { mut config, build, listener, mut bootstrap } = launch;
         if let Some(bootstrap) = &mut bootstrap {
             let mut failure = None;
-            let mut proceed = |waiting: Option<&Waiting>| {
+            let mut proceed = |waiting: Option<&Waiting>, warning: Option<Warning>| {
                 failure = config.restore_failure(waiting);
                 self.queue.advance(StartupPhase::Forming, &self.shared);
-                self.report(waiting);
+                warning.into_iter().for_each(|it| self.shared.on_notice(&Notice::Warning(it)));
                 failure.is_none()
                     && !self.shared.must_stop.load(SeqCst)
                     && !self.shared.is_shutting_down.load(SeqCst)
             };
-            let Some(assignment) = bootstrap.wait(&listener, &mut proceed)? else {
+            let Some(assignment) = bootstrap.wait_with_warnings(&listener, &mut proceed)? else {
                 return failure.map_or(Ok(()), Err);
             };
             config.assign(assignment);
         }
-        let Parts { mut runtime, settings, initial_members } = config.open(build, listener)?;
+        let Parts { mut runtime, settings } = config.open(build, listener)?;
         if let Some(bootstrap) = &mut bootstrap {
             runtime = bootstrap.configure(runtime);
         }
@@ -260,37 +255,20 @@ impl Supervisor {
             Runtime::<Server>::start_with_bulk(runtime, &settings, handler, |it| it.is_bulk())
                 .map_err(|error| Failure::of_runtime(error, None))?;
         self.queue.runtime.get_or_init(|| runtime);
-        (self.dialled, self.initial_members) = (initial_members.clone(), initial_members);
-        let (shared, queue) = (Arc::clone(&self.shared), Arc::clone(&self.queue));
-        self.controller = bootstrap
-            .map(|it| it.spawn_controller(Arc::new(Admission { shared, queue })))
-            .transpose()?;
+        self.controller = bootstrap.map(Bootstrap::into_controller);
         Ok(())
     }
 
-    /// Warns of a new reason to wait. Being added is progress.
-    fn report(&mut self, waiting: Option<&Waiting>) {
-        let is_progress = |waiting: &&Waiting| **waiting == Waiting::Leader(String::new());
-        if let Some(new) =
-            waiting.filter(|it| !is_progress(it) && self.waiting.as_ref() != Some(it))
-        {
-            self.shared.warn(STARTING, new);
-            self.waiting = Some(new.clone());
-        }
-    }
-
     /// Returns when the runtime must stop.
-    fn supervise(&mut self, runtime: &Runtime<Server>) {
+    fn supervise(&self, runtime: &Runtime<Server>) {
         let (mut sample_at, mut shutdown_until) = (Instant::now(), None);
         while !self.shared.must_stop.load(SeqCst) {
             // Requests at a node that is still joining would be rejected, so they wait too.
             let has_joined = self.controller.as_ref().is_none_or(Controller::has_joined);
             let is_member = has_joined || lock(&self.shared.view).server.is_ready;
             let (now, has_begun) = (Instant::now(), runtime.has_begun() && is_member);
-            self.report(self.controller.as_ref().and_then(Controller::waiting).as_ref());
             let phase = if has_begun { StartupPhase::Running } else { StartupPhase::Forming };
             self.queue.advance(phase, &self.shared);
-            self.dial_members(runtime);
             if self.shared.is_shutting_down.load(SeqCst) {
                 let until = *shutdown_until.get_or_insert_with(|| self.step_down(now));
                 // A handover waits for slow commands at the followers.
@@ -308,34 +286,6 @@ impl Supervisor {
             }
             let is_waiting = !has_begun || shutdown_until.is_some();
             thread::park_timeout(if is_waiting { POLL_INTERVAL } else { SAMPLE_INTERVAL });
-        }
-    }
-
-    /// A node that is no member dials the initial members too: to join, or to learn of its removal.
-    fn dial_members(&mut self, runtime: &Runtime<Server>) {
-        if let Some(controller) = &self.controller {
-            self.initial_members =
-                controller.members().into_iter().map(|(id, it)| (id.0, it)).collect();
-        }
-        let Status { id, members, .. } = lock(&self.shared.view).server.clone();
-        let mut wanted = BTreeMap::new();
-        if members.iter().all(|member| member.id != id) {
-            wanted.clone_from(&self.initial_members);
-        }
-        for member in members {
-            let logged = member.address.filter(|_| self.controller.is_none());
-            let address = self.initial_members.get(&member.id).cloned().or(logged);
-            wanted.extend(address.map(|address| (member.id, address)));
-        }
-        wanted.remove(&id);
-        for (peer, address) in &wanted {
-            if self.dialled.get(peer) != Some(address) {
-                runtime.connect_by_name(NodeId(*peer), address);
-            }
-        }
-        let previous = mem::replace(&mut self.dialled, wanted);
-        for peer in previous.keys().filter(|peer| !self.dialled.contains_key(peer)) {
-            runtime.disconnect(NodeId(*peer));
         }
     }
 
