@@ -127,6 +127,8 @@ impl<V: PartialEq> Acceptor<V> {
     ///
     /// A higher ballot was promised, or a different value was accepted in this ballot.
     pub fn accept(&mut self, proposal: Proposal<V>) -> Result<Change, Denial> {
+        // The proposer of a higher ballot has picked its value on the strength of the promise.
+        // Accepting a lower ballot now could choose a second value (Paxos Made Simple, P1a).
         let ballot = proposal.ballot;
         if let Some(promised) = self.promised
             && promised > ballot
@@ -134,10 +136,13 @@ impl<V: PartialEq> Acceptor<V> {
         {
             return Err(Outbid { promised }.into());
         }
+
         match &self.accepted {
             Some(accepted) if *accepted == proposal => Ok(Change::Repeated),
             Some(accepted) if accepted.ballot == ballot => Err(Denial::SecondValue { ballot }),
             _ => {
+                // The prepare request of this ballot may never have arrived. Without the promise, a
+                // delayed lower ballot could overwrite this proposal.
                 let before = self.promised;
                 self.promised = Some(ballot);
                 self.accepted = Some(proposal);

@@ -47,10 +47,13 @@ impl Ballot {
         let Some(other) = other else {
             return Some(Self { round: 1, node });
         };
+
+        // The node ID breaks ties, so a higher ID needs no new round.
         if node > other.node {
             let round = other.round;
             return Some(Self { round, node }).filter(|ballot| ballot.is_in_range());
         }
+
         let round = other.round.checked_add(1)?;
         Some(Self { round, node }).filter(|ballot| ballot.is_in_range())
     }

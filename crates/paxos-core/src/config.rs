@@ -98,6 +98,7 @@ impl Config {
         if !quorums.contains(&id) {
             return Err(ConfigError::NotAMember { id });
         }
+
         Ok(Self {
             id,
             quorums,
@@ -133,11 +134,14 @@ impl Config {
     ///
     /// `min` is zero, or above `max`.
     pub fn backoff(mut self, min: Duration, max: Duration) -> Result<Self, ConfigError> {
-        let (min_ns, max_ns) = (positive(nanos(min), "backoff")?, nanos(max));
+        let min_ns = positive(nanos(min), "backoff")?;
+        let max_ns = nanos(max);
         if min_ns > max_ns {
             return Err(ConfigError::Backoff { min_ns, max_ns });
         }
-        (self.backoff_min_ns, self.backoff_max_ns) = (min_ns, max_ns);
+
+        self.backoff_min_ns = min_ns;
+        self.backoff_max_ns = max_ns;
         Ok(self)
     }
 
@@ -260,11 +264,15 @@ impl Config {
     pub(crate) fn fit<R>(&mut self, limits: &Limits<R>) -> Result<(), LimitError> {
         let bytes_max = limits.bytes_max();
         let room = bytes_max.saturating_sub(OVERHEAD_BYTES);
+
+        // A default gives way silently, but two explicit limits that conflict are a mistake that
+        // the user must see.
         let are_both_chosen = limits.is_chosen() && self.value_bytes_max != VALUE_BYTES_MAX;
         if room == 0 || are_both_chosen && self.value_bytes_max > room {
             let bytes = self.frame_bytes_max();
             return Err(LimitError { limit: "value_bytes_max", bytes, bytes_max });
         }
+
         self.value_bytes_max = self.value_bytes_max.min(room);
         Ok(())
     }

@@ -65,10 +65,12 @@ impl<V: Value + Debug> Describe for Paxos<V> {
             Phase::Rejoining => ("rejoining", 0),
             Phase::Stopped => ("stopped", 0),
         };
+
         let promised = self.acceptor().promised();
         let promised = promised.map_or_else(String::new, |ballot| format!("promised {ballot}  "));
         let accepted = accepted_text(self.acceptor().accepted());
         let decided = self.decided().map(|value| format!("  decided {value:?}"));
+
         Summary {
             role: role.into(),
             rank,

@@ -136,9 +136,10 @@ pub fn agreement<'a, V: Value + 'a>(
 ) -> Result<(), InvariantViolation> {
     let mut first: Option<(NodeId, &V)> = None;
     for node in nodes {
-        let (second, Some(value)) = (node.config().id(), node.decided()) else {
+        let Some(value) = node.decided() else {
             continue;
         };
+        let second = node.config().id();
         match first {
             Some((first, decided)) if decided != value => {
                 return Err(InvariantViolation::Agreement { first, second });
@@ -159,8 +160,9 @@ pub fn one_value_a_ballot<'a, V: Value + 'a>(
 ) -> Result<(), InvariantViolation> {
     let accepted = nodes.into_iter().filter_map(|node| node.acceptor().accepted());
     let accepted: Vec<&Proposal<V>> = accepted.collect();
-    for (place, one) in accepted.iter().enumerate() {
-        let others = accepted.iter().skip(place);
+
+    for (index, one) in accepted.iter().enumerate() {
+        let others = accepted.iter().skip(index);
         if let Some(other) =
             others.clone().find(|other| other.ballot == one.ballot && other != &one)
         {
@@ -202,22 +204,33 @@ pub fn decided_is_durable<'a, V: Value + 'a>(
 ) -> Result<(), InvariantViolation> {
     let nodes: Vec<&Paxos<V>> = recovered.into_iter().collect();
     let accepted = |node: &'a Paxos<V>| {
-        let proposal = node.acceptor().accepted();
-        proposal.map(|proposal| (proposal.ballot, &proposal.value == decided))
+        let proposal = node.acceptor().accepted()?;
+        Some(Vote { ballot: proposal.ballot, is_for_decision: &proposal.value == decided })
     };
     let knows = |node: &Paxos<V>| node.decided() == Some(decided);
-    let mut ballots = nodes.iter().filter_map(|&node| accepted(node));
-    // Nodes that have learned the decision keep no accepted ballot.
+
+    // The ballot that chose the value is unknown, so every candidate is tried. Nodes that have
+    // learned the decision keep no accepted ballot, and may be a quorum by themselves.
+    let mut votes = nodes.iter().filter_map(|&node| accepted(node));
     let is_safe = is_settled_from(&nodes, None, &accepted, &knows)
-        || ballots.any(|(ballot, is_decided)| {
-            is_decided && is_settled_from(&nodes, Some(ballot), &accepted, &knows)
+        || votes.any(|vote| {
+            vote.is_for_decision && is_settled_from(&nodes, Some(vote.ballot), &accepted, &knows)
         });
     if is_safe {
         return Ok(());
     }
-    let holds = |node: &&&'a Paxos<V>| knows(node) || accepted(node).is_some_and(|(_, is)| is);
+
+    let holds = |node: &&&'a Paxos<V>| {
+        knows(node) || accepted(node).is_some_and(|vote| vote.is_for_decision)
+    };
     let copies = nodes.iter().filter(holds).count();
     Err(InvariantViolation::DecidedIsDurable { copies })
+}
+
+/// The last proposal that an acceptor accepted, compared with the decision.
+struct Vote {
+    ballot: Ballot,
+    is_for_decision: bool,
 }
 
 /// Whether a write quorum has learned the decision or accepted it in ballot `first` or higher, and
@@ -226,24 +239,29 @@ pub fn decided_is_durable<'a, V: Value + 'a>(
 fn is_settled_from<'a, V: Value>(
     nodes: &[&'a Paxos<V>],
     first: Option<Ballot>,
-    accepted: &impl Fn(&'a Paxos<V>) -> Option<(Ballot, bool)>,
+    accepted: &impl Fn(&'a Paxos<V>) -> Option<Vote>,
     knows: &impl Fn(&Paxos<V>) -> bool,
 ) -> bool {
     let Some(quorums) = nodes.first().map(|node| node.config().quorums()) else {
         return false;
     };
-    let (mut holders, mut rejoining) = (Vec::new(), Vec::new());
+
+    let mut holders = Vec::new();
+    let mut rejoining = Vec::new();
     for &node in nodes {
-        let later =
-            accepted(node).filter(|(ballot, _)| first.is_some_and(|first| *ballot >= first));
+        let later = accepted(node).filter(|vote| first.is_some_and(|first| vote.ballot >= first));
         match later {
-            Some((_, false)) => return false,
-            Some((_, true)) => holders.push(node.config().id()),
+            // A read quorum that includes this node could adopt the other value.
+            Some(Vote { is_for_decision: false, .. }) => return false,
+            Some(Vote { is_for_decision: true, .. }) => holders.push(node.config().id()),
             None if knows(node) => holders.push(node.config().id()),
             None if node.phase() == Phase::Rejoining => rejoining.push(node.config().id()),
             None => {}
         }
     }
+
+    // A rejoining node will copy the highest proposal of its peers, so it counts if one of them
+    // holds the value.
     !holders.is_empty()
         && quorums.is_write_quorum(|node| holders.contains(node) || rejoining.contains(node))
 }
@@ -262,7 +280,8 @@ fn is_settled_from<'a, V: Value>(
 /// let records = vec![Stored { token: Token(1), record }];
 /// let forgetful = Paxos::recover(&config, vec![]).unwrap();
 /// let what = "promise";
-/// assert_eq!(nothing_forgotten(&forgetful, &records), Err(InvariantViolation::Forgot { node, what }));
+/// let violation = InvariantViolation::Forgot { node, what };
+/// assert_eq!(nothing_forgotten(&forgetful, &records), Err(violation));
 /// ```
 ///
 /// # Errors
@@ -272,7 +291,9 @@ pub fn nothing_forgotten<V: Value>(
     node: &Paxos<V>,
     records: &[Stored<Record<V>>],
 ) -> Result<(), InvariantViolation> {
-    let (mut promised, mut accepted, mut decided) = (None, None, None);
+    let mut promised = None;
+    let mut accepted = None;
+    let mut decided = None;
     for stored in records {
         match &stored.record {
             Record::Promised(ballot) => promised = promised.max(Some(*ballot)),
@@ -284,6 +305,8 @@ pub fn nothing_forgotten<V: Value>(
             Record::Decided(value) => decided = Some(value),
         }
     }
+
+    // An acceptance implies a promise of the same ballot, which has no record of its own.
     let acceptor = node.acceptor();
     let what = if decided != node.decided() {
         "decision"
@@ -294,6 +317,7 @@ pub fn nothing_forgotten<V: Value>(
     } else {
         return Ok(());
     };
+
     let node = node.config().id();
     Err(InvariantViolation::Forgot { node, what })
 }
@@ -319,7 +343,8 @@ pub fn nothing_forgotten<V: Value>(
 /// checker.propose(7);
 /// checker.propose(8);
 /// let (first, second) = (NodeId(1), NodeId(2));
-/// let accepted = Record::Accepted(Proposal { ballot: Ballot { round: 1, node: first }, value: 7 });
+/// let ballot = Ballot { round: 1, node: first };
+/// let accepted = Record::Accepted(Proposal { ballot, value: 7 });
 /// checker.observe(&holding(1, accepted.clone())).unwrap();
 /// let knows = |node, value| holding(node, Record::Decided(value));
 /// // One of three has accepted it.
@@ -344,6 +369,7 @@ struct Accepted<V> {
     by: SortedSet<NodeId>,
 }
 
+/// The state of a node at its last observation.
 #[derive(Clone, Copy, Debug)]
 struct Seen {
     promised: Option<Ballot>,
@@ -384,6 +410,7 @@ impl<V: Value> InvariantChecker<V> {
     pub fn observe(&mut self, node: &Paxos<V>) -> Result<(), InvariantViolation> {
         let id = node.config().id();
         self.observe_acceptor(node)?;
+
         let is_known = self.seen.get(&id).is_some_and(|seen| seen.is_decided);
         match (node.decided(), &self.decided) {
             (None, _) if is_known => return Err(InvariantViolation::DecisionChanged { node: id }),
@@ -393,15 +420,16 @@ impl<V: Value> InvariantChecker<V> {
                 return Err(InvariantViolation::DecisionChanged { node: id });
             }
             (Some(_), Some((first, _))) => {
-                let (first, second) = (*first, id);
-                return Err(InvariantViolation::Agreement { first, second });
+                return Err(InvariantViolation::Agreement { first: *first, second: id });
             }
+            // Only the first decision needs a proof. All later ones are compared with it.
             (Some(value), None) => {
-                self.is_valid(id, value)?;
+                self.check_valid(id, value)?;
                 self.is_chosen(node, value)?;
                 self.decided = Some((id, value.clone()));
             }
         }
+
         let now = Seen {
             promised: node.acceptor().promised(),
             accepted: node.acceptor().accepted().map(|proposal| proposal.ballot),
@@ -418,27 +446,30 @@ impl<V: Value> InvariantChecker<V> {
 
     fn observe_acceptor(&mut self, node: &Paxos<V>) -> Result<(), InvariantViolation> {
         let id = node.config().id();
-        let (promised, accepted) = (node.acceptor().promised(), node.acceptor().accepted());
+        let promised = node.acceptor().promised();
+        let accepted = node.acceptor().accepted();
         let ballot = accepted.map(|proposal| proposal.ballot);
+
         // A node discards its acceptor state when it learns the decision.
         if let Some(before) = self.seen.get(&id)
             && node.decided().is_none()
         {
-            let what = if promised < before.promised {
-                "promise"
-            } else if ballot < before.accepted {
-                "accepted ballot"
-            } else {
-                ""
-            };
-            if !what.is_empty() {
-                return Err(InvariantViolation::WentBack { node: id, what });
+            if promised < before.promised {
+                return Err(InvariantViolation::WentBack { node: id, what: "promise" });
+            }
+            if ballot < before.accepted {
+                return Err(InvariantViolation::WentBack { node: id, what: "accepted ballot" });
             }
         }
+
+        // Accepting a ballot must also promise it.
         if ballot > promised {
             let what = "promise";
             return Err(InvariantViolation::WentBack { node: id, what });
         }
+
+        // An acceptor keeps only its last proposal, so the checker needs its own history to tell
+        // later whether a value was chosen.
         let Some(Proposal { ballot, value }) = accepted else {
             return Ok(());
         };
@@ -449,7 +480,7 @@ impl<V: Value> InvariantChecker<V> {
             }
             Some(_) => Err(InvariantViolation::SecondValue { ballot: *ballot }),
             None => {
-                self.is_valid(id, value)?;
+                self.check_valid(id, value)?;
                 let value = value.clone();
                 let by = SortedSet::from_iter([id]);
                 self.accepted.insert(*ballot, Accepted { value, by });
@@ -469,11 +500,12 @@ impl<V: Value> InvariantChecker<V> {
         if is_chosen {
             return Ok(());
         }
+
         let node = node.config().id();
         Err(InvariantViolation::NotChosen { node })
     }
 
-    fn is_valid(&self, node: NodeId, value: &V) -> Result<(), InvariantViolation> {
+    fn check_valid(&self, node: NodeId, value: &V) -> Result<(), InvariantViolation> {
         if self.proposed.contains(value) {
             return Ok(());
         }

@@ -63,12 +63,12 @@ impl<V> Learner<V> {
     /// Whether `node` is known to have accepted `ballot` or a higher one.
     #[must_use]
     pub fn has_accepted(&self, node: NodeId, ballot: Ballot) -> bool {
-        self.place(node)
-            .is_ok_and(|place| self.accepted.get(place).is_some_and(|seen| seen.1 >= ballot))
+        self.position(node)
+            .is_ok_and(|index| self.accepted.get(index).is_some_and(|&(_, seen)| seen >= ballot))
     }
 
-    fn place(&self, node: NodeId) -> Result<usize, usize> {
-        self.accepted.binary_search_by_key(&node, |seen| seen.0)
+    fn position(&self, node: NodeId) -> Result<usize, usize> {
+        self.accepted.binary_search_by_key(&node, |&(acceptor, _)| acceptor)
     }
 }
 
@@ -87,18 +87,23 @@ impl<V: Clone> Learner<V> {
         if self.decided.is_some() || !quorums.contains(&from) {
             return false;
         }
-        match self.place(from) {
-            Ok(place) => match self.accepted.get_mut(place) {
-                Some(seen) if seen.1 < ballot => seen.1 = ballot,
+
+        match self.position(from) {
+            Ok(index) => match self.accepted.get_mut(index) {
+                Some((_, seen)) if *seen < ballot => *seen = ballot,
                 _ => return false,
             },
-            Err(place) => self.accepted.insert(place, (from, ballot)),
+            Err(index) => self.accepted.insert(index, (from, ballot)),
         }
-        let in_any = |node: &NodeId| self.accepted.iter().any(|seen| seen.0 == *node);
+
+        // Rule 1. A quorum that holds one value in different ballots has not chosen it: another
+        // value in a ballot between them can still be adopted by the next proposer.
+        let in_any = |node: &NodeId| self.accepted.iter().any(|(acceptor, _)| acceptor == node);
         let in_this_ballot = |node: &NodeId| self.accepted.contains(&(*node, ballot));
         let in_this_ballot = |node: &NodeId| {
             in_this_ballot(node) || weakness("ballots-mixed-by-the-learner") && in_any(node)
         };
+
         let is_chosen = quorums.is_write_quorum(in_this_ballot);
         if is_chosen {
             self.decided = Some(value.clone());

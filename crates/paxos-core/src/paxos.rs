@@ -57,7 +57,7 @@ use crate::{
     Acceptor, Ballot, Config, Event, Learner, Message, Proposal, Proposer, Record, RecoverError,
     Refusal, Request, Value,
 };
-use query::Question;
+use query::Query;
 use rejoining::RejoinState;
 use requests::Waiting;
 use sizing::Sizer;
@@ -94,13 +94,13 @@ pub struct Paxos<V> {
     /// Pending requests in order of arrival, which is also the order of their deadlines.
     waiting: VecDeque<Waiting<V>>,
     /// The query for pending `Learn` requests. It can run concurrently with a ballot.
-    question: Option<Question>,
+    query: Option<Query>,
     /// The random base of query numbers, drawn at the first query since the start.
-    first_question: Option<u64>,
+    first_query: Option<u64>,
     /// The sender and nonce of the last `Rejoin` request.
     last_rejoin: Option<(NodeId, u64)>,
-    /// The highest ballot reported by a nack, capped at `ROUNDS_PER_REFUSAL_MAX` rounds ahead.
-    outbid_by: Option<Ballot>,
+    /// The highest ballot reported by a nack, capped at `ROUNDS_PER_NACK_MAX` rounds ahead.
+    preempted_by: Option<Ballot>,
     /// The number of own ballots promised since a peer was last known to have an equally high
     /// promise.
     unconfirmed: u64,
@@ -119,7 +119,7 @@ pub struct Paxos<V> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 enum Activity<V> {
     Quiet {
-        ask_due: Time,
+        poll_due: Time,
     },
     BackingOff {
         due: Time,
@@ -286,15 +286,16 @@ impl<V: Value> Process for Paxos<V> {
             Input::Durable(token) => self.on_durable(token, cx),
             Input::Wake => self.on_wake(cx),
         }
+
         debug_assert!(
             self.decided().is_none() || self.waiting.is_empty(),
             "nobody waits for a decision that is known"
         );
         debug_assert!(
-            self.question.is_some()
+            self.query.is_some()
                 || !matches!(self.activity, Activity::Quiet { .. })
                 || !self.has_learners(),
-            "a question or a ballot answers each request to learn"
+            "a query or a ballot completes each request to learn"
         );
     }
 
@@ -302,16 +303,18 @@ impl<V: Value> Process for Paxos<V> {
         if self.decided().is_some() {
             return None;
         }
-        let duty = match &self.activity {
-            Activity::Quiet { ask_due } => *ask_due,
+
+        let activity_due = match &self.activity {
+            Activity::Quiet { poll_due } => *poll_due,
             Activity::BackingOff { due } => *due,
             Activity::Attempting(attempt) => attempt.resend_due,
             Activity::Rejoining(state) => state.due,
             Activity::Stopped => Time::MAX,
         };
-        let question_due = self.question.as_ref().map(|question| question.due);
-        let others = self.request_deadline().into_iter().chain(question_due);
-        let due = others.fold(duty, Time::min);
+
+        let query_due = self.query.as_ref().map(|query| query.due);
+        let others = self.request_deadline().into_iter().chain(query_due);
+        let due = others.fold(activity_due, Time::min);
         (due < Time::MAX).then_some(due)
     }
 
@@ -322,7 +325,7 @@ impl<V: Value> Process for Paxos<V> {
     }
 
     fn shut_down(&mut self, queued: Vec<Request<V>>, cx: &mut Context<'_, Self>) {
-        self.give_up_all(Refusal::Stopped, cx);
+        self.fail_all(Refusal::Stopped, cx);
         for request in queued {
             cx.emit_early(Event::Refused { request, refusal: Refusal::Stopped });
         }
@@ -335,7 +338,7 @@ impl<V: Value> Paxos<V> {
             let value = value.clone();
             cx.emit_early(Event::Learned { value });
         } else if matches!(self.activity, Activity::Quiet { .. }) {
-            self.rest(cx);
+            self.become_quiet(cx);
         } else if matches!(self.activity, Activity::Rejoining(_)) {
             self.begin_rejoin(cx);
         }
@@ -345,10 +348,14 @@ impl<V: Value> Paxos<V> {
         if from == self.config.id() || !self.config.quorums().contains(&from) {
             return self.ignore();
         }
+
         // One message with a huge round would otherwise exhaust the ballots of every node.
         if !message.is_in_range() {
             return self.ignore();
         }
+
+        // A node that has lost records may have forgotten a promise, so it must not act as an
+        // acceptor. That no longer matters once it knows the decision.
         if self.decided().is_none() {
             if matches!(self.activity, Activity::Rejoining(_) | Activity::Stopped) {
                 return self.on_message_without_records(from, message, cx);
@@ -356,8 +363,9 @@ impl<V: Value> Paxos<V> {
             if let Some(ballot) = self.unknown_ballot(&message) {
                 return self.stop_without_records(ballot, cx);
             }
-            self.hear_promise(&message, cx);
+            self.confirm_promise(&message, cx);
         }
+
         match message {
             Message::Prepare { ballot } => self.on_prepare(from, ballot, cx),
             Message::Promise { ballot, accepted } => self.on_promise(from, ballot, accepted, cx),
@@ -365,7 +373,7 @@ impl<V: Value> Paxos<V> {
             Message::Accepted { ballot } => self.on_accepted(from, ballot, cx),
             Message::Refused { ballot, promised } => self.on_refused(ballot, promised, cx),
             Message::Decided { value } => self.on_decided(value, cx),
-            Message::Ask => drop(self.tell_decision(from, cx)),
+            Message::Ask => drop(self.send_decision(from, cx)),
             Message::Question { number } => self.on_question(from, number, cx),
             Message::Answer { number, has_accepted } => {
                 self.on_answer(from, number, has_accepted, cx)
@@ -379,6 +387,9 @@ impl<V: Value> Paxos<V> {
     /// Counts this node's own promise and acceptance once their records are durable.
     fn on_durable(&mut self, token: Token, cx: &mut Context<'_, Self>) {
         let id = self.config.id();
+
+        // A peer responds only after its fsync, and this node must meet the same standard.
+        // Otherwise a crash could erase one vote of a quorum that was already counted.
         if let Some(offer) = &mut self.offer
             && offer
                 .own_acceptance
@@ -388,6 +399,7 @@ impl<V: Value> Paxos<V> {
             let ballot = offer.proposal.ballot;
             self.on_accepted(id, ballot, cx);
         }
+
         if let Activity::Attempting(attempt) = &mut self.activity
             && attempt.own_promise.is_some_and(|record| record <= token)
         {
@@ -404,22 +416,27 @@ impl<V: Value> Paxos<V> {
         if self.decided().is_some() {
             return;
         }
+
+        // Timeouts come first, so that no ballot is started for a request that has expired.
         self.expire(cx);
-        self.continue_question(cx);
+        self.continue_query(cx);
+
         let now = cx.now();
         match &self.activity {
-            Activity::Quiet { ask_due } if now >= *ask_due => self.on_poll_timeout(cx),
+            Activity::Quiet { poll_due } if now >= *poll_due => self.on_poll_timeout(cx),
             Activity::BackingOff { due } if now >= *due => {
                 if self.has_nothing_to_do() {
-                    self.rest(cx);
+                    self.become_quiet(cx);
                 } else {
                     self.begin_ballot(cx);
                 }
             }
             Activity::Attempting(attempt) if now >= attempt.resend_due => {
-                let is_asking = attempt.proposer.proposal().is_none();
-                if is_asking && self.has_nothing_to_do() {
-                    self.rest(cx);
+                // Phase 1 can be abandoned at no cost. A proposal of phase 2 may already be chosen,
+                // so it is retransmitted until the outcome is known.
+                let is_preparing = attempt.proposer.proposal().is_none();
+                if is_preparing && self.has_nothing_to_do() {
+                    self.become_quiet(cx);
                 } else {
                     self.resend(cx);
                 }
@@ -435,7 +452,7 @@ impl<V: Value> Paxos<V> {
     }
 
     /// Sends the decision to `to`, if it is known.
-    fn tell_decision(&self, to: NodeId, cx: &mut Context<'_, Self>) -> bool {
+    fn send_decision(&self, to: NodeId, cx: &mut Context<'_, Self>) -> bool {
         let Some(value) = self.learner.decided() else {
             return false;
         };
@@ -451,6 +468,9 @@ impl<V: Value> Paxos<V> {
         if self.records < self.config.records_max {
             return cx.persist(change);
         }
+
+        // The acceptor already includes the change, so its state replaces the record and all
+        // earlier ones.
         let Some(promised) = self.acceptor.promised() else {
             return cx.persist(change);
         };
@@ -462,11 +482,11 @@ impl<V: Value> Paxos<V> {
 
     /// Sends a message to all other nodes.
     fn broadcast(&self, message: &Message<V>, cx: &mut Context<'_, Self>) {
-        self.tell(message, |_| true, cx);
+        self.send_where(message, |_| true, cx);
     }
 
     /// Sends a message to those other nodes for which `wants` is true.
-    fn tell(
+    fn send_where(
         &self,
         message: &Message<V>,
         wants: impl Fn(NodeId) -> bool,
@@ -502,14 +522,17 @@ impl<V: Value> Recover for Paxos<V> {
 
     fn recover(config: &Config, records: Vec<Stored<Record<V>>>) -> Result<Self, RecoverError> {
         let Durable { acceptor, learner, records: count } = Durable::fold(config, records)?;
-        let mut activity = Activity::Quiet { ask_due: Time::MAX };
+
+        let mut activity = Activity::Quiet { poll_due: Time::MAX };
         if config.replaces_lost_disk && count == 0 {
+            // Such a node can choose a value that no peer has seen, so no peer could restore it.
             let node = config.id();
             if config.quorums().is_write_quorum(|&member| member == node) {
                 return Err(RecoverError::OnlyCopy { node });
             }
             activity = Activity::Rejoining(RejoinState::new());
         }
+
         Ok(Self {
             config: config.clone(),
             unconfirmed: Self::unconfirmed_before(config, &acceptor),
@@ -518,10 +541,10 @@ impl<V: Value> Recover for Paxos<V> {
             activity,
             offer: None,
             waiting: VecDeque::new(),
-            question: None,
-            first_question: None,
+            query: None,
+            first_query: None,
             last_rejoin: None,
-            outbid_by: None,
+            preempted_by: None,
             failures: 0,
             attempts: 0,
             begun: 0,

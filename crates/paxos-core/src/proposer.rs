@@ -89,18 +89,28 @@ impl<V> Proposer<V> {
         let Stage::Preparing { promised, highest } = &mut self.stage else {
             return None;
         };
+
+        // A promise for an earlier ballot does not forbid acceptances between that ballot and this
+        // one, so what it reports may be out of date.
         let ballot = if weakness("stale-promise-counted") { self.ballot } else { ballot };
         if ballot != self.ballot || !quorums.contains(&from) {
             return None;
         }
+
+        // Nothing can be accepted in this ballot before phase 1 ends, and an acceptor with a higher
+        // one would have rejected the request.
         let is_possible = accepted.as_ref().is_none_or(|old| old.ballot < ballot);
-        let Err(place) = promised.binary_search(&from) else {
-            return None;
-        };
         if !is_possible {
             return None;
         }
-        promised.insert(place, from);
+
+        let Err(index) = promised.binary_search(&from) else {
+            return None;
+        };
+        promised.insert(index, from);
+
+        // If a value was chosen, every higher ballot proposed that value too. So of all reported
+        // proposals only the highest is sure to carry it (Paxos Made Simple, P2c).
         let accepted = accepted.filter(|_| !weakness("accepted-value-ignored"));
         let is_reversed = weakness("lowest-accepted-adopted");
         if let Some(accepted) = accepted
@@ -110,9 +120,12 @@ impl<V> Proposer<V> {
         {
             *highest = Some(accepted);
         }
+
+        // Only a read quorum is sure to include an acceptor of every chosen value.
         if !quorums.is_read_quorum(|node| promised.binary_search(node).is_ok()) {
             return None;
         }
+
         match highest.take() {
             Some(Proposal { value, .. }) => {
                 self.stage = Stage::Proposing(Proposal { ballot, value });

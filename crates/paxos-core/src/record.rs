@@ -137,7 +137,10 @@ impl<V: Value> Durable<V> {
     ) -> Result<Self, RecoverError> {
         let mut state = Self::new();
         let is_member = |node: NodeId| config.quorums().contains(&node);
+
         for (place, stored) in records.into_iter().enumerate() {
+            // A correct node of this cluster writes none of these records. Skipping one could drop
+            // a promise, so recovery fails instead.
             if state.learner.decided().is_some() {
                 return Err(RecoverError::AfterDecision { place });
             }
@@ -148,12 +151,14 @@ impl<V: Value> Durable<V> {
                 return Err(RecoverError::BeyondLastRound { ballot });
             }
 
+            // A checkpoint replaces all earlier state, so it must not be behind that state.
             if state.is_newer_than(&stored.record) {
                 return Err(RecoverError::LateCheckpoint { place });
             }
             if matches!(stored.record, Record::State { .. } | Record::Decided(_)) {
                 state = Self::new();
             }
+
             state.apply(stored.record)?;
             state.records += 1;
         }
@@ -176,6 +181,8 @@ impl<V: Value> Durable<V> {
             Record::Promised(ballot) => self.promise(ballot),
             Record::Accepted(proposal) => self.accept(proposal),
             Record::State { promised, accepted } => {
+                // The original order is replayed: the acceptor would reject its own proposal after
+                // a higher promise.
                 if let Some(accepted) = accepted {
                     let ballot = accepted.ballot;
                     self.accept(accepted)?;

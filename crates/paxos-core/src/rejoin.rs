@@ -61,9 +61,10 @@ use crate::{Acceptor, Ballot, Proposal};
 ///
 /// let mut rejoin = Rejoin::new(NodeId(3), 77);
 /// assert_eq!(rejoin.on_state(NodeId(1), 77, Some(ballot(5)), None, &quorums), None);
-/// // A majority has answered, but every other member must.
+/// // A majority has responded, but every other member must.
 /// assert!(rejoin.awaits(NodeId(2), &quorums));
-/// let acceptor = rejoin.on_state(NodeId(2), 77, Some(ballot(4)), Some(old.clone()), &quorums).unwrap();
+/// let acceptor =
+///     rejoin.on_state(NodeId(2), 77, Some(ballot(4)), Some(old.clone()), &quorums).unwrap();
 /// assert_eq!((acceptor.promised(), acceptor.accepted()), (Some(ballot(5)), Some(&old)));
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -71,7 +72,7 @@ pub struct Rejoin<V> {
     id: NodeId,
     number: u64,
     /// The members that have responded, sorted.
-    answered: Vec<NodeId>,
+    responded: Vec<NodeId>,
     /// The highest promise reported.
     promised: Option<Ballot>,
     /// The highest-numbered proposal reported.
@@ -82,7 +83,7 @@ impl<V> Rejoin<V> {
     /// Starts a rejoin of node `id`. `number` is a nonce that the node has never used before.
     #[must_use]
     pub const fn new(id: NodeId, number: u64) -> Self {
-        Self { id, number, answered: Vec::new(), promised: None, accepted: None }
+        Self { id, number, responded: Vec::new(), promised: None, accepted: None }
     }
 
     /// The nonce of the request.
@@ -94,7 +95,7 @@ impl<V> Rejoin<V> {
     /// Whether `node` still has to respond.
     #[must_use]
     pub fn awaits(&self, node: NodeId, quorums: &QuorumSystem<NodeId>) -> bool {
-        node != self.id && quorums.contains(&node) && self.answered.binary_search(&node).is_err()
+        node != self.id && quorums.contains(&node) && self.responded.binary_search(&node).is_err()
     }
 }
 
@@ -112,22 +113,28 @@ impl<V: PartialEq> Rejoin<V> {
         accepted: Option<Proposal<V>>,
         quorums: &QuorumSystem<NodeId>,
     ) -> Option<Acceptor<V>> {
+        // An acceptor never holds a proposal above its promise, or a ballot of a non-member.
         let ballot = accepted.as_ref().map(|proposal| proposal.ballot);
         let mut named = promised.into_iter().chain(ballot);
         let is_possible = ballot <= promised && named.all(|named| quorums.contains(&named.node));
         if number != self.number || !is_possible || !self.awaits(from, quorums) {
             return None;
         }
-        if let Err(place) = self.answered.binary_search(&from) {
-            self.answered.insert(place, from);
+
+        if let Err(index) = self.responded.binary_search(&from) {
+            self.responded.insert(index, from);
         }
         self.promised = self.promised.max(promised);
         if ballot > self.accepted.as_ref().map(|highest| highest.ballot) {
             self.accepted = accepted;
         }
+
+        // A quorum is not enough: any member that has not responded may still count a promise that
+        // this node made before the loss.
         if quorums.members().any(|&node| self.awaits(node, quorums)) {
             return None;
         }
+
         let mut acceptor = Acceptor::new();
         // An empty acceptor accepts any proposal, and then any promise that is not lower.
         if let Some(accepted) = self.accepted.take() {

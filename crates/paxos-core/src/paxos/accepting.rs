@@ -7,12 +7,16 @@ use crate::{Ballot, Change, Denial, Message, Outbid, Proposal, Record, Value};
 
 impl<V: Value> Paxos<V> {
     pub(super) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, cx: &mut Context<'_, Self>) {
+        // Ballots are unique only if each is used by its owner alone.
         if ballot.node != from {
             return self.ignore();
         }
-        if self.tell_decision(from, cx) {
+
+        // A node that knows the decision has discarded its acceptor state, so it must not promise.
+        if self.send_decision(from, cx) {
             return;
         }
+
         match self.acceptor.prepare(ballot) {
             Ok(change) => {
                 if change == Change::New {
@@ -21,6 +25,10 @@ impl<V: Value> Paxos<V> {
                     }
                     self.yield_to(ballot, cx);
                 }
+
+                // `send` holds the response until the record is durable. A promise that a crash
+                // could erase would let this acceptor accept a lower ballot (Paxos Made Simple,
+                // §2.5).
                 let accepted = self.acceptor.accepted().cloned();
                 if weakness("promise-told-before-durable") {
                     return cx.send_early(from, Message::Promise { ballot, accepted });
@@ -41,14 +49,18 @@ impl<V: Value> Paxos<V> {
         if ballot.node != from {
             return self.ignore();
         }
-        if self.tell_decision(from, cx) {
+        if self.send_decision(from, cx) {
             return;
         }
+
         match self.accept(proposal, cx) {
             Ok(change) => {
                 if change == Change::New {
                     self.yield_to(ballot, cx);
                 }
+
+                // The proposer counts this response towards a decision, so it too waits for the
+                // disk. A duplicate is acknowledged again, because the first response may be lost.
                 if weakness("acceptance-told-before-durable") {
                     return cx.send_early(from, Message::Accepted { ballot });
                 }

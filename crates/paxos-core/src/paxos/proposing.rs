@@ -11,7 +11,7 @@ use crate::{
 
 /// The maximum number of rounds by which one nack advances this node, so that a faulty peer cannot
 /// exhaust the rounds with a few messages. An acceptor with a higher promise simply nacks again.
-const ROUNDS_PER_REFUSAL_MAX: u64 = 1 << 20;
+const ROUNDS_PER_NACK_MAX: u64 = 1 << 20;
 
 impl<V: Value> Paxos<V> {
     /// Phase 1a: starts a ballot higher than all known ones. The node first persists its own
@@ -20,10 +20,16 @@ impl<V: Value> Paxos<V> {
         let Some(ballot) = self.next_ballot() else {
             return self.stop_proposing(cx);
         };
+
+        // Rule 5 of `rejoin.rs`: after a storage loss, this node could reuse a ballot that is far
+        // above the promises of all peers. Repeating the last one lets them catch up.
         if let Some(ballot) = self.acceptor.promised().filter(|_| self.is_too_far_ahead()) {
             self.broadcast(&Message::Prepare { ballot }, cx);
             return self.back_off(cx);
         }
+
+        // The durable promise doubles as the record that this ballot is used. The prepare requests
+        // wait for it, so a restart cannot reuse the ballot for another value.
         self.unconfirmed = self.unconfirmed.saturating_add(1);
         if self.acceptor.prepare(ballot) != Ok(Change::New) {
             debug_assert!(false, "a ballot above the promise is promised");
@@ -34,6 +40,7 @@ impl<V: Value> Paxos<V> {
         } else {
             self.persist(Record::Promised(ballot), cx)
         });
+
         self.attempts = self.attempts.saturating_add(1);
         let begun = self.begin();
         let resend_wait_ns = self.config.resend_interval_ns;
@@ -48,14 +55,14 @@ impl<V: Value> Paxos<V> {
     }
 
     fn next_ballot(&self) -> Option<Ballot> {
-        let highest = self.acceptor.promised().max(self.outbid_by);
+        let highest = self.acceptor.promised().max(self.preempted_by);
         Ballot::above(highest, self.config.id())
     }
 
     /// Fails all pending requests, because the rounds are exhausted.
     fn stop_proposing(&mut self, cx: &mut Context<'_, Self>) {
-        self.rest(cx);
-        self.give_up_all(Refusal::NoBallotLeft, cx);
+        self.become_quiet(cx);
+        self.fail_all(Refusal::NoBallotLeft, cx);
     }
 
     pub(super) fn on_promise(
@@ -68,6 +75,7 @@ impl<V: Value> Paxos<V> {
         let Activity::Attempting(attempt) = &mut self.activity else {
             return;
         };
+
         let quorums = self.config.quorums();
         let mandate = attempt.proposer.on_promise(from, ballot, accepted, quorums);
         match mandate {
@@ -84,22 +92,27 @@ impl<V: Value> Paxos<V> {
             return;
         };
         let begun = attempt.begun;
-        self.answer_undecided(begun, cx);
+        self.complete_undecided(begun, cx);
+
         let Activity::Attempting(attempt) = &mut self.activity else {
             return;
         };
         let ballot = attempt.proposer.ballot();
+
         // The local acceptor would reject this ballot, so it has been preempted.
         if self.acceptor.promised() != Some(ballot) {
             return self.back_off(cx);
         }
-        if let Some(value) = self.waiting.iter_mut().find_map(super::Waiting::take_turn) {
+
+        if let Some(value) = self.waiting.iter_mut().find_map(super::Waiting::offer_value) {
             let offered = attempt.proposer.offer(value);
             debug_assert!(offered.is_ok(), "a free proposer takes a value");
             self.offer(cx);
         } else {
-            self.rest(cx);
-            self.ask_for_others(cx);
+            // There is nothing to propose, but `Learn` requests that arrived during this ballot
+            // need a later read.
+            self.become_quiet(cx);
+            self.query_for_remaining(cx);
         }
     }
 
@@ -111,11 +124,17 @@ impl<V: Value> Paxos<V> {
         let Some(proposal) = attempt.proposer.proposal().cloned() else {
             return;
         };
+
+        // Phase 2 does not inherit the retransmission backoff of phase 1.
         attempt.resend_wait_ns = self.config.resend_interval_ns;
         attempt.resend_due = cx.now().plus_nanos(attempt.resend_wait_ns);
+
+        // The accept requests wait for this record, so a proposer durably holds every proposal that
+        // it has sent. The rejoin protocol depends on that.
         if self.accept(proposal.clone(), cx) != Ok(Change::New) {
             return self.back_off(cx);
         }
+
         let own_acceptance = Some(cx.last_token());
         self.broadcast(&Message::Accept(proposal.clone()), cx);
         self.offer = Some(Offer { proposal, own_acceptance });
@@ -126,8 +145,12 @@ impl<V: Value> Paxos<V> {
         if offer.proposal.ballot != ballot {
             return;
         }
-        let (value, quorums) = (&offer.proposal.value, self.config.quorums());
+
+        let value = &offer.proposal.value;
+        let quorums = self.config.quorums();
         if self.learner.on_accepted(from, ballot, value, quorums) {
+            // The value is durable on a write quorum, so the announcement need not wait for the
+            // local disk.
             let value = value.clone();
             let decided = Message::Decided { value: value.clone() };
             for &node in self.config.quorums().members() {
@@ -135,7 +158,7 @@ impl<V: Value> Paxos<V> {
                     cx.send_early(node, decided.clone());
                 }
             }
-            self.close(value, cx);
+            self.finish(value, cx);
         }
     }
 
@@ -148,18 +171,21 @@ impl<V: Value> Paxos<V> {
         if promised <= ballot || !self.config.quorums().contains(&promised.node) {
             return self.ignore();
         }
+
+        // A delayed nack of an earlier ballot must not end the current one. Safety never depends on
+        // nacks: they only tell the proposer which ballot to exceed.
         if self.ballot() == Some(ballot) {
-            let farthest = ballot.round.saturating_add(ROUNDS_PER_REFUSAL_MAX);
+            let farthest = ballot.round.saturating_add(ROUNDS_PER_NACK_MAX);
             let round = promised.round.min(farthest);
-            let believed = Ballot { round, ..promised };
-            self.outbid_by = self.outbid_by.max(Some(believed));
+            let capped = Ballot { round, ..promised };
+            self.preempted_by = self.preempted_by.max(Some(capped));
             self.back_off(cx);
         }
     }
 
     pub(super) fn on_decided(&mut self, value: V, cx: &mut Context<'_, Self>) {
         match self.learner.on_decided(value.clone()) {
-            Ok(Change::New) => self.close(value, cx),
+            Ok(Change::New) => self.finish(value, cx),
             Ok(Change::Repeated) => {}
             Err(_) => self.ignore(),
         }
@@ -167,14 +193,16 @@ impl<V: Value> Paxos<V> {
 
     /// Persists the decision, completes the pending requests, and ends the proposer and acceptor
     /// roles.
-    fn close(&mut self, value: V, cx: &mut Context<'_, Self>) {
+    fn finish(&mut self, value: V, cx: &mut Context<'_, Self>) {
         let keep_from = cx.last_token().next();
         cx.checkpoint(Record::Decided(value.clone()), keep_from);
+
         self.acceptor = Acceptor::new();
         self.offer = None;
-        self.question = None;
-        self.activity = Activity::Quiet { ask_due: Time::MAX };
-        self.answer_decided(&value, cx);
+        self.query = None;
+        self.activity = Activity::Quiet { poll_due: Time::MAX };
+
+        self.complete_decided(&value, cx);
     }
 
     /// Backs off if the local acceptor has promised a ballot higher than this node's own.
@@ -187,28 +215,36 @@ impl<V: Value> Paxos<V> {
     /// Abandons the current ballot and waits for a random time. Randomization eventually lets one
     /// of several duelling proposers finish both phases.
     pub(super) fn back_off(&mut self, cx: &mut Context<'_, Self>) {
-        let (min_ns, max_ns) = (self.config.backoff_min_ns, self.config.backoff_max_ns);
+        let min_ns = self.config.backoff_min_ns;
+        let max_ns = self.config.backoff_max_ns;
+
+        // The window doubles with each failure, so that it eventually exceeds the duration of both
+        // phases, which is unknown.
         let window_ns = 1_u64
             .checked_shl(self.failures)
             .and_then(|factor| min_ns.checked_mul(factor))
             .map_or(max_ns, |window_ns| window_ns.min(max_ns));
         self.failures = self.failures.saturating_add(1);
+
         let wait_ns = min_ns.saturating_add(cx.choose(window_ns));
         let due = cx.now().plus_nanos(wait_ns);
         self.activity = Activity::BackingOff { due };
     }
 
     /// Stops proposing until a request arrives or the poll timer expires.
-    pub(super) fn rest(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn become_quiet(&mut self, cx: &mut Context<'_, Self>) {
         self.failures = 0;
+
+        // A single node has no peer to poll. In a cluster, the random delay keeps the acceptors of
+        // an unfinished proposal from all starting a ballot at once.
         let interval_ns = self.config.ask_interval_ns;
-        let ask_due = if self.config.quorums().size() == 1 && self.acceptor.accepted().is_none() {
+        let poll_due = if self.config.quorums().size() == 1 && self.acceptor.accepted().is_none() {
             Time::MAX
         } else {
             let more_ns = cx.choose(interval_ns);
             cx.now().plus_nanos(interval_ns).plus_nanos(more_ns)
         };
-        self.activity = Activity::Quiet { ask_due };
+        self.activity = Activity::Quiet { poll_due };
     }
 
     /// Handles the poll timer. A node that has accepted a value completes that proposal, because
@@ -217,15 +253,21 @@ impl<V: Value> Paxos<V> {
         if self.acceptor.accepted().is_some() && self.next_ballot().is_some() {
             return self.begin_ballot(cx);
         }
-        let (id, quorums) = (self.config.id(), self.config.quorums());
-        let place = cx.choose(quorums.size().saturating_sub(1) as u64);
+
+        // The announcement of the decision is never retransmitted, so a node that missed it has to
+        // poll.
+        let id = self.config.id();
+        let quorums = self.config.quorums();
+        let index = cx.choose(quorums.size().saturating_sub(1) as u64);
         let mut peers = quorums.members().copied().filter(|&node| node != id);
-        let place = usize::try_from(place).unwrap_or_default();
-        if let Some(peer) = peers.nth(place) {
+        if let Ok(index) = usize::try_from(index)
+            && let Some(peer) = peers.nth(index)
+        {
             cx.send_early(peer, Message::Ask);
         }
         drop(peers);
-        self.rest(cx);
+
+        self.become_quiet(cx);
     }
 
     /// Retransmits to the acceptors that have not responded, with exponential backoff.
@@ -234,19 +276,21 @@ impl<V: Value> Paxos<V> {
         let Activity::Attempting(attempt) = &mut self.activity else {
             return;
         };
+
         attempt.resend_wait_ns = attempt.resend_wait_ns.saturating_mul(2).min(longest_ns);
         attempt.resend_due = cx.now().plus_nanos(attempt.resend_wait_ns);
+
         let ballot = attempt.proposer.ballot();
-        let activity = mem::replace(&mut self.activity, Activity::Quiet { ask_due: Time::MAX });
+        let activity = mem::replace(&mut self.activity, Activity::Quiet { poll_due: Time::MAX });
         if let Activity::Attempting(attempt) = &activity {
             match attempt.proposer.proposal() {
                 None => {
                     let wants = |node| attempt.proposer.awaits(node);
-                    self.tell(&Message::Prepare { ballot }, wants, cx);
+                    self.send_where(&Message::Prepare { ballot }, wants, cx);
                 }
                 Some(proposal) => {
                     let wants = |node| !self.learner.has_accepted(node, ballot);
-                    self.tell(&Message::Accept(proposal.clone()), wants, cx);
+                    self.send_where(&Message::Accept(proposal.clone()), wants, cx);
                 }
             }
         }

@@ -29,12 +29,13 @@ use super::{Activity, Paxos};
 use crate::{Message, Value};
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub(super) struct Question {
+pub(super) struct Query {
     number: u64,
     /// Its sequence number among ballots and queries.
     begun: u64,
     /// The acceptors that reported no accepted value, sorted.
     empty: Vec<NodeId>,
+    /// Whether an acceptor reported an accepted value.
     has_found: bool,
     pub(super) due: Time,
     wait_ns: u64,
@@ -42,16 +43,20 @@ pub(super) struct Question {
 
 impl<V: Value> Paxos<V> {
     /// Starts a query, unless one is open.
-    pub(super) fn ask(&mut self, cx: &mut Context<'_, Self>) {
-        if self.question.is_some() {
+    pub(super) fn begin_query(&mut self, cx: &mut Context<'_, Self>) {
+        if self.query.is_some() {
             return;
         }
-        let first = self.first_question.unwrap_or_else(|| Self::draw_number(cx));
-        self.first_question = Some(first);
+
+        // The sequence starts again after a restart. The random base keeps a delayed response to a
+        // query of the previous run from counting for this one.
+        let first = self.first_query.unwrap_or_else(|| Self::draw_number(cx));
+        self.first_query = Some(first);
         let begun = self.begin();
         let number = first.wrapping_add(begun);
+
         let wait_ns = self.config.resend_interval_ns;
-        self.question = Some(Question {
+        self.query = Some(Query {
             number,
             begun,
             empty: Vec::new(),
@@ -59,7 +64,9 @@ impl<V: Value> Paxos<V> {
             due: cx.now().plus_nanos(wait_ns),
             wait_ns,
         });
-        self.send_question(cx);
+        self.send_query(cx);
+
+        // The local acceptor counts towards the read quorum too.
         let has_accepted = self.acceptor.accepted().is_some();
         self.on_answer(self.config.id(), number, has_accepted, cx);
     }
@@ -72,26 +79,28 @@ impl<V: Value> Paxos<V> {
 
     /// Sends the query to the acceptors that have not responded. It reports no state, so it does
     /// not wait for the disk.
-    fn send_question(&self, cx: &mut Context<'_, Self>) {
-        let Some(question) = &self.question else {
+    fn send_query(&self, cx: &mut Context<'_, Self>) {
+        let Some(query) = &self.query else {
             return;
         };
-        let number = question.number;
+
+        let number = query.number;
         for &node in self.config.quorums().members() {
-            if node != self.config.id() && question.empty.binary_search(&node).is_err() {
+            if node != self.config.id() && query.empty.binary_search(&node).is_err() {
                 cx.send_early(node, Message::Question { number });
             }
         }
     }
 
     pub(super) fn on_question(&self, from: NodeId, number: u64, cx: &mut Context<'_, Self>) {
-        if self.tell_decision(from, cx) {
+        if self.send_decision(from, cx) {
             return;
         }
+
         // No need to wait for the disk: `false` reports no state, and `true` is only a hint.
         let has_accepted = self.acceptor.accepted().is_some();
-        let answer = Message::Answer { number, has_accepted };
-        cx.send_early(from, answer);
+        let response = Message::Answer { number, has_accepted };
+        cx.send_early(from, response);
     }
 
     pub(super) fn on_answer(
@@ -101,10 +110,13 @@ impl<V: Value> Paxos<V> {
         has_accepted: bool,
         cx: &mut Context<'_, Self>,
     ) {
-        let question = self.question.as_mut();
+        let question = self.query.as_mut();
         let Some(question) = question.filter(|question| question.number == number) else {
             return;
         };
+
+        // The value may or may not be chosen, and only a ballot can settle that. Its proposer gets
+        // time to finish first, because a new ballot would preempt it.
         if has_accepted {
             if !question.has_found {
                 question.has_found = true;
@@ -114,45 +126,52 @@ impl<V: Value> Paxos<V> {
             }
             return;
         }
-        if let Err(place) = question.empty.binary_search(&from) {
-            question.empty.insert(place, from);
+
+        // Every read quorum intersects every write quorum, so an empty one proves that nothing was
+        // chosen when the query started.
+        if let Err(index) = question.empty.binary_search(&from) {
+            question.empty.insert(index, from);
         }
         let is_empty = |node: &NodeId| question.empty.binary_search(node).is_ok();
         if self.config.quorums().is_read_quorum(is_empty) {
             let begun = question.begun;
-            self.question = None;
-            self.answer_undecided(begun, cx);
-            self.ask_for_others(cx);
+            self.query = None;
+            self.complete_undecided(begun, cx);
+            self.query_for_remaining(cx);
         }
     }
 
     /// Starts another query for `Learn` requests that arrived after the last query or ballot
     /// started.
-    pub(super) fn ask_for_others(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn query_for_remaining(&mut self, cx: &mut Context<'_, Self>) {
         if self.has_learners() {
-            self.ask(cx);
+            self.begin_query(cx);
         }
     }
 
     /// Handles the query's timeout.
-    pub(super) fn continue_question(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn continue_query(&mut self, cx: &mut Context<'_, Self>) {
         let longest_ns = self.longest_wait_ns();
         let has_learners = self.has_learners();
-        let Some(question) = &mut self.question else {
+        let Some(query) = &mut self.query else {
             return;
         };
-        if cx.now() < question.due {
+        if cx.now() < query.due {
             return;
         }
-        if !has_learners || question.has_found {
-            self.question = None;
+
+        // Either nobody waits for the result any more, or the proposer of the reported value did
+        // not finish in time and this node takes over.
+        if !has_learners || query.has_found {
+            self.query = None;
             if has_learners && matches!(self.activity, Activity::Quiet { .. }) {
                 self.begin_ballot(cx);
             }
             return;
         }
-        question.wait_ns = question.wait_ns.saturating_mul(2).min(longest_ns);
-        question.due = cx.now().plus_nanos(question.wait_ns);
-        self.send_question(cx);
+
+        query.wait_ns = query.wait_ns.saturating_mul(2).min(longest_ns);
+        query.due = cx.now().plus_nanos(query.wait_ns);
+        self.send_query(cx);
     }
 }

@@ -72,7 +72,9 @@ impl<V: Value> Paxos<V> {
         let Activity::Rejoining(RejoinState { rejoin: Some(rejoin), .. }) = &self.activity else {
             return;
         };
-        let (number, quorums) = (rejoin.number(), self.config.quorums());
+
+        let number = rejoin.number();
+        let quorums = self.config.quorums();
         for &node in quorums.members() {
             if rejoin.awaits(node, quorums) {
                 cx.send_early(node, Message::Rejoin { number });
@@ -109,6 +111,7 @@ impl<V: Value> Paxos<V> {
         else {
             return;
         };
+
         let quorums = self.config.quorums();
         if let Some(acceptor) = rejoin.on_state(from, number, promised, accepted, quorums) {
             self.end_rejoin(acceptor, cx);
@@ -118,6 +121,8 @@ impl<V: Value> Paxos<V> {
     /// Completes the rejoin. The new state is the first record, so every later promise and
     /// acceptance waits for it.
     fn end_rejoin(&mut self, mut acceptor: Acceptor<V>, cx: &mut Context<'_, Self>) {
+        // Ballots that this node sent before the loss may still be in flight. It skips all rounds
+        // that it can have used, so that none gets a second value (rule 4).
         let round = acceptor.promised().map_or(0, |ballot| ballot.round);
         let promised = Ballot {
             round: round.saturating_add(ROUNDS_SKIPPED).min(Ballot::ROUND_MAX),
@@ -126,27 +131,36 @@ impl<V: Value> Paxos<V> {
         // This fails only in the last round, when the ballots are exhausted anyway.
         let _ = acceptor.prepare(promised);
         self.acceptor = acceptor;
+
+        // Rule 5: the promise is now far above those of the peers. Until one of them matches it, a
+        // second loss would skip to the same rounds again.
         self.unconfirmed = UNCONFIRMED_MAX;
+
         if let Some(promised) = self.acceptor.promised() {
             let accepted = self.acceptor.accepted().cloned();
             let keep_from = cx.last_token().next();
             cx.checkpoint(Record::State { promised, accepted }, keep_from);
             self.records = 0;
         }
-        self.rest(cx);
+        self.become_quiet(cx);
     }
 
     /// Handles a `Rejoin` request. The response waits until the promise in it is durable.
     pub(super) fn on_rejoin(&mut self, from: NodeId, number: u64, cx: &mut Context<'_, Self>) {
-        if self.tell_decision(from, cx) {
+        if self.send_decision(from, cx) {
             return;
         }
-        // A retransmitted request must not preempt ballots that started after the original.
+
+        // Rule 3: the sender may have promised or accepted this node's ballot and forgotten it, so
+        // that ballot must end. A retransmitted request must not preempt ballots that started after
+        // the original.
         if self.last_rejoin.replace((from, number)) != Some((from, number)) {
             self.promise_later_ballot(cx);
             self.give_up_ballot(cx);
         }
-        let (promised, accepted) = (self.acceptor.promised(), self.acceptor.accepted().cloned());
+
+        let promised = self.acceptor.promised();
+        let accepted = self.acceptor.accepted().cloned();
         let state = Message::State { number, promised, accepted };
         cx.send(from, state);
     }
@@ -177,11 +191,13 @@ impl<V: Value> Paxos<V> {
 
     /// Resets `unconfirmed` if the message shows that its sender has durably promised an equally
     /// high ballot.
-    pub(super) fn hear_promise(&mut self, message: &Message<V>, cx: &Context<'_, Self>) {
+    pub(super) fn confirm_promise(&mut self, message: &Message<V>, cx: &Context<'_, Self>) {
         let is_as_great = |ballot| Some(ballot) >= self.acceptor.promised();
         if self.unconfirmed == 0 || !message.ballots().any(is_as_great) {
             return;
         }
+
+        // The node was backing off only to wait for this confirmation.
         if let Activity::BackingOff { due } = &mut self.activity
             && self.unconfirmed >= UNCONFIRMED_MAX
         {
@@ -206,6 +222,7 @@ impl<V: Value> Paxos<V> {
         if matches!(message, Message::Prepare { .. } | Message::Accept(_)) {
             return None;
         }
+
         let id = self.config.id();
         let mut named = message.ballots();
         named.find(|ballot| ballot.node == id && Some(*ballot) > self.acceptor.promised())
@@ -216,8 +233,9 @@ impl<V: Value> Paxos<V> {
     pub(super) fn stop_without_records(&mut self, ballot: Ballot, cx: &mut Context<'_, Self>) {
         self.activity = Activity::Stopped;
         self.offer = None;
-        self.question = None;
+        self.query = None;
+
         cx.emit_early(Event::RecordsLost { ballot });
-        self.give_up_all(Refusal::RecordsLost, cx);
+        self.fail_all(Refusal::RecordsLost, cx);
     }
 }

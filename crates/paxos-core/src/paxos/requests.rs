@@ -50,7 +50,7 @@ enum Want<V> {
 
 impl<V: Value> Waiting<V> {
     /// Returns the value of a proposal, and marks it as sent.
-    pub(super) fn take_turn(&mut self) -> Option<V> {
+    pub(super) fn offer_value(&mut self) -> Option<V> {
         match &mut self.want {
             Want::Propose { value, is_offered } => {
                 *is_offered = true;
@@ -60,9 +60,10 @@ impl<V: Value> Waiting<V> {
         }
     }
 
-    fn give_up(self, refusal: Refusal) -> Event<V> {
+    fn fail(self, refusal: Refusal) -> Event<V> {
         let id = self.id;
         let request = match self.want {
+            // Any later ballot may adopt a value that has reached an acceptor.
             Want::Propose { is_offered: true, .. } => return Event::Unknown { id },
             Want::Propose { value, .. } => Request::Propose { id, value },
             Want::Learn { .. } => Request::Learn { id },
@@ -78,10 +79,13 @@ impl<V: Value> Paxos<V> {
             Ok((id, want)) => (id, want),
             Err(event) => return cx.emit_early(event),
         };
+
         let is_learn = matches!(want, Want::Learn { .. });
         self.waiting.push_back(Waiting { id, due, want });
+        // A proposal that finds a ballot or a backoff in progress waits for it. Starting another
+        // ballot would only preempt this node's own.
         if is_learn {
-            self.ask(cx);
+            self.begin_query(cx);
         } else if matches!(self.activity, Activity::Quiet { .. }) {
             self.begin_ballot(cx);
         }
@@ -95,6 +99,7 @@ impl<V: Value> Paxos<V> {
             let value = decided.clone();
             return Err(Event::Decided { id, value, is_own });
         }
+
         let refusal = match self.activity {
             Activity::Rejoining(_) => Some(Refusal::Rejoining),
             Activity::Stopped => Some(Refusal::RecordsLost),
@@ -103,6 +108,8 @@ impl<V: Value> Paxos<V> {
         if let Some(refusal) = refusal {
             return Err(Event::Refused { request, refusal });
         }
+
+        // The final events of two requests with one ID could not be told apart.
         if self.waiting.iter().any(|waiting| waiting.id == id) {
             let refusal = Refusal::RepeatedId;
             return Err(Event::Refused { request, refusal });
@@ -111,8 +118,11 @@ impl<V: Value> Paxos<V> {
             let refusal = Refusal::Overloaded;
             return Err(Event::Refused { request, refusal });
         }
+
         match request {
             Request::Propose { id, value } => {
+                // This is the last chance to reject the value: once accepted, it must be reported
+                // in every promise.
                 if let Err(refusal) = self.sizer.check(&value, self.config.value_bytes_max) {
                     let request = Request::Propose { id, value };
                     return Err(Event::Refused { request, refusal });
@@ -138,25 +148,25 @@ impl<V: Value> Paxos<V> {
         while self.request_deadline().is_some_and(|due| due <= cx.now())
             && let Some(waiting) = self.waiting.pop_front()
         {
-            cx.emit_early(waiting.give_up(Refusal::GaveUp));
+            cx.emit_early(waiting.fail(Refusal::GaveUp));
         }
     }
 
-    pub(super) fn give_up_all(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
+    pub(super) fn fail_all(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
         for waiting in mem::take(&mut self.waiting) {
-            cx.emit_early(waiting.give_up(refusal));
+            cx.emit_early(waiting.fail(refusal));
         }
     }
 
     /// Completes as `Undecided` every `Learn` request that arrived before the ballot or query
     /// `begun` started.
-    pub(super) fn answer_undecided(&mut self, begun: u64, cx: &mut Context<'_, Self>) {
+    pub(super) fn complete_undecided(&mut self, begun: u64, cx: &mut Context<'_, Self>) {
         self.waiting.retain(|waiting| {
-            let is_answered = matches!(waiting.want, Want::Learn { after } if after < begun);
-            if is_answered {
+            let is_complete = matches!(waiting.want, Want::Learn { after } if after < begun);
+            if is_complete {
                 cx.emit_early(Event::Undecided { id: waiting.id });
             }
-            !is_answered
+            !is_complete
         });
     }
 
@@ -166,9 +176,10 @@ impl<V: Value> Paxos<V> {
     }
 
     /// Emits `Learned`, and completes every pending request.
-    pub(super) fn answer_decided(&mut self, decided: &V, cx: &mut Context<'_, Self>) {
+    pub(super) fn complete_decided(&mut self, decided: &V, cx: &mut Context<'_, Self>) {
         let value = decided.clone();
         cx.emit_early(Event::Learned { value });
+
         let waiting: VecDeque<Waiting<V>> = mem::take(&mut self.waiting);
         for Waiting { id, want, .. } in waiting {
             let is_own = matches!(&want, Want::Propose { value, .. } if value == decided);

@@ -32,6 +32,7 @@ impl<V: Value> Sizer<V> {
             return Ok(());
         };
 
+        // Any later ballot may adopt the value, so it is measured with the largest one.
         let ballot = Ballot { round: Ballot::ROUND_MAX, node: NodeId(u32::MAX) };
         let accepted = Some(Proposal { ballot, value: value.clone() });
         let record = Record::State { promised: ballot, accepted };
