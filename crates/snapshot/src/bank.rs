@@ -119,6 +119,9 @@ impl Process for Bank {
                     cx.emit_early(BankEvent::Refused { id, balance });
                     return;
                 };
+
+                // From here until its delivery the money is in no account, only in the channel.
+                // That is why a snapshot must record channels as well as processes.
                 self.balance = balance;
                 cx.send(to, amount);
                 cx.emit(BankEvent::Sent { id });

@@ -28,17 +28,28 @@ pub(crate) struct Collections<S, M> {
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Collection<S, M> {
-    asks: Vec<Pending>,
+    requests: Vec<Pending>,
     /// The nodes whose clients it serves too.
     joined: Vec<NodeId>,
     id: SnapshotId,
     deadline: Time,
-    reports: SortedMap<NodeId, (u64, LocalState<S, M>)>,
+    reports: SortedMap<NodeId, Reported<S, M>>,
 }
+
+/// The local snapshot of one member.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+struct Reported<S, M> {
+    /// The incarnation that recorded it.
+    incarnation: u64,
+    local: LocalState<S, M>,
+}
+
+/// A report for which no snapshot waits: it is late, a duplicate, or from a non-member.
+pub(crate) struct UnexpectedReport;
 
 /// The result of a snapshot.
 pub(crate) struct Verdict<S, M> {
-    pub(crate) asks: Vec<Pending>,
+    pub(crate) requests: Vec<Pending>,
     pub(crate) joined: Vec<NodeId>,
     pub(crate) id: SnapshotId,
     pub(crate) outcome: Result<GlobalSnapshot<S, M>, AbortReason>,
@@ -54,13 +65,13 @@ impl<S, M> Collections<S, M> {
     }
 
     pub(crate) fn holds(&self, request: RequestId) -> bool {
-        let mut asks = self.active.iter().flat_map(|it| &it.asks);
-        asks.any(|ask| ask.request == request)
+        let mut requests = self.active.iter().flat_map(|it| &it.requests);
+        requests.any(|pending| pending.request == request)
     }
 
-    pub(crate) fn begin(&mut self, asks: Vec<Pending>, id: SnapshotId, deadline: Time) {
+    pub(crate) fn begin(&mut self, requests: Vec<Pending>, id: SnapshotId, deadline: Time) {
         self.active.push(Collection {
-            asks,
+            requests,
             joined: Vec::new(),
             id,
             deadline,
@@ -80,52 +91,59 @@ impl<S, M> Collections<S, M> {
         true
     }
 
-    /// Processes a report. `Err`: no snapshot waits for it.
-    pub(crate) fn hear(
+    /// Processes a report, and returns the result of the snapshot if that ends it.
+    pub(crate) fn on_report(
         &mut self,
         from: NodeId,
         report: Report<S, M>,
-    ) -> Result<Option<Verdict<S, M>>, ()> {
+    ) -> Result<Option<Verdict<S, M>>, UnexpectedReport> {
         let Report { id, incarnation, outcome } = report;
-        let place = self.active.iter().position(|it| it.id == id).ok_or(())?;
-        let collection = self.active.get_mut(place).ok_or(())?;
+        let index = self.active.iter().position(|it| it.id == id).ok_or(UnexpectedReport)?;
+        let collection = self.active.get_mut(index).ok_or(UnexpectedReport)?;
         if self.members.binary_search(&from).is_err() {
-            return Err(());
+            return Err(UnexpectedReport);
         }
+
+        // Rule 3: the cut needs every member, so there is no point in waiting for the others.
         let local = match outcome {
             Ok(local) => local,
-            Err(reason) => return Ok(self.end(place, Err(reason))),
+            Err(reason) => return Ok(self.end(index, Err(reason))),
         };
+
+        // Rule 2: a member that restarts forgets the snapshot, and a late marker makes it record
+        // again. Its two states belong to different cuts.
         match collection.reports.get(&from) {
-            Some(&(known, _)) if known == incarnation => return Err(()),
+            Some(known) if known.incarnation == incarnation => return Err(UnexpectedReport),
             Some(_) => {
                 let reason = AbortReason::Restarted { node: from };
-                return Ok(self.end(place, Err(reason)));
+                return Ok(self.end(index, Err(reason)));
             }
             None => {}
         }
-        collection.reports.insert(from, (incarnation, local));
+
+        collection.reports.insert(from, Reported { incarnation, local });
         if collection.reports.len() < self.members.len() {
             return Ok(None);
         }
+
         let verdict = collection.check().map(|()| collection.take());
-        Ok(self.end(place, verdict))
+        Ok(self.end(index, verdict))
     }
 
     /// Aborts all snapshots, and returns the requests that they served.
-    pub(crate) fn give_up_all(&mut self) -> Vec<Pending> {
+    pub(crate) fn abort_all(&mut self) -> Vec<Pending> {
         let collections = self.active.drain(..);
-        collections.flat_map(|collection| collection.asks).collect()
+        collections.flat_map(|collection| collection.requests).collect()
     }
 
     /// Rule 3: aborts the first snapshot that has timed out.
     pub(crate) fn expire(&mut self, now: Time) -> Option<Verdict<S, M>> {
-        let place = self.active.iter().position(|it| it.deadline <= now)?;
-        let reports = &self.active.get(place)?.reports;
+        let index = self.active.iter().position(|it| it.deadline <= now)?;
+        let reports = &self.active.get(index)?.reports;
         let missing = self.members.iter().copied();
         let missing = missing.filter(|member| !reports.contains_key(member));
         let missing = missing.collect();
-        self.end(place, Err(AbortReason::Timeout { missing }))
+        self.end(index, Err(AbortReason::Timeout { missing }))
     }
 
     pub(crate) fn deadline(&self) -> Option<Time> {
@@ -134,24 +152,24 @@ impl<S, M> Collections<S, M> {
 
     fn end(
         &mut self,
-        place: usize,
+        index: usize,
         outcome: Result<GlobalSnapshot<S, M>, AbortReason>,
     ) -> Option<Verdict<S, M>> {
-        if place >= self.active.len() {
+        if index >= self.active.len() {
             return None;
         }
-        let Collection { asks, joined, id, .. } = self.active.remove(place);
-        Some(Verdict { asks, joined, id, outcome })
+        let Collection { requests, joined, id, .. } = self.active.remove(index);
+        Some(Verdict { requests, joined, id, outcome })
     }
 }
 
 impl<S, M> Collection<S, M> {
-    /// Rule 2.
+    /// Rule 2: checks that each channel was closed by the incarnation whose state was recorded.
     fn check(&self) -> Result<(), AbortReason> {
-        for (_, local) in self.reports.values() {
+        for Reported { local, .. } in self.reports.values() {
             for channel in &local.channels {
                 let node = channel.from;
-                let recorded = self.reports.get(&node).map(|(incarnation, _)| *incarnation);
+                let recorded = self.reports.get(&node).map(|report| report.incarnation);
                 if recorded != Some(channel.incarnation) {
                     return Err(AbortReason::Restarted { node });
                 }
@@ -163,7 +181,7 @@ impl<S, M> Collection<S, M> {
     fn take(&mut self) -> GlobalSnapshot<S, M> {
         let mut states = BTreeMap::new();
         let mut channels = BTreeMap::new();
-        for (to, (_, local)) in core::mem::take(&mut self.reports) {
+        for (to, Reported { local, .. }) in core::mem::take(&mut self.reports) {
             states.insert(to, local.state);
             for channel in local.channels {
                 channels.insert((channel.from, to), channel.messages);

@@ -64,6 +64,7 @@ impl<C> SnapshotConfig<C> {
         let mut others: Vec<NodeId> = others.collect();
         others.sort_unstable();
         others.dedup();
+
         Self {
             node,
             members,
@@ -93,6 +94,7 @@ impl<C> SnapshotConfig<C> {
                 return Err(SnapshotError::Stranger { node });
             }
         }
+
         let limits =
             [("recordings_max", self.recordings_max as u64), ("timeout_ns", self.timeout_ns)];
         match limits.into_iter().find(|&(_, value)| value == 0) {

@@ -35,7 +35,7 @@ use transport::{
     Time, Token,
 };
 
-use self::session::{Arrival, Outgoing, Session};
+use self::session::{Arrival, Outgoing, Position, Session};
 use crate::SnapshotError;
 use crate::config::sorted;
 use crate::incarnation::{
@@ -114,6 +114,7 @@ where
         incarnation: Incarnation,
     ) -> Result<Self, SnapshotError<E>> {
         config.check()?;
+
         let peers = sorted(&config.peers);
         Ok(Self {
             process,
@@ -159,19 +160,21 @@ where
     /// `unacknowledged_max`.
     #[must_use]
     pub fn unacknowledged_len(&self, peer: NodeId) -> usize {
-        let place = self.place(peer);
-        let session = place.and_then(|place| self.sessions.get(place));
+        let index = self.session_index(peer);
+        let session = index.and_then(|index| self.sessions.get(index));
         session.map_or(0, Session::unacknowledged_len)
     }
 
-    fn place(&self, peer: NodeId) -> Option<usize> {
-        let places = self.sessions.binary_search_by_key(&peer, |it| it.peer);
-        places.ok()
+    fn session_index(&self, peer: NodeId) -> Option<usize> {
+        self.sessions.binary_search_by_key(&peer, |it| it.peer).ok()
     }
 
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {
         let mut effects = mem::take(&mut self.effects);
         cx.nested(&mut effects, |cx| self.process.step(input, cx));
+
+        // Every record repeats the incarnation, because a checkpoint may delete the record that
+        // began it.
         let incarnation = self.incarnation.number;
         let stored = |record| FifoRecord { incarnation, record: Some(record) };
         for effect in effects.drain() {
@@ -195,193 +198,233 @@ where
 
     /// Rules 2 and 3 of a session, for a message of the inner process.
     fn send(&mut self, to: NodeId, message: P::Message, after: Token, cx: &mut Context<'_, Self>) {
-        let Some(place) = self.place(to) else {
-            add(&mut self.counts.messages_unroutable);
+        let Some(index) = self.session_index(to) else {
+            increment(&mut self.counts.messages_unroutable);
             return;
         };
-        let Some(session) = self.sessions.get_mut(place) else {
+        let Some(session) = self.sessions.get_mut(index) else {
             return;
         };
+
+        // The network would never deliver an oversized message, and it would block all later ones.
         let bytes = W::weight_bytes(&message);
         if bytes > self.message_bytes_max {
-            let (peer, end) = (to, SessionEnd::TooLarge);
-            return cx.emit_early(FifoEvent::SessionEnded { peer, end, messages_dropped: 1 });
+            let end = SessionEnd::TooLarge;
+            return cx.emit_early(FifoEvent::SessionEnded { peer: to, end, messages_dropped: 1 });
         }
-        let (waiting, waiting_bytes) =
-            (session.unacknowledged_len(), session.unacknowledged_bytes());
+
+        // Dropping only this message would leave a gap that the receiver cannot see, so a full
+        // queue ends the session. An empty queue takes any message that passed the check above.
+        let waiting = session.unacknowledged_len();
+        let waiting_bytes = session.unacknowledged_bytes();
         let is_heavy = waiting_bytes.saturating_add(bytes) > self.unacknowledged_bytes_max;
         if waiting >= self.unacknowledged_max || is_heavy && waiting > 0 {
             let messages_dropped = session.end();
-            let (peer, end) = (to, SessionEnd::Full);
-            cx.emit_early(FifoEvent::SessionEnded { peer, end, messages_dropped });
+            let end = SessionEnd::Full;
+            cx.emit_early(FifoEvent::SessionEnded { peer: to, end, messages_dropped });
         }
         if session.is_over() {
-            add(&mut self.counts.messages_after_end);
+            increment(&mut self.counts.messages_after_end);
             return;
         }
+
         session.push(Outgoing { message, after, bytes });
-        self.pump(place, cx);
+        self.transmit(index, cx);
     }
 
     /// Sends as many messages as the window allows.
-    fn pump(&mut self, place: usize, cx: &mut Context<'_, Self>) {
-        let Some(session) = self.sessions.get_mut(place) else {
+    fn transmit(&mut self, index: usize, cx: &mut Context<'_, Self>) {
+        let Some(session) = self.sessions.get_mut(index) else {
             return;
         };
+
         while let Some((sequence, outgoing)) = session.next_outgoing(self.window) {
             let body = FrameBody::Message {
                 session: session.outgoing(),
                 sequence,
                 message: outgoing.message,
             };
-            let (peer, peer_incarnation) = (session.peer, session.peer_incarnation);
-            frame(&self.incarnation, peer, peer_incarnation, body, outgoing.after, cx);
+            frame(
+                &self.incarnation,
+                session.peer,
+                session.peer_incarnation,
+                body,
+                outgoing.after,
+                cx,
+            );
         }
+
+        // A running timer is left alone, or a steady stream of new messages would postpone the
+        // retransmission of the oldest for ever.
         if session.is_waiting() && session.repeat_at.is_none() {
             let wait_ns = session.backoff.wait_ns(self.repeat_ns);
             session.repeat_at = Some(cx.now().plus_nanos(wait_ns));
         }
     }
 
-    fn hear(&mut self, from: NodeId, heard: Frame<P::Message>, cx: &mut Context<'_, Self>) {
-        let gate = self.answer_gate(cx);
-        let place = self.place(from);
-        let session = place.and_then(|place| self.sessions.get_mut(place));
-        let (Some(place), Some(session)) = (place, session) else {
-            add(&mut self.counts.frames_refused);
+    fn on_frame(&mut self, from: NodeId, received: Frame<P::Message>, cx: &mut Context<'_, Self>) {
+        let gate = self.reply_gate(cx);
+        let index = self.session_index(from);
+        let session = index.and_then(|index| self.sessions.get_mut(index));
+        let (Some(index), Some(session)) = (index, session) else {
+            increment(&mut self.counts.frames_refused);
             return;
         };
-        let Frame { incarnation, peer_incarnation, body } = heard;
+
+        let Frame { incarnation, peer_incarnation, body } = received;
         if !is_number(incarnation) {
-            add(&mut self.counts.frames_refused);
+            increment(&mut self.counts.frames_refused);
             return;
         }
         if let FrameBody::Outdated = body {
-            return self.hear_outdated(peer_incarnation, cx);
+            return self.on_outdated(peer_incarnation, cx);
         }
+
+        // The frame is either delayed or from a peer that lost its disk. In the second case the
+        // peer would be ignored for ever unless it learns which number to exceed (rule 4).
         if incarnation < session.peer_incarnation {
-            add(&mut self.counts.frames_stale);
+            increment(&mut self.counts.frames_stale);
             let known = session.peer_incarnation;
             return frame(&self.incarnation, from, known, FrameBody::Outdated, gate, cx);
         }
+
+        // A restarted peer has forgotten its sequence numbers, so no session can continue.
         if incarnation > session.peer_incarnation {
-            if let Some(messages_dropped) = session.meet(incarnation) {
+            if let Some(messages_dropped) = session.on_peer_incarnation(incarnation) {
                 cx.emit_early(FifoEvent::SessionEnded {
                     peer: from,
                     end: SessionEnd::PeerRestarted,
                     messages_dropped,
                 });
             }
-            self.progress(place, cx);
+            self.progress(index, cx);
         }
+
         if peer_incarnation != self.incarnation.number {
             // The peer does not know this incarnation yet, or asks whether it is up.
             let body = FrameBody::Hello;
             frame(&self.incarnation, from, incarnation, body, gate, cx);
-            add(&mut self.counts.frames_stale);
-            self.pump(place, cx);
+            increment(&mut self.counts.frames_stale);
+            self.transmit(index, cx);
             return;
         }
-        self.hear_body(place, body, cx);
-        self.pump(place, cx);
+
+        self.on_body(index, body, cx);
+        self.transmit(index, cx);
     }
 
     /// Processes a frame between the current incarnations.
-    fn hear_body(&mut self, place: usize, body: FrameBody<P::Message>, cx: &mut Context<'_, Self>) {
-        let Some(session) = self.sessions.get_mut(place) else {
+    fn on_body(&mut self, index: usize, body: FrameBody<P::Message>, cx: &mut Context<'_, Self>) {
+        let Some(session) = self.sessions.get_mut(index) else {
             return;
         };
+
+        // The frame names this incarnation, which completes the handshake.
         if !session.is_known {
             session.is_known = true;
             session.repeat_at = None;
         }
+
         match body {
-            FrameBody::Hello | FrameBody::Outdated => session.backoff.hear_answer(),
+            FrameBody::Hello | FrameBody::Outdated => session.backoff.on_reply(),
             FrameBody::Acknowledge { session: number, sequence } => {
-                session.backoff.hear_answer();
+                session.backoff.on_reply();
                 match session.acknowledge(number, sequence) {
                     Some(0) => {}
-                    Some(_) => self.progress(place, cx),
-                    None => add(&mut self.counts.frames_refused),
+                    Some(_) => self.progress(index, cx),
+                    None => increment(&mut self.counts.frames_refused),
                 }
             }
             FrameBody::Message { session: number, sequence, message } => {
-                self.hear_message(place, (number, sequence), message, cx)
+                self.on_message(index, Position { session: number, sequence }, message, cx)
             }
         }
     }
 
     /// The token that replies to a peer wait for, so that a node with a hung disk does not appear
     /// to reject messages.
-    fn answer_gate(&self, cx: &Context<'_, Self>) -> Token {
+    fn reply_gate(&self, cx: &Context<'_, Self>) -> Token {
         if self.acknowledges_durable { cx.last_token() } else { Token::NONE }
     }
 
     /// A peer knows a later incarnation of this node.
-    fn hear_outdated(&mut self, known: u64, cx: &mut Context<'_, Self>) {
+    fn on_outdated(&mut self, known: u64, cx: &mut Context<'_, Self>) {
         if !is_number(known) || known >= NUMBER_MAX {
-            return add(&mut self.counts.frames_refused);
+            return increment(&mut self.counts.frames_refused);
         }
         if known <= self.incarnation.number {
-            return add(&mut self.counts.frames_stale);
+            return increment(&mut self.counts.frames_stale);
         }
+
+        // Rule 3: frames with the new number wait for this record.
         let incarnation = drawn_after(known, cx.choose(DRAWN));
         self.incarnation.number = incarnation;
         self.incarnation.token = Some(cx.persist(FifoRecord { incarnation, record: None }));
-        for place in 0..self.sessions.len() {
-            let Some(session) = self.sessions.get_mut(place) else {
+
+        // The new incarnation is unknown to every peer, not only to the one that replied.
+        for index in 0..self.sessions.len() {
+            let Some(session) = self.sessions.get_mut(index) else {
                 continue;
             };
-            let (peer, peer_incarnation) = (session.peer, session.peer_incarnation);
+            let peer = session.peer;
+            let peer_incarnation = session.peer_incarnation;
+
             let messages_dropped = session.begin_incarnation();
             cx.emit_early(FifoEvent::SessionEnded {
                 peer,
                 end: SessionEnd::DiskLost,
                 messages_dropped,
             });
+
             frame(&self.incarnation, peer, peer_incarnation, FrameBody::Hello, Token::NONE, cx);
-            self.progress(place, cx);
-            self.pump(place, cx);
+            self.progress(index, cx);
+            self.transmit(index, cx);
         }
     }
 
     /// Rules 1 and 4 of a session.
-    fn hear_message(
+    fn on_message(
         &mut self,
-        place: usize,
-        number: (u64, u64),
+        index: usize,
+        position: Position,
         message: P::Message,
         cx: &mut Context<'_, Self>,
     ) {
-        let Some(session) = self.sessions.get_mut(place) else {
+        let Some(session) = self.sessions.get_mut(index) else {
             return;
         };
+
         let from = session.peer;
         let mut next = None;
-        match session.arrive(number, message, self.window) {
+        match session.arrive(position, message, self.window) {
             Arrival::InOrder(message) => next = Some(message),
-            Arrival::Early => add(&mut self.counts.early),
-            Arrival::Duplicate => add(&mut self.counts.duplicates),
+            Arrival::Early => increment(&mut self.counts.early),
+            Arrival::Duplicate => increment(&mut self.counts.duplicates),
             Arrival::Stale => {
                 // The sender no longer waits for an acknowledgement of it.
-                add(&mut self.counts.frames_stale);
+                increment(&mut self.counts.frames_stale);
                 return;
             }
-            Arrival::Refused => add(&mut self.counts.frames_refused),
+            Arrival::Rejected => increment(&mut self.counts.frames_refused),
         }
+
+        // A message that fills a gap also releases those buffered behind it.
         while let Some(message) = next {
             self.step_process(Input::Message { from, message }, cx);
-            let session = self.sessions.get_mut(place);
+            let session = self.sessions.get_mut(index);
             next = session.and_then(Session::next_in_order);
         }
-        let gate = self.answer_gate(cx);
-        let Some(session) = self.sessions.get(place) else {
+
+        // The gate is read after the delivery, so that it covers what the process has just
+        // persisted. Duplicates are acknowledged too: the first acknowledgement may be lost.
+        let gate = self.reply_gate(cx);
+        let Some(session) = self.sessions.get(index) else {
             return;
         };
-        let (number, sequence) = session.heard();
-        let (peer, peer_incarnation) = (session.peer, session.peer_incarnation);
-        let body = FrameBody::Acknowledge { session: number, sequence };
-        frame(&self.incarnation, peer, peer_incarnation, body, gate, cx);
+        let delivered = session.last_delivered();
+        let body =
+            FrameBody::Acknowledge { session: delivered.session, sequence: delivered.sequence };
+        frame(&self.incarnation, session.peer, session.peer_incarnation, body, gate, cx);
     }
 }
 
@@ -402,7 +445,7 @@ fn frame<P, W>(
     cx.send_after(to, message, after);
 }
 
-fn add(count: &mut u64) {
+fn increment(count: &mut u64) {
     *count = count.saturating_add(1);
 }
 
@@ -425,11 +468,14 @@ where
             self.incarnation.token =
                 Some(cx.persist(FifoRecord { incarnation: self.incarnation.number, record: None }));
         }
+
         match input {
             Input::Start => {
+                // Peers keep sending to the previous incarnation until they learn of this one.
                 let repeat_at = cx.now().plus_nanos(self.repeat_ns);
                 for session in &mut self.sessions {
-                    let (peer, peer_incarnation) = (session.peer, session.peer_incarnation);
+                    let peer = session.peer;
+                    let peer_incarnation = session.peer_incarnation;
                     frame(
                         &self.incarnation,
                         peer,
@@ -440,16 +486,20 @@ where
                     );
                     session.repeat_at = Some(repeat_at);
                 }
+
                 self.step_process(Input::Start, cx);
             }
-            Input::Message { from, message } => self.hear(from, message, cx),
+            Input::Message { from, message } => self.on_frame(from, message, cx),
             Input::Request(request) => self.step_process(Input::Request(request), cx),
             Input::Durable(token) => {
-                self.incarnation.hear_durable(token);
+                self.incarnation.on_durable(token);
                 self.step_process(Input::Durable(token), cx);
             }
             Input::Wake => {
-                self.repeat(cx);
+                self.retransmit(cx);
+
+                // The wrapper shares one timer with the inner process, which must not see wake-ups
+                // that it did not request.
                 if self.process.deadline().is_some_and(|at| at <= cx.now()) {
                     self.step_process(Input::Wake, cx);
                 }
@@ -496,6 +546,7 @@ where
     ) -> Result<Self, Self::Error> {
         let incarnation = Incarnation::after(&records, |record| record.incarnation)
             .map_err(|token| SnapshotError::ForeignRecord { token })?;
+
         let own = |Stored { token, record }: Stored<Self::Record>| {
             record.record.map(|record| Stored { token, record })
         };

@@ -35,6 +35,8 @@ pub(crate) const DRAWN: u64 = 1 << DRAWN_BITS;
 /// confuse it with an earlier incarnation.
 pub(crate) const fn drawn_after(former: u64, drawn: u64) -> u64 {
     let next = if former == 0 { 1 } else { (former >> DRAWN_BITS).saturating_add(1) << DRAWN_BITS };
+
+    // The random part must not carry into the restart count.
     let last = next | (DRAWN - 1);
     let number = next.saturating_add(drawn);
     let number = if number < last { number } else { last };
@@ -74,13 +76,13 @@ impl Incarnation {
 
         let mut incarnation = Self::first();
         let mut newest = 0;
-        for (token, told) in numbers {
+        for (token, number) in numbers {
             // Incarnations are counted from 1, and they never decrease from one record to the next.
-            if told == 0 || told < newest || told >= NUMBER_MAX {
+            if number == 0 || number < newest || number >= NUMBER_MAX {
                 return Err(token);
             }
-            newest = told;
-            incarnation.number = told.saturating_add(1);
+            newest = number;
+            incarnation.number = number.saturating_add(1);
             incarnation.durable = token;
         }
         Ok(incarnation)
@@ -91,7 +93,7 @@ impl Incarnation {
         self.number = drawn_after(self.number.saturating_sub(1), drawn);
     }
 
-    pub(crate) fn hear_durable(&mut self, token: Token) {
+    pub(crate) fn on_durable(&mut self, token: Token) {
         self.durable = self.durable.max(token);
     }
 

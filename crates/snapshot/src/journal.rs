@@ -143,6 +143,7 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
             Input::Durable(token) => Input::Durable(token),
             Input::Wake => Input::Wake,
         };
+
         let mut effects = mem::take(&mut self.effects);
         cx.nested(&mut effects, |cx| self.process.step(input, cx));
         for effect in effects.drain() {

@@ -38,7 +38,28 @@ pub(crate) struct Recordings<S, M> {
     /// In the order in which they began.
     active: Vec<Recording<S, M>>,
     /// For each initiator the newest incarnation and number that began here.
-    begun: SortedMap<NodeId, (u64, u64)>,
+    begun: SortedMap<NodeId, Serial>,
+}
+
+/// The position of a snapshot among those of its initiator, which begins them in this order.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+struct Serial {
+    incarnation: u64,
+    number: u64,
+}
+
+impl Serial {
+    const fn of(id: SnapshotId) -> Self {
+        Self { incarnation: id.incarnation, number: id.number }
+    }
+}
+
+/// The reason why a marker closes no channel.
+pub(crate) enum UnexpectedMarker {
+    /// Its snapshot is no longer recorded here.
+    Late,
+    /// Its channel is already closed.
+    Duplicate,
 }
 
 /// One open snapshot at one process.
@@ -96,12 +117,12 @@ impl<S, M: Clone> Recordings<S, M> {
     /// Rule 4: whether this process has begun the snapshot, or a newer one of that initiator.
     pub(crate) fn has_begun(&self, id: SnapshotId) -> bool {
         let newest = self.begun.get(&id.initiator);
-        newest.is_some_and(|&newest| (id.incarnation, id.number) <= newest)
+        newest.is_some_and(|&newest| Serial::of(id) <= newest)
     }
 
     /// Rule 4: the newest snapshot of that initiator, if it is later than this one.
     pub(crate) fn later_than(&self, id: SnapshotId) -> Option<SnapshotId> {
-        let &(incarnation, number) = self.begun.get(&id.initiator)?;
+        let &Serial { incarnation, number } = self.begun.get(&id.initiator)?;
         let newest = SnapshotId { incarnation, number, ..id };
         (newest > id).then_some(newest)
     }
@@ -113,7 +134,9 @@ impl<S, M: Clone> Recordings<S, M> {
         deadline: Time,
         record: impl FnOnce() -> S,
     ) -> Option<Ended<S, M>> {
-        self.begun.insert(id.initiator, (id.incarnation, id.number));
+        // Even if the recording fails below, a later marker must not begin the snapshot again.
+        self.begun.insert(id.initiator, Serial::of(id));
+
         // Rule 6: the snapshots of an initiator's earlier incarnation are over.
         self.active.retain(|recording| {
             recording.id.initiator != id.initiator || recording.id.incarnation == id.incarnation
@@ -122,6 +145,7 @@ impl<S, M: Clone> Recordings<S, M> {
             let node = self.node;
             return Some((id, Err(AbortReason::RecordingsMax { node })));
         }
+
         let channel = |&from: &NodeId| Channel { from, closed_by: None, messages: Vec::new() };
         self.active.push(Recording {
             id,
@@ -129,39 +153,48 @@ impl<S, M: Clone> Recordings<S, M> {
             channels: self.senders.iter().map(channel).collect(),
             deadline,
         });
+
+        // A process without incoming channels has no marker to wait for.
         self.finished(self.active.len().saturating_sub(1))
     }
 
-    /// Rule 2: a marker closes its channel. `Err`: no recording waits for it. `true`: it is a
-    /// duplicate.
+    /// Rule 2: a marker closes its channel. Returns the report if that was the last open one.
     pub(crate) fn close(
         &mut self,
         id: SnapshotId,
         from: NodeId,
         incarnation: u64,
-    ) -> Result<Option<Ended<S, M>>, bool> {
-        let place = self.active.iter().position(|recording| recording.id == id);
-        let place = if weakness("snapshot-ids-mixed") {
+    ) -> Result<Option<Ended<S, M>>, UnexpectedMarker> {
+        let index = self.active.iter().position(|recording| recording.id == id);
+        let index = if weakness("snapshot-ids-mixed") {
             self.active.iter().position(|recording| recording.id.number == id.number)
         } else {
-            place
+            index
         };
-        let place = place.ok_or(false)?;
-        let channels = self.active.get_mut(place).map(|it| &mut it.channels);
+        let index = index.ok_or(UnexpectedMarker::Late)?;
+
+        // The channel is FIFO, so every message that its sender sent before recording has now
+        // arrived. All later ones are after the cut.
+        let channels = self.active.get_mut(index).map(|it| &mut it.channels);
         let channel = channels
             .into_iter()
             .flatten()
             .find(|channel| channel.from == from && channel.closed_by.is_none())
-            .ok_or(true)?;
+            .ok_or(UnexpectedMarker::Duplicate)?;
         channel.closed_by = Some(incarnation);
-        Ok(self.finished(place))
+
+        Ok(self.finished(index))
     }
 
     /// Rules 2 and 3: records a message that is delivered to the inner process.
-    pub(crate) fn hear(&mut self, from: NodeId, message: &M) -> Vec<Ended<S, M>> {
-        let (limit, to) = (self.channel_messages_max, self.node);
+    pub(crate) fn on_message(&mut self, from: NodeId, message: &M) -> Vec<Ended<S, M>> {
+        let limit = self.channel_messages_max;
+        let to = self.node;
+
         let mut ended = Vec::new();
         self.active.retain_mut(|recording| {
+            // On an open channel, the message was sent before its sender's cut and arrives after
+            // the local one. Neither recorded state includes it, so the channel state must.
             let mut channels = recording.channels.iter_mut();
             let goes_on = weakness("snapshot-records-after-marker");
             let open = channels.find(|it| it.from == from && (it.closed_by.is_none() || goes_on));
@@ -170,6 +203,8 @@ impl<S, M: Clone> Recordings<S, M> {
             let Some(channel) = open else {
                 return true;
             };
+
+            // Rule 5: a truncated channel would be a wrong snapshot, so the recording fails.
             if channel.messages.len() >= limit {
                 let reason = AbortReason::ChannelFull { from, to };
                 ended.push((recording.id, Err(reason)));
@@ -181,7 +216,7 @@ impl<S, M: Clone> Recordings<S, M> {
         ended
     }
 
-    /// Rule 6.
+    /// Rule 6: drops the recordings that have timed out, and names a missing marker for each.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<Ended<S, M>> {
         let node = self.node;
         let mut ended = Vec::new();
@@ -189,8 +224,10 @@ impl<S, M: Clone> Recordings<S, M> {
             if recording.deadline > now {
                 return true;
             }
+
             let mut channels = recording.channels.iter();
             let open = channels.find(|channel| channel.closed_by.is_none());
+            debug_assert!(open.is_some(), "an active recording has an open channel");
             let from = open.map_or(node, |channel| channel.from);
             ended.push((recording.id, Err(AbortReason::MarkerMissing { node, from })));
             false
@@ -202,22 +239,20 @@ impl<S, M: Clone> Recordings<S, M> {
         self.active.iter().map(|recording| recording.deadline).min()
     }
 
-    /// Takes out the recording at `place` if every channel is closed.
-    fn finished(&mut self, place: usize) -> Option<Ended<S, M>> {
-        let recording = self.active.get_mut(place)?;
+    /// Takes out the recording at `index` if every channel is closed.
+    fn finished(&mut self, index: usize) -> Option<Ended<S, M>> {
+        let recording = self.active.get_mut(index)?;
         let all_closed = recording.channels.iter().all(|it| it.closed_by.is_some());
         if !all_closed {
             return None;
         }
-        let channels = mem::take(&mut recording.channels).into_iter();
-        let channels = channels
-            .map(|channel| ChannelState {
-                from: channel.from,
-                incarnation: channel.closed_by.unwrap_or(0),
-                messages: channel.messages,
-            })
-            .collect();
-        let Recording { id, state, .. } = self.active.remove(place);
+
+        let closed = |Channel { from, closed_by, messages }: Channel<M>| {
+            debug_assert!(closed_by.is_some(), "every channel of a finished recording is closed");
+            ChannelState { from, incarnation: closed_by.unwrap_or(0), messages }
+        };
+        let channels = mem::take(&mut recording.channels).into_iter().map(closed).collect();
+        let Recording { id, state, .. } = self.active.remove(index);
         Some((id, Ok(LocalState { state, channels })))
     }
 }

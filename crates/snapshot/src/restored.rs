@@ -29,8 +29,8 @@ use crate::incarnation::WRAP_BYTES_MAX;
 
 /// A wrapper that starts a process from its part of a snapshot, on a disk that must be empty.
 ///
-/// **Prefer [`CheckedRestore`](crate::restore::CheckedRestore).** On a disk with an earlier restore,
-/// this wrapper silently keeps the old state. It remains for the logs that it has written.
+/// **Prefer [`CheckedRestore`](crate::restore::CheckedRestore).** On a disk with an earlier
+/// restore, this wrapper silently keeps the old state. It remains for the logs that it has written.
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
@@ -46,7 +46,9 @@ use crate::incarnation::WRAP_BYTES_MAX;
 /// let transfer = Transfer { id: RequestId(2), to: members[1], amount: 30 };
 /// cluster.request(members[0], SnapshotRequest::Process(transfer))?;
 /// cluster.settle()?;
-/// let [SnapshotEvent::Taken { snapshot, .. }] = cluster.events(members[1]) else { panic!("one snapshot") };
+/// let [SnapshotEvent::Taken { snapshot, .. }] = cluster.events(members[1]) else {
+///     panic!("one snapshot")
+/// };
 ///
 /// // The 30 were in transit. All nodes are lost, and new ones take their places.
 /// assert_eq!(snapshot.channel(members[0], members[1]), [30]);
@@ -161,11 +163,16 @@ impl<P: Process> Restored<P> {
     /// the last of them.
     fn begin(&mut self, start: Start<P::Record, P::Message>, cx: &mut Context<'_, Self>) {
         let mark = |is_complete| RestoredRecord { is_complete, record: None };
+
+        // The checkpoint discards whatever an interrupted restore has written, which would
+        // otherwise be applied twice.
         let itself = cx.last_token().next();
         cx.checkpoint(mark(false), itself);
         for record in start.records {
             cx.persist(RestoredRecord { is_complete: false, record: Some(record) });
         }
+
+        // The recorded messages were sent before the cut, so they precede every new message.
         let process = &mut self.process;
         cx.nested(&mut self.effects, |cx| {
             process.step(Input::Start, cx);
@@ -173,6 +180,9 @@ impl<P: Process> Restored<P> {
                 process.step(Input::Message { from, message }, cx);
             }
         });
+
+        // A crash before the completion mark repeats the restore. Output is held back until then,
+        // or peers would receive it twice.
         let mut others = Vec::new();
         for effect in self.effects.drain() {
             match effect {
@@ -182,6 +192,7 @@ impl<P: Process> Restored<P> {
                 Effect::Send { .. } | Effect::Emit { .. } => others.push(effect),
             }
         }
+
         self.gate = cx.persist(mark(true));
         for effect in others {
             cx.forward(lifted(effect, true, self.gate));
@@ -215,10 +226,12 @@ impl<P: Process> Process for Restored<P> {
         let is_start = matches!(input, Input::Start);
         if let Some(start) = self.start.take() {
             self.begin(start, cx);
+            // `begin` has already started the inner process.
             if is_start {
                 return;
             }
         }
+
         let input = match input {
             Input::Start => Input::Start,
             Input::Message { from, message } => Input::Message { from, message },
@@ -272,8 +285,8 @@ where
         config: &Self::Config,
         mut records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error> {
-        // The mark that begins a restore is a checkpoint. In log order, the records of an interrupted
-        // restore may still precede it.
+        // The mark that begins a restore is a checkpoint. In log order, the records of an
+        // interrupted restore may still precede it.
         let beginnings = records.iter().filter(|stored| stored.record.is_beginning());
         let begun = beginnings.map(|stored| stored.token).max().unwrap_or_default();
         records.retain(|stored| stored.token >= begun);
@@ -285,7 +298,8 @@ where
             };
             (None, records.into_iter().filter_map(own).collect())
         } else {
-            // They are written behind the records of an earlier start and a mark.
+            // The process must recover with the tokens that `begin` will assign: those after the
+            // records of an earlier start and a mark.
             let newest = records.iter().map(|stored| stored.token).max().unwrap_or_default();
             let mut token = newest.next();
             let stored = |record: &P::Record| {
@@ -294,9 +308,12 @@ where
                 Stored { token, record }
             };
             let stored = config.records.iter().map(stored).collect();
-            let (records, messages) = (config.records.clone(), config.messages.clone());
-            (Some(Start { records, messages }), stored)
+
+            let start =
+                Start { records: config.records.clone(), messages: config.messages.clone() };
+            (Some(start), stored)
         };
+
         Ok(Self {
             process: P::recover(&config.process, records)?,
             effects: Effects::new(),

@@ -37,10 +37,10 @@ use transport::{
     RequestId, Rules, Stored, Time, Token, weakness,
 };
 
-use crate::collection::{Collections, Verdict};
+use crate::collection::{Collections, UnexpectedReport, Verdict};
 use crate::config::sorted;
 use crate::incarnation::{Incarnation, NUMBER_MAX, WRAP_BYTES_MAX, is_number};
-use crate::recording::{Ended, Recordings};
+use crate::recording::{Ended, Recordings, UnexpectedMarker};
 use crate::waiting::{Pending, Waiting};
 use crate::{
     AbortReason, Cloned, GlobalSnapshot, Recorder, Report, SnapshotConfig, SnapshotError,
@@ -72,7 +72,9 @@ const RETRIES: u64 = 16;
 /// let config = |node| SnapshotConfig::new(node, [node], 100);
 /// let mut cluster = Cluster::<Snapshotting<Bank>>::new([node], config).start()?;
 /// cluster.request(node, SnapshotRequest::Take { id: RequestId(1) })?;
-/// let [SnapshotEvent::Taken { snapshot, .. }] = cluster.events(node) else { panic!("one snapshot") };
+/// let [SnapshotEvent::Taken { snapshot, .. }] = cluster.events(node) else {
+///     panic!("one snapshot")
+/// };
 /// assert_eq!(snapshot.states[&node].balance(), 100);
 /// # Ok::<(), transport::cluster::ClusterError>(())
 /// ```
@@ -148,6 +150,7 @@ where
         incarnation: Incarnation,
     ) -> Result<Self, SnapshotError<E>> {
         config.check_for()?;
+
         let senders = sorted(&config.senders);
         let members = sorted(&config.members);
         Ok(Self {
@@ -232,6 +235,9 @@ where
         let incarnation = self.incarnation.number;
         let record = |record| SnapshotRecord { incarnation, record: Some(record) };
         let mut effect = effect.map(SnapshotMessage::Process, SnapshotEvent::Process, record);
+
+        // Rule 1: a message that overtook the marker would be received before the cut, although it
+        // was sent after it.
         if let Effect::Send { after, .. } = &mut effect {
             *after = (*after).max(self.marker_gate);
         }
@@ -254,22 +260,25 @@ where
 
     /// Starts a snapshot for the waiting requests, if the concurrency limit allows it.
     fn begin_own(&mut self, cx: &mut Context<'_, Self>) {
-        let has_place = !self.recordings.is_full() && self.collections.len() < self.own_max;
-        if !has_place || self.number >= NUMBER_MAX {
+        let has_capacity = !self.recordings.is_full() && self.collections.len() < self.own_max;
+        if !has_capacity || self.number >= NUMBER_MAX {
             return;
         }
-        let Some(asks) = self.waiting.take(cx.now()) else {
+        let Some(requests) = self.waiting.take(cx.now()) else {
             return;
         };
+
         self.number = self.number.saturating_add(1);
         let id = SnapshotId {
             initiator: self.node,
             incarnation: self.incarnation.number,
             number: self.number,
         };
+
         let deadline = cx.now().plus_nanos(self.timeout_ns);
         self.counts.snapshots_begun = self.counts.snapshots_begun.saturating_add(1);
-        self.collections.begin(asks, id, deadline);
+        self.collections.begin(requests, id, deadline);
+        // The initiator is a participant too, one that records without having received a marker.
         self.begin(id, cx);
     }
 
@@ -278,13 +287,18 @@ where
         let deadline = cx.now().plus_nanos(self.timeout_ns);
         let process = &self.process;
         let ended = self.recordings.begin(id, deadline, || R::record(process));
+
+        // The markers leave in the same step, so no message of the process can come between the
+        // recorded state and them (Chandy and Lamport 1985, section 3.2).
         for &to in &self.receivers {
             let incarnation = self.incarnation.number;
             cx.send(to, SnapshotMessage::Marker { id, incarnation });
             self.counts.markers_sent = self.counts.markers_sent.saturating_add(1);
         }
         self.marker_gate = cx.last_token();
-        // Before the report, so that the initiator knows of it when the snapshot is complete.
+
+        // Waiting requests can share this cut, because it was recorded after they arrived. `Join`
+        // precedes the report, so that the initiator knows of it when the snapshot is complete.
         let is_recorded = !matches!(ended, Some((_, Err(_))));
         if is_recorded && id.initiator != self.node && self.waiting.join(id, deadline) {
             cx.send(id.initiator, SnapshotMessage::Join { id });
@@ -293,7 +307,7 @@ where
     }
 
     /// The marker-receiving rule.
-    fn hear_marker(
+    fn on_marker(
         &mut self,
         from: NodeId,
         id: SnapshotId,
@@ -307,28 +321,36 @@ where
             self.counts.markers_refused = self.counts.markers_refused.saturating_add(1);
             return;
         }
+
+        // The collection was lost in the restart, so nobody waits for this snapshot.
         if self.is_of_earlier_incarnation(id) {
             self.counts.markers_late = self.counts.markers_late.saturating_add(1);
             return;
         }
+
+        // The state is recorded on the first marker, before any message behind it is delivered.
+        // Such a message was sent after the sender's cut, and would be an orphan in this state.
         if !self.recordings.has_begun(id) {
             self.begin(id, cx);
         }
+
         match self.recordings.close(id, from, incarnation) {
             Ok(Some((id, Ok(mut local)))) if weakness("snapshot-marker-before-state") => {
                 local.state = R::record(&self.process);
                 self.report(Some((id, Ok(local))), cx);
             }
             Ok(ended) => self.report(ended, cx),
-            Err(is_repeated) => {
+            Err(unexpected) => {
+                // A stale marker from the initiator itself may mean that it has lost its disk. Its
+                // snapshots would then be ignored until it learns which ID to exceed.
                 let newest = self.recordings.later_than(id);
                 if let Some(newest) = newest.filter(|_| from == id.initiator) {
                     cx.send(from, SnapshotMessage::Outdated { newest });
                 }
-                let count = if is_repeated {
-                    &mut self.counts.markers_refused
-                } else {
-                    &mut self.counts.markers_late
+
+                let count = match unexpected {
+                    UnexpectedMarker::Duplicate => &mut self.counts.markers_refused,
+                    UnexpectedMarker::Late => &mut self.counts.markers_late,
                 };
                 *count = count.saturating_add(1);
             }
@@ -337,17 +359,20 @@ where
 
     /// A participant knows a later snapshot of this node, which has lost its disk and began to
     /// count anew. It continues after that one.
-    fn hear_outdated(&mut self, newest: SnapshotId, cx: &mut Context<'_, Self>) {
+    fn on_outdated(&mut self, newest: SnapshotId, cx: &mut Context<'_, Self>) {
         let SnapshotId { initiator, incarnation, number } = newest;
         let is_later = (incarnation, number) > (self.incarnation.number, self.number);
         if initiator != self.node || !is_later || !is_number(incarnation.saturating_add(1)) {
             return;
         }
+
         self.incarnation.number = incarnation.saturating_add(1);
         self.number = 0;
         self.incarnation.token =
             Some(cx.persist(SnapshotRecord { incarnation: self.incarnation.number, record: None }));
-        self.waiting.retry(self.collections.give_up_all(), cx.now());
+
+        // Participants ignore the snapshots in progress as stale, so their requests start over.
+        self.waiting.retry(self.collections.abort_all(), cx.now());
     }
 
     /// The node knows every snapshot of its current incarnation, so an unknown one belongs to an
@@ -364,93 +389,106 @@ where
         for (id, outcome) in ended {
             let report = Report { id, incarnation: self.incarnation.number, outcome };
             if id.initiator == self.node {
-                self.hear_report(self.node, report, cx);
+                self.on_report(self.node, report, cx);
             } else {
                 cx.send(id.initiator, SnapshotMessage::Report(Box::new(report)));
             }
         }
     }
 
-    fn hear_report(
+    fn on_report(
         &mut self,
         from: NodeId,
         report: Report<R::State, P::Message>,
         cx: &mut Context<'_, Self>,
     ) {
-        match self.collections.hear(from, report) {
-            Ok(verdict) => self.tell(verdict, cx),
-            Err(()) => self.counts.reports_late = self.counts.reports_late.saturating_add(1),
+        match self.collections.on_report(from, report) {
+            Ok(verdict) => self.publish(verdict, cx),
+            Err(UnexpectedReport) => {
+                self.counts.reports_late = self.counts.reports_late.saturating_add(1)
+            }
         }
     }
 
     fn expire(&mut self, cx: &mut Context<'_, Self>) {
         let now = cx.now();
         while let Some(verdict) = self.collections.expire(now) {
-            self.tell(Some(verdict), cx);
+            self.publish(Some(verdict), cx);
         }
-        while let Some((id, asks)) = self.waiting.expire(now) {
+
+        while let Some((id, requests)) = self.waiting.expire(now) {
             let missing = vec![id.initiator];
-            self.answer(asks, id, Err(AbortReason::Timeout { missing }), cx);
+            self.complete(requests, id, Err(AbortReason::Timeout { missing }), cx);
         }
+
         let ended = self.recordings.expire(now);
         self.report(ended, cx);
     }
 
-    /// Sends the result of a snapshot of this node to everybody whom it serves.
-    fn tell(&mut self, verdict: Option<Verdict<R::State, P::Message>>, cx: &mut Context<'_, Self>) {
+    /// Sends the result of a snapshot of this node to its clients, and to the nodes that joined it.
+    fn publish(
+        &mut self,
+        verdict: Option<Verdict<R::State, P::Message>>,
+        cx: &mut Context<'_, Self>,
+    ) {
         let Some(verdict) = verdict else {
             return;
         };
-        let Verdict { asks, joined, id, outcome } = verdict;
+
+        let Verdict { requests, joined, id, outcome } = verdict;
         for node in joined {
             let outcome = Box::new(outcome.clone());
             cx.send(node, SnapshotMessage::Outcome { id, outcome });
         }
+
+        // Overload is transient, so the clients need not see it.
         if matches!(outcome, Err(AbortReason::RecordingsMax { .. })) {
-            return self.retry(asks, id, outcome, cx);
+            return self.retry(requests, id, outcome, cx);
         }
-        self.answer(asks, id, outcome, cx);
+        self.complete(requests, id, outcome, cx);
     }
 
     /// Requeues the requests, unless they have timed out.
     fn retry(
         &mut self,
-        asks: Vec<Pending>,
+        requests: Vec<Pending>,
         id: SnapshotId,
         outcome: Outcome<P, R>,
         cx: &mut Context<'_, Self>,
     ) {
         let now = cx.now();
-        let (late, asks): (Vec<Pending>, Vec<Pending>) =
-            asks.into_iter().partition(|it| it.deadline <= now);
-        if !asks.is_empty() {
+        let (late, requests): (Vec<Pending>, Vec<Pending>) =
+            requests.into_iter().partition(|it| it.deadline <= now);
+        if !requests.is_empty() {
+            // Initiators that collided would collide again after equal delays.
             let wait_ns = cx.choose(self.timeout_ns / RETRIES + 1);
-            self.waiting.retry(asks, now.plus_nanos(wait_ns));
+            self.waiting.retry(requests, now.plus_nanos(wait_ns));
         }
-        self.answer(late, id, outcome, cx);
+        self.complete(late, id, outcome, cx);
     }
 
-    fn answer(
+    fn complete(
         &self,
-        mut asks: Vec<Pending>,
+        mut requests: Vec<Pending>,
         begun: SnapshotId,
         outcome: Outcome<P, R>,
         cx: &mut Context<'_, Self>,
     ) {
-        let Some(last) = asks.pop() else {
+        // The last request takes the snapshot itself, so that a single one costs no copy.
+        let Some(last) = requests.pop() else {
             return;
         };
-        for ask in asks {
-            cx.emit(event::<P, R>(ask, begun, outcome.clone()));
+        for pending in requests {
+            cx.emit(event::<P, R>(pending, begun, outcome.clone()));
         }
         cx.emit(event::<P, R>(last, begun, outcome));
     }
 
     /// Clients of a peer wait for a snapshot of this node.
-    fn hear_join(&mut self, from: NodeId, id: SnapshotId, cx: &mut Context<'_, Self>) {
+    fn on_join(&mut self, from: NodeId, id: SnapshotId, cx: &mut Context<'_, Self>) {
         let is_member = self.members.binary_search(&from).is_ok();
         if is_member && !self.collections.join(from, id) {
-            // It has failed.
+            // The snapshot ended before the sender's report arrived, so it has failed.
             let missing = Vec::new();
             let outcome = Box::new(Err(AbortReason::Timeout { missing }));
             cx.send(from, SnapshotMessage::Outcome { id, outcome });
@@ -458,30 +496,31 @@ where
     }
 
     /// A snapshot that clients of this node have joined is over.
-    fn hear_outcome(
+    fn on_outcome(
         &mut self,
         from: NodeId,
         id: SnapshotId,
         outcome: Outcome<P, R>,
         cx: &mut Context<'_, Self>,
     ) {
-        let asks = if from == id.initiator { self.waiting.end(id) } else { Vec::new() };
-        if asks.is_empty() {
+        let requests = if from == id.initiator { self.waiting.end(id) } else { Vec::new() };
+        if requests.is_empty() {
             self.counts.reports_late = self.counts.reports_late.saturating_add(1);
         } else if outcome.is_err() {
-            self.retry(asks, id, outcome, cx);
+            // The failure was another initiator's. A snapshot of this node may still succeed.
+            self.retry(requests, id, outcome, cx);
         } else {
-            self.answer(asks, id, outcome, cx);
+            self.complete(requests, id, outcome, cx);
         }
     }
 }
 
-fn event<P, R>(ask: Pending, begun: SnapshotId, outcome: Outcome<P, R>) -> Event<P, R>
+fn event<P, R>(pending: Pending, begun: SnapshotId, outcome: Outcome<P, R>) -> Event<P, R>
 where
     P: Process,
     R: Recorder<P>,
 {
-    let id = ask.request;
+    let id = pending.request;
     match outcome {
         Ok(snapshot) => SnapshotEvent::Taken { id, snapshot: Box::new(snapshot) },
         Err(reason) => SnapshotEvent::Aborted { id, snapshot: Some(begun), reason },
@@ -509,6 +548,7 @@ where
                     record: None,
                 }));
         }
+
         match input {
             Input::Start => self.step_process(Input::Start, cx),
             Input::Durable(token) => self.step_process(Input::Durable(token), cx),
@@ -522,27 +562,34 @@ where
                         let count = &mut self.counts.messages_outside;
                         *count = count.saturating_add(1);
                     }
-                    let ended = self.recordings.hear(from, &message);
+
+                    // Recording never delays a message: the process receives it at once, and the
+                    // snapshot keeps a copy.
+                    let ended = self.recordings.on_message(from, &message);
                     self.report(ended, cx);
                     self.step_process(Input::Message { from, message }, cx);
                 }
                 SnapshotMessage::Marker { id, incarnation } => {
-                    self.hear_marker(from, id, incarnation, cx);
+                    self.on_marker(from, id, incarnation, cx);
                 }
-                SnapshotMessage::Report(report) => self.hear_report(from, *report, cx),
-                SnapshotMessage::Join { id } => self.hear_join(from, id, cx),
-                SnapshotMessage::Outdated { newest } => self.hear_outdated(newest, cx),
+                SnapshotMessage::Report(report) => self.on_report(from, *report, cx),
+                SnapshotMessage::Join { id } => self.on_join(from, id, cx),
+                SnapshotMessage::Outdated { newest } => self.on_outdated(newest, cx),
                 SnapshotMessage::Outcome { id, outcome } => {
-                    self.hear_outcome(from, id, *outcome, cx);
+                    self.on_outcome(from, id, *outcome, cx);
                 }
             },
             Input::Wake => {
                 self.expire(cx);
+
+                // Rule 3: the timer may have expired for the wrapper alone.
                 if self.process.deadline().is_some_and(|at| at <= cx.now()) {
                     self.step_process(Input::Wake, cx);
                 }
             }
         }
+
+        // Any input may have queued a request, or ended a snapshot that held others back.
         self.begin_own(cx);
     }
 
@@ -564,6 +611,7 @@ where
             SnapshotRequest::Take { .. } => None,
         };
         let queued = queued.into_iter().filter_map(inner).collect();
+
         cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
         for effect in self.effects.drain() {
             if let Effect::Emit { event, after } = effect {
@@ -591,6 +639,7 @@ where
     ) -> Result<Self, Self::Error> {
         let incarnation = Incarnation::after(&records, |record| record.incarnation)
             .map_err(|token| SnapshotError::ForeignRecord { token })?;
+
         let own = |Stored { token, record }: Stored<Self::Record>| {
             record.record.map(|record| Stored { token, record })
         };

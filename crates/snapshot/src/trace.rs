@@ -106,9 +106,11 @@ impl Trace {
         if self.events_max == 0 {
             return;
         }
-        let full = self.events.len() >= self.events_max;
+
         // The memory of the oldest event is reused for the newest.
-        let event = match if full { self.events.pop_front() } else { None } {
+        let is_full = self.events.len() >= self.events_max;
+        let evicted = if is_full { self.events.pop_front() } else { None };
+        let event = match evicted {
             Some(mut oldest) => {
                 self.forgotten = self.forgotten.saturating_add(1);
                 oldest.clock.clone_from(clock);

@@ -51,7 +51,8 @@ pub struct Traced<P: Process> {
 /// ```
 /// use snapshot::trace::TracedConfig;
 /// use transport::NodeId;
-/// let config = TracedConfig { events_max: 1_000, ..TracedConfig::new(NodeId(1), [NodeId(1)], ()) };
+/// let config =
+///     TracedConfig { events_max: 1_000, ..TracedConfig::new(NodeId(1), [NodeId(1)], ()) };
 /// assert_eq!(config.members, [NodeId(1)]);
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -160,8 +161,12 @@ impl<P: Process> Process for Traced<P> {
             Input::Durable(token) => (Input::Durable(token), TraceKind::Durable { token }),
             Input::Wake => (Input::Wake, TraceKind::Wake),
         };
+
+        // The clock advances before the process runs, so that its messages and records carry the
+        // time of this step.
         tracer.count(kind);
         tracer.reserve(cx);
+
         cx.nested(&mut self.effects, |cx| self.process.step(input, cx));
         for effect in self.effects.drain() {
             cx.forward(tracer.stamped::<P>(effect));
@@ -173,6 +178,7 @@ impl<P: Process> Process for Traced<P> {
     }
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
+        // A variable-length counter takes at most ten bytes.
         self.process.fit(limits.inside(WRAP_BYTES_MAX + 10 * self.members().len()))
     }
 
@@ -200,6 +206,7 @@ impl<P: Recover> Recover for Traced<P> {
     ) -> Result<Self, Self::Error> {
         let mut tracer = Tracer::new(config)?;
         tracer.restore(&records)?;
+
         let own = |Stored { token, record }: Stored<Self::Record>| {
             record.record.map(|record| Stored { token, record })
         };

@@ -72,10 +72,13 @@ impl Tracer {
         let mut members = config.members.clone();
         members.sort_unstable();
         members.dedup();
+
+        // All nodes sort the same members, so they agree on the slots without communication.
         let node = config.node;
         let slot = members.binary_search(&node);
         let slot = slot.map_err(|_| TraceError::NotAMember { node })?;
         let clock = VectorClock::new(members.len()).map_err(TraceError::Members)?;
+
         Ok(Self {
             node,
             slot,
@@ -89,7 +92,7 @@ impl Tracer {
         })
     }
 
-    /// Rule 5.
+    /// Rule 5: rebuilds the clock from the records that survived.
     pub(crate) fn restore<R, E>(
         &mut self,
         records: &[Stored<StampedRecord<R>>],
@@ -97,13 +100,17 @@ impl Tracer {
         let mut number_max = 0;
         for Stored { token, record } in records {
             let foreign = TraceError::ForeignRecord { token: *token };
-            let is_counted = record.number_max <= NUMBER_MAX && can_be(&record.clock);
+            let is_counted = record.number_max <= NUMBER_MAX && is_in_range(&record.clock);
             if !is_counted || record.number_max < record.clock.get(self.slot) {
                 return Err(foreign);
             }
+
             self.clock.merge(&record.clock).map_err(|_| foreign)?;
             number_max = number_max.max(record.number_max);
         }
+
+        // Peers may have seen any reserved number, including those of steps that wrote no record.
+        // So the node continues after the whole reservation.
         let mut counters = self.clock.as_slice().to_vec();
         if let Some(own) = counters.get_mut(self.slot) {
             *own = number_max;
@@ -118,8 +125,10 @@ impl Tracer {
             self.stamps_refused = self.stamps_refused.saturating_add(1);
             return None;
         }
+
         let slot = self.members.binary_search(&from);
         let number = slot.map_or(0, |slot| stamp.get(slot));
+
         if stamp.slots() == self.clock.slots() {
             self.spares.give(stamp);
         }
@@ -132,10 +141,11 @@ impl Tracer {
             // Accepting it would use up this node's numbers.
             return Err(ClockError::CounterExhausted);
         }
-        if !can_be(stamp) {
+        if !is_in_range(stamp) {
             // Accepting it would make each later stamp of that node look old.
             return Err(ClockError::CounterExhausted);
         }
+
         self.clock.merge(stamp)?;
         Ok(())
     }
@@ -145,11 +155,14 @@ impl Tracer {
         if self.number() >= NUMBER_MAX || self.clock.tick(self.slot).is_err() {
             self.events_uncounted = self.events_uncounted.saturating_add(1);
         }
+
+        // Rule 4: once the reservation is durable, messages no longer wait for it.
         if let TraceKind::Durable { token } = kind
             && token >= self.reserved.token
         {
             self.reserved.number_durable = self.reserved.number_max;
         }
+
         self.trace.record(self.node, &self.clock, kind);
     }
 
@@ -160,6 +173,7 @@ impl Tracer {
         if enough || self.reserved.number_max >= NUMBER_MAX {
             return;
         }
+
         let number_max = number.saturating_add(NUMBERS_RESERVED).min(NUMBER_MAX);
         self.reserved.number_max = number_max;
         self.reserved.token = cx.persist(StampedRecord {
@@ -208,6 +222,6 @@ impl Tracer {
 }
 
 /// Rule 3: whether no entry is above the maximum.
-fn can_be(clock: &VectorClock) -> bool {
+fn is_in_range(clock: &VectorClock) -> bool {
     clock.as_slice().iter().all(|&count| count <= NUMBER_MAX)
 }

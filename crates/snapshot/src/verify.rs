@@ -29,9 +29,11 @@ pub use crate::journal::{Direction, JournalEntry, Journaled, Page, Paged};
 /// ```
 /// use snapshot::verify::InvariantViolation;
 /// use transport::NodeId;
-/// let broken = InvariantViolation::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
+/// let broken =
+///     InvariantViolation::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
 /// assert_eq!(broken.rule(), "no-orphan");
-/// assert_eq!(broken.to_string(), "n1's state knows step 5 of n0, whose state was recorded at step 4");
+/// let text = "n1's state knows step 5 of n0, whose state was recorded at step 4";
+/// assert_eq!(broken.to_string(), text);
 /// ```
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]
@@ -156,7 +158,8 @@ impl InvariantViolation {
 ///
 /// // n1 knows step 5 of n0, which n0 had not yet taken.
 /// let orphan = [(NodeId(0), clock(&[4, 1])?), (NodeId(1), clock(&[5, 2])?)];
-/// let broken = InvariantViolation::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
+/// let broken =
+///     InvariantViolation::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
 /// assert_eq!(verify_cut(&members, &orphan.into()), Err(broken));
 ///
 /// let broken = InvariantViolation::MemberMissing { node: NodeId(0) };
@@ -179,13 +182,19 @@ pub fn verify_cut(
     if let Some(&node) = cut.keys().find(|node| !members.contains(node)) {
         return Err(InvariantViolation::Stranger { node });
     }
+
     for (&to, clock) in cut {
+        // Steps in a slot without a member could not be compared with any recorded state.
         let beyond = clock.as_slice().get(cut.len()..).unwrap_or(&[]);
         if beyond.iter().any(|&count| count > 0) {
             return Err(InvariantViolation::NoEvidence { node: to });
         }
+
+        // Rule 1: a node's own entry counts its steps before the cut. A higher entry elsewhere can
+        // only come from a message that it sent afterwards.
         for (slot, (&from, own)) in cut.iter().enumerate() {
-            let (known, recorded) = (clock.get(slot), own.get(slot));
+            let known = clock.get(slot);
+            let recorded = own.get(slot);
             if known > recorded {
                 return Err(InvariantViolation::Orphan { from, to, known, recorded });
             }
@@ -265,6 +274,8 @@ pub fn verify_channels<M: PartialEq>(
     if let Some(node) = ends.into_iter().find(|node| !cuts.contains_key(node)) {
         return Err(InvariantViolation::NoEvidence { node });
     }
+
+    // All pairs are checked, so that a channel that the snapshot omits counts as recorded empty.
     for (&from, sender) in cuts {
         for (&to, receiver) in cuts {
             let recorded = channels.get(&(from, to)).map_or(&[][..], Vec::as_slice);
@@ -284,6 +295,7 @@ fn verify_channel<M: PartialEq>(
     let received_before = receiver.before().ok_or(InvariantViolation::NoEvidence { node: to })?;
     let all_sent: Vec<&M> = of(sender.journal, Direction::Sent, to).collect();
     let sent_len = of(sent_before, Direction::Sent, to).count();
+
     // Finds the sent messages that were received before the cut. Each received one is matched with
     // the first equal one that is free. Any other match could only find more violations, so a
     // violation found here is real.
@@ -295,10 +307,13 @@ fn verify_channel<M: PartialEq>(
         let Some((index, _)) = fitting.next() else {
             return Err(InvariantViolation::NeverSent { from, to, place });
         };
+
+        // Rule 1: the only match was sent after the sender's cut.
         if index >= sent_len {
             let place = index;
             return Err(InvariantViolation::ReceivedBeforeSent { from, to, place });
         }
+
         if let Some(taken) = is_taken.get_mut(index) {
             *taken = true;
         }
@@ -306,6 +321,7 @@ fn verify_channel<M: PartialEq>(
             first_open = first_open.saturating_add(1);
         }
     }
+
     // Rule 3: if another one of them had been received, the verdict could be different.
     let open = all_sent.iter().zip(&is_taken).enumerate();
     for (place, (message, _)) in open.filter(|(_, (_, taken))| !**taken) {
@@ -314,11 +330,14 @@ fn verify_channel<M: PartialEq>(
             return Err(InvariantViolation::Ambiguous { from, to, place });
         }
     }
+
+    // Rule 2: whatever was sent before the cut and not received was in transit, and must equal the
+    // recording, in order.
     let sent = all_sent.iter().zip(&is_taken).take(sent_len).enumerate();
-    let mut on_the_way = sent.filter(|(_, (_, taken))| !**taken);
+    let mut in_transit = sent.filter(|(_, (_, taken))| !**taken);
     let mut entries = recorded.iter().enumerate();
     loop {
-        match (on_the_way.next(), entries.next()) {
+        match (in_transit.next(), entries.next()) {
             (None, None) => return Ok(()),
             (Some((place, (sent, _))), Some((entry, message))) if *sent != message => {
                 // Either the sent message was skipped, or the recorded one was added.

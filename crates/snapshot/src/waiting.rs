@@ -41,76 +41,76 @@ pub(crate) struct Pending {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Joined {
     id: SnapshotId,
-    asks: Vec<Pending>,
+    requests: Vec<Pending>,
     deadline: Time,
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Waiting {
-    asks: VecDeque<Pending>,
+    requests: VecDeque<Pending>,
     joined: Vec<Joined>,
     /// The end of the backoff after a snapshot hit a concurrency limit.
     begin_at: Option<Time>,
-    asks_max: usize,
+    requests_max: usize,
 }
 
 impl Waiting {
     pub(crate) const fn new(recordings_max: usize) -> Self {
         Self {
-            asks: VecDeque::new(),
+            requests: VecDeque::new(),
             joined: Vec::new(),
             begin_at: None,
-            asks_max: recordings_max.saturating_mul(WAITING_MAX),
+            requests_max: recordings_max.saturating_mul(WAITING_MAX),
         }
     }
 
     pub(crate) fn holds(&self, request: RequestId) -> bool {
-        let joined = self.joined.iter().flat_map(|joined| &joined.asks);
-        let mut asks = self.asks.iter().chain(joined);
-        asks.any(|ask| ask.request == request)
+        let joined = self.joined.iter().flat_map(|joined| &joined.requests);
+        let mut requests = self.requests.iter().chain(joined);
+        requests.any(|pending| pending.request == request)
     }
 
     /// The number of requests that wait or have joined.
     pub(crate) fn len(&self) -> usize {
-        let joined = self.joined.iter().map(|joined| joined.asks.len());
-        joined.fold(self.asks.len(), usize::saturating_add)
+        let joined = self.joined.iter().map(|joined| joined.requests.len());
+        joined.fold(self.requests.len(), usize::saturating_add)
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.len() >= self.asks_max
+        self.len() >= self.requests_max
     }
 
-    pub(crate) fn push(&mut self, ask: Pending) {
-        self.asks.push_back(ask);
+    pub(crate) fn push(&mut self, pending: Pending) {
+        self.requests.push_back(pending);
     }
 
     /// Takes the requests that a snapshot begun now serves.
     pub(crate) fn take(&mut self, now: Time) -> Option<Vec<Pending>> {
-        if self.asks.is_empty() || self.begin_at.is_some_and(|at| now < at) {
+        if self.requests.is_empty() || self.begin_at.is_some_and(|at| now < at) {
             return None;
         }
         self.begin_at = None;
-        Some(self.asks.drain(..).collect())
+        Some(self.requests.drain(..).collect())
     }
 
     /// A snapshot of another initiator has recorded this node. Returns whether requests have joined
     /// it.
     pub(crate) fn join(&mut self, id: SnapshotId, deadline: Time) -> bool {
-        if self.asks.is_empty() {
+        if self.requests.is_empty() {
             return false;
         }
-        let asks = self.asks.drain(..).collect();
-        self.joined.push(Joined { id, asks, deadline });
+        let requests = self.requests.drain(..).collect();
+        self.joined.push(Joined { id, requests, deadline });
         true
     }
 
     /// The requests that have joined a snapshot, which is over.
     pub(crate) fn end(&mut self, id: SnapshotId) -> Vec<Pending> {
-        let place = self.joined.iter().position(|joined| joined.id == id);
-        place.map_or(Vec::new(), |place| self.joined.remove(place).asks)
+        let index = self.joined.iter().position(|joined| joined.id == id);
+        index.map_or(Vec::new(), |index| self.joined.remove(index).requests)
     }
 
-    /// A joined snapshot whose initiator did not answer in time.
+    /// A joined snapshot whose initiator did not respond in time.
     pub(crate) fn expire(&mut self, now: Time) -> Option<(SnapshotId, Vec<Pending>)> {
         self.begin_at = self.begin_at.filter(|&at| now < at);
         let late = self.joined.iter().find(|joined| joined.deadline <= now)?;
@@ -119,8 +119,8 @@ impl Waiting {
     }
 
     /// Requeues requests whose snapshot hit a concurrency limit, until `begin_at`.
-    pub(crate) fn retry(&mut self, asks: impl IntoIterator<Item = Pending>, begin_at: Time) {
-        self.asks.extend(asks);
+    pub(crate) fn retry(&mut self, requests: impl IntoIterator<Item = Pending>, begin_at: Time) {
+        self.requests.extend(requests);
         self.begin_at = self.begin_at.max(Some(begin_at));
     }
 

@@ -9,7 +9,7 @@
 //! | any | the peer does not know this incarnation | send `Hello` |
 //! | 1 | | retransmit every message in flight |
 //! | from 2 | | retransmit only the oldest, which blocks all others |
-//! | from [`ASKED_FROM`] | | also probe with a `Hello` for incarnation 0, to which a live peer replies |
+//! | from [`PROBED_FROM`] | | also probe with a `Hello` for incarnation 0, to which a live peer replies |
 //! | from [`STALLED_AFTER`] | a message is waiting | notify the client once |
 //! | any | the peer replied without acknowledging in [`REFUSALS_MAX`] rounds | drop the oldest message, and start a new session |
 //!
@@ -21,12 +21,14 @@
 
 use transport::{Context, Process, Time, Token};
 
-use super::{Fifo, FifoEvent, FrameBody, SessionEnd, Weigh, add, frame};
+use super::{Fifo, FifoEvent, FrameBody, SessionEnd, Weigh, frame, increment};
 
 /// The number of rounds before the backoff starts.
-const EQUAL: u32 = 2;
+const ROUNDS_BEFORE_BACKOFF: u32 = 2;
+/// The maximum number of times that the timeout doubles.
 const DOUBLED_MAX: u32 = 4;
-const ASKED_FROM: u32 = 3;
+/// The first round that probes whether the peer is up.
+const PROBED_FROM: u32 = 3;
 /// 2.5 s with the default `repeat_ns`.
 const STALLED_AFTER: u32 = 8;
 /// 15 s with the default `repeat_ns`.
@@ -37,9 +39,9 @@ const REFUSALS_MAX: u32 = 24;
 pub(super) struct Backoff {
     /// Rounds that have ended.
     rounds: u32,
-    /// The peer has answered in this round.
-    has_answered: bool,
-    /// Rounds in which it has answered, but not acknowledged.
+    /// The peer has replied in this round.
+    has_replied: bool,
+    /// Rounds in which it has replied, but not acknowledged.
     refusals: u32,
     /// The client knows that the link has stalled.
     is_reported: bool,
@@ -47,24 +49,24 @@ pub(super) struct Backoff {
 
 impl Backoff {
     pub(super) const NEW: Self =
-        Self { rounds: 0, has_answered: false, refusals: 0, is_reported: false };
+        Self { rounds: 0, has_replied: false, refusals: 0, is_reported: false };
 
-    pub(super) const fn hear_answer(&mut self) {
-        self.has_answered = true;
+    pub(super) const fn on_reply(&mut self) {
+        self.has_replied = true;
     }
 
     /// The length of the present round.
     pub(super) fn wait_ns(&self, repeat_ns: u64) -> u64 {
-        let doubled = self.rounds.saturating_sub(EQUAL).min(DOUBLED_MAX);
+        let doubled = self.rounds.saturating_sub(ROUNDS_BEFORE_BACKOFF).min(DOUBLED_MAX);
         repeat_ns.saturating_mul(1 << doubled)
     }
 
     const fn end_round(&mut self) {
         self.rounds = self.rounds.saturating_add(1);
-        if self.has_answered {
+        if self.has_replied {
             self.refusals = self.refusals.saturating_add(1);
         }
-        self.has_answered = false;
+        self.has_replied = false;
     }
 }
 
@@ -73,22 +75,26 @@ where
     P: Process<Message: Clone>,
     W: Weigh<P::Message>,
 {
-    pub(super) fn repeat(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn retransmit(&mut self, cx: &mut Context<'_, Self>) {
         let now = cx.now();
-        for place in 0..self.sessions.len() {
-            let session = self.sessions.get(place);
+        for index in 0..self.sessions.len() {
+            let session = self.sessions.get(index);
             let due = session.and_then(|session| session.repeat_at);
             if due.is_some_and(|due| due <= now) {
-                self.end_round(place, now, cx);
+                self.end_round(index, now, cx);
             }
         }
     }
 
-    fn end_round(&mut self, place: usize, now: Time, cx: &mut Context<'_, Self>) {
-        let Some(session) = self.sessions.get_mut(place) else {
+    fn end_round(&mut self, index: usize, now: Time, cx: &mut Context<'_, Self>) {
+        let Some(session) = self.sessions.get_mut(index) else {
             return;
         };
-        let (peer, peer_incarnation) = (session.peer, session.peer_incarnation);
+        let peer = session.peer;
+        let peer_incarnation = session.peer_incarnation;
+
+        // A peer that keeps replying without acknowledging is up, so the oldest message itself must
+        // be undeliverable. Retransmitting it for ever would block the link.
         let is_repeatable = session.is_repeatable(self.incarnation.durable);
         session.backoff.end_round();
         if !is_repeatable {
@@ -96,25 +102,33 @@ where
             session.backoff.refusals = 0;
         }
         if session.backoff.refusals >= REFUSALS_MAX {
-            return self.skip_refused(place, cx);
+            return self.skip_undeliverable(index, cx);
         }
+
         let rounds = session.backoff.rounds;
         session.repeat_at = Some(now.plus_nanos(session.backoff.wait_ns(self.repeat_ns)));
+
+        // No peer has incarnation 0, so one that is up always replies to the probe.
         if !session.is_known {
             frame(&self.incarnation, peer, peer_incarnation, FrameBody::Hello, Token::NONE, cx);
-        } else if is_repeatable && rounds >= ASKED_FROM {
+        } else if is_repeatable && rounds >= PROBED_FROM {
             frame(&self.incarnation, peer, 0, FrameBody::Hello, Token::NONE, cx);
         }
+
+        // After one full retransmission the peer is probably down or overloaded, and more copies of
+        // the whole window would only add load.
         let count = if rounds > 1 { 1 } else { usize::MAX };
         let mut next = 0;
         while next < count
-            && let Some((sequence, outgoing)) = session.on_its_way(next)
+            && let Some((sequence, outgoing)) = session.in_flight(next)
         {
             next = next.saturating_add(1);
+            // The original is still held back for the disk, so it cannot have been lost.
             if outgoing.after > self.incarnation.durable {
                 continue;
             }
-            add(&mut self.counts.frames_repeated);
+
+            increment(&mut self.counts.frames_repeated);
             let body = FrameBody::Message {
                 session: session.outgoing(),
                 sequence,
@@ -122,6 +136,7 @@ where
             };
             frame(&self.incarnation, peer, peer_incarnation, body, outgoing.after, cx);
         }
+
         let messages_waiting = session.unacknowledged_len();
         if rounds >= STALLED_AFTER && messages_waiting > 0 && !session.backoff.is_reported {
             session.backoff.is_reported = true;
@@ -129,10 +144,11 @@ where
         }
     }
 
-    fn skip_refused(&mut self, place: usize, cx: &mut Context<'_, Self>) {
-        let Some(session) = self.sessions.get_mut(place) else {
+    fn skip_undeliverable(&mut self, index: usize, cx: &mut Context<'_, Self>) {
+        let Some(session) = self.sessions.get_mut(index) else {
             return;
         };
+
         session.skip_first();
         let peer = session.peer;
         cx.emit_early(FifoEvent::SessionEnded {
@@ -140,13 +156,14 @@ where
             end: SessionEnd::Refused,
             messages_dropped: 1,
         });
-        self.progress(place, cx);
-        self.pump(place, cx);
+
+        self.progress(index, cx);
+        self.transmit(index, cx);
     }
 
     /// A message was acknowledged, or a session begins: the first round follows.
-    pub(super) fn progress(&mut self, place: usize, cx: &mut Context<'_, Self>) {
-        let Some(session) = self.sessions.get_mut(place) else {
+    pub(super) fn progress(&mut self, index: usize, cx: &mut Context<'_, Self>) {
+        let Some(session) = self.sessions.get_mut(index) else {
             return;
         };
         if session.backoff.is_reported {

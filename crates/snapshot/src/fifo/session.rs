@@ -53,6 +53,7 @@ pub(crate) struct Session<M> {
     incoming: u64,
     /// The number of its newest delivered message.
     delivered: u64,
+    /// The reorder buffer: messages that arrived before their predecessors.
     early: BTreeMap<u64, M>,
 }
 
@@ -61,6 +62,13 @@ pub(crate) struct Outgoing<M> {
     pub(crate) message: M,
     pub(crate) after: Token,
     pub(crate) bytes: usize,
+}
+
+/// The position of a message among those from one incarnation to another.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Position {
+    pub(crate) session: u64,
+    pub(crate) sequence: u64,
 }
 
 /// The result of receiving a message.
@@ -73,7 +81,7 @@ pub(crate) enum Arrival<M> {
     /// It belongs to a session that is over.
     Stale,
     /// It is beyond the window, or belongs to a session that cannot exist.
-    Refused,
+    Rejected,
 }
 
 impl<M: Clone> Session<M> {
@@ -109,8 +117,8 @@ impl<M: Clone> Session<M> {
     }
 
     /// The incoming session, and its newest delivered message.
-    pub(crate) const fn heard(&self) -> (u64, u64) {
-        (self.incoming, self.delivered)
+    pub(crate) const fn last_delivered(&self) -> Position {
+        Position { session: self.incoming, sequence: self.delivered }
     }
 
     /// Rule 3: no number is left for a session.
@@ -153,26 +161,35 @@ impl<M: Clone> Session<M> {
     /// kept, because it has delivered none.
     pub(crate) fn begin_incarnation(&mut self) -> usize {
         let dropped = if self.is_known { self.end() } else { 0 };
-        (self.sent, self.acknowledged, self.outgoing) = (0, 0, 1);
+
+        self.sent = 0;
+        self.acknowledged = 0;
+        self.outgoing = 1;
         self.forget_incoming();
         self.is_known = false;
         dropped
     }
 
     fn forget_incoming(&mut self) {
-        (self.incoming, self.delivered) = (0, 0);
+        self.incoming = 0;
+        self.delivered = 0;
         self.early.clear();
     }
 
     /// Rule 4: the peer has a new incarnation. Returns the number of dropped messages; `None` for
     /// the first session.
-    pub(crate) fn meet(&mut self, peer_incarnation: u64) -> Option<usize> {
+    pub(crate) fn on_peer_incarnation(&mut self, peer_incarnation: u64) -> Option<usize> {
         let is_first = self.peer_incarnation == 0;
         self.peer_incarnation = peer_incarnation;
         self.is_known = false;
+
+        // Messages that were queued before the first contact have not been sent, so they stay.
         if is_first {
             return None;
         }
+
+        // The previous incarnation may have delivered unacknowledged messages. Sending them to the
+        // new one could deliver them twice.
         let dropped = self.end();
         self.outgoing = 1;
         self.forget_incoming();
@@ -195,17 +212,17 @@ impl<M: Clone> Session<M> {
         self.sent > 0 && first.is_some_and(|first| first.after <= durable)
     }
 
-    /// Rule 2: the message at index `place` among those in transit.
-    pub(crate) fn on_its_way(&self, place: usize) -> Option<(u64, Outgoing<M>)> {
-        if place >= self.sent {
+    /// Rule 2: the message at `index` among those in transit.
+    pub(crate) fn in_flight(&self, index: usize) -> Option<(u64, Outgoing<M>)> {
+        if index >= self.sent {
             return None;
         }
-        self.numbered(place)
+        self.numbered(index)
     }
 
-    fn numbered(&self, place: usize) -> Option<(u64, Outgoing<M>)> {
-        let outgoing = self.unacknowledged.get(place)?.clone();
-        let number = u64::try_from(place).ok()?.checked_add(1)?;
+    fn numbered(&self, index: usize) -> Option<(u64, Outgoing<M>)> {
+        let outgoing = self.unacknowledged.get(index)?.clone();
+        let number = u64::try_from(index).ok()?.checked_add(1)?;
         Some((self.acknowledged.checked_add(number)?, outgoing))
     }
 
@@ -216,6 +233,7 @@ impl<M: Clone> Session<M> {
             // It belongs to a session that is over, or to none.
             return (session < self.outgoing).then_some(0);
         }
+
         let Some(count) = sequence.checked_sub(self.acknowledged) else {
             // A late acknowledgement.
             return Some(0);
@@ -224,6 +242,7 @@ impl<M: Clone> Session<M> {
         if count > self.sent {
             return None;
         }
+
         if count > 0 {
             let acknowledged = self.unacknowledged.drain(..count);
             let bytes = acknowledged.fold(0_usize, |sum, it| sum.saturating_add(it.bytes));
@@ -237,13 +256,16 @@ impl<M: Clone> Session<M> {
     /// Rules 1 and 4: processes a received message.
     pub(crate) fn arrive(
         &mut self,
-        (session, sequence): (u64, u64),
+        Position { session, sequence }: Position,
         message: M,
         window: usize,
     ) -> Arrival<M> {
         if !is_number(session) {
-            return Arrival::Refused;
+            return Arrival::Rejected;
         }
+
+        // Rule 4: the sender has dropped the rest of an older session, so its gaps will never be
+        // filled.
         if session < self.incoming {
             return Arrival::Stale;
         }
@@ -252,15 +274,19 @@ impl<M: Clone> Session<M> {
             self.delivered = 0;
             self.early.clear();
         }
+
         let Some(ahead) = sequence.checked_sub(self.delivered) else {
             return Arrival::Duplicate;
         };
         if ahead == 0 || self.early.contains_key(&sequence) {
             return Arrival::Duplicate;
         }
+
+        // A correct sender stays within the window, which bounds the reorder buffer.
         if ahead > window as u64 {
-            return Arrival::Refused;
+            return Arrival::Rejected;
         }
+
         if ahead == 1 {
             self.delivered = sequence;
             return Arrival::InOrder(message);

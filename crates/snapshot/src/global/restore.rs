@@ -61,7 +61,8 @@ impl<S, M> GlobalSnapshot<S, M> {
     /// let convert = |_, &balance: &u64| (balance, Vec::<()>::new());
     ///
     /// let error = snapshot.restore([a, c], convert).unwrap_err();
-    /// assert_eq!(error.to_string(), "the members differ from the snapshot: missing [n1], unknown [n2]");
+    /// let text = "the members differ from the snapshot: missing [n1], unknown [n2]";
+    /// assert_eq!(error.to_string(), text);
     ///
     /// snapshot.rename(b, c)?;
     /// let configs = snapshot.restore([a, c], convert)?;
@@ -83,6 +84,9 @@ impl<S, M> GlobalSnapshot<S, M> {
             let unknown = members.difference(&recorded).copied().collect();
             return Err(RestoreError::Members { missing, unknown });
         }
+
+        // Messages in transit are part of the global state. Each receiver replays them, in the
+        // order of its channels, before any new message.
         let mut inboxes: BTreeMap<NodeId, Vec<(NodeId, M)>> = BTreeMap::new();
         for (from, to, message) in self.messages() {
             if !recorded.contains(&from) || !recorded.contains(&to) {
@@ -90,6 +94,7 @@ impl<S, M> GlobalSnapshot<S, M> {
             }
             inboxes.entry(to).or_default().push((from, message.clone()));
         }
+
         let configs = self.states.iter().map(|(&node, state)| {
             let (process, records) = convert(node, state);
             let messages = inboxes.remove(&node).unwrap_or_default();
@@ -113,8 +118,10 @@ impl<S, M> GlobalSnapshot<S, M> {
         if old != new && (has_channel || self.states.contains_key(&new)) {
             return Err(RestoreError::NodeExists { node: new });
         }
+
         let state = self.states.remove(&old).ok_or(RestoreError::UnknownNode { node: old })?;
         self.states.insert(new, state);
+
         let renamed = |node| if node == old { new } else { node };
         let channels = mem::take(&mut self.channels).into_iter();
         self.channels =
