@@ -171,21 +171,32 @@ impl<T: Command> Batch<T> {
         if end == 0 || first == Index(0) || first.0.checked_add(u64::from(end)).is_none() {
             return None;
         }
+
         let weight_bytes = weight(&shared);
         Some(Self { term, first, shared: Some(shared), start: 0, end, weight_bytes })
     }
 
-    /// Passes the command to `look` as a batch, then returns it with the result. `None` if `look`
-    /// kept a clone of the batch.
-    pub(crate) fn inspect<A>(command: T, look: impl FnOnce(Self) -> A) -> Option<(T, A)> {
+    /// Passes the command to `inspect` as a batch, then returns it with the result. `None` if
+    /// `inspect` kept a clone of the batch.
+    pub(crate) fn inspect<A>(command: T, inspect: impl FnOnce(Self) -> A) -> Option<(T, A)> {
+        // A command need not be `Clone`, and a rejected one goes back to the client. So the batch
+        // only shares it: an `Arc` of a sized array can be unwrapped again.
         let weight_bytes = command.weight_bytes();
         let one = Arc::new([command]);
         let shared: Arc<[T]> = one.clone();
-        let (term, first) = (Term(0), Index(1));
-        let answer =
-            look(Self { term, first, shared: Some(shared), start: 0, end: 1, weight_bytes });
+
+        let batch = Self {
+            term: Term(0),
+            first: Index(1),
+            shared: Some(shared),
+            start: 0,
+            end: 1,
+            weight_bytes,
+        };
+        let result = inspect(batch);
+
         let [command] = Arc::into_inner(one)?;
-        Some((command, answer))
+        Some((command, result))
     }
 
     /// Raises the weight to match the measured size, if the commands underestimate it.
@@ -216,15 +227,18 @@ impl<T: Command> Batch<T> {
     }
 
     fn part(&self, from: Index, to: Index) -> Option<Self> {
-        let (from, to) = (from.max(self.first), to.min(self.last()));
+        let from = from.max(self.first);
+        let to = to.min(self.last());
         if from > to {
             return None;
         }
+
         let shared = self.shared.as_ref()?;
         let start = self.start.checked_add(u32::try_from(from.0 - self.first.0).ok()?)?;
         let count = u32::try_from(to.0 - from.0).ok()?.checked_add(1)?;
         let end = start.checked_add(count)?;
         let weight_bytes = weight(shared.get(start as usize..end as usize)?);
+
         Some(Self {
             term: self.term,
             first: from,

@@ -124,6 +124,7 @@ impl Config {
         let mut voters: Vec<NodeId> = voters.into_iter().collect();
         voters.sort_unstable();
         let count = voters.len();
+
         let quorums = QuorumSystem::majority(voters.iter().copied());
         let quorums = quorums.map_err(|error| match error {
             QuorumError::Repeated { node } => ConfigError::RepeatedVoter { id: node },
@@ -136,6 +137,7 @@ impl Config {
         if voters.binary_search(&id).is_err() {
             return Err(ConfigError::NotAVoter { id });
         }
+
         Ok(Self {
             id,
             voters,
@@ -196,7 +198,8 @@ impl Config {
     /// cluster.configure(one, config.last_applied(Index(2)))?; // as its database says
     /// cluster.restart(one)?;
     /// cluster.run(Duration::from_secs(1))?;
-    /// let is_command = |event: &Event<u64>| matches!(event, Event::Committed(batch) if !batch.is_blank());
+    /// let is_command =
+    ///     |event: &Event<u64>| matches!(event, Event::Committed(batch) if !batch.is_blank());
     /// assert!(!cluster.events(one).iter().any(is_command));
     /// # Ok::<(), transport::cluster::ClusterError>(())
     /// ```
@@ -258,9 +261,13 @@ impl Config {
         if let Some(&id) = self.voters.iter().find(|&id| !system.contains(id)) {
             return Err(ConfigError::VoterWithoutWeight { id });
         }
+
+        // Each voter votes once per term, which prevents two leaders only if any two election
+        // quorums share a voter (§5.2).
         if let Some((first, second)) = system.disjoint_read_quorums() {
             return Err(ConfigError::TwoLeaders { first, second });
         }
+
         self.quorums = system;
         Ok(self)
     }
@@ -422,6 +429,7 @@ impl Config {
             let per_mille = drift_per_mille;
             return Err(ConfigError::Drift { per_mille });
         }
+
         self.lease_drift_per_mille = drift_per_mille;
         self.lease_ns = Some(0);
         Ok(self.with_lease())
@@ -468,6 +476,9 @@ impl Config {
     pub(crate) fn fit<R>(&mut self, limits: &Limits<R>) -> Result<(), LimitError> {
         let bytes_max = limits.bytes_max();
         let room = bytes_max.saturating_sub(OVERHEAD_BYTES);
+
+        // A default gives way silently, but two explicit limits that conflict are a mistake that
+        // the user must see.
         let is_chosen = |value: usize, default: usize| limits.is_chosen() && value != default;
         let of_command = (self.command_bytes_max, COMMAND_BYTES_MAX, "command_bytes_max");
         let of_append = (self.append_bytes_max, APPEND_BYTES_MAX, "append_bytes_max");
@@ -477,6 +488,7 @@ impl Config {
                 return Err(LimitError { limit, bytes, bytes_max });
             }
         }
+
         self.command_bytes_max = self.command_bytes_max.min(room);
         self.append_bytes_max = self.append_bytes_max.min(room);
         Ok(())

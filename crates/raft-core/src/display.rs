@@ -88,9 +88,11 @@ impl<T: Command> Describe for Raft<T> {
             Role::Candidate => ("a candidate", 2),
             Role::Leader => ("the leader", Summary::LEADS),
         };
+
         let snapshot = self.snapshot().map(|it| format!("snapshot {}  ", it.position()));
         let snapshot = snapshot.unwrap_or_default();
         let rest = format!("commit {}  {snapshot}log {}", self.commit(), terms(self.log()));
+
         Summary {
             role: role.into(),
             rank,
@@ -109,12 +111,15 @@ fn replication<T>(message: &Message<T>) -> String {
             format!("asks for the log after {hint}")
         }
         Message::Append { term, previous, entries, .. } if is_loan => {
-            format!("lends     {term}, after {previous}{}", places(entries))
+            format!("lends     {term}, after {previous}{}", ranges(entries))
         }
         Message::Append { term, previous, entries, commit, round } => {
             let kind = if entries.is_empty() { "heartbeat" } else { "append   " };
-            let entries = places(entries);
-            format!("{kind} {term}, after {previous}{entries}, commit {commit}{}", within(*round))
+            let entries = ranges(entries);
+            format!(
+                "{kind} {term}, after {previous}{entries}, commit {commit}{}",
+                round_suffix(*round)
+            )
         }
         Message::AppendReply { term, round, verdict } => {
             let text = match verdict {
@@ -123,19 +128,22 @@ fn replication<T>(message: &Message<T>) -> String {
                     format!("conflict  {term}, at {previous}, try {hint}")
                 }
             };
-            text + &within(*round)
+            text + &round_suffix(*round)
         }
         Message::AppendMembers { term, previous, entry, members, commit, .. } => {
             let entry = entry.0;
             format!("members   {term}, after {previous}, @{entry}: {members}, commit {commit}")
         }
         Message::InstallSnapshot { term, snapshot, previous, commands, is_last, .. } => {
-            let (end, position) = (if *is_last { ", the last" } else { "" }, snapshot.position);
+            let position = snapshot.position;
+            let end = if *is_last { ", the last" } else { "" };
             if let Some(Offset { parts, .. }) = Offset::decode(*previous) {
                 let count = commands.len();
                 return format!("snapshot  {term}, at {position}, {count} after part {parts}{end}");
             }
-            let (from, to) = (previous.next(), previous.plus(commands.len() as u64));
+
+            let from = previous.next();
+            let to = previous.plus(commands.len() as u64);
             format!("snapshot  {term}, at {position}, commands {from}..{to}{end}")
         }
         Message::SnapshotReply { term, position, held, .. } => match Offset::decode(*held) {
@@ -147,26 +155,31 @@ fn replication<T>(message: &Message<T>) -> String {
 }
 
 /// The index range of each batch, preceded by a comma.
-fn places<T>(entries: &Entries<T>) -> String {
+fn ranges<T>(entries: &Entries<T>) -> String {
     let mut text = String::new();
     for batch in entries.batches() {
-        let (first, last, term) = (batch.first(), batch.last(), batch.term().0);
-        let _ = match first == last {
-            true => write!(text, ", {first}@{term}"),
-            false => write!(text, ", {first}..{last}@{term}"),
+        let first = batch.first();
+        let last = batch.last();
+        let term = batch.term().0;
+        let _ = if first == last {
+            write!(text, ", {first}@{term}")
+        } else {
+            write!(text, ", {first}..{last}@{term}")
         };
     }
     text
 }
 
-fn within(round: u64) -> String {
+fn round_suffix(round: u64) -> String {
     if round == 0 { String::new() } else { format!(", round {round}") }
 }
 
 /// The terms of the entries in the log.
 fn terms<T>(log: &Log<T>) -> String {
-    let (base, last) = (log.base().index.0, log.last().index.0);
+    let base = log.base().index.0;
+    let last = log.last().index.0;
     let from = base.max(last.saturating_sub(ENTRIES_SHOWN));
+
     let mut text = String::from(if from > base { "…" } else { "" });
     for index in from.saturating_add(1)..=last {
         let term = log.term_at(Index(index)).unwrap_or_default();

@@ -84,15 +84,21 @@ impl<T: Command> Rescue<T> {
         members: Members,
     ) -> Result<Self, RecoverError> {
         let durable = Durable::fold(records)?;
+
+        // Only entries in a snapshot or in the database are known to be committed. If the log lacks
+        // the database's last entry, new entries would reuse indexes that it has applied.
         let state = config.external_state.unwrap_or_default();
         let certain = durable.log.base().index.max(state.index);
         if state.index == certain && durable.log.term_at(certain) != Some(state.term) {
             return Err(RecoverError::StateNotInLog { state });
         }
+
+        // The membership is found as in recovery: in the log, in the snapshot, or in `Config`.
         let snapshot = durable.snapshot.as_ref();
         let newest = durable.changes.last().map(|(_, members)| members);
         let old = newest.or_else(|| snapshot.map(|snapshot| &snapshot.members));
         let old = old.cloned().or_else(|| config.members());
+
         let systems = old.iter().flat_map(|old| old.outgoing().into_iter().chain([old.voters()]));
         let mut lost_voters: Vec<NodeId> = systems
             .flat_map(QuorumSystem::members)
@@ -101,6 +107,7 @@ impl<T: Command> Rescue<T> {
             .collect();
         lost_voters.sort_unstable();
         lost_voters.dedup();
+
         Ok(Self {
             members: members.settled(),
             term: durable.term,
@@ -137,10 +144,15 @@ impl<T: Command> Rescue<T> {
         // No other survivor has entries of this term.
         let term = self.term.next().unwrap_or(self.term);
         let index = self.loss.last.index.next();
+
+        // The term comes first, because recovery rejects an entry of a term that the node has not
+        // entered. The configuration takes effect without being committed (§6).
         let ballot = Record::Ballot { term, vote: None };
         let members =
             Record::Members { position: Position { term, index }, members: Box::new(self.members) };
-        let (first, second) = (newest.next(), newest.next().next());
+
+        let first = newest.next();
+        let second = first.next();
         [(first, ballot), (second, members)].map(|(token, record)| Stored { token, record }).into()
     }
 }

@@ -148,7 +148,8 @@ fn note_leader<T>(
     leaders: &mut BTreeMap<Term, NodeId>,
     node: &Raft<T>,
 ) -> Result<(), InvariantViolation> {
-    let (term, second) = (node.term(), node.config().id());
+    let term = node.term();
+    let second = node.config().id();
     let first = *leaders.entry(term).or_insert(second);
     if first == second {
         Ok(())
@@ -170,7 +171,8 @@ fn note_leader<T>(
 /// };
 /// assert_eq!(log_matching(&log(7), &log(7)), Ok(()));
 /// let (agreed, differs) = (Index(1), Index(1));
-/// assert_eq!(log_matching(&log(7), &log(8)), Err(InvariantViolation::LogMatching { agreed, differs }));
+/// let violation = InvariantViolation::LogMatching { agreed, differs };
+/// assert_eq!(log_matching(&log(7), &log(8)), Err(violation));
 /// ```
 ///
 /// # Errors
@@ -180,6 +182,7 @@ pub fn log_matching<T: Command + PartialEq>(
     a: &Log<T>,
     b: &Log<T>,
 ) -> Result<(), InvariantViolation> {
+    // The property for the last index with equal terms implies it for all earlier ones.
     let base = a.base().index.max(b.base().index);
     let mut agreed = a.last().index.min(b.last().index);
     while agreed > base && a.term_at(agreed) != b.term_at(agreed) {
@@ -188,6 +191,7 @@ pub fn log_matching<T: Command + PartialEq>(
     if agreed < base || a.term_at(agreed) != b.term_at(agreed) {
         return Ok(());
     }
+
     match first_difference(a, b, Index(1), agreed) {
         Some(differs) => Err(InvariantViolation::LogMatching { agreed, differs }),
         None => Ok(()),
@@ -217,16 +221,21 @@ pub fn agreement<'a, T: Command + PartialEq + 'a>(
 ) -> Result<(), InvariantViolation> {
     let nodes: Vec<&Raft<T>> = nodes.into_iter().collect();
     election_safety(nodes.iter().copied())?;
-    for (place, node) in nodes.iter().enumerate() {
-        for other in nodes.iter().skip(place + 1) {
+
+    for (offset, node) in nodes.iter().enumerate() {
+        for other in nodes.iter().skip(offset + 1) {
             log_matching(node.log(), other.log())?;
+
+            // With Log Matching established, one index stands for the whole committed prefix.
             let index = node.commit().min(other.commit());
             if differ_at(node.log(), other.log(), index) {
                 let node = other.config().id();
                 return Err(InvariantViolation::StateMachineSafety { node, index });
             }
         }
-        let (leader, term) = (node.config().id(), node.term());
+
+        let leader = node.config().id();
+        let term = node.term();
         // Whatever a node of this or an older term knows as committed was committed by this leader
         // or an earlier one.
         let older = nodes.iter().filter(|other| other.term() <= term);
@@ -274,6 +283,7 @@ pub fn last_batch_matches<T: Command + PartialEq>(
     if other.term_at(agreed) != Some(batch.term()) {
         return Ok(());
     }
+
     // Index 0 is in every log.
     let from = batch.first().previous();
     match first_difference(grown, other, from, agreed) {
@@ -328,8 +338,8 @@ fn first_difference<T: Command + PartialEq>(
 pub struct InvariantChecker<T> {
     leaders: BTreeMap<Term, NodeId>,
     committed: Log<T>,
-    /// For each run of committed entries: its last index, and the term in which it was committed.
-    committed_in: Vec<(Index, Term)>,
+    /// The runs of committed entries, in order of both index and term.
+    committed_in: Vec<Run>,
     /// The membership in effect on the node that committed the last entry, if membership changes
     /// are enabled. It may not be durable anywhere yet.
     in_force: Option<Members>,
@@ -342,6 +352,14 @@ pub struct InvariantChecker<T> {
     seen: SortedMap<NodeId, Seen>,
 }
 
+/// Consecutive entries that were committed in one term, which may be later than their own.
+#[derive(Clone, Copy, Debug)]
+struct Run {
+    last: Index,
+    term: Term,
+}
+
+/// The state of a node at its last observation.
 #[derive(Clone, Copy, Debug)]
 struct Seen {
     term: Term,
@@ -402,19 +420,25 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
         if let Some(before) = before {
             went_back(id, before, now)?;
         }
+
+        // A leader only appends, so one check at its election covers its whole term.
         let was_leading = before.is_some_and(|seen| seen.led && seen.term == now.term);
         if now.led && !was_leading {
             note_leader(&mut self.leaders, node)?;
             self.leader_completeness(node)?;
         }
+
+        // The earlier entries were compared when this node committed them.
         let known = before.map_or(Index(0), |seen| seen.commit);
         if now.commit > known {
             self.state_machine_safety(node, known.next())?;
             self.members_safety(node, known.next())?;
         }
+
         if before.is_none_or(|seen| seen.snapshot != now.snapshot) {
             self.snapshot_safety(node)?;
         }
+
         self.seen.insert(id, now);
         Ok(())
     }
@@ -440,7 +464,8 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
         T: 'a,
     {
         let last = self.committed.last();
-        let (mut holders, mut systems) = (Vec::new(), Vec::new());
+        let mut holders = Vec::new();
+        let mut systems = Vec::new();
         for node in recovered {
             let log = node.log();
             if log.base().index >= last.index || log.term_at(last.index) == Some(last.term) {
@@ -449,6 +474,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
                 systems.extend([node.members_at(last.index), node.members()]);
             }
         }
+
         let mut systems = systems.into_iter().flatten().chain(&self.in_force);
         let is_held = |members: &Members| members.is_write_quorum(|id| holders.contains(id));
         if last.index == Index(0) || systems.any(is_held) {
@@ -458,17 +484,22 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
     }
 
     fn leader_completeness(&self, leader: &Raft<T>) -> Result<(), InvariantViolation> {
-        let runs = self.committed_in.partition_point(|&(_, term)| term < leader.term());
-        let Some(&(last, _)) = runs.checked_sub(1).and_then(|run| self.committed_in.get(run))
+        // Only earlier terms bind a leader: one that wins a delayed election may lack what a later
+        // term has committed meanwhile (§5.4).
+        let runs = self.committed_in.partition_point(|run| run.term < leader.term());
+        let Some(&Run { last, .. }) =
+            runs.checked_sub(1).and_then(|run| self.committed_in.get(run))
         else {
             return Ok(());
         };
+
         // By Log Matching the last entry implies all earlier ones, and a snapshot contains only
         // committed entries.
         let log = leader.log();
         if log.base().index >= last || log.term_at(last) == self.committed.term_at(last) {
             return Ok(());
         }
+
         let missing =
             first_difference(leader.log(), &self.committed, Index(1), last).unwrap_or(last);
         Err(InvariantViolation::LeaderCompleteness {
@@ -487,18 +518,21 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
         if let Some(index) = first_difference(node.log(), &self.committed, from, agreed) {
             return Err(InvariantViolation::StateMachineSafety { node: node.config().id(), index });
         }
+
+        // The first node to commit an entry defines it for all others.
         let fresh: Vec<Batch<T>> =
             node.log().range(self.committed.last().index.next(), node.commit()).collect();
         let can_change = !fresh.is_empty() && node.config().is_open;
         if can_change && self.in_force.as_ref() != node.members() {
             self.in_force = node.members().cloned();
         }
+
         for batch in fresh {
             let last = batch.last();
             self.committed.append(batch);
             match self.committed_in.last_mut() {
-                Some(run) if run.1 >= node.term() => run.0 = last,
-                _ => self.committed_in.push((last, node.term())),
+                Some(run) if run.term >= node.term() => run.last = last,
+                _ => self.committed_in.push(Run { last, term: node.term() }),
             }
         }
         Ok(())
@@ -522,9 +556,12 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
         let Some(snapshot) = node.snapshot() else {
             return Ok(());
         };
+
+        // The first snapshot seen at an index is the reference for all later ones.
         let index = snapshot.position().index;
         let known = self.snapshots.entry(index);
         let known = known.or_insert_with(|| snapshot.clone());
+
         let is_same = known.position() == snapshot.position()
             && known.members() == snapshot.members()
             && (self.has_any_layout
@@ -540,6 +577,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
             let node = node.config().id();
             return Err(InvariantViolation::SnapshotsDiffer { node, index });
         }
+
         while self.snapshots.len() > SNAPSHOTS_MAX {
             self.snapshots.pop_first();
         }

@@ -145,7 +145,8 @@ impl<T> Log<T> {
     /// costs O(log batches).
     #[cold]
     fn older_slot(&self, index: Index) -> Option<usize> {
-        let (mut end, mut width) = (self.batches.len(), 1_usize);
+        let mut end = self.batches.len();
+        let mut width = 1_usize;
         loop {
             let start = end.saturating_sub(width);
             let window = self.batches.get(start..end)?;
@@ -154,6 +155,7 @@ impl<T> Log<T> {
                 let inside = window.partition_point(|batch| batch.first() <= index);
                 return start.checked_add(inside)?.checked_sub(1);
             }
+
             end = start;
             width = width.saturating_mul(2);
         }
@@ -176,9 +178,11 @@ impl<T: Command> Log<T> {
 
     /// Deletes the entry at `from` and all that follow it.
     pub fn truncate(&mut self, from: Index) {
+        // `from` may lie inside a batch, whose earlier entries must survive.
         let keep = self.batches.partition_point(|batch| batch.last() < from);
         let cut =
             self.batches.get(keep).and_then(|batch| batch.slice(batch.first(), from.previous()));
+
         self.batches.truncate(keep);
         // Truncating at index 0 or 1 leaves nothing of the first batch.
         if from > Index(1) {
@@ -203,6 +207,7 @@ impl<T: Command> Log<T> {
         let Some(term) = self.term_at(to).filter(|_| to > self.base.index) else {
             return;
         };
+
         let gone = self.batches.partition_point(|batch| batch.last() <= to);
         self.batches.drain(..gone);
         if let Some(first) = self.batches.first_mut()
@@ -210,6 +215,9 @@ impl<T: Command> Log<T> {
         {
             *first = rest;
         }
+
+        // The term of the last compacted entry is kept for the consistency check of the entry that
+        // follows it (§7).
         self.base = Position { term, index: to };
         self.last = self.batches.last().map_or(self.base, Batch::end);
     }
@@ -272,15 +280,20 @@ impl<T: Command> Log<T> {
         let mut chain = Entries::none();
         let mut entries_left = entries_max;
         let mut bytes_left = bytes_max.saturating_sub(MESSAGE_BYTES);
+
         for batch in self.range(from, to) {
             let length = batch.len();
             let piece = batch.into_fitting(entries_left, bytes_left);
             let whole = piece.len() == length;
+
+            // The first entry is sent even if it is too large, or the follower would never get past
+            // it.
             let bytes = piece.message_bytes();
             let fits = piece.len() <= entries_left && bytes <= bytes_left;
             if !chain.is_empty() && !fits {
                 break;
             }
+
             entries_left = entries_left.saturating_sub(piece.len());
             bytes_left = bytes_left.saturating_sub(bytes);
             // A range of a log is contiguous by construction.

@@ -95,7 +95,7 @@ impl Members {
     ) -> Result<Self, ConfigError> {
         for id in learners {
             match self.learners.binary_search(&id) {
-                Err(place) if !self.voters.contains(&id) => self.learners.insert(place, id),
+                Err(index) if !self.voters.contains(&id) => self.learners.insert(index, id),
                 _ => return Err(ConfigError::RepeatedLearner { id }),
             }
             let count = self.voters.size().saturating_add(self.learners.len());
@@ -196,11 +196,17 @@ impl Roster {
     pub(crate) fn of(members: &Members) -> Self {
         let ids = members.ids();
         debug_assert!(ids.len() <= VOTERS_MAX, "votes fit into a word");
-        let slot = |id: &NodeId| ids.binary_search(id).map_or(u8::MAX, |slot| slot as u8);
+
+        let slot = |id: &NodeId| {
+            let slot = ids.binary_search(id);
+            debug_assert!(slot.is_ok(), "every voter is a member");
+            slot.map_or(u8::MAX, |slot| slot as u8)
+        };
         let voters = |system: &QuorumSystem<NodeId>| Voters {
             slots: system.members().map(slot).collect(),
             system: system.clone(),
         };
+
         Self {
             voters: Some(voters(&members.voters)),
             outgoing: members.outgoing.as_ref().map(voters),
@@ -252,6 +258,8 @@ impl Roster {
     pub(crate) fn stored_by_quorum(&self, stored: impl Fn(usize) -> Index) -> Index {
         let index = self.voters.as_ref();
         let index = index.map_or(Index(0), |voters| voters.reached(&stored));
+
+        // In a joint configuration, neither the old nor the new voters decide alone (§6).
         match &self.outgoing {
             Some(outgoing) => outgoing.reached(&stored).min(index),
             None => index,

@@ -167,6 +167,13 @@ enum RoleState {
     Leader(Leadership),
 }
 
+/// A term and its leader, as far as this node knows them.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+struct KnownLeader {
+    term: Term,
+    leader: Option<NodeId>,
+}
+
 /// A set of voters, by slot.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 struct Votes(u64);
@@ -297,7 +304,8 @@ impl<T> Raft<T> {
     /// The only such reason is [`Refusal::StateAheadOfLog`].
     #[must_use]
     pub fn why_leaderless(&self) -> Option<Refusal> {
-        let (applied, last) = (self.config.last_applied, self.log.last().index);
+        let applied = self.config.last_applied;
+        let last = self.log.last().index;
         let is_stuck = self.has_withheld_election && last < applied && self.leader().is_none();
         is_stuck.then_some(Refusal::StateAheadOfLog { applied, last })
     }
@@ -356,6 +364,8 @@ impl<T: Command> Process for Raft<T> {
     type Record = Record<T>;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        // New records must be numbered after the recovered ones. Otherwise a new vote could appear
+        // to be durable already.
         cx.resume_after(self.recovered);
         match input {
             Input::Start => self.start(cx),
@@ -364,25 +374,33 @@ impl<T: Command> Process for Raft<T> {
             Input::Durable(token) => self.on_durable(token, cx),
             Input::Wake => self.on_wake(cx),
         }
+
+        // A new term must reach the disk even if this step sent no response that needed it.
         self.persist_ballot(cx);
+
         debug_assert!(self.commit <= self.log.last().index, "commit within log");
         debug_assert!(self.applied <= self.commit, "applied within commit");
         debug_assert!(self.durability.index() <= self.log.last().index, "durable within log");
     }
 
     fn deadline(&self) -> Option<Time> {
+        // Work is deferred to an immediate wake-up, so that the inputs already queued join the same
+        // batch.
         if self.wants_flush() {
             return Some(Time::ZERO);
         }
-        let duty = match &self.role {
+
+        let role_due = match &self.role {
             RoleState::Leader(leadership) => leadership.due(),
             _ => self.election_due,
         };
-        Some(self.waiting.orphans_due().map_or(duty, |due| due.min(duty)))
+        Some(self.waiting.orphans_due().map_or(role_due, |due| due.min(role_due)))
     }
 
     fn fit(&mut self, limits: Limits<Record<T>>) -> Result<(), LimitError> {
         self.config.fit(&limits)?;
+
+        // Recovered batches have not been measured yet, and may have to be sent to a peer.
         let sizer = Sizer::new(limits);
         self.sizer = sizer;
         self.log.replace_batches(|batch| sizer.weigh(batch));
@@ -398,10 +416,11 @@ impl<T: Command> Process for Raft<T> {
 impl<T: Command> Raft<T> {
     #[cold]
     fn start(&mut self, cx: &mut Context<'_, Self>) {
-        self.hear_disk(cx);
+        self.reset_disk_timer(cx);
         if self.recovered == Token::NONE {
             self.record_import(cx);
         }
+
         // Before the crash it may have acknowledged a leader whose lease is still running.
         self.bound_from = (self.term > Term(0)).then_some(cx.now());
         self.reset_election(cx);
@@ -411,13 +430,20 @@ impl<T: Command> Raft<T> {
     fn on_message(&mut self, from: NodeId, message: Message<T>, cx: &mut Context<'_, Self>) {
         let slot = self.members.roster().slot(from);
         // With membership changes, the sender may have joined in an entry that this node lacks.
-        let is_stranger = slot.is_none() && !self.config.is_open;
-        if is_stranger || from == self.config.id() {
+        let is_unknown = slot.is_none() && !self.config.is_open;
+        if is_unknown || from == self.config.id() {
             return self.ignore();
         }
+
+        // The request is dropped before its term is adopted, or it would depose the leader even
+        // without getting a vote (dissertation §4.2.3).
         if matches!(message, Message::Vote { .. }) && self.honours_lease(cx.now()) {
             return;
         }
+
+        // Any higher term ends this node's role (§5.1). A pre-vote and its grant only name a term
+        // that the pre-candidate has not entered, so they must not disrupt the cluster
+        // (dissertation §9.6).
         let binds = !matches!(
             message,
             Message::PreVote { .. } | Message::PreVoteReply { granted: true, .. }
@@ -425,8 +451,10 @@ impl<T: Command> Raft<T> {
         if binds && message.term() > self.term {
             self.become_follower(message.term(), cx);
         }
-        self.hear_keepalive(from, &message, cx);
+
+        self.note_keepalive(from, &message, cx);
         match slot {
+            // Responses count towards quorums, so only members may send them.
             Some(slot) if is_reply(&message) => self.on_reply(from, slot, message, cx),
             None if is_reply(&message) => self.ignore(),
             _ => self.on_peer_request(from, message, cx),
@@ -501,8 +529,10 @@ impl<T: Command> Raft<T> {
 
     fn on_durable(&mut self, token: Token, cx: &mut Context<'_, Self>) {
         self.durability.advance(token);
-        self.hear_disk(cx);
+        self.reset_disk_timer(cx);
         self.close_snapshot(token, cx);
+
+        // The local disk is one member of the quorum, and this is its response.
         match self.role {
             RoleState::Candidate { ballot, .. } if ballot <= token => self.count_own_vote(cx),
             RoleState::Leader(_) if self.durability.index() > self.commit => self.leader_commit(cx),
@@ -512,6 +542,7 @@ impl<T: Command> Raft<T> {
 
     fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
         self.expire_orphans(cx);
+
         if self.has_undelivered() {
             // Step down first if necessary, or the leader's keepalives would continue through
             // another long step.
@@ -520,25 +551,31 @@ impl<T: Command> Raft<T> {
             }
             self.deliver(cx);
         }
+
         if matches!(self.role, RoleState::Leader(_)) {
             return self.lead(cx);
         }
-        self.ask_for_reads(cx);
+
+        self.request_read_index(cx);
         self.end_reads(cx);
+
+        // After a long step, the leader's heartbeats may still be queued. So the timeout is
+        // measured against the inputs that were processed, not against the clock.
         if cx.caught_up_to() >= self.election_due {
             self.begin_election(cx);
         }
     }
 
     /// Starts the stall timer before a write to an idle disk.
-    fn note_disk(&mut self, cx: &Context<'_, Self>) {
+    fn start_disk_timer(&mut self, cx: &Context<'_, Self>) {
         if self.durability.is_idle() {
-            self.hear_disk(cx);
+            self.reset_disk_timer(cx);
         }
     }
 
-    fn hear_disk(&mut self, cx: &Context<'_, Self>) {
-        (self.disk_heard, self.disk_heard_busy) = (cx.now(), cx.busy_time());
+    fn reset_disk_timer(&mut self, cx: &Context<'_, Self>) {
+        self.disk_heard = cx.now();
+        self.disk_heard_busy = cx.busy_time();
     }
 
     /// Whether the disk has stalled. The records of a long step reach the disk only when the step
@@ -554,11 +591,15 @@ impl<T: Command> Raft<T> {
     /// proposals, and waits for the outcome of those in its log.
     #[cold]
     fn become_follower(&mut self, term: Term, cx: &mut Context<'_, Self>) {
-        let known = (self.term, self.leader());
+        let known = self.known_leader();
+
+        // The vote is cleared only with a new term. A node that merely steps down would otherwise
+        // vote twice in one term.
         let is_newer = term > self.term;
         if is_newer {
             (self.term, self.vote, self.ballot_dirty) = (term, None, true);
         }
+
         let was = mem::replace(&mut self.role, RoleState::Follower { leader: None });
         self.leader_heard = None;
         if let RoleState::Leader(leadership) = was {
@@ -566,18 +607,28 @@ impl<T: Command> Raft<T> {
                 self.end_transfer(transfer, is_newer, cx);
             }
             self.depose(Refusal::LostLeadership, cx);
+            // A leader runs no election timer, so its deadline may be long past.
             self.reset_election(cx);
         }
+
         self.announce_leader(known, cx);
     }
 
+    const fn known_leader(&self) -> KnownLeader {
+        KnownLeader { term: self.term, leader: self.leader() }
+    }
+
     /// Emits `Event::Leader` if the term or leader differs from `known`.
-    fn announce_leader(&mut self, known: (Term, Option<NodeId>), cx: &mut Context<'_, Self>) {
-        let (term, leader) = (self.term, self.leader());
-        if known != (term, leader) {
-            self.renew_keepalives(cx);
+    fn announce_leader(&mut self, known: KnownLeader, cx: &mut Context<'_, Self>) {
+        let current = self.known_leader();
+        if current == known {
+            return;
         }
-        if known != (term, leader) && (leader.is_some() || known.1.is_some()) {
+        self.renew_keepalives(cx);
+
+        // A series of failed elections changes only the term, which is no news to the application.
+        let KnownLeader { term, leader } = current;
+        if leader.is_some() || known.leader.is_some() {
             if !matches!(self.role, RoleState::Leader(_)) {
                 // The leader that would have confirmed the pending reads is gone.
                 self.drop_reads(Refusal::LostLeadership, cx);
@@ -640,9 +691,11 @@ impl<T: Command> Raft<T> {
         // rest.
         let commit = external::reconcile(config, &mut durable)?;
         let snapshot = durable.snapshot;
+
         // `Config` supplies the membership only until the log has a configuration entry.
         let members = snapshot.as_ref().map(|snapshot| snapshot.members.clone());
         let first = members.or_else(|| config.members());
+
         Ok(Self {
             config: config.clone(),
             term: durable.term,

@@ -80,8 +80,8 @@ impl<T> Record<T> {
     }
 
     /// Moves the latest checkpoint to the front, which turns log order into the order that
-    /// [`recover_from`](transport::Recover::recover_from) needs. A wrapper calls it if its `recover`
-    /// delegates to `recover_from`.
+    /// [`recover_from`](transport::Recover::recover_from) needs. A wrapper calls it if its
+    /// `recover` delegates to `recover_from`.
     pub fn checkpoint_first(mut records: Vec<Stored<Self>>) -> Vec<Stored<Self>> {
         let indexed = records.iter().enumerate();
         let checkpoints =
@@ -239,6 +239,7 @@ impl<T: Command> Durable<T> {
         let closing = records.peek().and_then(checkpoint_in);
         let closing = closing.as_ref();
         let mut state = Self::after(closing.map(|(_, checkpoint)| checkpoint));
+
         for Stored { token, record } in records {
             state.newest = state.newest.max(token);
             let older = closing.filter(|&&(closed, _)| token < closed);
@@ -257,6 +258,7 @@ impl<T: Command> Durable<T> {
                 | (Record::Checkpoint(_), _)
                 | (Record::Ballot { .. }, Some(_)) => {}
                 (Record::Ballot { term, vote }, None) => state.enter(term, vote)?,
+                // These entries are compacted or overwritten, or the snapshot replaced their log.
                 (Record::Append(_) | Record::Members { .. }, Some((_, checkpoint)))
                     if token < checkpoint.log_from => {}
                 (Record::Append(batch), older) => {
@@ -271,6 +273,7 @@ impl<T: Command> Durable<T> {
                 }
             }
         }
+
         if let Some((_, checkpoint)) = closing.filter(|_| !state.is_external) {
             // An empty snapshot has no first chunk that would discard those of an incomplete one.
             if let Some(snapshot) = &mut state.snapshot
@@ -278,6 +281,8 @@ impl<T: Command> Durable<T> {
             {
                 snapshot.commands = Log::new();
             }
+
+            // The compacted entries are gone, so a snapshot with a missing chunk is lost state.
             let held = state.snapshot.as_ref().map(|it| it.commands.last().index);
             if held != Some(checkpoint.commands) {
                 return Err(incomplete(checkpoint, held.unwrap_or_default()));
@@ -315,6 +320,7 @@ impl<T: Command> Durable<T> {
     }
 
     fn enter(&mut self, term: Term, vote: Option<NodeId>) -> Result<(), RecoverError> {
+        // Taking the later record on trust could let the node vote twice in one term.
         let second_vote = term == self.term && self.vote.is_some_and(|old| Some(old) != vote);
         if term < self.term || second_vote {
             return Err(RecoverError::BallotWentBack { term });
@@ -331,18 +337,22 @@ impl<T: Command> Durable<T> {
         batch: Batch<T>,
         is_older: bool,
     ) -> Result<(), RecoverError> {
-        let (first, term) = (batch.first(), batch.term());
+        let first = batch.first();
+        let term = batch.term();
         if term > self.term {
             let reached = self.term;
             return Err(RecoverError::FutureEntry { term, reached });
         }
+
+        // A truncation has no record of its own: an append at an existing index implies it. The
+        // snapshot covers the entries up to the base.
         let last = self.log.last().index;
-        // The snapshot covers the earlier entries.
         let from = first.max(self.log.base().index.next());
         if from <= last {
             self.log.truncate(from);
             self.changes.retain(|&(index, _)| index < from);
         }
+
         let Some(rest) = batch.slice(from, batch.last()) else {
             return Ok(());
         };
@@ -352,6 +362,7 @@ impl<T: Command> Durable<T> {
             }
             return Err(RecoverError::NotContiguous { first, last });
         }
+
         self.marks.appended(token, from);
         Ok(())
     }

@@ -135,7 +135,9 @@ impl SnapshotSchedule {
     }
 
     const fn restart(&mut self, size: usize) {
-        (self.entries, self.bytes, self.size) = (0, 0, size);
+        self.entries = 0;
+        self.bytes = 0;
+        self.size = size;
         self.writing = None;
     }
 
@@ -176,9 +178,12 @@ impl SnapshotSchedule {
             // The entries that follow belong to the next snapshot.
             self.restart(self.size);
         }
+
         let mut writing = begun.unwrap_or(Writing { index: applied, part: None, bytes: 0 });
         let weights = commands.iter().map(Command::weight_bytes);
         writing.bytes = weights.fold(writing.bytes, usize::saturating_add);
+
+        // The size of this snapshot sets the threshold for the next one.
         if is_last {
             self.size = writing.bytes;
             self.taken += 1;
@@ -186,6 +191,7 @@ impl SnapshotSchedule {
             writing.part = None;
             self.writing = Some(writing);
         }
+
         Request::Snapshot { id: RequestId(0), index: writing.index, commands, is_last }
     }
 

@@ -17,7 +17,7 @@ pub(super) struct Sender<'a, T> {
     pub(super) round: u64,
 }
 
-/// An AppendEntries request with entries.
+/// A request with entries or with a snapshot chunk, and what flow control needs to know of it.
 pub(super) struct Next<T> {
     pub(super) message: Message<T>,
     pub(super) last: Index,
@@ -44,21 +44,30 @@ impl<T: Command> Sender<'_, T> {
         shares: bool,
     ) -> Option<Next<T>> {
         let Self { log, term, commit, round, .. } = *self;
+
+        // A configuration entry is not a command, so it has a message of its own.
         let change = self.members.next_change(next);
         if let Some((index, members)) = change.filter(|&(index, _)| index == next) {
             let previous = position_before(log, next);
-            let entry = log.term_at(index).unwrap_or(term);
+            let entry = log.term_at(index);
+            debug_assert!(entry.is_some(), "every configuration entry is in the log");
+            let entry = entry.unwrap_or(term);
+
             let members = Box::new(members.clone());
             let message = Message::AppendMembers { term, previous, entry, members, commit, round };
             return Some(Next { message, last: index, weight_bytes: 0 });
         }
+
+        // The request ends before the next configuration entry, which would otherwise arrive as a
+        // no-op.
         let to = change.map_or(log.last().index, |(index, _)| index.previous());
         let piece = shared.take().filter(|piece| piece.previous.index.next() == next);
         let piece = match piece {
             Some(piece) => piece,
             None => self.piece(next, to)?,
         };
-        let (previous, last, weight_bytes) = (piece.previous, piece.last, piece.weight_bytes);
+
+        let Piece { previous, last, weight_bytes, .. } = piece;
         let entries = if shares { shared.insert(piece).entries.clone() } else { piece.entries };
         let message = Message::Append { term, previous, entries, commit, round };
         Some(Next { message, last, weight_bytes })
@@ -86,39 +95,47 @@ impl<T: Command> Sender<'_, T> {
     #[cold]
     pub(super) fn empty(&self, next: Index) -> Message<T> {
         let Self { log, term, commit, round, .. } = *self;
-        let (previous, entries) = (position_before(log, next), Entries::none());
-        Message::Append { term, previous, entries, commit, round }
+        let previous = position_before(log, next);
+        Message::Append { term, previous, entries: Entries::none(), commit, round }
     }
 
     fn piece(&self, next: Index, to: Index) -> Option<Piece<T>> {
         let Self { log, config, .. } = *self;
         let entries =
             log.chain_between(next, to, config.append_entries_max, config.append_bytes_max);
-        let (last, weight_bytes) = (entries.last()?, entries.weight_bytes());
+        let last = entries.last()?;
+        let weight_bytes = entries.weight_bytes();
         Some(Piece { previous: position_before(log, next), entries, last, weight_bytes })
     }
 }
 
 pub(super) fn position_before<T>(log: &Log<T>, next: Index) -> Position {
     let index = next.previous();
-    Position { term: log.term_at(index).unwrap_or_default(), index }
+    let term = log.term_at(index);
+    debug_assert!(term.is_some(), "a request continues from an entry of the log, or its base");
+    Position { term: term.unwrap_or_default(), index }
 }
 
-/// Builds the snapshot chunk after `previous`. Also returns the number of its last command, and its
-/// weight.
+/// Builds the snapshot chunk after `previous`.
 pub(super) fn next_part<T: Command>(
     snapshot: &Snapshot<T>,
     previous: Index,
     config: &Config,
     term: Term,
     round: u64,
-) -> (Message<T>, Index, usize) {
-    let (entries_max, bytes_max) = (config.append_entries_max, config.append_bytes_max);
-    let commands = snapshot.commands.chain_from(previous.next(), entries_max, bytes_max);
-    let (last, bytes) = (commands.last().unwrap_or(previous), commands.weight_bytes());
+) -> Next<T> {
+    let Config { append_entries_max, append_bytes_max, .. } = *config;
+    let commands =
+        snapshot.commands.chain_from(previous.next(), append_entries_max, append_bytes_max);
+    let weight_bytes = commands.weight_bytes();
+
+    // An empty snapshot still has one chunk, without commands.
+    let last = commands.last().unwrap_or(previous);
     let is_last = last >= snapshot.commands.last().index;
+
     let snapshot = head(snapshot);
-    (Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last }, last, bytes)
+    let message = Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last };
+    Next { message, last, weight_bytes }
 }
 
 /// Builds an empty chunk, which the peer acknowledges like any other.
@@ -128,7 +145,8 @@ pub(super) fn empty_part<T: Command>(
     term: Term,
     round: u64,
 ) -> Message<T> {
-    let (snapshot, commands) = (head(snapshot), Entries::none());
+    let snapshot = head(snapshot);
+    let commands = Entries::none();
     Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last: false }
 }
 

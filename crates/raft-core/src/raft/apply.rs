@@ -38,14 +38,17 @@ impl<T: Command> Raft<T> {
 
     /// Delivers the next page, and completes the proposals in it.
     pub(super) fn deliver(&mut self, cx: &mut Context<'_, Self>) {
+        // Entries apply on top of a snapshot, so they wait until its state is complete.
         if self.external.is_installing {
             return;
         }
         if let Some(previous) = self.restoring {
             return self.deliver_snapshot(previous, cx);
         }
+
         let before = self.applied;
-        let (mut entries_left, mut bytes_left) = (PAGE_ENTRIES_MAX, PAGE_BYTES_MAX);
+        let mut entries_left = PAGE_ENTRIES_MAX;
+        let mut bytes_left = PAGE_BYTES_MAX;
         while self.applied < self.commit && entries_left > 0 && bytes_left > 0 {
             let next = self.applied.next();
             let Some(batch) = self.log.find(next) else {
@@ -68,10 +71,15 @@ impl<T: Command> Raft<T> {
             let Some(batch) = batch.slice(next, self.commit) else {
                 break;
             };
+
+            // A slow command ends the page, so that heartbeats are processed before the next one.
             let page = batch.into_beginning(entries_left, bytes_left).into_quick();
             let is_slow = page.entries().last().is_some_and(Command::is_slow);
             entries_left = if is_slow { 0 } else { entries_left.saturating_sub(page.len()) };
             bytes_left = bytes_left.saturating_sub(page.weight_bytes());
+
+            // A persistent state machine already has the entries up to `last_applied`, and must not
+            // execute them twice.
             self.applied = page.last();
             if let Some(page) = page.into_end(self.config.last_applied.next()) {
                 // A committed entry is durable on a write quorum, so it need not wait for the local
@@ -79,12 +87,15 @@ impl<T: Command> Raft<T> {
                 cx.emit_early(Event::Committed(page));
             }
         }
+
         if self.members.last_change() > before {
             for (index, members) in self.members.changes(before.next(), self.applied) {
                 let members = members.clone().into();
                 cx.emit_early(Event::Members { index, members });
             }
         }
+
+        // Requests complete after their entries, so the application already has the results.
         self.end_proposals(cx);
         self.end_reads(cx);
     }
@@ -96,21 +107,29 @@ impl<T: Command> Raft<T> {
             self.restoring = None;
             return;
         };
-        let (position, all) = (snapshot.position, &snapshot.commands);
+        let position = snapshot.position;
+        let all = &snapshot.commands;
+
+        // Restoring a snapshot that the state machine already includes could move it back.
         if position.index > self.config.last_applied {
             let commands = all.chain_from(previous.next(), PAGE_ENTRIES_MAX, PAGE_BYTES_MAX);
             let last = commands.last().unwrap_or(previous);
-            let (is_first, is_last) = (previous == Index(0), last >= all.last().index);
+            let is_first = previous == Index(0);
+            let is_last = last >= all.last().index;
             cx.emit_early(Event::Restore { position, commands, is_first, is_last });
             if !is_last {
                 self.restoring = Some(last);
                 return;
             }
         }
+
         self.restoring = None;
         self.applied = position.index;
-        let (index, members) = (position.index, snapshot.members.clone().into());
-        cx.emit_early(Event::Members { index, members });
+
+        // The configuration entries that the snapshot replaces are never delivered.
+        let members = snapshot.members.clone().into();
+        cx.emit_early(Event::Members { index: position.index, members });
+
         self.end_proposals(cx);
         self.end_reads(cx);
     }

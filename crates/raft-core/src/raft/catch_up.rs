@@ -11,9 +11,10 @@
 //! | `Wanted` | requests the entries after its last one from each voter that rejects its pre-vote | entries arrive → `From` that voter |
 //! | `From(source)` | stores the source's entries and requests more | the source grants its pre-vote, or an election timeout without progress → `Wanted`, with a new Pre-Vote |
 //!
-//! The source keeps no state, except the view of an external snapshot. It sends the append or snapshot chunk that the leader of its last
-//! entry could have sent. Requests and responses carry the round [`CATCH_UP`]. No leader reaches
-//! that round, so a version without catch-up ignores the request.
+//! The source keeps no state, except the view of an external snapshot. It sends the append or
+//! snapshot chunk that the leader of its last entry could have sent. Requests and responses carry
+//! the round [`CATCH_UP`]. No leader reaches that round, so a version without catch-up ignores the
+//! request.
 //!
 //! # Safety (figure 3)
 //!
@@ -68,13 +69,18 @@ impl<T: Command> Raft<T> {
         last: Position,
         cx: &mut Context<'_, Self>,
     ) {
+        // While a leader is alive no election is needed, so there is no reason to help a candidate.
         if last >= self.log.last() || self.leader_is_alive_besides(to, cx) {
             return;
         }
+
         let shared = self.log.last_index_at_most(last.term, last.index);
         if shared < self.log.base().index {
             return self.serve_chunk(to, Index(0), cx);
         }
+
+        // The message imitates the leader of the last entry, whose log this one is a prefix of. It
+        // carries no commit index, because catch-up commits nothing.
         let sender = Sender {
             log: &self.log,
             members: &self.members,
@@ -102,6 +108,8 @@ impl<T: Command> Raft<T> {
             if self.config.has_external_snapshots() {
                 return self.on_view_reply(to, CATCH_UP, held, cx);
             }
+
+            // An offset is meaningless in another snapshot, so a newer one is sent from its start.
             let newest = self.snapshots.newest.as_ref();
             let is_newest = newest.is_some_and(|newest| newest.position == position);
             self.serve_chunk(to, if is_newest { held } else { Index(0) }, cx);
@@ -111,11 +119,11 @@ impl<T: Command> Raft<T> {
     /// Sends the chunk of the latest snapshot that follows `previous`.
     fn serve_chunk(&mut self, to: NodeId, previous: Index, cx: &mut Context<'_, Self>) {
         if self.config.has_external_snapshots() {
-            self.lend_view(to, cx);
+            self.serve_view(to, cx);
         } else if let Some(snapshot) = &self.snapshots.newest {
             let term = self.log.last().term;
-            let (message, ..) = next_part(snapshot, previous, &self.config, term, CATCH_UP);
-            self.reply(to, message, cx);
+            let next = next_part(snapshot, previous, &self.config, term, CATCH_UP);
+            self.reply(to, next.message, cx);
         }
     }
 }
@@ -156,6 +164,8 @@ impl<T: Command> Raft<T> {
         if !self.accepts_catch_up(from, term) {
             return;
         }
+
+        // The source keeps no `nextIndex`, so the requester does the backtracking.
         if !self.follows(previous) {
             if previous.index > self.commit {
                 self.wait_for(from, cx);
@@ -163,10 +173,15 @@ impl<T: Command> Raft<T> {
             }
             return;
         }
+
+        // Duplicates must not trigger further requests, and committed entries are never replaced.
         let fresh = self.first_new(previous, &addition);
         let Some(fresh) = fresh.filter(|&fresh| fresh > self.commit) else {
             return;
         };
+
+        // The leader of the current term may count on the entries that are about to be truncated.
+        // Leaving its term makes it step down instead.
         if fresh <= self.log.last().index && term < self.term {
             // The new term is persisted before the truncation, so a crash cannot keep only the
             // truncation.
@@ -175,8 +190,9 @@ impl<T: Command> Raft<T> {
             };
             self.become_follower(newer, cx);
         }
+
         if self.add(previous, addition, cx) {
-            self.ask_again(from, term, cx);
+            self.request_more(from, term, cx);
         }
     }
 
@@ -196,8 +212,9 @@ impl<T: Command> Raft<T> {
         if self.config.has_external_snapshots() {
             return self.stage_part(CATCH_UP, arriving, cx);
         }
+
         match self.receive(arriving, cx) {
-            Received::Whole => self.ask_again(from, term, cx),
+            Received::Whole => self.request_more(from, term, cx),
             Received::UpTo(held) => {
                 self.wait_for(from, cx);
                 let reply = Message::SnapshotReply { term, round: CATCH_UP, position, held };
@@ -207,7 +224,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Once the new entries are durable, asks the source for a pre-vote and for more entries.
-    pub(super) fn ask_again(
+    pub(super) fn request_more(
         &mut self,
         source: NodeId,
         source_term: Term,
@@ -221,6 +238,7 @@ impl<T: Command> Raft<T> {
         self.ask_for_log(source, source_term, last, cx);
     }
 
+    /// Makes `source` the only source, and postpones the next election while it makes progress.
     pub(super) fn wait_for(&mut self, source: NodeId, cx: &mut Context<'_, Self>) {
         self.catch_up = CatchUp::From(source);
         // Pre-votes are counted by slot, and the new entries may change the membership.

@@ -119,7 +119,7 @@ impl Durability {
     /// `token`.
     pub(super) fn expect(&mut self, token: Token, first: Index) {
         self.marks.forget(first);
-        self.marks.0.push_back((first, token));
+        self.marks.0.push_back(Mark { first, token });
     }
 
     /// Drops the marks of compacted entries.
@@ -128,41 +128,49 @@ impl Durability {
     }
 }
 
-/// A sparse index from log index to record: the entries from an index on are in the records from
-/// its token on. Both increase.
+/// A sparse index from log index to record. Both fields of the marks increase.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(crate) struct Marks(VecDeque<(Index, Token)>);
+pub(crate) struct Marks(VecDeque<Mark>);
+
+/// The entries from `first` on are in the records from `token` on.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Mark {
+    first: Index,
+    token: Token,
+}
 
 impl Marks {
     pub(crate) fn appended(&mut self, token: Token, first: Index) {
         // The record replaced everything from `first` on.
         let is_replacing = self.forget(first);
-        let is_far = self.0.back().is_none_or(|&(marked, at)| {
-            first.0 - marked.0 >= MARK_EVERY || token.0.saturating_sub(at.0) >= MARK_EVERY_RECORDS
+        let is_far = self.0.back().is_none_or(|mark| {
+            first.0 - mark.first.0 >= MARK_EVERY
+                || token.0.saturating_sub(mark.token.0) >= MARK_EVERY_RECORDS
         });
+
         // A dropped mark needs a successor, or a later checkpoint would refer to deleted records.
         if is_replacing || is_far {
-            self.0.push_back((first, token));
+            self.0.push_back(Mark { first, token });
         }
     }
 
     /// Drops the marks from `first` on. Returns whether there were any.
     fn forget(&mut self, first: Index) -> bool {
         let before = self.0.len();
-        while self.0.back().is_some_and(|&(marked, _)| marked >= first) {
+        while self.0.back().is_some_and(|mark| mark.first >= first) {
             self.0.pop_back();
         }
         self.0.len() < before
     }
 
     fn first_record(&self, index: Index) -> Option<Token> {
-        let after = self.0.partition_point(|&(first, _)| first <= index);
+        let after = self.0.partition_point(|mark| mark.first <= index);
         let mark = self.0.get(after.checked_sub(1)?)?;
-        Some(mark.1)
+        Some(mark.token)
     }
 
     fn compacted(&mut self, index: Index) {
-        while self.0.get(1).is_some_and(|&(first, _)| first <= index) {
+        while self.0.get(1).is_some_and(|mark| mark.first <= index) {
             self.0.pop_front();
         }
     }

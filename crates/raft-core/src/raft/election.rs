@@ -7,6 +7,15 @@ use super::catch_up::CatchUp;
 use super::{Raft, RoleState, Votes};
 use crate::{Command, Message, Position, Refusal, Term};
 
+/// The reason for an election.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Campaign {
+    /// The election timer expired, and Pre-Vote succeeded.
+    Timeout,
+    /// The leader requested it, so voters need not honour its lease.
+    Transfer,
+}
+
 impl<T: Command> Raft<T> {
     /// Restarts the election timer, with a random timeout between the minimum and twice that
     /// (§5.2).
@@ -21,35 +30,49 @@ impl<T: Command> Raft<T> {
     /// Starts the Pre-Vote phase after an election timeout.
     #[cold]
     pub(super) fn begin_election(&mut self, cx: &mut Context<'_, Self>) {
-        let known = (self.term, self.leader());
+        let known = self.known_leader();
         self.reset_election(cx);
         if self.awaits_own_ballot() {
             return;
         }
+
+        // A node that cannot campaign still forgets the silent leader, so that it stops sending
+        // clients there.
         if !self.may_campaign() {
             self.role = RoleState::Follower { leader: None };
             return self.announce_leader(known, cx);
         }
+
         let Some(term) = self.term.next() else {
             return self.ignore();
         };
-        if known.1.is_none() {
+
+        // After a leader is lost, a node with a newer log will probably win. Catch-up is worth its
+        // traffic only once a whole timeout has passed without a leader.
+        if known.leader.is_none() {
             self.catch_up = CatchUp::Wanted;
         }
-        // Request pre-votes even then, because a rejection starts log catch-up.
+
+        // A node whose state machine is ahead of its log cannot win. It requests pre-votes anyway,
+        // because a rejection starts log catch-up.
         self.warn_if_ahead_of_log(cx);
+
+        // The term stays unchanged, so a node that cannot win never forces a leader to step down
+        // (dissertation §9.6).
         let mut granted = Votes::default();
         if let Some(slot) = self.members.roster().slot(self.config.id()) {
             granted.add(slot);
         }
         self.role = RoleState::PreCandidate { granted, answered: granted };
         self.announce_leader(known, cx);
+
         // A voter that is a quorum by itself skips Pre-Vote.
         if self.would_lead(granted, granted) {
-            return self.campaign(false, cx);
+            return self.campaign(Campaign::Timeout, cx);
         }
+
         let last = self.log.last();
-        self.ask_peers(|| Message::PreVote { term, last }, cx);
+        self.send_to_voters(|| Message::PreVote { term, last }, cx);
     }
 
     /// Whether this candidate's own vote is not durable yet. Its requests have not been sent, and a
@@ -66,27 +89,34 @@ impl<T: Command> Raft<T> {
     /// Starts an election: increments the term, votes for itself and sends RequestVote, or
     /// `TransferVote` in a leadership transfer.
     #[cold]
-    pub(super) fn campaign(&mut self, is_transfer: bool, cx: &mut Context<'_, Self>) {
+    pub(super) fn campaign(&mut self, reason: Campaign, cx: &mut Context<'_, Self>) {
         let Some(term) = self.term.next() else {
             return self.ignore();
         };
         if self.lacks_applied(self.log.last()) {
             return;
         }
-        let known = (self.term, self.leader());
+
+        // The requests wait for this record. Otherwise the node could restart without its vote, and
+        // grant another one in the same term (figure 2, persistent state).
+        let known = self.known_leader();
         (self.term, self.vote, self.ballot_dirty) = (term, Some(self.config.id()), true);
         self.persist_ballot(cx);
+
+        // Votes are granted for the log as it is now, so catch-up must not change it any more.
         self.catch_up = CatchUp::Unwanted;
+
         // Its own vote counts once it is durable, like any other: see `on_durable`.
         self.role = RoleState::Candidate { granted: Votes::default(), ballot: cx.last_token() };
         self.announce_leader(known, cx);
         self.reset_election(cx);
+
         let last = self.log.last();
-        let question = || match is_transfer {
-            true => Message::TransferVote { term, last },
-            false => Message::Vote { term, last },
+        let request = || match reason {
+            Campaign::Transfer => Message::TransferVote { term, last },
+            Campaign::Timeout => Message::Vote { term, last },
         };
-        self.ask_peers(question, cx);
+        self.send_to_voters(request, cx);
     }
 
     /// Whether a log that ends at `last` lacks entries that the state machine has applied. A leader
@@ -101,8 +131,9 @@ impl<T: Command> Raft<T> {
     fn warn_if_ahead_of_log(&mut self, cx: &mut Context<'_, Self>) {
         let last = self.log.last();
         if self.lacks_applied(last) && !core::mem::replace(&mut self.has_withheld_election, true) {
-            let (applied, last) = (self.config.last_applied, last.index);
-            cx.warn(Warning::new("state-ahead-of-log", Refusal::StateAheadOfLog { applied, last }));
+            let applied = self.config.last_applied;
+            let refusal = Refusal::StateAheadOfLog { applied, last: last.index };
+            cx.warn(Warning::new("state-ahead-of-log", refusal));
         }
     }
 
@@ -112,7 +143,7 @@ impl<T: Command> Raft<T> {
         last >= self.log.last() && !self.lacks_applied(last)
     }
 
-    fn ask_peers(&self, message: impl Fn() -> Message<T>, cx: &mut Context<'_, Self>) {
+    fn send_to_voters(&self, message: impl Fn() -> Message<T>, cx: &mut Context<'_, Self>) {
         let Some(members) = self.members.current() else {
             return;
         };
@@ -132,22 +163,32 @@ impl<T: Command> Raft<T> {
         last: Position,
         cx: &mut Context<'_, Self>,
     ) {
+        // A voter that still hears from a leader rejects even an up-to-date log, so that a node
+        // with a bad link cannot depose a working leader (dissertation §9.6).
         let would_vote = term > self.term && self.is_up_to_date(last);
         let granted = would_vote && !self.leader_is_alive_besides(from, cx);
+
+        // A grant echoes the requested term, which identifies the attempt. A rejection carries the
+        // real one, so that a node that is behind adopts it.
         let term = if granted { term } else { self.term };
         self.reply(from, Message::PreVoteReply { term, granted }, cx);
     }
 
-    /// Whether this node has heard from a leader other than `asker` within the minimum election
+    /// Whether this node has heard from a leader other than `requester` within the minimum election
     /// timeout. A leader that requests pre-votes has already stepped down.
-    pub(super) fn leader_is_alive_besides(&self, asker: NodeId, cx: &Context<'_, Self>) -> bool {
+    pub(super) fn leader_is_alive_besides(
+        &self,
+        requester: NodeId,
+        cx: &Context<'_, Self>,
+    ) -> bool {
         if matches!(self.role, RoleState::Leader(_)) {
             return true;
         }
+
         let heard_lately = self.leader_heard.is_some_and(|heard| {
             cx.caught_up_to() < heard.plus_nanos(self.config.election_timeout_ns)
         });
-        heard_lately && self.leader() != Some(asker)
+        heard_lately && self.leader() != Some(requester)
     }
 
     #[cold]
@@ -160,20 +201,25 @@ impl<T: Command> Raft<T> {
         cx: &mut Context<'_, Self>,
     ) {
         let for_this_attempt = granted && Some(term) == self.term.next();
+
         if let RoleState::PreCandidate { granted, answered } = &mut self.role {
+            // Even a rejection shows that the voter is reachable, which a commit would need.
             answered.add(slot);
             if for_this_attempt {
                 granted.add(slot);
             }
-            let (granted, answered) = (*granted, *answered);
+            let granted = *granted;
+            let answered = *answered;
             if self.would_lead(granted, answered) {
-                return self.campaign(false, cx);
+                return self.campaign(Campaign::Timeout, cx);
             }
         }
+
         if for_this_attempt && self.catch_up == CatchUp::From(from) {
             // Catch-up from this peer is complete. Other voters may still have newer entries.
             self.begin_election(cx);
         } else if !granted && self.catch_up == CatchUp::Wanted {
+            // The voter may have rejected this log as outdated. If not, it ignores the request.
             self.ask_for_log(from, term, self.log.last(), cx);
         }
     }
@@ -203,20 +249,30 @@ impl<T: Command> Raft<T> {
         last: Position,
         cx: &mut Context<'_, Self>,
     ) {
+        // One vote per term gives at most one leader per term (§5.2). A committed entry is on a
+        // voter of every election quorum, so the log comparison keeps it in every later leader
+        // (§5.4.1). A repeated request is granted again, because the response may have been lost.
         let free = self.vote.is_none() || self.vote == Some(from);
         let granted = term == self.term && free && self.is_up_to_date(last);
         let granted = granted
             || term == self.term && weakness("votes-twice-in-a-term") && last >= self.log.last()
             || term == self.term && weakness("older-log-elected") && free;
+
         if granted {
             self.ballot_dirty |= self.vote.is_none() && !weakness("vote-not-recorded");
             self.vote = Some(from);
+
+            // Only a granted vote postpones this node's own election. If rejections did too, a
+            // candidate that cannot win could hold back those that can (figure 2).
             if matches!(self.role, RoleState::PreCandidate { .. }) {
                 self.role = RoleState::Follower { leader: None };
             }
             self.reset_election(cx);
-            self.mark_answer(from, cx);
+            self.register_follower_keepalive(from, cx);
         }
+
+        // The response waits for the record. A vote that a crash could erase might be granted again
+        // to another candidate.
         let term = self.term;
         if weakness("vote-told-before-durable") {
             return cx.send_early(from, Message::VoteReply { term, granted });
@@ -232,6 +288,7 @@ impl<T: Command> Raft<T> {
         granted: bool,
         cx: &mut Context<'_, Self>,
     ) {
+        // A delayed vote of an earlier term proves nothing: its voter is free again in this one.
         let term = if weakness("stale-vote-counted") { self.term } else { term };
         if granted && term == self.term {
             self.count_vote(slot, cx);

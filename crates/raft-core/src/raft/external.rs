@@ -59,7 +59,7 @@ impl<T> External<T> {
     }
 }
 
-/// A place in a transfer. In a message it is one integer: a set top bit, 23 bits for the transfer
+/// An offset in a transfer. In a message it is one integer: a set top bit, 23 bits for the transfer
 /// and 40 bits for the parts.
 ///
 /// Two views of one state may order their commands differently, so the position does not identify
@@ -67,7 +67,7 @@ impl<T> External<T> {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Offset {
     pub(super) transfer: u64,
-    /// The number of parts before this place.
+    /// The number of parts before this offset.
     pub(crate) parts: u64,
 }
 
@@ -145,21 +145,29 @@ pub(super) fn reconcile<T>(
     if durable.newest == Token::NONE && config.imports_state {
         import(config, durable)?;
     }
+
     let compacted = durable.log.base();
     let Some(state) = config.external_state else {
+        // The checkpoint has no commands, so it would be restored as an empty state.
         if durable.is_external {
             return Err(RecoverError::ExternalSnapshot { position: compacted });
         }
         return Ok(compacted.index);
     };
+
     let is_in_log = durable.log.term_at(state.index) == Some(state.term);
     if is_in_log && state.index >= compacted.index {
         // Only committed entries are applied, and by Log Matching the earlier ones are the same.
         return Ok(state.index);
     }
+
+    // The entries that the database lacks are compacted, and no local snapshot has their effects.
+    // Applying later entries to it would corrupt the state silently.
     if durable.is_external && state.index <= compacted.index {
         return Err(RecoverError::StateBehindLog { state, compacted });
     }
+
+    // The database is ahead of the log, or an ordinary snapshot will replace it.
     Ok(compacted.index)
 }
 
@@ -167,12 +175,15 @@ fn import<T>(config: &Config, durable: &mut Durable<T>) -> Result<(), RecoverErr
     let is_stamped = |state: &Position| {
         state.term > Term(0) && state.index > Index(0) && state.index < Index(u64::MAX)
     };
+
     // Other initial voters would have empty logs, and could elect one of themselves.
     let members = config.members().filter(|_| config.voters().len() == 1);
     let (Some(position), Some(members)) = (config.external_state.filter(is_stamped), members)
     else {
         return Err(RecoverError::BadImport);
     };
+
+    // The node starts as if it had compacted its log at that position.
     durable.term = position.term;
     durable.log = Log::after(position);
     durable.snapshot = Some(Snapshot { position, members, commands: Log::new() });

@@ -58,23 +58,34 @@ impl<T: Command> Raft<T> {
             // The response tells a stale leader the current term, and it steps down.
             return self.answer_at_once(from, round, self.conflict(previous), cx);
         }
+
+        // A term has one leader (§5.2), so a leader never receives a valid request of its own term.
         let span = addition.span(previous);
         if matches!(self.role, RoleState::Leader(_)) || !is_well_formed(term, previous, span) {
             return self.ignore();
         }
+
+        // Even a request that fails the consistency check proves that the leader is alive.
         let changes_marks = self.leader() != Some(from) && !cx.step_limit().is_zero();
         self.follow(from, cx);
+
+        // The consistency check is the induction step of Log Matching (§5.3). Every leader has all
+        // committed entries, so a conflict with one cannot come from a correct leader.
         if !self.follows(previous) {
             if previous.index <= self.commit {
                 return self.ignore();
             }
             return self.answer_at_once(from, round, self.conflict(previous), cx);
         }
+
         let matched = span.map_or(previous.index, |(_, end)| end.index);
         let token = cx.last_token();
         if !self.add(previous, addition, cx) {
             return self.ignore();
         }
+
+        // Entries beyond this request may be left over from an older leader, so the leader's commit
+        // index does not vouch for them (figure 2, AppendEntries, step 5).
         let matched_or_held =
             if weakness("commit-beyond-what-matches") { self.log.last().index } else { matched };
         let commit = commit.min(matched_or_held);
@@ -85,6 +96,9 @@ impl<T: Command> Raft<T> {
         } else if commit > self.commit {
             self.commit_to(commit, cx);
         }
+
+        // The leader commits on the strength of this response, so it may name only durable entries.
+        // New ones are awaited. Otherwise the response reports what is durable already.
         if cx.last_token() > token {
             self.answer(from, round, Verdict::Matched { index: matched }, cx);
         } else {
@@ -96,11 +110,12 @@ impl<T: Command> Raft<T> {
     /// Accepts `from` as the leader of this term.
     pub(super) fn follow(&mut self, from: NodeId, cx: &mut Context<'_, Self>) {
         if self.leader() != Some(from) {
-            let known = (self.term, self.leader());
+            let known = self.known_leader();
             self.role = RoleState::Follower { leader: Some(from) };
             self.catch_up = CatchUp::Unwanted;
             self.announce_leader(known, cx);
         }
+
         self.leader_heard = Some(cx.now());
         self.bound_from = Some(cx.now());
         self.reset_election(cx);
@@ -155,12 +170,16 @@ impl<T: Command> Raft<T> {
             if from <= self.commit {
                 return false;
             }
+
             // A request older than the snapshot may have a lower term than the snapshot's last
             // entry.
             let previous = self.log.term_at(from.previous());
             if previous.is_none_or(|term| term > batch.term()) {
                 return false;
             }
+
+            // The leader's log wins a conflict. The deleted entries cannot be committed, because
+            // the leader has all of those (§5.3, §5.4).
             if let Some(fresh) = batch.into_end(from) {
                 self.truncate(from);
                 self.append_durably(self.sizer.weigh(fresh), cx);
@@ -183,6 +202,7 @@ impl<T: Command> Raft<T> {
         if index <= self.commit {
             return false;
         }
+
         self.truncate(index);
         self.store_members(position, members, cx);
         true
@@ -192,6 +212,7 @@ impl<T: Command> Raft<T> {
     fn truncate(&mut self, from: Index) {
         if from <= self.log.last().index {
             self.log.truncate(from);
+            // A configuration is in effect only while its entry is in the log.
             self.members.truncate(from);
             self.durability.truncated(from.previous());
         }
@@ -199,10 +220,14 @@ impl<T: Command> Raft<T> {
 
     /// Appends a batch to the log in memory and on disk.
     pub(super) fn append_durably(&mut self, batch: Batch<T>, cx: &mut Context<'_, Self>) {
+        // The term precedes its entries on disk: recovery rejects an entry of a later term.
         self.persist_ballot(cx);
-        let (first, last, bytes) = (batch.first(), batch.last(), batch.weight_bytes());
+
+        let first = batch.first();
+        let last = batch.last();
+        let bytes = batch.weight_bytes();
         if self.log.append(batch.clone()) {
-            self.note_disk(cx);
+            self.start_disk_timer(cx);
             let token = cx.persist(Record::Append(batch));
             self.durability.appended(token, first, last, bytes);
         } else {
@@ -221,12 +246,14 @@ impl<T: Command> Raft<T> {
         if first > end {
             return Some(first);
         }
+
         // By Log Matching, equal terms at the last common index imply that all earlier entries
         // match.
         let shared = last.min(end);
         if self.log.term_at(shared) == Some(term) {
             return (shared < last).then(|| shared.next());
         }
+
         let mut index = first;
         while index < shared && self.log.term_at(index) == Some(term) {
             index = index.next();
@@ -242,6 +269,7 @@ impl<T: Command> Raft<T> {
     /// with this hint skips a whole term per round trip (end of §5.3).
     pub(super) fn shared_with(&self, previous: Position) -> Position {
         let index = self.log.last_index_at_most(previous.term, previous.index);
+        // The term of a compacted entry is unknown. Term 0 only makes the sender go further back.
         Position { term: self.log.term_at(index).unwrap_or_default(), index }
     }
 

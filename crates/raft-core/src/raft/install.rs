@@ -35,10 +35,18 @@ pub(super) struct Install {
     in_flight: [Option<Index>; IN_FLIGHT_MAX],
     /// The weight of the largest chunk sent.
     part_bytes: usize,
-    /// The round of the oldest unacknowledged probe, and the last command sent before it.
-    probe: Option<(u64, Index)>,
+    /// The oldest unacknowledged probe.
+    probe: Option<Probe>,
     /// When the transfer began, advanced, or was last probed.
     pub(super) moved: Time,
+}
+
+/// An empty chunk whose response shows whether earlier chunks were lost.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Probe {
+    round: u64,
+    /// The last command sent before it.
+    sent: Index,
 }
 
 impl Install {
@@ -71,21 +79,25 @@ impl Install {
     /// Notes that a probe was sent as the first message of `round`.
     pub(super) fn probed(&mut self, round: u64, now: Time) {
         let sent = self.previous();
-        self.probe.get_or_insert((round, sent));
+        self.probe.get_or_insert(Probe { round, sent });
         self.moved = now;
     }
 
     /// Handles a response: the peer has the commands up to `held`, and the snapshot is incomplete.
-    pub(super) fn answered(&mut self, round: u64, held: Index, now: Time) {
-        let probe = self.probe.take_if(|&mut (probed, _)| round >= probed);
+    pub(super) fn on_response(&mut self, round: u64, held: Index, now: Time) {
+        // A response of an earlier round may predate the arrival of the chunks, so it proves no
+        // loss.
+        let probe = self.probe.take_if(|probe| round >= probe.round);
+
         // The only chunk of an empty snapshot ends at 0. Had it arrived, the snapshot would be
         // installed.
-        let is_lost = probe.is_some_and(|(_, sent)| held < sent.max(Index(1)));
+        let is_lost = probe.is_some_and(|Probe { sent, .. }| held < sent.max(Index(1)));
         if is_lost || held < self.held {
             *self = Self { part_bytes: self.part_bytes, ..Self::new(self.position, now) };
         } else if held > self.held {
             self.moved = now;
         }
+
         self.held = held;
         self.in_flight = self.in_flight.map(|part| part.filter(|&last| last > held));
     }

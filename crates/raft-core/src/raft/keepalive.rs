@@ -70,21 +70,24 @@ impl<T: Command> Raft<T> {
     pub(super) fn renew_keepalives(&mut self, cx: &mut Context<'_, Self>) {
         cx.withdraw_keepalives();
         match self.role {
-            RoleState::Leader(_) => self.mark_heartbeats(cx),
-            RoleState::Follower { leader: Some(leader) } => self.mark_answer(leader, cx),
+            RoleState::Leader(_) => self.register_leader_keepalives(cx),
+            RoleState::Follower { leader: Some(leader) } => {
+                self.register_follower_keepalive(leader, cx)
+            }
             _ => {}
         }
     }
 
     /// Registers a keepalive for each peer that has none.
-    pub(super) fn mark_heartbeats(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn register_leader_keepalives(&mut self, cx: &mut Context<'_, Self>) {
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
+
         let interval = Duration::from_nanos(self.config.heartbeat_interval_ns);
         for (progress, &peer) in leadership.peers.iter_mut().zip(self.members.roster().ids()) {
-            if !progress.is_marked && peer != self.config.id() && !cx.step_limit().is_zero() {
-                progress.is_marked = true;
+            if !progress.has_keepalive && peer != self.config.id() && !cx.step_limit().is_zero() {
+                progress.has_keepalive = true;
                 cx.keep_alive(peer, heartbeat(self.term), Token::NONE, interval);
             }
         }
@@ -92,18 +95,22 @@ impl<T: Command> Raft<T> {
 
     /// Registers the keepalive for a leader, or for a candidate that may win before this node
     /// learns of it.
-    pub(super) fn mark_answer(&mut self, leader: NodeId, cx: &mut Context<'_, Self>) {
+    pub(super) fn register_follower_keepalive(
+        &mut self,
+        leader: NodeId,
+        cx: &mut Context<'_, Self>,
+    ) {
         if !cx.step_limit().is_zero() {
             self.persist_ballot(cx);
-            let answer = Message::AppendReply { term: self.term, round: 0, verdict: NO_VERDICT };
+            let response = Message::AppendReply { term: self.term, round: 0, verdict: NO_VERDICT };
             let interval = Duration::from_nanos(self.config.heartbeat_interval_ns);
-            cx.keep_alive(leader, answer, self.ballot, interval);
+            cx.keep_alive(leader, response, self.ballot, interval);
         }
     }
 
     /// Notes a keepalive. The message is also handled like any other.
     #[inline]
-    pub(super) fn hear_keepalive(
+    pub(super) fn note_keepalive(
         &mut self,
         from: NodeId,
         message: &Message<T>,
@@ -117,15 +124,18 @@ impl<T: Command> Raft<T> {
             _ => false,
         };
         if is_keepalive && message.term() == self.term && !cx.step_limit().is_zero() {
-            self.hear_busy(from, cx);
+            self.on_busy_peer(from, cx);
         }
     }
 
     #[cold]
-    fn hear_busy(&mut self, from: NodeId, cx: &mut Context<'_, Self>) {
+    fn on_busy_peer(&mut self, from: NodeId, cx: &mut Context<'_, Self>) {
         if self.leader() != Some(from) && !self.waits_for_busy_quorum(from, cx) {
             return;
         }
+
+        // Only the time between consecutive keepalives counts. After a longer silence the peer was
+        // idle or down, not busy.
         let gap = self.stalls.heard.replace(cx.now()).map(|heard| cx.now().since(heard));
         let timeout = Duration::from_nanos(self.config.election_timeout_ns);
         self.stalls.total += gap.filter(|&gap| gap <= timeout).unwrap_or_default();
@@ -134,12 +144,16 @@ impl<T: Command> Raft<T> {
     /// Notes that a follower is busy. If the idle followers are no write quorum, the leader relays
     /// the keepalive to them and returns `true`.
     fn waits_for_busy_quorum(&mut self, from: NodeId, cx: &mut Context<'_, Self>) -> bool {
-        let (now, slot) = (cx.now(), self.members.roster().slot(from));
+        let now = cx.now();
+        let slot = self.members.roster().slot(from);
         if let RoleState::Leader(leadership) = &mut self.role
             && let Some(progress) = slot.and_then(|slot| leadership.peers.get_mut(slot))
         {
-            (progress.heard, progress.busy_heard) = (now, Some(now));
+            progress.heard = now;
+            progress.busy_heard = Some(now);
         }
+
+        // A busy follower delays no request while the others can commit without it.
         let RoleState::Leader(leadership) = &self.role else {
             return false;
         };
@@ -148,6 +162,8 @@ impl<T: Command> Raft<T> {
         if self.is_write_quorum_with_self(&leadership.peers, is_ready) {
             return false;
         }
+
+        // The idle followers cannot see the busy ones, and their clients would time out.
         for (progress, &peer) in leadership.peers.iter().zip(self.members.roster().ids()) {
             if peer != self.config.id() && is_ready(progress) {
                 cx.send_early(peer, heartbeat(self.term));

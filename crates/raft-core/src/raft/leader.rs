@@ -54,8 +54,8 @@ pub(super) struct Leadership {
 impl Leadership {
     /// The leader's next timer deadline.
     pub(super) fn due(&self) -> Time {
-        let duty = self.heartbeat_due.min(self.quorum_due);
-        self.transfer.map_or(duty, |transfer| transfer.due.min(duty))
+        let timer_due = self.heartbeat_due.min(self.quorum_due);
+        self.transfer.map_or(timer_due, |transfer| transfer.due.min(timer_due))
     }
 
     pub(super) fn begin_round(&mut self, now: Time) {
@@ -69,15 +69,18 @@ impl Leadership {
 
 /// The start time of the round `age` rounds before the latest, if it is still kept.
 fn round_began(rounds: &VecDeque<Time>, age: u64) -> Option<Time> {
-    let place = rounds.len().checked_sub(usize::try_from(age).ok()?)?.checked_sub(1)?;
-    rounds.get(place).copied()
+    let index = rounds.len().checked_sub(usize::try_from(age).ok()?)?.checked_sub(1)?;
+    rounds.get(index).copied()
 }
 
 impl<T: Command> Raft<T> {
     #[cold]
     pub(super) fn become_leader(&mut self, cx: &mut Context<'_, Self>) {
-        let known = (self.term, self.leader());
+        let known = self.known_leader();
         let now = cx.now();
+
+        // The leader assumes that every peer has its whole log, and backtracks on a conflict
+        // (§5.3).
         let next = self.log.last().index.next();
         let peers = self.members.roster().ids().iter();
         self.role = RoleState::Leader(Leadership {
@@ -92,7 +95,9 @@ impl<T: Command> Raft<T> {
             transfer: None,
         });
         self.announce_leader(known, cx);
-        // Committing this no-op entry also commits all earlier entries (§5.4.2, §8).
+
+        // Entries of earlier terms cannot be committed by counting replicas. Committing this no-op
+        // entry commits them too, without waiting for a client (§5.4.2, §8).
         match self.bootstrap_members() {
             Some(bootstrap_members) => self.append_members(bootstrap_members, cx),
             None => self.append_durably(Batch::blank(self.term, next), cx),
@@ -109,25 +114,32 @@ impl<T: Command> Raft<T> {
             // left unknown.
             return self.become_follower(self.term, cx);
         }
+
         self.expire_transfer(cx);
-        let proposed = self.flush_proposals(cx);
-        let asked = self.begin_read_round(now);
+        let has_appended = self.flush_proposals(cx);
+        let has_read_round = self.begin_read_round(now);
+
+        // A read round is a heartbeat too, so it restarts the heartbeat timer.
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
-        let silent = now >= leadership.heartbeat_due;
-        if silent || asked {
+        let is_heartbeat_due = now >= leadership.heartbeat_due;
+        if is_heartbeat_due || has_read_round {
             leadership.heartbeat_due = now.plus_nanos(self.config.heartbeat_interval_ns);
         }
-        if silent && !asked && self.config.lease_ns.is_some() {
+        // A lease runs from the start of an acknowledged round, so only a new round extends it.
+        if is_heartbeat_due && !has_read_round && self.config.lease_ns.is_some() {
             leadership.begin_round(now);
         }
-        if proposed {
+
+        // Entries go first, so that the heartbeat behind them detects their loss.
+        if has_appended {
             self.replicate(cx);
         }
-        if silent || asked {
-            self.heartbeat(silent, cx);
+        if is_heartbeat_due || has_read_round {
+            self.heartbeat(is_heartbeat_due, cx);
         }
+
         // The leader may be a quorum by itself, as the only voter or by weight.
         self.end_reads(cx);
     }
@@ -142,6 +154,7 @@ impl<T: Command> Raft<T> {
         if now < leadership.quorum_due {
             return true;
         }
+
         leadership.quorum_due = now.plus_nanos(self.config.election_timeout_ns);
         self.hears_quorum(cx.caught_up_to()) && !self.disk_hangs(cx)
     }
@@ -198,7 +211,8 @@ impl<T: Command> Raft<T> {
         shares: bool,
         cx: &mut Context<'_, Self>,
     ) {
-        let (base, last) = (self.log.base().index, self.log.last().index);
+        let base = self.log.base().index;
+        let last = self.log.last().index;
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
@@ -207,12 +221,15 @@ impl<T: Command> Raft<T> {
         else {
             return;
         };
+
         if progress.lacks_nothing(last) || peer == self.config.id() {
             return;
         }
+        // The entries that the peer needs are compacted, so only a snapshot can help it (§7).
         if progress.next <= base || matches!(progress.mode, Mode::Installing(_)) {
             return self.send_snapshot(slot, cx);
         }
+
         let sender = Sender {
             log: &self.log,
             members: &self.members,
@@ -237,6 +254,8 @@ impl<T: Command> Raft<T> {
                 return;
             };
             progress.sent(next.last, next.weight_bytes);
+
+            // A probe may well be rejected, so it is not worth a large payload.
             if next.weight_bytes > PROBE_BYTES_MAX && matches!(progress.mode, Mode::Probing { .. })
             {
                 return cx.send_early(peer, sender.empty(progress.next));
@@ -249,9 +268,12 @@ impl<T: Command> Raft<T> {
     /// causes a conflict. With `repeats`, a peer in probing mode gets its probe again instead, and
     /// a stalled snapshot transfer is probed.
     pub(super) fn heartbeat(&mut self, repeats: bool, cx: &mut Context<'_, Self>) {
-        self.mark_heartbeats(cx);
-        let (term, commit, now) = (self.term, self.commit, cx.now());
-        let (base, last) = (self.log.base(), self.log.last().index);
+        self.register_leader_keepalives(cx);
+
+        let Self { term, commit, .. } = *self;
+        let now = cx.now();
+        let base = self.log.base();
+        let last = self.log.last().index;
         for slot in 0..self.members.roster().ids().len() {
             let RoleState::Leader(leadership) = &mut self.role else {
                 return;
@@ -265,8 +287,10 @@ impl<T: Command> Raft<T> {
             if peer == self.config.id() {
                 continue;
             }
+
             let is_light = progress.probe_bytes <= REPEATED_BYTES_MAX;
             let previous = match &mut progress.mode {
+                // The probe or its response may be lost, and nothing else would resend it.
                 Mode::Probing { waiting } if repeats && is_light && progress.next <= last => {
                     *waiting = false;
                     self.replicate_to(slot, cx);
@@ -281,6 +305,7 @@ impl<T: Command> Raft<T> {
                     // If the peer has this entry, it acknowledges it and the transfer ends.
                     if install.position.index < base.index { base } else { install.position }
                 }
+                // The terms of the entries before the base are no longer known.
                 _ if progress.next <= base.index => base,
                 _ => position_before(&self.log, progress.next),
             };
@@ -297,6 +322,7 @@ impl<T: Command> Raft<T> {
         let RoleState::Leader(leadership) = &mut self.role else {
             return false;
         };
+        // A response to a round that has not begun would confirm future reads.
         if round > leadership.round {
             self.ignore();
             return false;
@@ -304,7 +330,10 @@ impl<T: Command> Raft<T> {
         let Some(progress) = leadership.peers.get_mut(slot) else {
             return false;
         };
+
         progress.heard = cx.now();
+        // A lease is measured from the start of the round, not from this response: the peer's timer
+        // may have started at any moment in between (dissertation §6.4.1).
         if round > progress.round {
             progress.round = round;
             if let Some(began) = round_began(&leadership.rounds, leadership.round - round) {
@@ -323,6 +352,9 @@ impl<T: Command> Raft<T> {
         cx: &mut Context<'_, Self>,
     ) {
         let last = self.log.last().index;
+
+        // A response of an earlier term describes a log that other leaders may have overwritten
+        // since.
         let term = if weakness("stale-append-answer-counted") { self.term } else { term };
         if term < self.term || !self.hear_peer(slot, round, cx) {
             return;
@@ -333,6 +365,7 @@ impl<T: Command> Raft<T> {
         let Some(progress) = leadership.peers.get_mut(slot) else {
             return;
         };
+
         match verdict {
             Verdict::Matched { index } if index > last => return self.ignore(),
             Verdict::Matched { index } => {
@@ -342,11 +375,16 @@ impl<T: Command> Raft<T> {
                 }
             }
             Verdict::Conflict { previous, hint } => {
+                // Up to its hint, the peer has no term above the hint's. So no entry of a higher
+                // term can match, and all of them are skipped in one round trip.
                 let limit = hint.index.min(previous.previous());
                 let shared = self.log.last_index_at_most(hint.term, limit);
                 progress.conflicts(previous, shared);
             }
         }
+
+        // The response may have opened the window, completed a successor's log, or confirmed a read
+        // round.
         self.replicate_to(slot, cx);
         self.advance_transfer(cx);
         self.end_reads(cx);
@@ -358,6 +396,9 @@ impl<T: Command> Raft<T> {
         let RoleState::Leader(leadership) = &self.role else {
             return;
         };
+
+        // The leader sends entries before its own write completes. Counting its copy in memory
+        // could commit an entry that a crash then leaves on less than a quorum.
         let roster = self.members.roster();
         let own = roster.slot(self.config.id());
         let stored = |slot| {
@@ -370,10 +411,14 @@ impl<T: Command> Raft<T> {
                 peer.map_or(Index(0), |progress| progress.matched)
             }
         };
+
         // Most responses commit nothing, and counting is cheaper than sorting.
         if !roster.stores_after(self.commit, stored) {
             return;
         }
+
+        // Figure 8: a quorum does not protect an entry of an older term, because a candidate whose
+        // last entry has a later term can still win and overwrite it.
         let index = roster.stored_by_quorum(stored);
         let is_own = self.log.term_at(index) == Some(self.term);
         if index > self.commit && (is_own || weakness("older-term-committed-by-counting")) {

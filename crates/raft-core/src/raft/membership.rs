@@ -71,7 +71,7 @@ impl Membership {
 
     /// The configuration in effect after the entry at `index`.
     pub(super) fn at(&self, index: Index) -> Option<&Members> {
-        let after = self.changes.partition_point(|&(place, _)| place <= index);
+        let after = self.changes.partition_point(|&(changed, _)| changed <= index);
         let change = after.checked_sub(1).and_then(|last| self.changes.get(last));
         change.map(|(_, members)| members).or(self.first.as_ref())
     }
@@ -173,13 +173,21 @@ impl<T: Command> Raft<T> {
         if next.is_joint() || first.ids().len() > VOTERS_MAX {
             return Err(Refusal::BadMembers);
         }
+
+        // Until an entry of this term commits, a change that an earlier leader appended elsewhere
+        // can still take over. The quorums of the two changes need not intersect.
         if self.log.term_at(self.commit) != Some(self.term) {
             return Ok(Step::Wait);
         }
+
+        // One change at a time, for the same reason. A retry of the current one joins it.
         if current.is_joint() || self.members.last_change() > self.commit {
             let is_same = current.settled() == *next;
             return if is_same { Ok(Step::Join) } else { Err(Refusal::ChangeUnderWay) };
         }
+
+        // A voter without the log would count towards the size of a quorum, but could acknowledge
+        // nothing until it has caught up (dissertation §4.2.1).
         let mut voters = next.voters().members().copied();
         let late = voters.find(|&id| !current.is_voter(id) && !self.has_caught_up(id));
         late.map_or(Ok(Step::Begin(first.into())), |node| Err(Refusal::NotCaughtUp { node }))
@@ -213,6 +221,8 @@ impl<T: Command> Raft<T> {
         for (id, members) in early {
             self.refuse(Request::Change { id, members }, refusal, cx);
         }
+
+        // A committed `C_new` only awaits its delivery. Any earlier stage is up to the next leader.
         let index = self.members.last_change();
         let is_joint = self.members.current().is_some_and(Members::is_joint);
         let term = self.log.term_at(index).filter(|_| !is_joint && index <= self.commit);
@@ -231,6 +241,7 @@ impl<T: Command> Raft<T> {
         let RoleState::Leader(leadership) = &self.role else {
             return false;
         };
+
         let slot = self.members.roster().slot(node);
         let progress = slot.and_then(|slot| leadership.peers.get(slot));
         progress.is_some_and(|progress| {
@@ -253,17 +264,20 @@ impl<T: Command> Raft<T> {
         let position = Position { term: self.term, index: self.log.last().index.next() };
         let old = self.members.roster().ids().to_vec();
         self.store_members(position, members, cx);
+
+        // Progress is indexed by slot, and the new configuration has renumbered the slots.
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
         let peers = core::mem::take(&mut leadership.peers);
         let mut known: Vec<(NodeId, Progress)> = old.into_iter().zip(peers).collect();
         for &id in self.members.roster().ids() {
-            let place = known.iter().position(|&(peer, _)| peer == id);
-            let progress = place.map(|place| known.swap_remove(place).1);
+            let at = known.iter().position(|&(peer, _)| peer == id);
+            let progress = at.map(|at| known.swap_remove(at).1);
             let new = || Progress::new(position.index, cx.now());
             leadership.peers.push(progress.unwrap_or_else(new));
         }
+
         leadership.watches_change = true;
     }
 
@@ -280,10 +294,13 @@ impl<T: Command> Raft<T> {
         if !self.log.append(Batch::blank(term, index)) {
             return self.ignore();
         }
-        self.note_disk(cx);
+
+        self.start_disk_timer(cx);
         let record = Record::Members { position, members: Box::new(members.clone()) };
         let token = cx.persist(record);
         self.durability.appended(token, index, index, 0);
+
+        // A node uses the latest configuration in its log, committed or not (§6).
         self.members.append(index, members);
     }
 
@@ -297,10 +314,13 @@ impl<T: Command> Raft<T> {
             return;
         }
         leadership.watches_change = false;
+
         let Some(current) = self.members.current() else {
             return;
         };
         if current.is_joint() {
+            // `C_old,new` is committed, so every later leader has it, and `C_old` can no longer
+            // decide alone (§6).
             let settled = current.settled();
             self.append_members(settled, cx);
             self.replicate(cx);

@@ -28,15 +28,22 @@ pub(super) struct Progress {
     /// When its last keepalive arrived. It counts as busy until it sends another response.
     pub(super) busy_heard: Option<Time>,
     /// Whether a keepalive is registered for it.
-    pub(super) is_marked: bool,
+    pub(super) has_keepalive: bool,
     /// The latest heartbeat round that it acknowledged, and when that round began.
     pub(super) round: u64,
     pub(super) round_began: Time,
-    /// The last index and the size of each unacknowledged append.
-    in_flight: VecDeque<(Index, usize)>,
+    /// The unacknowledged appends.
+    in_flight: VecDeque<Extent>,
     in_flight_bytes: usize,
     /// The size of the unacknowledged probe.
     pub(super) probe_bytes: usize,
+}
+
+/// Consecutive entries that count against a byte limit until they are acknowledged or committed.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Extent {
+    pub(super) last: Index,
+    pub(super) bytes: usize,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -55,7 +62,7 @@ impl Progress {
             mode: Mode::Probing { waiting: false },
             heard: now,
             busy_heard: None,
-            is_marked: false,
+            has_keepalive: false,
             round: 0,
             round_began: Time::ZERO,
             in_flight: VecDeque::new(),
@@ -83,10 +90,15 @@ impl Progress {
     /// Notes that entries up to `last` were sent.
     pub(super) fn sent(&mut self, last: Index, bytes: usize) {
         match &mut self.mode {
-            Mode::Probing { waiting } => (*waiting, self.probe_bytes) = (true, bytes),
+            Mode::Probing { waiting } => {
+                *waiting = true;
+                self.probe_bytes = bytes;
+            }
             Mode::Streaming => {
+                // Pipelining: the next append leaves without waiting for this one's response
+                // (dissertation §10.2.2).
                 self.next = last.next();
-                self.in_flight.push_back((last, bytes));
+                self.in_flight.push_back(Extent { last, bytes });
                 self.in_flight_bytes = self.in_flight_bytes.saturating_add(bytes);
             }
             Mode::Installing(_) => {}
@@ -95,7 +107,9 @@ impl Progress {
 
     /// Handles a successful response: the peer's durable log matches up to `index`.
     pub(super) fn matches(&mut self, index: Index) {
+        // Responses can be reordered, so an older one must not lower the match index.
         self.matched = self.matched.max(index);
+
         match self.mode {
             Mode::Installing(install) if install.position.index > self.matched => return,
             Mode::Installing(_) => {
@@ -104,11 +118,16 @@ impl Progress {
             }
             // `next` only decreases while probing, so the peer has every entry before it, though
             // perhaps not durably.
-            Mode::Probing { .. } => (self.mode, self.probe_bytes) = (Mode::Streaming, 0),
+            Mode::Probing { .. } => {
+                self.mode = Mode::Streaming;
+                self.probe_bytes = 0;
+            }
             Mode::Streaming => {}
         }
         self.next = self.next.max(self.matched.next());
-        while let Some(&(last, bytes)) = self.in_flight.front()
+
+        // Acknowledgements are cumulative, so this one also covers those that were lost.
+        while let Some(&Extent { last, bytes }) = self.in_flight.front()
             && last <= self.matched
         {
             self.in_flight_bytes = self.in_flight_bytes.saturating_sub(bytes);
@@ -128,7 +147,7 @@ impl Progress {
             };
         if current {
             self.mode = Mode::Probing { waiting: false };
-            self.forget_flight();
+            self.clear_in_flight();
             // A delayed response must not move `next` below the match index.
             self.next = shared.max(self.matched).next();
         }
@@ -139,12 +158,13 @@ impl Progress {
         if matches!(self.mode, Mode::Installing(install) if install.position == position) {
             return;
         }
-        self.forget_flight();
+        self.clear_in_flight();
         self.mode = Mode::Installing(Install::new(position, now));
     }
 
-    fn forget_flight(&mut self) {
+    fn clear_in_flight(&mut self) {
         self.in_flight.clear();
-        (self.in_flight_bytes, self.probe_bytes) = (0, 0);
+        self.in_flight_bytes = 0;
+        self.probe_bytes = 0;
     }
 }

@@ -33,12 +33,12 @@ pub(super) struct Reads {
     question_start: u64,
     /// The number of the latest `ReadIndex` request, and when it was sent.
     question: u64,
-    asked: Time,
+    sent_at: Time,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Read {
-    asker: Asker,
+    reader: Reader,
     /// The leader's heartbeat round, or the number of the follower's `ReadIndex` request.
     round: u64,
     /// The read index, once it is known.
@@ -46,7 +46,7 @@ struct Read {
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-enum Asker {
+enum Reader {
     Client(RequestId),
     Peer { node: NodeId, number: u64 },
 }
@@ -60,9 +60,9 @@ impl Reads {
         self.is_round_wanted
     }
 
-    fn push(&mut self, asker: Asker, round: u64) {
+    fn push(&mut self, reader: Reader, round: u64) {
         let index = None;
-        self.waiting.push_back(Read { asker, round, index });
+        self.waiting.push_back(Read { reader, round, index });
         self.is_round_wanted = true;
     }
 }
@@ -70,17 +70,19 @@ impl Reads {
 /// The leader's side.
 impl<T: Command> Raft<T> {
     pub(super) fn on_read(&mut self, id: RequestId, cx: &mut Context<'_, Self>) {
-        self.await_read(Asker::Client(id), cx);
+        self.await_read(Reader::Client(id), cx);
     }
 
-    fn await_read(&mut self, asker: Asker, cx: &mut Context<'_, Self>) {
+    fn await_read(&mut self, reader: Reader, cx: &mut Context<'_, Self>) {
         let RoleState::Leader(leadership) = &self.role else {
             return;
         };
+
         // The current round may have been acknowledged before this read arrived.
         let round = leadership.round.saturating_add(1);
         let round = if weakness("stale-read-round-accepted") { leadership.round } else { round };
-        self.waiting.reads.push(asker, round);
+        self.waiting.reads.push(reader, round);
+
         if self.holds_lease(cx.now()) {
             self.end_reads(cx);
             // A read that still waits for delivery may outlast the lease, and then needs a round.
@@ -91,7 +93,7 @@ impl<T: Command> Raft<T> {
     pub(super) fn on_read_index(&mut self, from: NodeId, number: u64, cx: &mut Context<'_, Self>) {
         let is_full = self.waiting.len() >= self.config.requests_max;
         if matches!(self.role, RoleState::Leader(_)) && !is_full {
-            self.await_read(Asker::Peer { node: from, number }, cx);
+            self.await_read(Reader::Peer { node: from, number }, cx);
         }
     }
 
@@ -100,12 +102,12 @@ impl<T: Command> Raft<T> {
         let RoleState::Leader(leadership) = &mut self.role else {
             return false;
         };
-        let asked = self.waiting.reads.is_round_wanted;
-        if asked {
+        let is_wanted = self.waiting.reads.is_round_wanted;
+        if is_wanted {
             leadership.begin_round(now);
             self.waiting.reads.is_round_wanted = false;
         }
-        asked
+        is_wanted
     }
 
     /// Whether reads of `round` may be served: the leader has committed an entry in its term, and a
@@ -115,6 +117,9 @@ impl<T: Command> Raft<T> {
         let RoleState::Leader(leadership) = &self.role else {
             return false;
         };
+
+        // A new leader has every committed entry, but does not know which they are until one of its
+        // own commits. Its commit index could be behind an acknowledged write (§8).
         let is_own = self.log.term_at(self.commit) == Some(self.term);
         (is_own || weakness("read-before-the-blank-entry-commits"))
             && self.is_write_quorum_with_self(&leadership.peers, |peer| peer.round >= round)
@@ -145,6 +150,7 @@ impl<T: Command> Raft<T> {
     #[inline(never)]
     fn end_known_reads(&mut self, cx: &mut Context<'_, Self>) {
         while let Some(&read) = self.waiting.reads.waiting.front() {
+            // The queue is ordered by round, so no read behind an unconfirmed one is confirmed.
             let index = match read.index {
                 Some(index) => index,
                 None if self.confirms_round(read.round) || self.holds_lease(cx.now()) => {
@@ -152,24 +158,27 @@ impl<T: Command> Raft<T> {
                 }
                 None => return,
             };
-            match read.asker {
-                Asker::Peer { node, number } => {
+
+            match read.reader {
+                Reader::Peer { node, number } => {
                     let term = self.term;
                     let reply = Message::ReadIndexReply { term, number, index };
                     cx.send_early(node, reply);
                 }
                 // The state machine is incomplete while a snapshot is being restored.
-                Asker::Client(id) if index <= self.applied && self.restoring.is_none() => {
+                Reader::Client(id) if index <= self.applied && self.restoring.is_none() => {
                     let index = self.applied;
                     cx.emit_early(Event::Readable { id, index });
                 }
-                Asker::Client(_) => {
+                // The index is fixed now, or the read could chase a growing commit index for ever.
+                Reader::Client(_) => {
                     if let Some(front) = self.waiting.reads.waiting.front_mut() {
                         front.index = Some(index);
                     }
                     return;
                 }
             }
+
             self.waiting.reads.waiting.pop_front();
         }
     }
@@ -179,10 +188,11 @@ impl<T: Command> Raft<T> {
         if self.waiting.reads.waiting.is_empty() {
             return;
         }
+
         let reads = core::mem::take(&mut self.waiting.reads.waiting);
         self.waiting.reads.is_round_wanted = false;
         for read in reads {
-            if let Asker::Client(id) = read.asker {
+            if let Reader::Client(id) = read.reader {
                 self.refuse(Request::Read { id }, refusal, cx);
             }
         }
@@ -203,12 +213,15 @@ impl<T: Command> Raft<T> {
             reads.question_start = cx.choose(QUESTIONS).saturating_add(1);
             reads.question = reads.question_start;
         }
+
+        // A request that is already in flight may get an index from before this read arrived, so
+        // the read waits for the next one.
         let question = reads.question.saturating_add(1);
-        reads.push(Asker::Client(id), question);
+        reads.push(Reader::Client(id), question);
     }
 
     /// Sends one `ReadIndex` request for all buffered reads.
-    pub(super) fn ask_for_reads(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn request_read_index(&mut self, cx: &mut Context<'_, Self>) {
         if self.waiting.reads.is_round_wanted {
             self.waiting.reads.is_round_wanted = false;
             self.waiting.reads.question += 1;
@@ -218,8 +231,9 @@ impl<T: Command> Raft<T> {
 
     fn send_read_index(&mut self, cx: &mut Context<'_, Self>) {
         if let RoleState::Follower { leader: Some(leader) } = self.role {
-            let (term, number) = (self.term, self.waiting.reads.question);
-            self.waiting.reads.asked = cx.now();
+            let term = self.term;
+            let number = self.waiting.reads.question;
+            self.waiting.reads.sent_at = cx.now();
             self.persist_ballot(cx);
             cx.send_after(leader, Message::ReadIndex { term, number }, self.ballot);
         }
@@ -231,7 +245,7 @@ impl<T: Command> Raft<T> {
         let reads = &self.waiting.reads;
         let is_open = reads.waiting.back().is_some_and(|read| read.index.is_none());
         let interval_ns = self.config.heartbeat_interval_ns;
-        if is_open && !reads.is_round_wanted && cx.now() >= reads.asked.plus_nanos(interval_ns) {
+        if is_open && !reads.is_round_wanted && cx.now() >= reads.sent_at.plus_nanos(interval_ns) {
             self.send_read_index(cx);
         }
     }
@@ -244,6 +258,7 @@ impl<T: Command> Raft<T> {
         index: Index,
         cx: &mut Context<'_, Self>,
     ) {
+        // A response to a request from before a restart carries an index that may be stale.
         let reads = &self.waiting.reads;
         let is_own = number > reads.question_start && number <= reads.question;
         if !is_own
@@ -253,6 +268,8 @@ impl<T: Command> Raft<T> {
         {
             return;
         }
+
+        // The leader chose this index after all of these reads had arrived, so it serves them all.
         for read in &mut self.waiting.reads.waiting {
             if read.round <= number && read.index.is_none() {
                 read.index = Some(index);

@@ -14,6 +14,7 @@ use core::mem;
 use transport::{Context, RequestId, Time};
 
 use super::membership::Changes;
+use super::progress::Extent;
 use super::reads::Reads;
 use super::sizing::Sizer;
 use super::{Raft, RoleState};
@@ -28,20 +29,29 @@ pub(super) struct Waiting<T> {
     buffer_bytes: usize,
     /// Proposals appended in the current term, in log order.
     tickets: VecDeque<Ticket>,
-    /// The last index and the size of each uncommitted batch of the current term.
-    uncommitted: VecDeque<(Index, usize)>,
+    /// The uncommitted batches of the current term.
+    uncommitted: VecDeque<Extent>,
     uncommitted_bytes: usize,
-    /// Proposals from earlier terms as leader, with their deadlines.
-    orphans: Vec<(Ticket, Time)>,
+    /// Proposals from earlier terms as leader.
+    orphans: Vec<Orphan>,
     pub(super) reads: Reads,
     pub(super) changes: Changes,
 }
 
+/// A proposal in the log. Its index and term identify its entry, whatever later leaders do.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Ticket {
     id: RequestId,
     index: Index,
     term: Term,
+}
+
+/// A proposal of a deposed leader, which the next leader may commit or overwrite.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Orphan {
+    ticket: Ticket,
+    /// When its outcome is reported as unknown.
+    due: Time,
 }
 
 impl<T> Waiting<T> {
@@ -62,7 +72,7 @@ impl<T> Waiting<T> {
     /// The earliest deadline of an orphaned proposal. All have the same timeout and time is
     /// monotonic, so they are sorted by deadline.
     pub(super) fn orphans_due(&self) -> Option<Time> {
-        self.orphans.first().map(|&(_, due)| due)
+        self.orphans.first().map(|orphan| orphan.due)
     }
 
     pub(super) fn len(&self) -> usize {
@@ -74,12 +84,12 @@ impl<T> Waiting<T> {
     }
 
     fn appended(&mut self, last: Index, bytes: usize) {
-        self.uncommitted.push_back((last, bytes));
+        self.uncommitted.push_back(Extent { last, bytes });
         self.uncommitted_bytes = self.uncommitted_bytes.saturating_add(bytes);
     }
 
     fn committed(&mut self, commit: Index) {
-        while let Some(&(last, bytes)) = self.uncommitted.front()
+        while let Some(&Extent { last, bytes }) = self.uncommitted.front()
             && last <= commit
         {
             self.uncommitted_bytes = self.uncommitted_bytes.saturating_sub(bytes);
@@ -114,12 +124,14 @@ impl<T: Command> Raft<T> {
     }
 
     pub(super) fn on_request(&mut self, request: Request<T>, cx: &mut Context<'_, Self>) {
+        // Every node compacts its own log, so a snapshot needs no leader (§7).
         let request = match request {
             Request::Snapshot { id, index, commands, is_last } => {
                 return self.on_snapshot_part(id, index, commands, is_last, cx);
             }
             other => other,
         };
+
         let forwards = matches!(request, Request::Read { .. }) && self.forwards_reads();
         if !forwards && !matches!(self.role, RoleState::Leader(_)) {
             return self.refuse(request, self.why_leaderless().unwrap_or(Refusal::NotLeader), cx);
@@ -127,6 +139,7 @@ impl<T: Command> Raft<T> {
         if self.waiting.len() >= self.config.requests_max {
             return self.refuse(request, Refusal::Overloaded, cx);
         }
+
         match request {
             Request::Propose { id, command } => self.on_propose(id, command, cx),
             Request::Read { id } if forwards => self.forward_read(id, cx),
@@ -142,6 +155,7 @@ impl<T: Command> Raft<T> {
             let bytes = command.weight_bytes();
             return self.gather(id, command, bytes, cx);
         }
+
         match self.sizer.weigh_command(command) {
             Some((command, Ok(bytes))) => self.gather(id, command, bytes, cx),
             Some((command, Err(refusal))) => {
@@ -154,6 +168,8 @@ impl<T: Command> Raft<T> {
     /// Buffers a command of this weight for the next batch, or rejects it.
     #[inline]
     fn gather(&mut self, id: RequestId, command: T, bytes: usize, cx: &mut Context<'_, Self>) {
+        // An empty buffer takes any valid command, or one above `open_bytes_max` would be rejected
+        // as overload for ever.
         let bytes_max = self.config.command_bytes_max;
         let waiting = self.waiting.buffer_bytes;
         let refusal = if bytes > bytes_max {
@@ -187,12 +203,14 @@ impl<T: Command> Raft<T> {
         if self.waiting.buffer.is_empty() || !self.may_write() {
             return false;
         }
-        let (entries_max, bytes_max) =
-            (self.config.append_entries_max, self.config.append_bytes_max);
+        let entries_max = self.config.append_entries_max;
+        let bytes_max = self.config.append_bytes_max;
+
         // If no command underestimates its size, the batch need not be measured again.
         let is_measured =
             self.sizer.is_known() && weight(&self.waiting.buffer) == self.waiting.buffer_bytes;
         let sizer = if is_measured { Sizer::NONE } else { self.sizer };
+
         let mut buffer = mem::take(&mut self.waiting.buffer);
         let mut ids = mem::take(&mut self.waiting.buffer_ids);
         let mut commands = buffer.drain(..);
@@ -205,20 +223,27 @@ impl<T: Command> Raft<T> {
                 .then(|| Batch::commands(self.term, first, commands.by_ref().take(count)))
                 .flatten();
             let Some(batch) = batch else { break };
-            let (term, mut index) = (self.term, first);
+
+            // Each proposal remembers its index and term. If another term commits at that index,
+            // the proposal was overwritten.
+            let term = self.term;
+            let mut index = first;
             for id in next_ids.by_ref().take(count) {
                 self.waiting.tickets.push_back(Ticket { id, index, term });
                 index = index.next();
             }
+
             sizer.split(batch, bytes_max, &mut |batch| {
                 self.waiting.appended(batch.last(), batch.weight_bytes());
                 self.append_durably(batch, cx);
             });
         }
+
         // If the log indexes are exhausted, reject the remaining proposals.
         for (id, command) in next_ids.by_ref().zip(commands.by_ref()) {
             self.refuse(Request::Propose { id, command }, Refusal::Overloaded, cx);
         }
+
         // Keep the memory for the next batch.
         drop((commands, next_ids));
         self.waiting.buffer = buffer;
@@ -230,25 +255,28 @@ impl<T: Command> Raft<T> {
     /// Completes the proposals whose entries were delivered.
     pub(super) fn end_proposals(&mut self, cx: &mut Context<'_, Self>) {
         self.waiting.committed(self.commit);
+
         while let Some(&ticket) = self.waiting.tickets.front()
             && ticket.index <= self.applied
         {
             self.waiting.tickets.pop_front();
             self.end_ticket(ticket, self.term, cx);
         }
+
         if self.waiting.changes.len() > 0 {
             self.end_changes(cx);
         }
+
         if !self.waiting.orphans.is_empty() {
             // Terms never decrease along a log, so no entry of an older term can commit after the
             // last delivered one.
             let settled = self.log.term_at(self.applied).unwrap_or_default();
             let orphans = mem::take(&mut self.waiting.orphans);
-            for (ticket, due) in orphans {
+            for Orphan { ticket, due } in orphans {
                 if ticket.index <= self.applied || ticket.term < settled {
                     self.end_ticket(ticket, settled, cx);
                 } else {
-                    self.waiting.orphans.push((ticket, due));
+                    self.waiting.orphans.push(Orphan { ticket, due });
                 }
             }
         }
@@ -262,9 +290,12 @@ impl<T: Command> Raft<T> {
         let is_reached = index <= self.applied;
         let decided = match self.log.term_at(index).filter(|_| is_reached) {
             Some(decided) => Some(decided),
+            // A snapshot has replaced the entry, and may or may not include this proposal.
             None if is_reached && settled >= term => None,
             None => Some(settled),
         };
+
+        // By Log Matching, an entry with the same index and term is the same entry.
         let outcome = match decided {
             Some(decided) if decided == term => Outcome::Committed { index, term },
             Some(term) => Outcome::Lost { term },
@@ -280,28 +311,37 @@ impl<T: Command> Raft<T> {
         {
             self.refuse(transfer.request(), Refusal::Stopped, cx);
         }
+
+        // Entries in the log may still commit on other nodes, so they cannot be reported as
+        // rejected.
         self.depose(Refusal::Stopped, cx);
-        for (Ticket { id, .. }, _) in mem::take(&mut self.waiting.orphans) {
+        for Orphan { ticket: Ticket { id, .. }, .. } in mem::take(&mut self.waiting.orphans) {
             cx.emit_early(Event::Proposed { id, outcome: Outcome::Unknown { term: self.term } });
         }
+
         queued.into_iter().for_each(|request| self.refuse(request, Refusal::Stopped, cx));
     }
 
     /// Handles the loss of leadership: rejects buffered proposals, and orphans those in the log.
     #[cold]
     pub(super) fn depose(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
+        // These proposals have never left this node, so their clients can safely retry elsewhere.
         let commands = mem::take(&mut self.waiting.buffer);
         let ids = mem::take(&mut self.waiting.buffer_ids);
         for (id, command) in ids.into_iter().zip(commands) {
             self.refuse(Request::Propose { id, command }, refusal, cx);
         }
         self.waiting.uncommitted.clear();
-        (self.waiting.buffer_bytes, self.waiting.uncommitted_bytes) = (0, 0);
+        self.waiting.buffer_bytes = 0;
+        self.waiting.uncommitted_bytes = 0;
+
         self.drop_reads(refusal, cx);
         self.leave_changes(refusal, cx);
+
+        // The next leader may commit the appended ones. This node will learn that as a follower.
         let due = cx.now().plus_nanos(self.config.fate_patience_ns);
         let tickets = mem::take(&mut self.waiting.tickets);
-        self.waiting.orphans.extend(tickets.into_iter().map(|ticket| (ticket, due)));
+        self.waiting.orphans.extend(tickets.into_iter().map(|ticket| Orphan { ticket, due }));
     }
 
     /// Reports `Unknown` for orphaned proposals whose deadline has passed.
@@ -309,8 +349,10 @@ impl<T: Command> Raft<T> {
         if self.waiting.orphans.is_empty() {
             return;
         }
-        let (now, term) = (cx.now(), self.term);
-        self.waiting.orphans.retain(|&(ticket, due)| {
+
+        let now = cx.now();
+        let term = self.term;
+        self.waiting.orphans.retain(|&Orphan { ticket, due }| {
             let expired = due <= now;
             if expired {
                 let outcome = Outcome::Unknown { term };

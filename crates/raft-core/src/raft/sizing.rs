@@ -48,7 +48,10 @@ impl<T: Command> Sizer<T> {
         let Some(limits) = self.0 else {
             return (commands, None);
         };
-        let (mut heaviest, mut undecodable) = (0, None);
+
+        // The loop continues after a failure, because a rejected request is returned whole.
+        let mut heaviest = 0;
+        let mut undecodable = None;
         let commands = commands.into_iter().filter_map(|command| {
             let (command, weight) = self.weigh_command(command)?;
             match weight {
@@ -58,6 +61,7 @@ impl<T: Command> Sizer<T> {
             Some(command)
         });
         let commands = commands.collect();
+
         let bytes_max = limits.bytes_max().saturating_sub(OVERHEAD_BYTES);
         let too_large = Refusal::TooLarge { bytes: heaviest, bytes_max };
         (commands, undecodable.or((heaviest > bytes_max).then_some(too_large)))
@@ -84,6 +88,8 @@ impl<T: Command> Sizer<T> {
         if batch.len() == 1 || batch.message_bytes() <= bytes_max {
             return take(batch);
         }
+
+        // Only the total is measured, not each command, so the batch is halved until it fits.
         let middle = batch.first().plus(batch.len() as u64 / 2);
         let halves = [batch.slice(Index(0), middle.previous()), batch.slice(middle, batch.last())];
         halves.into_iter().flatten().for_each(|half| self.split(half, bytes_max, take));

@@ -27,7 +27,7 @@ use alloc::vec::Vec;
 
 use transport::{Context, NodeId, RequestId, Time, Token, Warning};
 
-use super::appends::{empty_part, next_part};
+use super::appends::{Next, empty_part, next_part};
 use super::progress::Mode;
 use super::{Raft, RoleState};
 use crate::batch::count_within;
@@ -122,10 +122,13 @@ impl<T: Command> Raft<T> {
         is_last: bool,
         cx: &mut Context<'_, Self>,
     ) {
+        // Recovery ignores the commands of an external snapshot, so they would be lost silently.
         if self.config.has_external_snapshots() && !(is_last && commands.is_empty()) {
             let request = Request::Snapshot { id, index, commands, is_last };
             return self.refuse(request, Refusal::BadSnapshot, cx);
         }
+
+        // A snapshot that cannot be read back or sent must not replace the log.
         let sizer = self.sizer;
         let (mut commands, refusal) = sizer.weigh_all(commands);
         if let Some(refusal) = refusal {
@@ -134,6 +137,9 @@ impl<T: Command> Raft<T> {
             let request = Request::Snapshot { id, index, commands, is_last };
             return self.refuse(request, refusal, cx);
         }
+
+        // A snapshot is a state of the state machine, so it covers only applied entries. Those are
+        // committed, and no leader will ever need to overwrite them (§7).
         let newest = self.snapshots.newest.as_ref();
         let is_newer = newest.is_none_or(|newest| newest.position.index < index);
         let is_applied = index > Index(0) && index <= self.applied && self.restoring.is_none();
@@ -142,14 +148,15 @@ impl<T: Command> Raft<T> {
             let request = Request::Snapshot { id, index, commands, is_last };
             return self.refuse(request, Refusal::BadSnapshot, cx);
         };
+
         let position = Position { term, index };
         let taking = self.snapshots.taking.take();
         let mut draft = taking
             .filter(|draft| draft.snapshot.position == position)
             .unwrap_or_else(|| Draft::new(position, members.clone()));
         while !commands.is_empty() {
-            let (entries_max, bytes_max) =
-                (self.config.append_entries_max, self.config.append_bytes_max);
+            let entries_max = self.config.append_entries_max;
+            let bytes_max = self.config.append_bytes_max;
             let count = count_within(&commands, entries_max, bytes_max);
             let first = draft.snapshot.commands.last().index.next();
             if let Some(batch) = Batch::commands(term, first, commands.drain(..count)) {
@@ -157,6 +164,7 @@ impl<T: Command> Raft<T> {
                 sizer.split(batch, bytes_max, store);
             }
         }
+
         if is_last {
             // The checkpoint allows the chunks of an incoming snapshot to be deleted, so that
             // transfer restarts.
@@ -188,11 +196,16 @@ impl<T: Command> Raft<T> {
         self.persist_ballot(cx);
         let Snapshot { position, members, commands } = &draft.snapshot;
         let token = cx.last_token().next();
+
+        // The entries after the snapshot are not rewritten, so the checkpoint must spare the
+        // records that hold them. If there are none yet, they will follow it.
         if self.log.last().index == position.index {
             self.durability.expect(token, position.index.next());
         }
         let rest = self.durability.first_record(position.index.next());
         let log_from = rest.unwrap_or(token);
+
+        // The term and vote are repeated, because their own record is about to be deleted.
         let is_external = self.config.has_external_snapshots();
         let checkpoint = Checkpoint {
             position: *position,
@@ -202,6 +215,7 @@ impl<T: Command> Raft<T> {
             vote: self.vote,
             log_from,
         };
+
         let keep_from = draft.first.unwrap_or(token).min(log_from);
         cx.checkpoint(Record::Checkpoint(Box::new(checkpoint)), keep_from)
     }
@@ -228,6 +242,9 @@ impl<T: Command> Raft<T> {
         let Some(newest) = &self.snapshots.newest else {
             return;
         };
+
+        // A peer that installs a snapshot continues with the entries after it. If those were gone
+        // by then, it would need another snapshot, and might never catch up.
         let to = newest.position.index;
         let mut keep = self.log.start_of_last_bytes(to, self.config.kept_bytes_max);
         if self.config.has_external_snapshots() {
@@ -238,6 +255,7 @@ impl<T: Command> Raft<T> {
         } else if let Some(sending) = &self.snapshots.sending {
             keep = keep.min(sending.position.index);
         }
+
         self.log.compact(keep);
         self.members.compact(self.log.base().index);
         self.durability.compacted(to);
@@ -261,11 +279,14 @@ impl<T: Command> Raft<T> {
         if self.config.has_external_snapshots() {
             return self.send_view(slot, cx);
         }
+
+        // A transfer keeps its snapshot as long as the log continues from there.
         let base = self.log.base().index;
         let is_useful = |snapshot: &Arc<Snapshot<T>>| snapshot.position.index >= base;
         if !self.snapshots.sending.as_ref().is_some_and(is_useful) || !self.is_sending(cx.now()) {
             self.snapshots.sending.clone_from(&self.snapshots.newest);
         }
+
         let (Some(snapshot), RoleState::Leader(leadership)) =
             (&self.snapshots.sending, &mut self.role)
         else {
@@ -281,12 +302,13 @@ impl<T: Command> Raft<T> {
         let Mode::Installing(install) = &mut progress.mode else {
             return;
         };
+
         let end = snapshot.commands.last().index;
         while install.may_send(end) {
             let previous = install.previous();
-            let (message, last, bytes) =
+            let Next { message, last, weight_bytes } =
                 next_part(snapshot, previous, &self.config, self.term, round);
-            install.sent(last, bytes);
+            install.sent(last, weight_bytes);
             cx.send_early(peer, message);
         }
     }
@@ -297,6 +319,7 @@ impl<T: Command> Raft<T> {
         if self.config.has_external_snapshots() {
             return self.probe_view(slot, cx);
         }
+
         // Switches to the latest snapshot if the previous one was released.
         self.send_snapshot(slot, cx);
         let (Some(snapshot), RoleState::Leader(leadership)) =
@@ -304,6 +327,8 @@ impl<T: Command> Raft<T> {
         else {
             return;
         };
+
+        // A new round tells the response to this probe from those to earlier chunks.
         leadership.begin_round(cx.now());
         let round = leadership.round;
         if let Some(Mode::Installing(install)) =
@@ -327,6 +352,7 @@ impl<T: Command> Raft<T> {
         if !self.hear_peer(slot, round, cx) {
             return;
         }
+
         if self.config.has_external_snapshots()
             && let Some(&peer) = self.members.roster().ids().get(slot)
         {
@@ -336,9 +362,11 @@ impl<T: Command> Raft<T> {
             && let Mode::Installing(install) = &mut progress.mode
             && install.position == position
         {
-            install.answered(round, held, cx.now());
+            install.on_response(round, held, cx.now());
             self.send_snapshot(slot, cx);
         }
+
+        // The response echoes a round, so it may have confirmed a read.
         self.end_reads(cx);
     }
 }
@@ -356,9 +384,11 @@ impl<T: Command> Raft<T> {
         let position = arriving.head.position;
         if term < self.term && round != CATCH_UP {
             // The response tells a stale leader the current term.
-            let (previous, hint) = (position.index, Position::default());
-            return self.answer_at_once(from, round, Verdict::Conflict { previous, hint }, cx);
+            let verdict = Verdict::Conflict { previous: position.index, hint: Position::default() };
+            return self.answer_at_once(from, round, verdict, cx);
         }
+
+        // No correct sender has an entry of a future term, or one that no index can follow.
         let is_forged = position.term > term || position.index == Index(u64::MAX);
         if matches!(self.role, RoleState::Leader(_)) || is_forged {
             return self.ignore();
@@ -366,10 +396,14 @@ impl<T: Command> Raft<T> {
         if !self.is_own_kind(arriving.previous, cx) {
             return self.ignore();
         }
+
         if round == CATCH_UP {
             return self.catch_up_chunk(from, term, arriving, cx);
         }
         self.follow(from, cx);
+
+        // Installing would discard later entries that this node may have acknowledged (figure 13,
+        // step 6). The snapshot still proves that its last entry is committed.
         if self.has_snapshot(position) {
             self.snapshots.incoming = None;
             if position.index > self.commit {
@@ -378,6 +412,7 @@ impl<T: Command> Raft<T> {
             let index = position.index.min(self.durability.index());
             return self.answer_at_once(from, round, Verdict::Matched { index }, cx);
         }
+
         if self.config.has_external_snapshots() {
             return self.stage_part(round, arriving, cx);
         }
@@ -408,10 +443,15 @@ impl<T: Command> Raft<T> {
     ) -> Received {
         let Arriving { source, head, previous, commands, is_last } = arriving;
         let SnapshotHead { position, members } = head;
+
+        // Two senders may encode one state differently, so their chunks are never combined.
         let mut draft = match self.snapshots.incoming.take() {
             Some((begun, draft)) if begun == source && draft.snapshot.position == position => draft,
             _ => Draft::new(position, members),
         };
+
+        // A duplicate, or a chunk after a gap, changes nothing. The response tells the sender where
+        // to continue.
         let held = draft.snapshot.commands.last().index;
         let follows = commands
             .start()
@@ -426,6 +466,7 @@ impl<T: Command> Raft<T> {
                 return Received::Whole;
             }
         }
+
         let held = draft.snapshot.commands.last().index;
         self.snapshots.incoming = Some((source, draft));
         Received::UpTo(held)
@@ -443,10 +484,16 @@ impl<T: Command> Raft<T> {
         // This precedes the checkpoint, which must not retain entries of the old log.
         self.durability.emptied(self.commit);
         self.members.restart(draft.snapshot.members.clone());
+
+        // The snapshot counts as stored only once its checkpoint is durable.
         let token = self.write_checkpoint(&draft, cx);
         self.durability.replaced(token, position.index);
         self.snapshots.newest = Some(Arc::new(draft.snapshot));
-        (self.snapshots.taking, self.snapshots.closing) = (None, None);
+
+        // A local snapshot in progress belongs to the log that was just discarded.
+        self.snapshots.taking = None;
+        self.snapshots.closing = None;
+
         self.commit = position.index;
         self.restoring = Some(Index(0));
         self.deliver(cx);

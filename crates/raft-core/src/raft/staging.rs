@@ -53,7 +53,8 @@ impl<T: Command> Raft<T> {
         cx: &mut Context<'_, Self>,
     ) {
         let Arriving { source, head, previous, commands, is_last } = arriving;
-        let (position, now) = (head.position, cx.now());
+        let position = head.position;
+        let now = cx.now();
         let Some(offset) = Offset::decode(previous).filter(|_| !self.external.is_installing) else {
             return;
         };
@@ -61,33 +62,51 @@ impl<T: Command> Raft<T> {
             // The database is ahead of the log, and only the membership was missing.
             return self.adopt(source, round, head, cx);
         }
+
+        // A probe has no commands. A part beyond the window is dropped and retransmitted later, or
+        // parts would pile up in front of a slow application.
         let is_part = is_last || !commands.is_empty();
         let is_wanted = is_part && self.external.storing < WINDOW_PARTS;
         let is_same = |it: &Incoming| {
             (it.source, it.head.position, it.received.transfer)
                 == (source, position, offset.transfer)
         };
+
         if !self.external.incoming.as_deref().is_some_and(is_same) {
             if self.prefers_incoming(source, position, now) {
                 return;
             }
+            // A transfer can only begin with its first part, so the sender is told to go back.
             if offset.parts > 0 || !is_wanted {
-                self.hear_lender(source, cx);
+                self.note_catch_up_progress(source, cx);
                 let none = Offset { parts: 0, ..offset };
                 return self.acknowledge(source, round, position, none, cx);
             }
-            let (received, has_last) = (offset, false);
-            let new = Incoming { source, head, received, stored: 0, has_last, round, moved: now };
+
+            let new = Incoming {
+                source,
+                head,
+                received: offset,
+                stored: 0,
+                has_last: false,
+                round,
+                moved: now,
+            };
             self.external.incoming = Some(Box::new(new));
         }
-        self.hear_lender(source, cx);
+
+        self.note_catch_up_progress(source, cx);
         let Some(incoming) = &mut self.external.incoming else {
             return;
         };
         incoming.round = incoming.round.max(round);
+
+        // The next part is acknowledged when it is stored. Anything else gets a response only if no
+        // part is waiting, because the sender would take the waiting ones for lost.
         if is_wanted && offset == incoming.received && !incoming.has_last {
             incoming.received.parts += 1;
-            (incoming.has_last, incoming.moved) = (is_last, now);
+            incoming.has_last = is_last;
+            incoming.moved = now;
             self.external.storing += 1;
             let is_first = offset.parts == 0;
             self.external.tasks.push_back(SnapshotTask::Store { position, commands, is_first });
@@ -110,7 +129,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Postpones the next election while catch-up from `source` advances.
-    fn hear_lender(&mut self, source: Source, cx: &mut Context<'_, Self>) {
+    fn note_catch_up_progress(&mut self, source: Source, cx: &mut Context<'_, Self>) {
         if source.is_loan && self.accepts_catch_up(source.node, source.term) {
             self.wait_for(source.node, cx);
         }
@@ -126,7 +145,8 @@ impl<T: Command> Raft<T> {
     ) {
         // A response confirms the sender's leadership, so it is for the current term only.
         if source.is_loan || source.term == self.term {
-            let (term, held) = (source.term, held.encode());
+            let term = source.term;
+            let held = held.encode();
             self.reply(source.node, Message::SnapshotReply { term, round, position, held }, cx);
         }
     }
@@ -136,28 +156,36 @@ impl<T: Command> Raft<T> {
             return self.ignore();
         };
         self.external.storing = storing;
+
         // The tasks of abandoned transfers are answered first.
         let incoming = self.external.incoming.as_mut();
         let Some(incoming) = incoming.filter(|it| storing < it.received.parts - it.stored) else {
             return;
         };
         incoming.stored += 1;
+
         let Incoming { source, received, stored, has_last, round, .. } = **incoming;
-        let (position, is_idle) = (incoming.head.position, stored == received.parts);
+        let position = incoming.head.position;
+        let is_idle = stored == received.parts;
+
         // With a probe's round, the response would report the waiting parts as lost.
         let round = if is_idle || source.is_loan { round } else { 0 };
-        self.hear_lender(source, cx);
+        self.note_catch_up_progress(source, cx);
         self.acknowledge(source, round, position, Offset { parts: stored, ..received }, cx);
+
         if is_idle && has_last {
             self.begin_installation(position);
         }
     }
 
     fn begin_installation(&mut self, position: Position) {
+        // A candidate or leader must keep the log for which it gets votes. And if the entries have
+        // arrived meanwhile, the state may already be newer than the snapshot.
         let is_running = matches!(self.role, RoleState::Candidate { .. } | RoleState::Leader(_));
         if is_running || self.has_snapshot(position) {
             return self.discard();
         }
+
         // Pre-votes are counted by slot, and the snapshot may change the membership.
         self.role = RoleState::Follower { leader: self.leader() };
         self.external.is_installing = true;
@@ -188,10 +216,12 @@ impl<T: Command> Raft<T> {
         } else {
             self.install_external(head, cx);
         }
+
+        // The installation may have outlasted the sender's term, and then nobody awaits a response.
         if !source.is_loan && source.term == self.term {
             self.answer(source.node, round, Verdict::Matched { index }, cx);
         } else if source.is_loan && self.accepts_catch_up(source.node, source.term) {
-            self.ask_again(source.node, source.term, cx);
+            self.request_more(source.node, source.term, cx);
         }
     }
 

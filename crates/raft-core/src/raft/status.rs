@@ -21,7 +21,8 @@ impl<T: Command> Raft<T> {
     /// let status = cluster.process(NodeId(1)).unwrap().status();
     /// assert_eq!((status.role, status.peers.len()), (Role::Leader, 2));
     /// assert!(status.peers.iter().all(|peer| peer.matched == status.last.index));
-    /// assert_eq!((status.peers[0].next, status.role.to_string()), (status.last.index.next(), "leader".into()));
+    /// assert_eq!(status.peers[0].next, status.last.index.next());
+    /// assert_eq!(status.role.to_string(), "leader");
     /// # Ok::<(), transport::cluster::ClusterError>(())
     /// ```
     #[must_use]
@@ -34,6 +35,7 @@ impl<T: Command> Raft<T> {
             }
             _ => Vec::new(),
         };
+
         Status {
             role: self.role(),
             term: self.term,

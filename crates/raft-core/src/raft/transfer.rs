@@ -11,23 +11,26 @@
 
 use transport::{Context, NodeId, RequestId, Time};
 
+use super::election::Campaign;
 use super::{Raft, RoleState};
 use crate::{Command, Event, Message, Refusal, Request, Term};
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Transfer {
     id: RequestId,
-    asked: Option<NodeId>,
+    /// The target in the request, if it named one.
+    requested: Option<NodeId>,
     successor: NodeId,
     slot: usize,
     pub(super) due: Time,
+    /// Whether `TimeoutNow` has been sent.
     is_told: bool,
 }
 
 impl Transfer {
     /// The request that started the transfer.
     pub(super) const fn request<T>(&self) -> Request<T> {
-        Request::Transfer { id: self.id, to: self.asked }
+        Request::Transfer { id: self.id, to: self.requested }
     }
 }
 
@@ -48,8 +51,9 @@ impl<T: Command> Raft<T> {
         let Some((slot, successor)) = successor.filter(|_| leadership.transfer.is_none()) else {
             return self.refuse(request, Refusal::NoSuccessor, cx);
         };
+
         leadership.transfer =
-            Some(Transfer { id, asked: to, successor, slot, due, is_told: false });
+            Some(Transfer { id, requested: to, successor, slot, due, is_told: false });
         self.advance_transfer(cx);
     }
 
@@ -59,11 +63,15 @@ impl<T: Command> Raft<T> {
         else {
             return None;
         };
+
+        // A voter that is being removed is not eligible: it would step down again when the change
+        // completes.
         let peers = self.members.roster().ids().iter().zip(&leadership.peers);
         let voters = peers.enumerate().filter(|(_, (id, _))| {
             let is_eligible = **id != self.config.id() && members.voters().contains(id);
             is_eligible && to.is_none_or(|to| to == **id)
         });
+
         let best = voters.max_by_key(|(slot, (_, peer))| (peer.matched, usize::MAX - slot));
         best.map(|(slot, (id, _))| (slot, *id))
     }
@@ -85,9 +93,12 @@ impl<T: Command> Raft<T> {
         let Some(transfer) = &mut leadership.transfer else {
             return;
         };
+
+        // A successor that lacks entries could lose the election, after deposing this leader.
         let peer = leadership.peers.get(transfer.slot);
         if !transfer.is_told && peer.is_some_and(|peer| peer.matched >= last) {
             transfer.is_told = true;
+            // The successor's election overrides the lease, whenever this message arrives.
             leadership.has_lease = false;
             let term = self.term;
             cx.send_early(transfer.successor, Message::TimeoutNow { term });
@@ -124,7 +135,7 @@ impl<T: Command> Raft<T> {
         let follows = matches!(self.role, RoleState::Follower { .. });
         if term == self.term && follows && self.may_campaign() {
             self.reset_election(cx);
-            self.campaign(true, cx);
+            self.campaign(Campaign::Transfer, cx);
         }
     }
 }

@@ -68,10 +68,18 @@ struct Probe {
     sent: u64,
 }
 
+/// The term and round that the messages of a transfer carry.
+#[derive(Clone, Copy, Debug)]
+struct Envelope {
+    term: Term,
+    round: u64,
+}
+
+/// How far the application has read a view.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 enum Reading {
     Idle,
-    Asked,
+    Requested,
     Complete,
 }
 
@@ -84,7 +92,7 @@ impl<T> View<T> {
     /// The message with the part after the first `parts`.
     fn message(
         &self,
-        (term, round): (Term, u64),
+        Envelope { term, round }: Envelope,
         parts: u64,
         commands: Entries<T>,
         is_last: bool,
@@ -122,11 +130,14 @@ impl<T: Command> Raft<T> {
             return;
         };
         if let Some(at) = self.view_of(peer, Some(self.term)) {
-            return self.pump_view(at, cx);
+            return self.transmit_view(at, cx);
         }
+
+        // A view costs the application a transaction, so none is opened for a peer that is down.
         if self.progress_of(peer).is_some_and(|progress| self.is_alive(progress, cx.now())) {
             self.open_view(peer, Some(self.term), cx);
         }
+
         // Until the view has a position, heartbeats test for the start of the log.
         if let RoleState::Leader(leadership) = &mut self.role
             && let Some(progress) = leadership.peers.get_mut(slot)
@@ -137,10 +148,12 @@ impl<T: Command> Raft<T> {
 
     /// Starts or resumes the transfer to a peer that asks for catch-up.
     #[cold]
-    pub(super) fn lend_view(&mut self, peer: NodeId, cx: &mut Context<'_, Self>) {
+    pub(super) fn serve_view(&mut self, peer: NodeId, cx: &mut Context<'_, Self>) {
         let Some(at) = self.view_of(peer, None) else {
             return self.open_view(peer, None, cx);
         };
+
+        // The peer asks again only if it has stalled, so the unacknowledged part counts as lost.
         if let Some(view) = self.external.views.get_mut(at) {
             view.sent = view.acknowledged;
             // With fewer parts, any loss shows as a response without parts.
@@ -149,9 +162,10 @@ impl<T: Command> Raft<T> {
                 acknowledged: view.acknowledged,
                 sent: view.sent,
             });
+
             // A peer that asks after the last part has restarted during its installation. Its
             // response to a probe tells whether it needs a new view.
-            let envelope = (self.log.last().term, CATCH_UP);
+            let envelope = Envelope { term: self.log.last().term, round: CATCH_UP };
             if view.reading == Reading::Complete
                 && view.parts.is_empty()
                 && let Some(probe) = view.message(envelope, view.sent, Entries::none(), false)
@@ -159,7 +173,8 @@ impl<T: Command> Raft<T> {
                 cx.send(peer, probe);
             }
         }
-        self.pump_view(at, cx);
+
+        self.transmit_view(at, cx);
     }
 
     fn open_view(&mut self, peer: NodeId, term: Option<Term>, cx: &mut Context<'_, Self>) {
@@ -169,17 +184,19 @@ impl<T: Command> Raft<T> {
         if let Some(at) = self.external.views.iter().position(|view| view.peer == peer) {
             self.close_view(at);
         }
-        // The record only supplies an ID.
+
+        // The record only supplies an ID: its sequence number does not repeat after a restart.
         self.ballot_dirty = true;
         self.persist_ballot(cx);
         let id = ViewId(self.ballot.0);
+
         self.external.views.push(View {
             id,
             peer,
             term,
             head: None,
             needs: self.log.base().index,
-            reading: Reading::Asked,
+            reading: Reading::Requested,
             parts: VecDeque::new(),
             acknowledged: 0,
             sent: 0,
@@ -187,21 +204,24 @@ impl<T: Command> Raft<T> {
             probe: None,
             moved: cx.now(),
         });
-        self.ask_to_read(id, true);
+        self.request_read(id, true);
     }
 
-    fn ask_to_read(&mut self, view: ViewId, is_first: bool) {
-        let (commands_max, bytes_max) =
-            (self.config.append_entries_max, self.config.append_bytes_max);
+    fn request_read(&mut self, view: ViewId, is_first: bool) {
+        let commands_max = self.config.append_entries_max;
+        let bytes_max = self.config.append_bytes_max;
         let task = SnapshotTask::Read { view, is_first, commands_max, bytes_max };
         self.external.tasks.push_back(task);
     }
 
     fn close_view(&mut self, at: usize) {
         let id = self.external.views.swap_remove(at).id;
+
+        // A view whose first task was never taken has not been opened, so there is nothing to
+        // close.
         let tasks = &mut self.external.tasks;
         let is_own = |task: &_| matches!(task, SnapshotTask::Read { view, .. } if *view == id);
-        let unread = tasks.iter().position(is_own).and_then(|place| tasks.remove(place));
+        let unread = tasks.iter().position(is_own).and_then(|index| tasks.remove(index));
         if !matches!(unread, Some(SnapshotTask::Read { is_first: true, .. })) {
             tasks.push_back(SnapshotTask::Close { view: id });
         }
@@ -240,9 +260,12 @@ impl<T: Command> Raft<T> {
         let Some((at, view)) = views.find(|(_, view)| view.id == id) else {
             return;
         };
-        if view.reading != Reading::Asked {
+        if view.reading != Reading::Requested {
             return self.ignore();
         }
+
+        // The receiver treats the position as committed, and continues with this log from there. So
+        // the application's claim is checked before anything is sent.
         let Position { term, index } = position;
         let is_applied = index <= self.applied.max(self.config.last_applied);
         let is_in_log = index >= self.log.base().index && self.log.term_at(index) == Some(term);
@@ -256,14 +279,18 @@ impl<T: Command> Raft<T> {
         if let Some(refusal) = refusal {
             return self.reject_view(at, &refusal, cx);
         }
+
         view.head.get_or_insert_with(|| SnapshotHead { position, members: members.clone() });
-        (view.needs, view.moved) = (index, cx.now());
+        view.needs = index;
+        view.moved = cx.now();
         view.reading = if is_last { Reading::Complete } else { Reading::Idle };
+
+        // Some part must carry `is_last`, even if no commands are left for it.
         if is_last && commands.is_empty() {
             view.parts.push_back(Entries::none());
         }
-        let (entries_max, bytes_max) =
-            (self.config.append_entries_max, self.config.append_bytes_max);
+        let entries_max = self.config.append_entries_max;
+        let bytes_max = self.config.append_bytes_max;
         while !commands.is_empty() {
             let count = count_within(&commands, entries_max, bytes_max);
             if let Some(batch) = Batch::commands(term, Index(1), commands.drain(..count)) {
@@ -271,7 +298,8 @@ impl<T: Command> Raft<T> {
                 self.sizer.split(batch, bytes_max, keep);
             }
         }
-        self.pump_view(at, cx);
+
+        self.transmit_view(at, cx);
     }
 
     fn reject_view(&mut self, at: usize, why: &dyn Display, cx: &mut Context<'_, Self>) {
@@ -282,25 +310,31 @@ impl<T: Command> Raft<T> {
     }
 
     /// Sends the parts that the window allows, and asks the application for more.
-    fn pump_view(&mut self, at: usize, cx: &mut Context<'_, Self>) {
+    fn transmit_view(&mut self, at: usize, cx: &mut Context<'_, Self>) {
         let Some(view) = self.external.views.get_mut(at) else {
             return;
         };
         let Some(position) = view.head.as_ref().map(|head| head.position) else {
             return;
         };
-        let (mut envelope, mut install) = ((self.log.last().term, CATCH_UP), None);
+
+        // Catch-up uses the term of the last entry. A leader uses its own, and mirrors the transfer
+        // in the peer's progress, from which heartbeats detect a stall.
+        let mut envelope = Envelope { term: self.log.last().term, round: CATCH_UP };
+        let mut install = None;
         if let (Some(term), RoleState::Leader(leadership)) = (view.term, &mut self.role)
             && let Some(slot) = self.members.roster().slot(view.peer)
             && let Some(progress) = leadership.peers.get_mut(slot)
         {
-            envelope = (term, leadership.round);
+            envelope = Envelope { term, round: leadership.round };
             progress.install(position, cx.now());
             if let Mode::Installing(it) = &mut progress.mode {
-                (it.held, it.moved) = (view.held, it.moved.max(view.moved));
+                it.held = view.held;
+                it.moved = it.moved.max(view.moved);
                 install = Some(it);
             }
         }
+
         let end = view.acknowledged + view.parts.len() as u64;
         while view.sent < view.acknowledged + view.window()
             && let Some(part) = view.parts.get((view.sent - view.acknowledged) as usize)
@@ -311,15 +345,18 @@ impl<T: Command> Raft<T> {
                     install.weighed(part.weight_bytes());
                     cx.send_early(view.peer, message);
                 }
+                // Catch-up waits for the record that makes the view's ID unique.
                 (Some(message), None) => cx.send(view.peer, message),
                 (None, _) => {}
             }
             view.sent += 1;
         }
+
+        // Reading no further ahead than the window keeps a large state out of memory.
         if view.reading == Reading::Idle && (view.parts.len() as u64) < view.window() {
-            view.reading = Reading::Asked;
+            view.reading = Reading::Requested;
             let id = view.id;
-            self.ask_to_read(id, false);
+            self.request_read(id, false);
         }
     }
 
@@ -333,15 +370,20 @@ impl<T: Command> Raft<T> {
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
+
+        // A new round tells the response to this probe from those to earlier parts.
         leadership.begin_round(cx.now());
-        let (term, round, commit) = (self.term, leadership.round, self.commit);
+        let Self { term, commit, .. } = *self;
+        let round = leadership.round;
         if let Some(Mode::Installing(install)) =
             leadership.peers.get_mut(slot).map(|it| &mut it.mode)
         {
             install.moved = cx.now();
         }
+
         let probe = at.and_then(|at| self.external.views.get_mut(at)).and_then(|view| {
-            let probe = view.message((term, round), view.sent, Entries::none(), false)?;
+            let probe =
+                view.message(Envelope { term, round }, view.sent, Entries::none(), false)?;
             view.probe.get_or_insert(Probe {
                 round,
                 acknowledged: view.acknowledged,
@@ -349,8 +391,9 @@ impl<T: Command> Raft<T> {
             });
             Some(probe)
         });
-        let (previous, entries) = (self.log.base(), Entries::none());
-        let heartbeat = Message::Append { term, previous, entries, commit, round };
+
+        let previous = self.log.base();
+        let heartbeat = Message::Append { term, previous, entries: Entries::none(), commit, round };
         cx.send_early(peer, probe.unwrap_or(heartbeat));
     }
 
@@ -370,6 +413,8 @@ impl<T: Command> Raft<T> {
         else {
             return;
         };
+
+        // A delayed response may belong to an earlier view, whose parts were different.
         let end = view.acknowledged + view.parts.len() as u64;
         if held != Offset::new(view.id, held.parts) || held.parts > end {
             return;
@@ -389,13 +434,16 @@ impl<T: Command> Raft<T> {
             && let Some(part) = view.parts.pop_front()
         {
             view.acknowledged += 1;
-            (view.held, view.moved) = (view.held.plus(part.len() as u64), cx.now());
+            view.held = view.held.plus(part.len() as u64);
+            view.moved = cx.now();
         }
+
+        // The probe was queued behind the parts, so those that its response lacks were lost.
         let is_lost = probe.is_some_and(|probe| view.acknowledged < probe.sent);
         if is_lost || view.sent < view.acknowledged {
             view.sent = view.acknowledged;
         }
-        self.pump_view(at, cx);
+        self.transmit_view(at, cx);
     }
 
     /// The index up to which the log may be compacted, given a snapshot at `to`. It spares the
@@ -406,7 +454,10 @@ impl<T: Command> Raft<T> {
         let Self { log, config, .. } = &*self;
         let bytes_max = config.transfer_log_bytes_max.max(config.kept_bytes_max);
         let oldest = log.start_of_last_bytes(to, bytes_max);
+
         self.close_unused_views(cx.now());
+
+        // A transfer that is slower than the writes would otherwise retain the log without bound.
         while let Some((at, view)) =
             self.external.views.iter().enumerate().find(|(_, view)| view.needs < oldest)
         {
@@ -418,6 +469,7 @@ impl<T: Command> Raft<T> {
             cx.warn(Warning::new("snapshot-transfer-outrun", why));
             self.close_view(at);
         }
+
         let mut keep = self.external.views.iter().map(|view| view.needs).fold(to, Index::min);
         for &peer in self.members.roster().ids() {
             if let Some(progress) = self.progress_of(peer).filter(|_| peer != self.config.id())
