@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::mem;
 
+use transport::environment::Peers;
 use transport::{
     Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, Recover, Rules,
     Standing, Stored, Time,
@@ -184,6 +185,10 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
 
     fn founding(&self) -> Founding {
         self.process.founding()
+    }
+
+    fn peers(&self) -> Option<Peers> {
+        self.process.peers()
     }
 }
 

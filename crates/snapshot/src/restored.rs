@@ -20,6 +20,7 @@
 use alloc::vec::Vec;
 use core::fmt;
 
+use transport::environment::Peers;
 use transport::{
     Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, Recover, Rules,
     Standing, Stored, Time, Token,
@@ -271,6 +272,10 @@ impl<P: Process> Process for Restored<P> {
 
     fn founding(&self) -> Founding {
         self.process.founding()
+    }
+
+    fn peers(&self) -> Option<Peers> {
+        self.process.peers()
     }
 }
 

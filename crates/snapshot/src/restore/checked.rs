@@ -13,7 +13,7 @@ use core::fmt;
 use core::hash::{Hash, Hasher};
 
 use thiserror::Error;
-use transport::environment::{Founding, Rules, Standing};
+use transport::environment::{Founding, Peers, Rules, Standing};
 use transport::{Context, Effects, Input, LimitError, Limits, Process, Recover, Stored, Time};
 
 use super::{Restored, RestoredConfig, RestoredRecord};
@@ -178,6 +178,10 @@ impl<P: Process> Process for CheckedRestore<P> {
 
     fn founding(&self) -> Founding {
         self.process.founding()
+    }
+
+    fn peers(&self) -> Option<Peers> {
+        self.process.peers()
     }
 }
 
