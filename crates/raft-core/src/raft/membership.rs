@@ -327,7 +327,7 @@ impl<T: Command> Raft<T> {
         } else if !current.is_voter(self.config.id()) {
             // Announce the commit, and transfer leadership to avoid an election timeout.
             self.heartbeat(false, cx);
-            if let Some((_, successor)) = self.successor(None) {
+            if let Some(successor) = self.successor(None) {
                 let term = self.term;
                 cx.send_early(successor, Message::TimeoutNow { term });
             }

@@ -21,7 +21,6 @@ pub(super) struct Transfer {
     /// The target in the request, if it named one.
     requested: Option<NodeId>,
     successor: NodeId,
-    slot: usize,
     pub(super) due: Time,
     /// Whether `TimeoutNow` has been sent.
     is_told: bool,
@@ -48,17 +47,16 @@ impl<T: Command> Raft<T> {
         let RoleState::Leader(leadership) = &mut self.role else {
             return self.refuse(request, Refusal::NotLeader, cx);
         };
-        let Some((slot, successor)) = successor.filter(|_| leadership.transfer.is_none()) else {
+        let Some(successor) = successor.filter(|_| leadership.transfer.is_none()) else {
             return self.refuse(request, Refusal::NoSuccessor, cx);
         };
 
-        leadership.transfer =
-            Some(Transfer { id, requested: to, successor, slot, due, is_told: false });
+        leadership.transfer = Some(Transfer { id, requested: to, successor, due, is_told: false });
         self.advance_transfer(cx);
     }
 
     /// The requested voter, or the one with the highest match index; never this node.
-    pub(super) fn successor(&self, to: Option<NodeId>) -> Option<(usize, NodeId)> {
+    pub(super) fn successor(&self, to: Option<NodeId>) -> Option<NodeId> {
         let (RoleState::Leader(leadership), Some(members)) = (&self.role, self.members.current())
         else {
             return None;
@@ -73,7 +71,7 @@ impl<T: Command> Raft<T> {
         });
 
         let best = voters.max_by_key(|(slot, (_, peer))| (peer.matched, usize::MAX - slot));
-        best.map(|(slot, (id, _))| (slot, *id))
+        best.map(|(_, (id, _))| *id)
     }
 
     /// Sends `TimeoutNow` once the successor has the whole log.
@@ -94,8 +92,10 @@ impl<T: Command> Raft<T> {
             return;
         };
 
-        // A successor that lacks entries could lose the election, after deposing this leader.
-        let peer = leadership.peers.get(transfer.slot);
+        // A successor that lacks entries could lose the election, after deposing this leader. Its
+        // slot is looked up each time, because a membership change renumbers the slots.
+        let slot = self.members.roster().slot(transfer.successor);
+        let peer = slot.and_then(|slot| leadership.peers.get(slot));
         if !transfer.is_told && peer.is_some_and(|peer| peer.matched >= last) {
             transfer.is_told = true;
             // The successor's election overrides the lease, whenever this message arrives.

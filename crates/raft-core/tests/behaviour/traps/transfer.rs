@@ -42,6 +42,25 @@ fn the_heir_gets_the_whole_log_first() {
     assert_eq!(net.log(3).len(), 52);
 }
 
+// Once node 2 is removed, node 4 has the successor's former position among the members.
+#[test]
+fn a_transfer_waits_for_its_own_successor_across_a_membership_change() {
+    let mut net = Net::with(4, Config::members_change);
+    net.elect(1);
+    net.partition(&[3]);
+    net.propose(1);
+    net.settle();
+
+    let transfer = net.transfer(1, Some(3));
+    let change = net.change(1, &[1, 3, 4], &[]);
+    net.settle();
+    assert!(matches!(net.ending(change), Some(Ending::Committed(_))));
+
+    net.heal();
+    net.run_ms(100);
+    assert_eq!((net.ending(transfer), net.leader()), (Some(Ending::Done), Some(3)));
+}
+
 // hashicorp/raft#696, redpanda#24404: the mark of a transfer was never cleared.
 #[test]
 fn a_transfer_that_fails_leaves_the_leader_as_it_was() {
