@@ -381,7 +381,12 @@ impl Lifecycle {
     pub fn stored(&mut self, file: File, result: io::Result<()>) {
         match (file, &mut self.identity, &mut self.discovery) {
             (File::Identity, Some(identity), _) => {
+                let was_storing = identity.ids.reported_cluster().is_storing;
                 identity.ids.end_store(result.is_ok(), self.now);
+                // A new cluster ID must not stay with one node, which may be lost or removed.
+                if was_storing && result.is_ok() {
+                    self.next_pulse = self.now;
+                }
                 self.share_cluster_id();
             }
             (File::Member, identity, Some(discovery)) => {

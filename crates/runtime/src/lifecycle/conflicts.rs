@@ -138,8 +138,9 @@ impl Pair {
         }
 
         // Without a common ID, a replaced data directory may be that of another cluster's member.
-        let are_members = own.stage == Stage::Member && peer.stage == Stage::Member;
-        let is_unproven = *storage == Storage::Replaced && are_members && !own.shares_id(peer);
+        let are_placed =
+            matches!(own.stage, Stage::Member | Stage::Silent) && peer.stage == Stage::Member;
+        let is_unproven = *storage == Storage::Replaced && are_placed && !own.shares_id(peer);
         let is_foreign = own.is_foreign(peer) || is_unproven;
 
         // A cluster without an ID gets one after a forced recovery, so its former members can look

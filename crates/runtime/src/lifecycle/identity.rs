@@ -28,7 +28,7 @@ use std::time::Duration;
 use transport::environment::{Choose, Founding, Seeded, Standing};
 use transport::{NodeId, Time, Token, Warning};
 
-use super::cluster_id::{Agreement, differ};
+use super::cluster_id::{Agreement, Reported, differ};
 use super::conflicts::{Claim, Conflict, Pair, Stage, Storage};
 use super::duplicates::{Incumbents, Verdict};
 use super::epochs::Mark;
@@ -47,6 +47,8 @@ pub(super) struct Identity {
     pub(super) incumbents: Incumbents,
     /// The only cluster that the node works with while it has no cluster ID of its own.
     pub(super) expected_cluster: Option<NonZeroU64>,
+    /// The cluster ID that each peer has shown, while this node had none.
+    shown_clusters: BTreeMap<NodeId, NonZeroU64>,
     agreement: Agreement,
     may_lose_disks: bool,
     origin: u64,
@@ -107,6 +109,7 @@ impl Identity {
         Ok(Self {
             incumbents: Incumbents::default(),
             expected_cluster: settings.cluster_id,
+            shown_clusters: BTreeMap::new(),
             agreement: Agreement::new(ids.cluster()),
             may_lose_disks: settings.may_lose_disks,
             origin: settings.origin,
@@ -145,6 +148,14 @@ impl Identity {
     }
 
     pub(super) fn observe(&mut self, standing: Standing, founding: Founding) {
+        // A node that follows a leader takes the ID that it knows of at once. Otherwise a leader
+        // could draw a second one, and a joining node could meet another cluster without any.
+        if let Some((_, leader)) = standing.reign.filter(|_| self.agreement.id.random == 0) {
+            let shown = self.shown_clusters.get(&leader).copied();
+            self.expected_cluster = self.expected_cluster.or(shown);
+            self.agreement.id.random = self.expected_cluster.map_or(0, NonZeroU64::get);
+        }
+
         let draw = || self.random.choose(u64::MAX);
         self.agreement.update(self.ids.node, &standing, &founding.initial_members, draw);
         self.ids.set_cluster(self.agreement.id);
@@ -211,6 +222,11 @@ impl Identity {
             if !is_durable {
                 return Response::Later.into();
             }
+        }
+
+        let cluster = shown.claim.and_then(|claim| NonZeroU64::new(claim.identity?.id.random));
+        if let Some(cluster) = cluster.filter(|_| self.agreement.id.random == 0) {
+            self.shown_clusters.insert(peer, cluster);
         }
         self.meet(peer, shown.claim.as_ref());
         Response::Welcome.into()
@@ -351,7 +367,7 @@ impl Identity {
     pub(super) fn claim(&self, peer: NodeId) -> Claim {
         let mut claim = Claim::new(&self.standing, self.has_begun, self.origin, peer);
         claim.exclusion = self.ids.exclusion(peer);
-        claim.identity = Some(self.ids.reported_cluster());
+        claim.identity = Some(self.reported_cluster());
         claim
     }
 
@@ -359,7 +375,7 @@ impl Identity {
     pub(super) fn lineage(&self, peer: NodeId, newest: u64) -> Lineage {
         Lineage {
             introduction: Introduction { newest, ..self.ids.own },
-            cluster: self.ids.reported_cluster(),
+            cluster: self.reported_cluster(),
             epochs: self.ids.epochs.report(self.asked.get(&peer).copied().unwrap_or(0)),
             asks: self.ids.mark(peer).token,
             run: self.run,
@@ -372,13 +388,16 @@ impl Identity {
         claim.is_sole_founder = self.is_sole_founder();
         claim.lists_unknown_peer =
             self.founding.configured_members.contains(&peer) && !self.ids.knows(peer);
-
-        if let Some((identity, expected)) = claim.identity.as_mut().zip(self.expected_cluster)
-            && identity.id.random == 0
-        {
-            identity.id.random = expected.get();
-        }
         claim
+    }
+
+    /// The identity of its cluster. The expected ID stands in for one that is not stored.
+    fn reported_cluster(&self) -> Reported {
+        let mut reported = self.ids.reported_cluster();
+        if let Some(expected) = self.expected_cluster.filter(|_| reported.id.random == 0) {
+            reported.id.random = expected.get();
+        }
+        reported
     }
 }
 
