@@ -18,15 +18,31 @@ pub(super) struct Identity {
     was_member: bool,
     /// The entry with the newest members of the recovered log.
     recovered_change: Index,
+    /// Whether that entry adds this node as a learner. A later leader may have replaced it.
+    is_addition_uncertain: bool,
     waits_for_initial_members: bool,
 }
 
 impl Identity {
-    pub(super) fn recovered<T>(raft: &Raft<T>, waits_for_initial_members: bool) -> Self {
+    pub(super) fn recovered<T>(
+        raft: &Raft<T>,
+        waits_for_initial_members: bool,
+        stays_learner: bool,
+    ) -> Self {
+        // Any later configuration shows that the addition was committed. A node that stays a
+        // learner may never see one, and must still learn of its removal.
+        let own = raft.config().id();
+        let previous = raft.members_at(Index(raft.members_since().0.saturating_sub(1)));
+        let is_addition_uncertain = !stays_learner
+            && raft.members_since() > raft.commit()
+            && raft.members().is_some_and(|members| members.learners().contains(&own))
+            && previous.is_none_or(|members| !names(members, raft));
+
         // An initial member is a member from the first entry on. The list of a joining node has that node alone, as that of a single initial member.
         let is_named = raft.members().is_some_and(|members| names(members, raft));
         Self {
-            was_member: raft.config().voters().len() > 1 || is_named,
+            was_member: raft.config().voters().len() > 1 || is_named && !is_addition_uncertain,
+            is_addition_uncertain,
             recovered_change: raft.members_since(),
             waits_for_initial_members,
         }
@@ -41,7 +57,7 @@ impl Identity {
         let members = if is_at_end { raft.members() } else { raft.members_at(commit) };
         // A joining node gets the entry that names it before that entry is committed. The others may not know it yet, and would take
         // the node for a removed one.
-        let is_decided = is_recalled || commit > Index(0);
+        let is_decided = if is_recalled { !self.is_addition_uncertain } else { commit > Index(0) };
         let is_member = is_decided && members.is_some_and(|members| names(members, raft));
         Standing {
             cluster: 0,

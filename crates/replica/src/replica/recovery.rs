@@ -95,7 +95,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let founds_cluster = raft.log().last().index == Index(0) && raft.members().is_some();
         let mut replica = Self {
             health: tracks_health.then(|| Box::new(Health::new(config.stays_learner, raft.term()))),
-            identity: Unhashed(Identity::recovered(&raft, config.waits_for_initial_members)),
+            identity: Unhashed(Identity::recovered(
+                &raft,
+                config.waits_for_initial_members,
+                config.stays_learner,
+            )),
             recovered_to: Unhashed(raft.log().last().index),
             raft,
             machine: config.machine,
