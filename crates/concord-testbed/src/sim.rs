@@ -3,6 +3,7 @@
 mod answers;
 mod clients;
 mod disks;
+mod life_cycle;
 mod limits;
 mod linearizable;
 mod quorums;

@@ -49,6 +49,9 @@ pub struct Setup {
     /// Whether every invariant is checked after every step, as in a minimized run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_thorough: bool,
+    /// The life cycle that the run simulates instead of a fixed cluster, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub life_cycle: Option<simulator_lifecycle::Plan>,
     /// Records a diagram of the run, without affecting it.
     #[serde(skip)]
     pub drawn: Option<Drawn>,

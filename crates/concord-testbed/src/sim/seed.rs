@@ -2,14 +2,19 @@
 
 use serde::{Deserialize, Serialize};
 use simulator::{EnvironmentPlan, Fault, FaultPlan, FaultSet, SlowSteps, Tape};
+use simulator_lifecycle::Plan;
 
 use super::case::{Case, Setup, nanos};
+use super::life_cycle;
 use super::system::SeedRun;
 use super::systems::Protocol;
 use crate::error::TestbedError;
 
 /// One seed in this many passes its messages and records through the codec, which is slow.
 const SEEDS_PER_CODEC: u64 = 10;
+
+/// The random stream of a seed from which its life cycle is drawn.
+const LIFE_CYCLE_STREAM: u64 = 101;
 
 /// The options of a campaign. Together with a seed, they determine a run.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -79,7 +84,10 @@ impl Scenario {
             true => EnvironmentPlan::swarm(&mut Tape::seeded_stream(seed, 3), enabled, chaos_ns),
             false => EnvironmentPlan::default(),
         };
+        let life_cycle = (self.has_life_cycles() && Plan::is_due(seed))
+            .then(|| Plan::draw(&mut Tape::seeded_stream(seed, LIFE_CYCLE_STREAM)));
         Ok(Setup {
+            life_cycle,
             plan,
             limits,
             slow_steps: self.slow_steps.then_some(slow),
@@ -93,7 +101,21 @@ impl Scenario {
     /// Runs one seed with these faults and limits, its choices taken from `tape`.
     pub fn run(&self, setup: &Setup, tape: Tape) -> Result<SeedRun, TestbedError> {
         let case = Case { nodes: self.nodes, clients: self.clients, operations: self.operations };
-        (self.protocol.entry().run)(&case, setup, tape)
+        match &setup.life_cycle {
+            Some(plan) => life_cycle::run(plan, &case, setup, tape),
+            None => (self.protocol.entry().run)(&case, setup, tape),
+        }
+    }
+
+    /// The situations that a campaign of the default size must cover.
+    pub fn situations(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let life_cycles = self.has_life_cycles().then_some(simulator_lifecycle::SITUATIONS);
+        self.protocol.entry().situations.iter().copied().chain(life_cycles.into_iter().flatten())
+    }
+
+    /// Whether some seeds simulate a life cycle, which has faults and hosts of its own.
+    fn has_life_cycles(&self) -> bool {
+        self.protocol == Protocol::Redis && self.faults == Faults::Swarm && self.nodes >= 3
     }
 
     /// The faults that can happen to this protocol, on a cluster of this size: a lone node has no

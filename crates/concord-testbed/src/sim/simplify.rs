@@ -46,6 +46,10 @@ pub(crate) fn simplify(failure: Failure, rule: &str) -> Result<Failure, TestbedE
         let scenario = search.best.scenario.clone();
         search.attempt(scenario, setup)?;
     }
+    if search.best.setup.life_cycle.is_some() {
+        search.remove_actions()?;
+        return Ok(search.best);
+    }
     for turn_off in EnvironmentPlan::SIMPLIFICATIONS {
         let mut setup = search.best.setup.clone();
         turn_off(&mut setup.environment);
@@ -82,6 +86,18 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
+    /// Removes the kinds of actions that a life cycle does not need. Its plan sets its size.
+    fn remove_actions(&mut self) -> Result<(), TestbedError> {
+        let mut kept = 0;
+        while let Some(plan) =
+            self.best.setup.life_cycle.as_ref().and_then(|plan| plan.without_action(kept))
+        {
+            let setup = Setup { life_cycle: Some(plan), ..self.best.setup.clone() };
+            kept += usize::from(!self.attempt(self.best.scenario.clone(), setup)?);
+        }
+        Ok(())
+    }
+
     /// Makes the scenario smaller with `halved` for as long as that leaves something and still fails.
     fn halve(&mut self, halved: impl Fn(&mut Scenario) -> bool) -> Result<(), TestbedError> {
         loop {

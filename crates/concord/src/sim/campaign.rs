@@ -177,12 +177,7 @@ impl Campaign {
         let system = scenario.protocol.entry();
         let is_due =
             self.seeds >= system.seeds && scenario.faults == Faults::Swarm && scenario.nodes >= 3;
-        system
-            .situations
-            .iter()
-            .copied()
-            .filter(|it| is_due && !self.situations.contains(it))
-            .collect()
+        scenario.situations().filter(|it| is_due && !self.situations.contains(it)).collect()
     }
 }
 

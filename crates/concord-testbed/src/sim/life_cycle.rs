@@ -1,0 +1,133 @@
+//! The life cycle of a cluster of `concord serve`, which a share of the seeds of `redis` simulates.
+//!
+//! The crate `simulator-lifecycle` has the hosts, the operator and the invariants. This module
+//! installs the server's node on those hosts.
+
+mod server;
+
+use std::cell::OnceCell;
+
+use serde::{Deserialize, Serialize};
+use simulator::{Environment, EnvironmentPlan, Outcome, Settings, Tape};
+use simulator_lifecycle::{Host, HostConfig, Operator, Plan, Simulation};
+use transport::{Choose, NodeId};
+
+use self::server::Server;
+use super::case::{Case, Setup};
+use super::situations::Situations;
+use super::system::{About, Entry, SeedRun, System};
+use super::tally::Tally;
+use crate::error::TestbedError;
+
+/// Runs a life cycle with the faults of `setup`. The plan determines the hosts and the client.
+pub(super) fn run(
+    plan: &Plan,
+    case: &Case,
+    setup: &Setup,
+    tape: Tape,
+) -> Result<SeedRun, TestbedError> {
+    let limits = serde_json::to_value(plan).map_err(TestbedError::new)?;
+    // These options concern a process, and here the simulator steps hosts.
+    let environment = EnvironmentPlan::default();
+    let setup = Setup { limits, environment, slow_steps: None, codec: false, ..setup.clone() };
+    (Entry::of::<LifeCycle>().run)(&Case { nodes: plan.hosts(), ..*case }, &setup, tape)
+}
+
+struct LifeCycle;
+
+/// A plan, and the hosts of the one run that it is read for.
+#[derive(Deserialize, Serialize)]
+#[serde(transparent)]
+struct Run {
+    plan: Plan,
+    #[serde(skip)]
+    simulation: OnceCell<Simulation>,
+}
+
+impl Run {
+    fn simulation(&self) -> &Simulation {
+        let server = Server { snapshot_entries: self.plan.snapshot_entries };
+        self.simulation.get_or_init(|| Simulation::new(self.plan.clone(), server))
+    }
+}
+
+impl System for LifeCycle {
+    type Process = Host;
+    type Limits = Run;
+    type Clients = Operator;
+    type Invariants = ();
+
+    const ABOUT: About = About {
+        name: "redis",
+        what: "the life cycle of a cluster of `concord serve`",
+        promise: "",
+        checked: "",
+        crates: &[],
+        assumes: "",
+        gives_up: None,
+    };
+
+    fn limits(choices: &mut impl Choose) -> Run {
+        Run { plan: Plan::draw(choices), simulation: OnceCell::new() }
+    }
+
+    fn config(run: &Run, id: NodeId, _: &[NodeId]) -> Result<HostConfig, TestbedError> {
+        Ok(run.simulation().host(id))
+    }
+
+    fn environment(_: &Run, settings: &mut Settings) -> Environment<Host> {
+        Plan::adapt(settings);
+        Environment::new()
+    }
+
+    fn players(_: &Case, run: &Run) -> (Operator, ()) {
+        (run.simulation().operator(), ())
+    }
+
+    fn verdict(outcome: Outcome, operator: Operator, (): ()) -> SeedRun {
+        let coverage = operator.coverage();
+        let tally =
+            Tally { ok: coverage.done, failed: coverage.not_executed, unknown: coverage.unknown };
+        let mut situations = Situations::default();
+        for (name, count) in coverage.situations {
+            situations.add(name, count);
+        }
+        SeedRun {
+            outcome,
+            tally,
+            situations,
+            evidence: Vec::new(),
+            history: None,
+            given_up: None,
+            diagram: None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use simulator::Tape;
+
+    use crate::sim::case::{Drawn, Setup};
+    use crate::sim::seed::{Faults, Scenario};
+
+    #[test]
+    fn a_life_cycle_replays_from_its_stored_setup_and_choices() {
+        let json = r#"{"protocol":"redis","nodes":3,"clients":3,"operations":50,"faults":"swarm"}"#;
+        let scenario: Scenario = serde_json::from_str(json).unwrap();
+        let setup = scenario.setup(2).unwrap();
+        let first = scenario.run(&setup, Tape::seeded(2)).unwrap();
+        assert_eq!(first.outcome.violation, None);
+        assert!(first.situations.contains("life cycle in which every node votes at the end"));
+
+        let stored: Setup = serde_json::from_str(&serde_json::to_string(&setup).unwrap()).unwrap();
+        let drawn = Setup { drawn: Some(Drawn::text(0)), ..stored };
+        let again = scenario.run(&drawn, Tape::replay(first.outcome.choices)).unwrap();
+        assert_eq!(again.outcome.hash, first.outcome.hash);
+        assert!(again.diagram.unwrap().outline().contains("is committed, with the members"));
+
+        // A list of faults means those alone.
+        let listed = Scenario { faults: Faults::Listed("crash".to_owned()), ..scenario };
+        assert_eq!(listed.setup(2).unwrap().life_cycle, None);
+    }
+}

@@ -1,0 +1,262 @@
+//! The invariants of the life cycle. The README has their table.
+//!
+//! They compare what nodes do with what the simulation knows: the true history of each cluster,
+//! and what has happened to each data directory. They never consult a node's files.
+
+mod membership;
+mod watch;
+pub(crate) use watch::Watch;
+
+use runtime::Error;
+use transport::environment::Change;
+use transport::{NodeId, RequestId, Token};
+
+use crate::coverage::{self, Undetectable};
+use crate::process::Running;
+use crate::world::World;
+use crate::{Operation, Outcome};
+
+/// The ticks of the operator before a node that has exited is started again.
+const RESTART_TICKS: u64 = 7;
+
+/// The true origin of a frame.
+#[derive(Clone, Copy)]
+pub(crate) struct Sender {
+    host: NodeId,
+    cluster: usize,
+    volume: u32,
+    /// Its newest durable record.
+    newest: Token,
+    /// Whether it is a voter of its cluster, with its log.
+    is_member: bool,
+}
+
+impl World {
+    pub(crate) fn sender(&self, host: NodeId) -> Sender {
+        let (cluster, volume) = (self.cluster_of(host), &self.machine(host).volume);
+        let is_voter = volume.owner.is_some_and(|node| self.clusters[cluster].has_voter(node));
+        let is_member = is_voter && volume.is_intact() && volume.members.is_some();
+        Sender { host, cluster, volume: volume.number, newest: volume.log.durable_to(), is_member }
+    }
+
+    /// Whether the guarantees of a cluster hold at this host.
+    fn is_checked(&self, host: NodeId) -> bool {
+        !self.machine(host).volume.is_rival
+            && self.clusters[self.cluster_of(host)].exemption.is_none()
+    }
+
+    pub(crate) fn exempt(&mut self, cluster: usize, situation: Undetectable) {
+        if self.clusters[cluster].exemption.is_none() {
+            self.clusters[cluster].exemption = Some(situation);
+            self.coverage.count(situation.name());
+            self.note(format!("{}: most invariants end here", situation.name()));
+        }
+    }
+
+    /// A process has its ID. `initial_members` is empty if it has joined by name.
+    pub(crate) fn on_assignment(
+        &mut self,
+        host: NodeId,
+        process: &mut Running,
+        node: NodeId,
+        initial_members: &[NodeId],
+    ) {
+        let (cluster, machine) = (self.cluster_of(host), self.machine_mut(host));
+        let is_new = machine.volume.owner.replace(node).is_none();
+        let address = machine.address.clone();
+        process.watch.node = Some(node);
+
+        if is_new && process.options.by_name {
+            self.note(format!("{host} gets the ID {}", node.0));
+            if !initial_members.is_empty() {
+                self.on_founding(host, &process.watch, &process.options);
+            }
+        }
+        self.clusters[cluster].note_address(node, &address);
+    }
+
+    pub(crate) fn on_begin(&mut self, host: NodeId) {
+        if let Some(verdict) = &self.machine(host).volume.verdict {
+            let detail = format!(
+                "{} runs again, although no operator has cleared its exit: {verdict}",
+                self.name(host)
+            );
+            self.violate("stored-verdict", detail);
+        }
+    }
+
+    /// A node takes a message of node `from`.
+    pub(crate) fn on_message(
+        &mut self,
+        host: NodeId,
+        process: &mut Running,
+        from: NodeId,
+        sender: &Sender,
+    ) {
+        let cluster = self.cluster_of(host);
+        if sender.cluster != cluster {
+            let (name, source) = (self.name(host), self.name(sender.host));
+            return self.violate("copy", format!("{name} takes a message of {source}"));
+        }
+
+        let source = &self.machine(sender.host).volume;
+        let loss = source.loss.as_ref().filter(|_| source.number == sender.volume);
+        if let Some(loss) = loss {
+            if loss.witnesses.contains(&self.machine(host).volume.number) {
+                let (name, source) = (self.name(host), self.name(sender.host));
+                let detail = format!(
+                    "{name} takes a message of {source}, and has seen a record that it lost"
+                );
+                return self.violate("lost-records", detail);
+            }
+            if loss.has_lost_records {
+                self.exempt(cluster, Undetectable::LostRecords);
+            }
+        }
+        process.watch.on_message(from, sender);
+    }
+
+    /// A leader begins a step of an admission by name.
+    pub(crate) fn on_change(&mut self, host: NodeId, change: &Change) {
+        self.note(format!("{host} admits: {change:?}"));
+        let cluster = self.cluster_of(host);
+        if self.machine(host).volume.is_rival {
+            return self.exempt(cluster, Undetectable::SecondCluster);
+        }
+
+        let address = match change {
+            Change::Reserve(address)
+            | Change::Learn(_, address)
+            | Change::Promote(_, address)
+            | Change::Replace { address, .. } => address,
+            Change::Remove(_) => return,
+        };
+        let joiner = self.resolve(address);
+        if let Some(joiner) = joiner.filter(|&it| self.machine(it).cluster != Some(cluster)) {
+            let (name, joiner) = (self.name(host), self.name(joiner));
+            self.violate("copy", format!("{name} admits {joiner}, which is of another cluster"));
+        }
+    }
+
+    /// The runtime has ended a process, or has not started it.
+    pub(crate) fn on_exit(&mut self, host: NodeId, error: Error) {
+        let (cluster, name) = (self.cluster_of(host), self.name(host));
+        self.note(format!("{name} exits: {error}"));
+        if self.is_checked(host) && !self.has_cause(host, &error) {
+            let detail =
+                format!("{name} exits without a cause: {error}\n{}", self.describe(cluster));
+            self.violate("exit", detail);
+        }
+
+        let volume = &self.machine(host).volume;
+        let situation = match error {
+            Error::Io { .. } | Error::Removed { .. } | Error::WouldFound { .. } => None,
+            Error::PeerRolledBack { .. } => Some(coverage::WITNESS_EXIT),
+            Error::OtherFolder { .. } if volume.is_rival => Some(coverage::RIVAL_EXIT),
+            _ => Some(coverage::CONFLICT_EXIT),
+        };
+        // These two have acknowledged writes that nobody else has.
+        let is_stored = matches!(situation, Some(coverage::WITNESS_EXIT | coverage::RIVAL_EXIT))
+            && !volume.is_full
+            && volume.members.is_some();
+        situation.into_iter().for_each(|situation| self.coverage.count(situation));
+
+        let machine = self.machine_mut(host);
+        if is_stored {
+            machine.volume.verdict = Some(error.clone());
+        }
+        machine.idle_ticks = machine.idle_ticks.max(RESTART_TICKS);
+        machine.last_read = None;
+        machine.exit = Some(error).filter(|error| !matches!(error, Error::Io { .. }));
+    }
+
+    /// Whether the documented cause of an exit is true.
+    fn has_cause(&self, host: NodeId, error: &Error) -> bool {
+        let (cluster, machine) = (self.cluster_of(host), self.machine(host));
+        let is_removed =
+            machine.node().is_some_and(|it| self.clusters[cluster].removed.contains(&it));
+        match error {
+            Error::Io { .. } => machine.volume.is_full,
+            Error::Removed { .. } => is_removed,
+            Error::PeerRolledBack { peer, .. } => {
+                self.host_of(cluster, *peer).is_none_or(|it| !self.machine(it).volume.is_intact())
+            }
+            Error::OtherFolder { .. }
+            | Error::OldFolder { .. }
+            | Error::OtherHistory { .. }
+            | Error::Stranger { .. }
+            | Error::WouldFound { .. } => is_removed || !machine.volume.is_intact(),
+            _ => false,
+        }
+    }
+
+    /// The application has ended a process, or has not started it.
+    pub(crate) fn on_failure(&mut self, host: NodeId, reason: &str) {
+        let detail = format!("{} fails: {reason}", self.name(host));
+        self.machine_mut(host).idle_ticks = RESTART_TICKS;
+        if self.is_checked(host) {
+            self.violate("exit", detail);
+        } else {
+            self.note(detail);
+        }
+    }
+
+    /// Takes the outcome of a request, unless its client has given up.
+    pub(crate) fn end_request(&mut self, id: RequestId, outcome: &Outcome) {
+        let Some(request) = self.requests.remove(&id) else {
+            return;
+        };
+        let (host, operation) = (request.host, &request.operation);
+        self.note(format!("{host} answers {id}, {operation}: {outcome}"));
+        *match outcome {
+            Outcome::Done(_) => &mut self.coverage.done,
+            Outcome::NotExecuted(_) => &mut self.coverage.not_executed,
+            Outcome::Unknown => &mut self.coverage.unknown,
+        } += 1;
+
+        match (operation, outcome) {
+            (Operation::Write | Operation::Read, Outcome::Done(count)) if self.is_checked(host) => {
+                self.check_count(host, operation, request.count_before, *count);
+            }
+            (Operation::Reserve(address), Outcome::Done(node)) => {
+                self.assign(address, NodeId(*node as u32));
+            }
+            (Operation::Write, Outcome::NotExecuted(_)) => {
+                self.clusters[request.cluster].writes.possible -= 1;
+            }
+            (Operation::Add(node, _) | Operation::Promote(node, _), Outcome::NotExecuted(_)) => {
+                self.clusters[request.cluster].orders.entry(*node).or_default().additions -= 1;
+                self.check_orders(request.cluster, *node);
+            }
+            (Operation::Remove(node), Outcome::NotExecuted(_)) => {
+                self.clusters[request.cluster].orders.entry(*node).or_default().removals -= 1;
+                self.check_orders(request.cluster, *node);
+            }
+            _ => {}
+        }
+    }
+
+    /// Checks that the responses of a cluster are those of one counter.
+    fn check_count(&mut self, host: NodeId, operation: &Operation, before: u64, count: u64) {
+        let cluster = self.cluster_of(host);
+        let writes = &mut self.clusters[cluster].writes;
+        let is_write = *operation == Operation::Write;
+        let twin = if is_write { writes.acknowledged.insert(count, host) } else { None };
+        writes.newest = writes.newest.max(count);
+
+        let (rule, why) = if count < before + u64::from(is_write) {
+            ("lost-write", format!("an earlier response had counted {before}"))
+        } else if let Some(twin) = twin {
+            ("lost-write", format!("{twin} has acknowledged another write with that count"))
+        } else if count > writes.possible {
+            ("not-executed", format!("at most {} may have been executed", writes.possible))
+        } else {
+            let machine = self.machine_mut(host);
+            machine.last_read = machine.last_read.max((!is_write).then_some(count));
+            return;
+        };
+        let (name, state) = (self.name(host), self.describe(cluster));
+        let detail = format!("a {operation} at {name} counts {count} writes, but {why}\n{state}");
+        self.violate(rule, detail);
+    }
+}

@@ -1,0 +1,102 @@
+//! Observations of one process: its state after its last step, and what it has heard.
+//!
+//! A node stores what it hears within a second or so. The checks rely on that only after the process
+//! has run for a whole [`STORE_TIME`] longer, with a disk that has room and keeps up.
+
+use std::collections::BTreeMap;
+use std::mem;
+use std::time::Duration;
+
+use raft_core::Index;
+use transport::{NodeId, Time, Token};
+
+use super::Sender;
+use crate::node::Progress;
+use crate::volume::Volume;
+
+const STORE_TIME: Duration = Duration::from_secs(3);
+
+/// A longer time between two steps is a pause of the host.
+const STEP_INTERVAL_MAX: Duration = Duration::from_millis(300);
+
+#[derive(Default)]
+pub(crate) struct Watch {
+    pub(crate) node: Option<NodeId>,
+    pub(crate) progress: Progress,
+    pub(crate) is_ready: bool,
+    /// The commit index of its cluster when it started.
+    pub(super) commit_at_start: Index,
+    /// Whether a member has spoken to it while it had no ID.
+    pub(super) has_seen_cluster: bool,
+
+    /// The time for which it has run, without pauses, and its clock at its last step.
+    uptime: Duration,
+    stepped_at: Time,
+    /// The uptime at the last message of each peer.
+    heard: BTreeMap<NodeId, Duration>,
+
+    /// The knowledge since `rotated`, and that of the period before.
+    recent: Knowledge,
+    older: Knowledge,
+    rotated: Duration,
+}
+
+#[derive(Default)]
+struct Knowledge {
+    has_seen_cluster: bool,
+    marks: BTreeMap<NodeId, Token>,
+}
+
+impl Watch {
+    pub(crate) fn new(commit_at_start: Index, now: Time) -> Self {
+        Self { commit_at_start, stepped_at: now, ..Self::default() }
+    }
+
+    pub(crate) const fn on_control(&mut self, sender: &Sender) {
+        if sender.is_member && self.node.is_none() {
+            self.has_seen_cluster = true;
+            self.recent.has_seen_cluster = true;
+        }
+    }
+
+    pub(super) fn on_message(&mut self, from: NodeId, sender: &Sender) {
+        self.heard.insert(from, self.uptime);
+        let mark = self.recent.marks.entry(from).or_default();
+        *mark = sender.newest.max(*mark);
+    }
+
+    /// Notes in the volume what the node must have stored by now. It is called after each step.
+    pub(crate) fn store_knowledge(&mut self, volume: &mut Volume, now: Time) {
+        self.uptime += now.since(mem::replace(&mut self.stepped_at, now)).min(STEP_INTERVAL_MAX);
+        if volume.is_full {
+            self.rotated = self.uptime;
+        }
+        if self.uptime < self.rotated + STORE_TIME || volume.is_syncing_files() {
+            return;
+        }
+
+        self.rotated = self.uptime;
+        let stored = mem::replace(&mut self.older, mem::take(&mut self.recent));
+        volume.has_seen_cluster |= stored.has_seen_cluster;
+        volume.marks.extend(stored.marks);
+    }
+
+    /// For how long it has run without a message of a peer.
+    pub(super) fn silence(&self, peer: NodeId) -> Duration {
+        self.uptime - self.heard.get(&peer).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.node.is_some() && self.progress.leader == self.node
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        let Progress { term, leader, last, applied, .. } = self.progress;
+        let readiness = if self.is_ready { "is ready" } else { "is not ready" };
+        let leader = leader.map_or("no leader".to_owned(), |it| format!("the leader {}", it.0));
+        let (term, applied, last) = (term.0, applied.0, last.0);
+        format!(
+            "{readiness}, knows {leader} in term {term}, has applied {applied} of {last} entries"
+        )
+    }
+}

@@ -1,0 +1,75 @@
+//! Coverage counters, and the situations that nobody can detect.
+
+use std::collections::BTreeMap;
+
+pub(crate) const RUN: &str = "life cycle";
+pub(crate) const RECOVERED: &str = "life cycle in which every node votes at the end";
+pub(crate) const MEMBER_ADDED: &str = "node added";
+pub(crate) const MEMBER_REMOVED: &str = "node removed";
+pub(crate) const CONFLICT_EXIT: &str = "exit of a node that has lost records";
+pub(crate) const WITNESS_EXIT: &str = "exit with the last copy of lost writes";
+pub(crate) const RIVAL_EXIT: &str = "exit of a sole initial member with a second cluster";
+pub(crate) const GRACEFUL_STOP: &str = "graceful stop";
+pub(crate) const LOST_DISK: &str = "lost data directory";
+pub(crate) const ROLLBACK: &str = "rolled-back data directory";
+pub(crate) const FULL_DISK: &str = "full disk";
+pub(crate) const MOVE: &str = "moved address";
+pub(crate) const DELAYED_HANDSHAKE: &str = "delayed handshake";
+pub(crate) const EDITED_LIST: &str = "edited list";
+pub(crate) const FORK: &str = "forked copy";
+pub(crate) const IMPORT: &str = "import";
+pub(crate) const REMOVAL_DURING_JOIN: &str = "removal during a join";
+pub(crate) const QUORUM_LOST: &str = "life cycle without a majority of intact disks";
+
+/// The situations that a hundred runs reach.
+pub const SITUATIONS: [&str; 12] = [
+    RECOVERED,
+    MEMBER_ADDED,
+    MEMBER_REMOVED,
+    CONFLICT_EXIT,
+    GRACEFUL_STOP,
+    LOST_DISK,
+    ROLLBACK,
+    FULL_DISK,
+    MOVE,
+    DELAYED_HANDSHAKE,
+    EDITED_LIST,
+    FORK,
+];
+
+/// The exemptions from the invariants: "Undetectable situations" in `runtime/docs/identity.md`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Undetectable {
+    /// A node has lost records, and meets a peer that knows of none of them.
+    LostRecords,
+    /// All initial members are empty, have no stated cluster ID, and hear from no member.
+    SecondCluster,
+}
+
+/// The outcomes of the requests of a run, and how often each situation occurred.
+#[derive(Clone, Debug, Default)]
+pub struct Coverage {
+    /// Requests that were executed.
+    pub done: u64,
+    /// Requests that were not executed.
+    pub not_executed: u64,
+    /// Requests with an unknown outcome.
+    pub unknown: u64,
+    /// The situations that occurred.
+    pub situations: BTreeMap<&'static str, u64>,
+}
+
+impl Undetectable {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::LostRecords => "undetectable loss of records",
+            Self::SecondCluster => "undetectable second cluster",
+        }
+    }
+}
+
+impl Coverage {
+    pub(crate) fn count(&mut self, situation: &'static str) {
+        *self.situations.entry(situation).or_default() += 1;
+    }
+}

@@ -1,0 +1,247 @@
+//! An [`Application`] behind trait objects, so that the rest of this crate is compiled once.
+
+use std::any::Any;
+use std::io;
+use std::rc::Rc;
+
+use raft_core::{Index, Members, Term};
+use transport::driver::{Driver, Now};
+use transport::environment::{Change, Peers};
+use transport::{
+    Effect, Founding, NodeId, Process, RequestId, Rules, Standing, Stored, Time, Token,
+};
+
+use crate::{Application, Launch, Operation, Outcome};
+
+pub(crate) type Message = Box<dyn Any>;
+pub(crate) type Record = Rc<dyn Any>;
+
+/// The program that is installed on every host.
+pub(crate) trait Program {
+    fn recover(
+        self: Rc<Self>,
+        launch: &Launch<'_>,
+        records: &[Stored<Record>],
+        seed: u64,
+    ) -> Result<Box<dyn Node>, String>;
+
+    fn assigns_ids(&self) -> bool;
+    fn ports(&self) -> &'static str;
+    fn supported_version(&self) -> u32;
+    fn peer_address(&self) -> fn(&str) -> String;
+    fn has_database(&self) -> bool;
+    fn copy_database(&self, source: u32, target: u32) -> io::Result<()>;
+}
+
+/// The replicated process of a running program, with its durability barrier.
+pub(crate) trait Node {
+    fn step(&mut self, input: Input<'_>, now: Now) -> Result<(), String>;
+    fn next_output(&mut self) -> Option<Output>;
+    fn shut_down(self: Box<Self>, now: Now) -> Vec<Output>;
+
+    fn deadline(&self) -> Option<Time>;
+    fn rules(&self) -> Rules;
+    fn standing(&self) -> Standing;
+    fn founding(&self) -> Founding;
+    fn peers(&self) -> Option<Peers>;
+
+    fn progress(&self) -> Progress;
+    fn members_at(&self, index: Index) -> Option<&Members>;
+    fn is_handing_over(&self) -> bool;
+    fn is_ready(&self, is_disk_full: bool) -> bool;
+}
+
+pub(crate) enum Input<'a> {
+    /// The first one starts the process.
+    Wake,
+    Message(NodeId, Message),
+    Durable(Token),
+    Request(RequestId, &'a Operation),
+    Change(&'a Change),
+    /// With the node's own address.
+    Periodic(&'a str),
+}
+
+pub(crate) enum Output {
+    Send(NodeId, Message),
+    Write { token: Token, record: Record, keep_from: Option<Token> },
+    Ended(RequestId, Outcome),
+    Changed(Result<NodeId, String>),
+    Failed(String),
+}
+
+/// The state of a Raft node.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Progress {
+    pub(crate) term: Term,
+    pub(crate) leader: Option<NodeId>,
+    pub(crate) last: Index,
+    pub(crate) commit: Index,
+    pub(crate) applied: Index,
+    /// The entry with the newest members.
+    pub(crate) members_since: Index,
+}
+
+pub(crate) struct Installed<A>(pub(crate) A);
+
+struct Driven<A: Application> {
+    program: Rc<Installed<A>>,
+    driver: Driver<A::Process>,
+}
+
+impl<A: Application> Program for Installed<A> {
+    fn recover(
+        self: Rc<Self>,
+        launch: &Launch<'_>,
+        records: &[Stored<Record>],
+        seed: u64,
+    ) -> Result<Box<dyn Node>, String> {
+        let typed = |stored: &Stored<Record>| {
+            let record: Option<&<A::Process as Process>::Record> = stored.record.downcast_ref();
+            Stored {
+                token: stored.token,
+                record: record.expect("all hosts run one program").clone(),
+            }
+        };
+        let records = records.iter().map(typed).collect();
+
+        let config = self.0.config(launch)?;
+        let driver = Driver::<A::Process>::recover(launch.raft.id(), &config, records, seed);
+        let driver = driver.map_err(|error| error.to_string())?;
+        Ok(Box::new(Driven { program: self, driver }))
+    }
+
+    fn assigns_ids(&self) -> bool {
+        A::ASSIGNS_IDS
+    }
+
+    fn ports(&self) -> &'static str {
+        A::PORTS
+    }
+
+    fn supported_version(&self) -> u32 {
+        self.0.supported_version()
+    }
+
+    fn peer_address(&self) -> fn(&str) -> String {
+        A::peer_address
+    }
+
+    fn has_database(&self) -> bool {
+        self.0.has_database()
+    }
+
+    fn copy_database(&self, source: u32, target: u32) -> io::Result<()> {
+        self.0.copy_database(source, target)
+    }
+}
+
+impl<A: Application> Driven<A> {
+    fn output_of(event: <A::Process as Process>::Event) -> Option<Output> {
+        if let Some(outcome) = A::Process::change_outcome(&event) {
+            return Some(Output::Changed(outcome));
+        }
+        match A::outcome(event) {
+            Ok(ended) => ended.map(|(id, outcome)| Output::Ended(id, outcome)),
+            Err(failure) => Some(Output::Failed(failure)),
+        }
+    }
+}
+
+impl<A: Application> Node for Driven<A> {
+    /// An error says why a request was not taken.
+    fn step(&mut self, input: Input<'_>, now: Now) -> Result<(), String> {
+        let process = self.driver.process();
+        let request = match input {
+            Input::Wake => {
+                self.driver.wake(now);
+                return Ok(());
+            }
+            Input::Message(from, message) => {
+                let message = message.downcast().expect("all hosts run one program");
+                self.driver.receive(from, *message, now);
+                return Ok(());
+            }
+            Input::Durable(token) => {
+                return self.driver.durable(token, now).map_err(|error| error.to_string());
+            }
+            Input::Request(id, operation) => self.program.0.request(id, operation),
+            Input::Change(change) => process.change_request(change),
+            Input::Periodic(address) => A::periodic_request(process, address),
+        };
+        let request = request.ok_or_else(String::new)?;
+        self.driver.request(request, now).map_err(|busy| busy.to_string())
+    }
+
+    fn next_output(&mut self) -> Option<Output> {
+        loop {
+            let effect = match self.driver.next_effect() {
+                Ok(effect) => effect?,
+                Err(error) => return Some(Output::Failed(error.to_string())),
+            };
+            let output = match effect {
+                Effect::Send { to, message, .. } => Some(Output::Send(to, Box::new(message))),
+                Effect::Emit { event, .. } => Self::output_of(event),
+                Effect::Persist { token, record } => {
+                    Some(Output::Write { token, record: Rc::new(record), keep_from: None })
+                }
+                Effect::Checkpoint { token, record, keep_from } => {
+                    let keep_from = Some(keep_from);
+                    Some(Output::Write { token, record: Rc::new(record), keep_from })
+                }
+            };
+            if output.is_some() {
+                return output;
+            }
+        }
+    }
+
+    fn shut_down(self: Box<Self>, now: Now) -> Vec<Output> {
+        let events = self.driver.shut_down(Vec::new(), now).events;
+        events.into_iter().filter_map(Self::output_of).collect()
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.driver.deadline()
+    }
+
+    fn rules(&self) -> Rules {
+        self.driver.process().rules()
+    }
+
+    fn standing(&self) -> Standing {
+        self.driver.process().standing()
+    }
+
+    fn founding(&self) -> Founding {
+        self.driver.process().founding()
+    }
+
+    fn peers(&self) -> Option<Peers> {
+        self.driver.process().peers()
+    }
+
+    fn progress(&self) -> Progress {
+        let raft = A::raft(self.driver.process());
+        Progress {
+            term: raft.term(),
+            leader: raft.leader(),
+            last: raft.log().last().index,
+            commit: raft.commit(),
+            applied: raft.applied(),
+            members_since: raft.members_since(),
+        }
+    }
+
+    fn members_at(&self, index: Index) -> Option<&Members> {
+        A::raft(self.driver.process()).members_at(index)
+    }
+
+    fn is_handing_over(&self) -> bool {
+        A::is_handing_over(self.driver.process())
+    }
+
+    fn is_ready(&self, is_disk_full: bool) -> bool {
+        A::is_ready(self.driver.process(), is_disk_full)
+    }
+}

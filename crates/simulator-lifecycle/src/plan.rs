@@ -1,0 +1,157 @@
+//! Life-cycle plans: the cluster of a run and the actions of its operator, as plain data.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use simulator::Settings;
+use transport::{Choose, Time};
+
+/// The length of the chaos phase. Handshakes, pulses and joins each take about a second.
+const CHAOS: Duration = Duration::from_secs(24);
+
+/// How long a cluster may take to recover after the faults, with the steps of its operator.
+pub(crate) const RECOVERY_MAX: Duration = Duration::from_secs(60);
+
+/// Hosts beyond the size of the cluster: for a join, and for a copy of three nodes.
+const SPARE_HOSTS: u32 = 1;
+const COPY_HOSTS: u32 = 3;
+
+/// The cluster of one run, and what may happen to it.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Plan {
+    /// Whether nodes are configured by name. Otherwise they have IDs with addresses.
+    pub(crate) by_name: bool,
+    pub(crate) initial_members: u32,
+    /// The nodes that are added right after the first start.
+    pub(crate) added_members: u32,
+    /// Whether the operator states the cluster ID in the configuration, once there is one.
+    pub(crate) states_cluster_id: bool,
+    /// Whether a majority of the disks may be lost or rolled back.
+    pub(crate) is_reckless: bool,
+    pub(crate) actions: Vec<Action>,
+    /// The mean time between two actions.
+    pub(crate) action_interval_ms: u64,
+    /// The election timeout of the nodes.
+    pub election_timeout_ms: u64,
+    /// The entries after which a snapshot is due.
+    pub snapshot_entries: u64,
+}
+
+/// A fault or a task of the operator.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Action {
+    Stop,
+    Kill,
+    Join,
+    Remove,
+    RemoveJoiner,
+    LoseDisk,
+    LoseInitialDisks,
+    ReplaceVolume,
+    RollBack,
+    FillDisk,
+    Move,
+    DelayHandshake,
+    EditList,
+    Fork,
+    Import,
+}
+
+impl Action {
+    const ALL: [Self; 15] = [
+        Self::Stop,
+        Self::Kill,
+        Self::Join,
+        Self::Remove,
+        Self::RemoveJoiner,
+        Self::LoseDisk,
+        Self::LoseInitialDisks,
+        Self::ReplaceVolume,
+        Self::RollBack,
+        Self::FillDisk,
+        Self::Move,
+        Self::DelayHandshake,
+        Self::EditList,
+        Self::Fork,
+        Self::Import,
+    ];
+}
+
+impl Plan {
+    /// Whether a campaign spends this seed on a life cycle: one in four.
+    #[must_use]
+    pub const fn is_due(seed: u64) -> bool {
+        seed % 4 == 2
+    }
+
+    /// Draws a plan. It has a random subset of the actions, so that pairs of them meet without the
+    /// noise of all others.
+    pub fn draw(choices: &mut dyn Choose) -> Self {
+        let mut actions = Action::ALL.to_vec();
+        actions.retain(|_| choices.choose(3) == 1);
+
+        let sizes =
+            [(3, 0), (3, 0), (3, 0), (3, 1), (3, 2), (3, 4), (1, 2), (1, 2), (1, 0), (2, 1)];
+        let (initial_members, added_members) = pick(choices, &sizes);
+        Self {
+            by_name: choices.choose(2) == 1,
+            initial_members,
+            added_members,
+            states_cluster_id: choices.choose(3) == 1,
+            is_reckless: choices.choose(4) == 1,
+            actions,
+            action_interval_ms: pick(choices, &[3_000, 1_500, 700]),
+            election_timeout_ms: pick(choices, &[500, 500, 300]),
+            snapshot_entries: pick(choices, &[1_000, 40, 8]),
+        }
+    }
+
+    /// The plan without one of its actions, if it has so many.
+    #[must_use]
+    pub fn without_action(&self, position: usize) -> Option<Self> {
+        let mut plan = self.clone();
+        (position < plan.actions.len()).then(|| plan.actions.remove(position))?;
+        Some(plan)
+    }
+
+    /// The number of simulated hosts.
+    #[must_use]
+    pub fn hosts(&self) -> u32 {
+        let copies = if self.actions.contains(&Action::Fork) { COPY_HOSTS } else { 0 };
+        (self.initial_members + self.added_members).max(3) + SPARE_HOSTS + copies
+    }
+
+    /// Stretches settings and their fault plan to the time scale of a life cycle.
+    pub fn adapt(settings: &mut Settings) {
+        let nanos = |duration| (Time::ZERO + duration).as_nanos();
+        let scale = nanos(CHAOS) / settings.chaos_ns.max(1);
+        settings.chaos_ns = nanos(CHAOS);
+        // The operator reports a cluster that does not recover, with the state of each host.
+        settings.progress_ns = nanos(2 * RECOVERY_MAX);
+
+        let plan = &mut settings.plan;
+        plan.lost_disk = None;
+        let kinds = [
+            &mut plan.partition,
+            &mut plan.one_way,
+            &mut plan.partial,
+            &mut plan.crash,
+            &mut plan.torn,
+            &mut plan.slow_disk,
+            &mut plan.disk_failure,
+            &mut plan.pause,
+            &mut plan.clock_jump,
+        ];
+        for episodes in kinds.into_iter().flatten() {
+            episodes.gap_ns = episodes.gap_ns.saturating_mul(2 * scale);
+            episodes.length_ns = episodes.length_ns.saturating_mul(scale);
+        }
+    }
+}
+
+/// One of the items, of which there is at least one. The choice zero takes the first.
+pub(crate) fn pick<T: Clone>(choices: &mut dyn Choose, items: &[T]) -> T {
+    items[choices.choose(items.len() as u64) as usize].clone()
+}

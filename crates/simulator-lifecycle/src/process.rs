@@ -1,0 +1,562 @@
+//! A running program: the runtime's [`Lifecycle`] and the application's process, joined as the
+//! runtime's event loop joins them.
+//!
+//! This file decides nothing. It carries connections, writes and time to the two, and shows the
+//! results to `checks`.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io::ErrorKind;
+use std::time::Duration;
+
+use runtime::Error;
+use runtime::lifecycle::{Action, ConnectionId, Lifecycle, Names, Route, Settings};
+use transport::driver::Now;
+use transport::{Context, NodeId, RequestId, Rules, Summary, Time, Token};
+
+use crate::checks::{Sender, Watch};
+use crate::cluster::Options;
+use crate::network::{Arrival, Socket};
+use crate::node::{Input, Message, Node, Output};
+use crate::volume::{Synced, Write};
+use crate::world::World;
+use crate::{Host, Launch, Operation, Outcome, coverage};
+
+/// How often the runtime renews its view of the process.
+const OBSERVE_INTERVAL: Duration = Duration::from_millis(20);
+const PERIODIC_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a graceful stop may take, as the grace period of a container.
+const STOP_MAX: Duration = Duration::from_secs(3);
+const HAND_OVER: RequestId = RequestId(0);
+
+/// The payload of a connection.
+pub(crate) struct Frame {
+    sender: Sender,
+    body: Body,
+}
+
+enum Body {
+    /// A handshake, a query or a pulse.
+    Control(Vec<u8>),
+    Message {
+        header: u64,
+        message: Message,
+    },
+}
+
+/// An input of a process that does not come from the network.
+pub(crate) enum Stimulus {
+    None,
+    Wake,
+    Synced(Token),
+    Stop,
+    Request(RequestId, Operation),
+}
+
+/// The reason why a process ends.
+enum Exit {
+    Stopped,
+    Runtime(Error),
+    /// The application has failed, or cannot start.
+    Failed(String),
+}
+
+pub(crate) struct Running {
+    /// The options that it has read at its start.
+    pub(crate) options: Options,
+    pub(crate) watch: Watch,
+    pub(crate) lifecycle: Lifecycle,
+    listener: String,
+    /// `None` while it looks for its cluster.
+    node: Option<Box<dyn Node>>,
+    has_begun: bool,
+    rules: Rules,
+    sockets: BTreeMap<ConnectionId, Socket>,
+    connections: BTreeMap<Socket, ConnectionId>,
+    /// Records that wait for room on the disk.
+    unwritten: Vec<Write>,
+    /// Whether the node has stepped since the runtime's last view of it, and the time of that view.
+    is_changed: bool,
+    observed_at: Time,
+    periodic_at: Time,
+    /// The latest end of a graceful stop, and whether its request for a handover has ended.
+    stop_at: Option<Time>,
+    may_stop: bool,
+}
+
+/// One step of a host.
+pub(crate) struct Step<'a, 'b> {
+    pub(crate) world: &'a mut World,
+    pub(crate) host: NodeId,
+    pub(crate) cx: &'a mut Context<'b, Host>,
+}
+
+impl Running {
+    pub(crate) fn listener(&self) -> &str {
+        &self.listener
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        let node = self.node.as_ref().filter(|_| self.has_begun).and_then(|node| node.deadline());
+        [node, self.lifecycle.deadline(), self.stop_at].into_iter().flatten().min()
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        let mut text = match (&self.node, self.has_begun) {
+            (None, _) => "has no ID".to_owned(),
+            (Some(_), false) => {
+                let awaited: Vec<u32> = self.lifecycle.awaited().iter().map(|id| id.0).collect();
+                format!("waits for the nodes {awaited:?}")
+            }
+            (Some(node), true) => {
+                let is_linked = |peer: &u32| self.connection_to(NodeId(*peer)).is_some();
+                let members = node.standing().members;
+                let linked: Vec<u32> = members.iter().map(|id| id.0).filter(is_linked).collect();
+                format!("{}, and reaches the nodes {linked:?}", self.watch.describe())
+            }
+        };
+        if let Some(waiting) = self.lifecycle.waiting() {
+            text += &format!("; it waits: {waiting}");
+        }
+        text
+    }
+
+    pub(crate) fn summary(&self) -> Summary {
+        let progress = self.watch.progress;
+        let (role, rank) = match progress.leader {
+            _ if !self.has_begun => {
+                return Summary { role: "waiting".into(), ..Summary::default() };
+            }
+            Some(leader) if Some(leader) == self.watch.node => ("the leader", Summary::LEADS),
+            Some(_) => ("a follower", 0),
+            None => ("without a leader", 1),
+        };
+        let round = format!("term {}", progress.term.0);
+        Summary { role: role.into(), rank, round, news: String::new(), rest: self.describe() }
+    }
+
+    fn connection_to(&self, peer: NodeId) -> Option<Socket> {
+        match self.lifecycle.route(peer) {
+            Route::Send(connection) => self.sockets.get(&connection).copied(),
+            Route::Hold | Route::Drop => None,
+        }
+    }
+
+    fn attach(&mut self, connection: ConnectionId, socket: Socket) {
+        self.sockets.insert(connection, socket);
+        self.connections.insert(socket, connection);
+    }
+
+    /// Renews the runtime's view of the node, if that has stepped.
+    fn observe(&mut self, now: Time) {
+        if let Some(node) = self.node.as_ref().filter(|_| self.is_changed) {
+            self.lifecycle.observe(node.standing(), node.founding(), node.peers());
+            self.is_changed = false;
+            self.observed_at = now;
+        }
+    }
+}
+
+impl Step<'_, '_> {
+    /// Starts the program, if the operator wants that.
+    pub(crate) fn start(mut self) {
+        if !self.world.may_start(self.host) {
+            return;
+        }
+        let history = &self.world.clusters[self.world.cluster_of(self.host)];
+        let mut process = Running {
+            options: history.options.clone(),
+            watch: Watch::new(history.commit, self.cx.now()),
+            lifecycle: Lifecycle::new(self.settings(), self.cx.choose(u64::MAX), self.cx.now()),
+            listener: self.world.program.peer_address()(&self.world.machine(self.host).address),
+            node: None,
+            has_begun: false,
+            rules: Rules::default(),
+            sockets: BTreeMap::new(),
+            connections: BTreeMap::new(),
+            unwritten: Vec::new(),
+            is_changed: false,
+            observed_at: Time::ZERO,
+            periodic_at: Time::ZERO,
+            stop_at: None,
+            may_stop: false,
+        };
+        self.world.note(format!("{} starts", self.world.name(self.host)));
+
+        process.lifecycle.tick(self.cx.now(), self.cx.wall());
+        let started = self.open_directory(&mut process);
+        self.finish(process, started);
+    }
+
+    /// Passes the inputs of a step to the program, if it runs.
+    pub(crate) fn run(mut self, stimulus: Stimulus, arrivals: VecDeque<(Socket, Arrival<Frame>)>) {
+        let Some(mut process) = self.world.machine_mut(self.host).process.take() else {
+            for (socket, _) in arrivals {
+                self.world.network.close(socket);
+            }
+            return;
+        };
+        let result = self.take_inputs(&mut process, stimulus, arrivals);
+        self.finish(process, result);
+    }
+
+    fn settings(&self) -> Settings {
+        let machine = self.world.machine(self.host);
+        let cluster = &self.world.clusters[self.world.cluster_of(self.host)];
+        let mut settings = Settings::new("simulated");
+        settings.supported_version = self.world.program.supported_version();
+        settings.cluster_id = cluster.options.cluster_id;
+        settings.origin = u64::from(self.imports());
+
+        if !cluster.options.by_name {
+            let peer_address = self.world.program.peer_address();
+            let peers = machine.joined_members.as_ref().unwrap_or(&cluster.options.list);
+            settings.address = Some(peer_address(&machine.address));
+            settings.peers = peers.iter().map(|(id, it)| (*id, peer_address(it))).collect();
+        }
+        settings
+    }
+
+    fn imports(&self) -> bool {
+        let cluster = &self.world.clusters[self.world.cluster_of(self.host)];
+        cluster.imports && cluster.options.lists(&self.world.machine(self.host).address)
+    }
+
+    fn open_directory(&mut self, process: &mut Running) -> Result<(), Exit> {
+        let peer_address = self.world.program.peer_address();
+        let machine = self.world.machine_mut(self.host);
+        if let Some(id) = machine.id {
+            let list: Vec<NodeId> = process.options.list.iter().map(|(id, _)| *id).collect();
+            return self.recover(process, id, &list);
+        }
+
+        let initial_members = process.options.addresses();
+        let names = Names { address: machine.address.clone(), initial_members, peer_address };
+        let owner = machine.volume.owner;
+        Ok(process.lifecycle.look_for_cluster(names, owner, &mut machine.volume)?)
+    }
+
+    /// Recovers the node from its log, and opens its identity.
+    fn recover(
+        &mut self,
+        process: &mut Running,
+        id: NodeId,
+        initial_members: &[NodeId],
+    ) -> Result<(), Exit> {
+        let timeout = Duration::from_millis(self.world.plan.election_timeout_ms);
+        let raft = raft_config(id, initial_members, timeout);
+        let raft = raft.map_err(|error| Exit::Failed(error.to_string()))?;
+        self.world.on_assignment(self.host, process, id, initial_members);
+
+        let (program, imports) = (self.world.program.clone(), self.imports());
+        let machine = self.world.machine_mut(self.host);
+        let volume = &mut machine.volume;
+        let launch = Launch { raft, address: &machine.address, directory: volume.number, imports };
+        let node = program.recover(&launch, volume.log.durable(), self.cx.choose(u64::MAX));
+        let node = node.map_err(Exit::Failed)?;
+
+        let newest = volume.log.durable_to();
+        process.lifecycle.open(id, newest, node.standing(), node.founding(), volume)?;
+        process.node = Some(node);
+        process.is_changed = true;
+        process.observe(self.cx.now());
+        Ok(())
+    }
+
+    fn take_inputs(
+        &mut self,
+        process: &mut Running,
+        stimulus: Stimulus,
+        arrivals: VecDeque<(Socket, Arrival<Frame>)>,
+    ) -> Result<(), Exit> {
+        let now = self.cx.now();
+        process.lifecycle.tick(now, self.cx.wall());
+        self.settle(process)?;
+        for (socket, arrival) in arrivals {
+            self.take_arrival(process, socket, arrival)?;
+            self.settle(process)?;
+        }
+
+        match stimulus {
+            Stimulus::None => {}
+            Stimulus::Wake => self.wake(process)?,
+            Stimulus::Synced(token) => self.take_synced(process, token)?,
+            Stimulus::Stop if process.stop_at.is_none() => {
+                process.stop_at = Some(now + STOP_MAX);
+                let request = Input::Request(HAND_OVER, &Operation::HandOver);
+                self.step_node(process, request).map_err(|_| Exit::Stopped)?;
+            }
+            Stimulus::Stop => {}
+            Stimulus::Request(id, operation) => {
+                if let Err(reason) = self.step_node(process, Input::Request(id, &operation)) {
+                    self.world.end_request(id, &Outcome::NotExecuted(reason));
+                }
+            }
+        }
+        self.settle(process)?;
+
+        let is_handing_over = process.node.as_ref().is_some_and(|node| node.is_handing_over());
+        if process.may_stop && !is_handing_over { Err(Exit::Stopped) } else { Ok(()) }
+    }
+
+    fn wake(&mut self, process: &mut Running) -> Result<(), Exit> {
+        let now = self.cx.now();
+        if process.stop_at.is_some_and(|at| at <= now) {
+            return Err(Exit::Stopped);
+        }
+        if process.periodic_at <= now {
+            process.periodic_at = now + PERIODIC_INTERVAL;
+            let address = self.world.machine(self.host).address.clone();
+            // Most programs have none, and the next one comes soon.
+            let _ = self.step_node(process, Input::Periodic(&address));
+        }
+        if process.node.as_ref().and_then(|node| node.deadline()).is_some_and(|at| at <= now) {
+            let _ = self.step_node(process, Input::Wake);
+        }
+        Ok(())
+    }
+
+    fn take_synced(&mut self, process: &mut Running, synced_to: Token) -> Result<(), Exit> {
+        let mut durable = None;
+        while let Some(synced) = self.world.machine_mut(self.host).volume.sync_next(synced_to) {
+            match synced {
+                Synced::Record(token) => durable = Some(token),
+                Synced::File(file) => process.lifecycle.stored(file, Ok(())),
+            }
+        }
+        if let Some(token) = durable {
+            process.lifecycle.durable(token);
+            self.step_node(process, Input::Durable(token)).map_err(Exit::Failed)?;
+        }
+        Ok(())
+    }
+
+    fn take_arrival(
+        &mut self,
+        process: &mut Running,
+        socket: Socket,
+        arrival: Arrival<Frame>,
+    ) -> Result<(), Exit> {
+        if !matches!(arrival, Arrival::Frame(Frame { body: Body::Message { .. }, .. })) {
+            process.observe(self.cx.now());
+        }
+        if matches!(arrival, Arrival::Accepted) {
+            let connection = process.lifecycle.accepted();
+            process.attach(connection, socket);
+        }
+        let Some(&connection) = process.connections.get(&socket) else {
+            return Ok(());
+        };
+
+        match arrival {
+            Arrival::Accepted => {}
+            Arrival::Connected => process.lifecycle.connected(connection),
+            Arrival::Closed => {
+                self.close(process, connection);
+                process.lifecycle.closed(connection, "the connection was closed");
+            }
+            Arrival::Frame(Frame { sender, body: Body::Control(bytes) }) => {
+                process.watch.on_control(&sender);
+                let mut rest = &bytes[..];
+                while let used @ 1.. = process.lifecycle.received(connection, rest) {
+                    rest = &rest[used..];
+                    if rest.is_empty() {
+                        break;
+                    }
+                }
+            }
+            Arrival::Frame(Frame { sender, body: Body::Message { header, message } }) => {
+                let is_waiting = process.has_begun && !process.lifecycle.takes_messages();
+                let from = (!is_waiting).then(|| process.lifecycle.accept(connection, header));
+                if let Some(from) = from.flatten().filter(|_| process.has_begun) {
+                    self.world.on_message(self.host, process, from, &sender);
+                    self.step_node(process, Input::Message(from, message)).map_err(Exit::Failed)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// An error says why the node does not take the input.
+    fn step_node(&mut self, process: &mut Running, input: Input<'_>) -> Result<(), String> {
+        let node = process.node.as_mut().filter(|_| process.has_begun);
+        let node = node.ok_or("the node has not started")?;
+        process.is_changed = true;
+        node.step(input, Now { monotonic: self.cx.now(), wall: self.cx.wall() })
+    }
+
+    /// Carries out the outputs of the runtime and of the node, until neither has more.
+    fn settle(&mut self, process: &mut Running) -> Result<(), Exit> {
+        loop {
+            self.take_outputs(process)?;
+            if process.observed_at + OBSERVE_INTERVAL <= self.cx.now() {
+                process.observe(self.cx.now());
+            }
+            match process.lifecycle.next_action() {
+                Some(action) => self.act(process, action)?,
+                None if self.advance(process)? => {}
+                None => return Ok(()),
+            }
+        }
+    }
+
+    /// Recovers or starts the node once the runtime allows it. Returns whether it did.
+    fn advance(&mut self, process: &mut Running) -> Result<bool, Exit> {
+        if process.node.is_none() {
+            let Some(assignment) = process.lifecycle.assignment() else {
+                return Ok(false);
+            };
+            self.recover(process, assignment.id, &assignment.initial_members)?;
+            return Ok(true);
+        }
+
+        let volume = &mut self.world.machine_mut(self.host).volume;
+        if process.has_begun || !process.lifecycle.begin(volume)? {
+            return Ok(false);
+        }
+        process.has_begun = true;
+        self.world.on_begin(self.host);
+        self.step_node(process, Input::Wake).map_err(Exit::Failed)?;
+        Ok(true)
+    }
+
+    fn take_outputs(&mut self, process: &mut Running) -> Result<(), Exit> {
+        let Some(node) = process.node.as_ref().filter(|_| process.has_begun) else {
+            return Ok(());
+        };
+        if node.rules() != process.rules {
+            process.rules = node.rules();
+            process
+                .lifecycle
+                .raise(process.rules, &mut self.world.machine_mut(self.host).volume)?;
+        }
+        self.world.on_step(self.host, &mut process.watch, &process.options, &**node);
+
+        while let Some(output) = process.node.as_mut().and_then(|node| node.next_output()) {
+            match output {
+                Output::Send(peer, message) => {
+                    if let Some(socket) = process.connection_to(peer) {
+                        let header = process.lifecycle.header(peer);
+                        self.send(socket, Body::Message { header, message });
+                    }
+                }
+                Output::Write { token, record, keep_from } => {
+                    process.unwritten.push(Write::Record { token, record, keep_from });
+                }
+                Output::Ended(HAND_OVER, _) => process.may_stop = true,
+                Output::Ended(id, outcome) => self.world.end_request(id, &outcome),
+                Output::Changed(outcome) => {
+                    process.observe(self.cx.now());
+                    process.lifecycle.changed(outcome);
+                }
+                Output::Failed(reason) => return Err(Exit::Failed(reason)),
+            }
+        }
+
+        let volume = &mut self.world.machine_mut(self.host).volume;
+        if !volume.is_full {
+            process.unwritten.drain(..).for_each(|write| volume.write(self.cx.persist(()), write));
+        }
+        Ok(())
+    }
+
+    fn act(&mut self, process: &mut Running, action: Action) -> Result<(), Exit> {
+        match action {
+            Action::Dial(connection, address) => match self.world.resolve(&address) {
+                Some(target) => {
+                    let socket = self.world.network.dial(self.host, target, &address);
+                    process.attach(connection, socket);
+                }
+                None => process.lifecycle.closed(connection, "the name does not resolve"),
+            },
+            Action::Send(connection, bytes) => {
+                if let Some(&socket) = process.sockets.get(&connection) {
+                    self.send(socket, Body::Control(bytes));
+                }
+            }
+            Action::Close(connection) => self.close(process, connection),
+            Action::Store(file, contents) => {
+                let volume = &mut self.world.machine_mut(self.host).volume;
+                if volume.is_full {
+                    process.lifecycle.stored(file, Err(ErrorKind::StorageFull.into()));
+                } else {
+                    volume.write(self.cx.persist(()), Write::File(file, Some(contents)));
+                }
+            }
+            Action::Change(change) => {
+                self.world.on_change(self.host, &change);
+                if let Err(reason) = self.step_node(process, Input::Change(&change)) {
+                    process.lifecycle.changed(Err(reason));
+                }
+            }
+            Action::Warn(warning) => self.world.note(format!("{} warns: {warning}", self.host)),
+            Action::Rejected(error) => self.world.note(format!("{} rejects: {error}", self.host)),
+            Action::Exit(error) => return Err(Exit::Runtime(error)),
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, socket: Socket, body: Body) {
+        let sender = self.world.sender(self.host);
+        self.world.network.send(socket, Frame { sender, body });
+    }
+
+    fn close(&mut self, process: &mut Running, connection: ConnectionId) {
+        if let Some(socket) = process.sockets.remove(&connection) {
+            process.connections.remove(&socket);
+            self.world.network.close(socket);
+        }
+    }
+
+    /// Ends the step, and with an error also the process.
+    fn finish(&mut self, mut process: Running, result: Result<(), Exit>) {
+        let Err(exit) = result else {
+            let volume = &mut self.world.machine_mut(self.host).volume;
+            process.watch.store_knowledge(volume, self.cx.now());
+            self.world.machine_mut(self.host).process = Some(process);
+            return;
+        };
+
+        // The runtime closes the log before the process and the identity.
+        self.world.machine_mut(self.host).volume.settle(Token(u64::MAX));
+        let now = Now { monotonic: self.cx.now(), wall: self.cx.wall() };
+        for output in process.node.take().map(|node| node.shut_down(now)).unwrap_or_default() {
+            if let Output::Ended(id, outcome) = output {
+                self.world.end_request(id, &outcome);
+            }
+        }
+        process.lifecycle.close(&mut self.world.machine_mut(self.host).volume);
+        self.world.clean_up(self.host);
+
+        let name = self.world.name(self.host);
+        match exit {
+            Exit::Stopped => {
+                self.world.coverage.count(coverage::GRACEFUL_STOP);
+                self.world.note(format!("{name} has stopped"));
+            }
+            Exit::Runtime(error) => self.world.on_exit(self.host, error),
+            Exit::Failed(reason) => self.world.on_failure(self.host, &reason),
+        }
+    }
+}
+
+impl From<Error> for Exit {
+    fn from(error: Error) -> Self {
+        Self::Runtime(error)
+    }
+}
+
+fn raft_config(
+    id: NodeId,
+    initial_members: &[NodeId],
+    election_timeout: Duration,
+) -> Result<raft_core::Config, raft_core::ConfigError> {
+    let config = if initial_members.contains(&id) {
+        raft_core::Config::new(id, initial_members.iter().copied())?
+    } else {
+        raft_core::Config::joining(id)?
+    };
+    // Without kept entries, a follower that lags behind a snapshot receives it.
+    let config = config.members_change().kept_bytes_max(0).election_timeout(election_timeout)?;
+    config.heartbeat_interval(election_timeout / 5)
+}

@@ -1,0 +1,65 @@
+//! One simulated life cycle, as the parts that the simulator takes.
+
+use std::cell::RefCell;
+use std::fmt;
+use std::rc::Rc;
+
+use simulator::{FaultPlan, FaultSet, Outcome, Settings, SimulatorError, Tape};
+use transport::NodeId;
+
+use crate::node::Installed;
+use crate::world::World;
+use crate::{Application, Coverage, HostConfig, Operator, Plan};
+
+/// The length of the chaos phase for which [`Simulation::run`] draws its faults.
+const NOMINAL_CHAOS_NS: u64 = 4_000_000_000;
+
+/// The hosts of one run, with empty disks and the program installed.
+pub struct Simulation(Rc<RefCell<World>>);
+
+impl Simulation {
+    /// Prepares a run.
+    pub fn new<A: Application>(plan: Plan, application: A) -> Self {
+        Self(Rc::new(RefCell::new(World::new(plan, Rc::new(Installed(application))))))
+    }
+
+    /// The configuration of a host below [`Plan::hosts`].
+    #[must_use]
+    pub fn host(&self, id: NodeId) -> HostConfig {
+        HostConfig { id, world: Rc::clone(&self.0) }
+    }
+
+    /// The workload, which also reports the violations.
+    #[must_use]
+    pub fn operator(&self) -> Operator {
+        Operator::new(Rc::clone(&self.0))
+    }
+
+    /// Runs with the faults of a seed, for a caller that needs no other settings.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`simulator::run`].
+    pub fn run(&self, seed: u64) -> Result<(Outcome, Coverage), SimulatorError> {
+        let hosts = self.0.borrow().plan.hosts();
+        let mut choices = Tape::seeded_stream(seed, 1);
+        let plan = FaultPlan::swarm(&mut choices, FaultSet::all(), NOMINAL_CHAOS_NS);
+        let mut settings = Settings::new(hosts);
+        (settings.plan, settings.chaos_ns) = (plan, NOMINAL_CHAOS_NS);
+        settings.timeline_max = 2_000;
+        settings.events_max = 2_000_000;
+        Plan::adapt(&mut settings);
+
+        let configs: Vec<HostConfig> = (0..hosts).map(|id| self.host(NodeId(id))).collect();
+        let mut operator = self.operator();
+        let tape = Tape::seeded(seed).unrecorded();
+        let outcome = simulator::run(&settings, &configs, &mut operator, &mut (), tape)?;
+        Ok((outcome, operator.coverage()))
+    }
+}
+
+impl fmt::Debug for Simulation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Simulation").finish_non_exhaustive()
+    }
+}
