@@ -45,6 +45,9 @@ pub use notice::Notice;
 mod runtime;
 pub use runtime::{Refused, Runtime, Unavailable};
 
+#[doc(hidden)]
+pub mod simulated;
+
 mod sockets;
 
 mod status;

@@ -13,11 +13,12 @@
 //!    empty, so the log knows before it runs out of space. It then waits, and acknowledges nothing.
 //!
 //! `format` has the layout, `recovery` the verification at the start, `stream` the reading,
-//! `writer` the thread, and `files` the file system.
+//! `writer` the thread, `files` the file system, and `simulated` the log under a simulator.
 
 mod files;
 mod format;
 mod recovery;
+mod simulated;
 mod spare;
 mod stream;
 #[cfg(test)]
@@ -31,13 +32,13 @@ use std::sync::Arc;
 use transport::Token;
 
 use crate::Error;
-use files::Storage;
 use format::{Kind, RECORD_HEADER_BYTES, RecordHeader, SEGMENT_HEADER_BYTES, SegmentHeader};
 use spare::Spare;
 use stream::Stream;
 
-pub(crate) use files::{Folder, OsFolder};
+pub(crate) use files::{Folder, OsFolder, Storage};
 pub(crate) use format::{CLUSTER_BYTES_MAX, Owner};
+pub use simulated::SimulatedLog;
 pub(crate) use writer::{Progress, Writer};
 
 /// The log of one node, written by one thread.

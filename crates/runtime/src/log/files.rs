@@ -1,4 +1,4 @@
-//! The file system interface of the log, which tests replace to inject faults.
+//! The file system interface of the log, which tests and simulations replace to inject faults.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};

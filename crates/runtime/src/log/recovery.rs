@@ -18,7 +18,7 @@ use std::ops::Range;
 
 use transport::Token;
 
-use super::files::Folder;
+use super::files::{Folder, Storage};
 use super::format::{
     HeaderError, Kind, Owner, RECORD_HEADER_BYTES, RecordHeader, SEGMENT_HEADER_BYTES,
     SegmentHeader,
@@ -135,7 +135,7 @@ pub(super) struct Segment {
     pub(super) name: String,
     pub(super) header: SegmentHeader,
     pub(super) bytes: Vec<u8>,
-    file: Box<dyn super::files::Storage>,
+    file: Box<dyn Storage>,
 }
 
 impl Segment {
@@ -210,28 +210,24 @@ impl Segment {
     /// Makes everything before `end` durable, and what lies after it meaningless.
     fn into_tail(mut self, folder: &dyn Folder, end: usize) -> Result<Tail, Error> {
         let sequence = self.header.sequence;
-        let later = self.used_from(end).filter_map(|offset| {
-            Some((offset, RecordHeader::read(sequence, &self.bytes, offset)?))
-        });
-        let mut remains = end;
-        for (offset, header) in later {
-            if header.synced > end {
-                return Err(self.damaged(end));
-            }
-            if offset > end {
-                remains = offset + RECORD_HEADER_BYTES;
-            }
+        let mut later = self
+            .used_from(end)
+            .filter_map(|offset| RecordHeader::read(sequence, &self.bytes, offset));
+        if later.any(|header| header.synced > end) {
+            return Err(self.damaged(end));
         }
+        drop(later);
+
+        let remains = self.remains(end);
         let action = format!("repair the end of {}", self.name);
         let file_bytes = self.header.file_bytes;
         let unproven = self.synced(end);
         let mut mend = || {
-            if remains > end {
-                // A record of the torn write would be read again once the records before it are replaced. The length stays:
-                // a shorter file counts as damaged.
-                self.file.write_at(end as u64, &vec![0; remains - end])?;
+            if !remains.is_empty() {
+                // The length stays: a shorter file counts as damaged.
+                self.file.write_at(remains.start as u64, &vec![0; remains.len()])?;
             }
-            if remains > end || unproven < end {
+            if !remains.is_empty() || unproven < end {
                 let bytes = &self.bytes[unproven..end];
                 self.file.write_at(unproven as u64, bytes)?;
                 self.file.sync()?;
@@ -249,6 +245,20 @@ impl Segment {
             newest: Token::NONE,
             keep_from: Token::NONE,
         })
+    }
+
+    /// The bytes after the last record and its seal that are not known to be zeros.
+    ///
+    /// Any of them may belong to a torn write, even where no header is readable: a second torn write
+    /// can supply the missing part of a header, and the old record would be read again.
+    fn remains(&self, end: usize) -> Range<usize> {
+        let header = RecordHeader::read(self.header.sequence, &self.bytes, end);
+        let is_sealed = header.is_some_and(|header| header.kind == Kind::Seal);
+        let start = if is_sealed { end + RECORD_HEADER_BYTES } else { end };
+
+        let mut pages = self.bytes[start..].chunks(BLANK.len());
+        let used = pages.rposition(|page| *page != BLANK[..page.len()]).map_or(0, |last| last + 1);
+        start..self.bytes.len().min(start + used * BLANK.len())
     }
 
     /// The offsets from `end` on at which a record may begin. Most of a segment is zeros, and no record has a zero at its fifth byte.

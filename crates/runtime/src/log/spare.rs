@@ -21,6 +21,7 @@ pub(super) struct Spare {
     state: State,
     /// When there was no room for the file, until there is.
     full_since: Option<Instant>,
+    has_thread: bool,
 }
 
 enum State {
@@ -31,7 +32,12 @@ enum State {
 
 impl Spare {
     pub(super) fn new(folder: Arc<dyn Folder>, bytes: u64) -> Self {
-        Self { folder, bytes, state: State::Absent, full_since: None }
+        Self { folder, bytes, state: State::Absent, full_since: None, has_thread: true }
+    }
+
+    /// Makes `prepare` do its work at once, so that a simulation is deterministic.
+    pub(super) const fn forgo_thread(&mut self) {
+        self.has_thread = false;
     }
 
     /// Begins to make the file, unless it is there.
@@ -40,6 +46,10 @@ impl Spare {
         if is_early || !matches!(self.state, State::Absent) {
             return;
         }
+        if !self.has_thread {
+            return self.note(fill(&*self.folder, self.bytes));
+        }
+
         let (folder, bytes) = (Arc::clone(&self.folder), self.bytes);
         let making = thread::Builder::new().name("log spare".into());
         // Without a thread the file is made when it is needed.
@@ -89,18 +99,21 @@ impl Spare {
         if !is_done {
             return;
         }
-        if let State::Making(making) = std::mem::replace(&mut self.state, State::Absent) {
-            match making.join() {
-                Ok(Ok(())) => self.is_ready(),
-                Ok(Err(error)) => self.failed(&error),
-                Err(_) => {}
-            }
+        if let State::Making(making) = std::mem::replace(&mut self.state, State::Absent)
+            && let Ok(outcome) = making.join()
+        {
+            self.note(outcome);
         }
     }
 
-    fn is_ready(&mut self) {
-        self.state = State::Ready;
-        self.full_since = None;
+    fn note(&mut self, outcome: io::Result<()>) {
+        match outcome {
+            Ok(()) => {
+                self.state = State::Ready;
+                self.full_since = None;
+            }
+            Err(error) => self.failed(&error),
+        }
     }
 
     /// Other errors come again when the file is needed, and end the log there.

@@ -112,20 +112,32 @@ impl Writer {
         log: Log,
         notify: impl Fn() + Send + Sync + 'static,
     ) -> Result<Self, Error> {
+        let mut writer = Self::without_thread(&log, notify);
+        let shared = Arc::clone(&writer.shared);
+        let thread = thread::Builder::new()
+            .name("log".into())
+            .spawn(move || shared.run(log))
+            .map_err(Error::io("start the log's thread"))?;
+        writer.thread = Some(thread);
+        Ok(writer)
+    }
+
+    /// A writer that writes only in [`write_queued`](Self::write_queued).
+    pub(super) fn without_thread(log: &Log, notify: impl Fn() + Send + Sync + 'static) -> Self {
         let shared = Arc::new(Shared {
             queue: Mutex::default(),
             filled: Condvar::new(),
             progress: Arc::default(),
             notify: Box::new(notify),
         });
-        let newest = log.newest().0;
-        shared.progress.durable.store(newest, Ordering::Release);
-        let theirs = Arc::clone(&shared);
-        let thread = thread::Builder::new()
-            .name("log".into())
-            .spawn(move || theirs.run(log))
-            .map_err(Error::io("start the log's thread"))?;
-        Ok(Self { shared, thread: Some(thread), pushed: 0 })
+        shared.progress.durable.store(log.newest().0, Ordering::Release);
+        Self { shared, thread: None, pushed: 0 }
+    }
+
+    /// Writes the records that were handed over, as one turn of the thread does.
+    pub(super) fn write_queued(&self, log: &mut Log) -> Result<(), Error> {
+        let mut frames = std::mem::take(&mut locked(&self.shared.queue).frames);
+        self.shared.write_batch(log, &mut frames).map(drop)
     }
 
     /// Hands over records. `frames` is empty afterwards.
@@ -181,21 +193,25 @@ impl Shared {
 
     fn write(&self, log: &mut Log) -> Result<(), Error> {
         let mut frames = Frames::default();
-        while self.next(&mut frames, log)? {
-            let begin = Instant::now();
-            let bytes = frames.len() as u64;
-            let newest = self.append(log, &mut frames)?;
-            let Some(newest) = newest else {
-                return Ok(());
-            };
-            let progress = &self.progress;
-            progress.synced_in(begin.elapsed());
-            self.look_at_disk(log);
-            progress.bytes.fetch_add(bytes, Ordering::Release);
-            progress.durable.store(newest.0, Ordering::Release);
-            (self.notify)();
-        }
+        while self.next(&mut frames, log)? && self.write_batch(log, &mut frames)? {}
         Ok(())
+    }
+
+    /// Makes records durable, and then reports them. `false`: the log was closed on a full disk.
+    fn write_batch(&self, log: &mut Log, frames: &mut Frames) -> Result<bool, Error> {
+        let begin = Instant::now();
+        let bytes = frames.len() as u64;
+        let Some(newest) = self.append(log, frames)? else {
+            return Ok(false);
+        };
+
+        let progress = &self.progress;
+        progress.synced_in(begin.elapsed());
+        self.look_at_disk(log);
+        progress.bytes.fetch_add(bytes, Ordering::Release);
+        progress.durable.store(newest.0, Ordering::Release);
+        (self.notify)();
+        Ok(true)
     }
 
     /// Waits for records; `false` when the log is closed and all are written.

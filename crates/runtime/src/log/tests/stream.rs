@@ -7,7 +7,7 @@ use crate::log::Stream;
 
 /// A log of several segments whose records are their tokens. Checkpoints are `(token, keep_from)`.
 fn numbers(last: u64, checkpoints: &[(u64, u64)]) -> Disk {
-    let disk = Disk::default();
+    let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     for token in 1..=last {
         let keep_from = checkpoints.iter().find(|it| it.0 == token).map(|it| Token(it.1));
