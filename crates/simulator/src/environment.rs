@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use transport::{Bincode, Codec, FrameError, Limits, Process, Time};
 
 use crate::run::run_traced;
+use crate::stored_log::StoredLogs;
 use crate::triggers::Detectors;
 use crate::{
     Delay, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape,
@@ -50,6 +51,7 @@ pub struct Environment<P: Process> {
     /// The longest delay of a late duplicate. Zero: there are none.
     pub(crate) late_duplicate_ns: u64,
     pub(crate) resumes_unordered: bool,
+    pub(crate) stored_logs: Option<StoredLogs<P::Record>>,
     pub(crate) detectors: Option<Detectors<P>>,
     pub(crate) triggered: Option<TriggeredFaults>,
     pub(crate) is_thorough: bool,
@@ -80,6 +82,7 @@ impl<P: Process> Environment<P> {
             frame_bytes_max: FRAME_BYTES_MAX,
             late_duplicate_ns: 0,
             resumes_unordered: false,
+            stored_logs: None,
             detectors: None,
             triggered: None,
             is_thorough: false,
@@ -238,7 +241,8 @@ impl<P: Process> Clone for Environment<P> {
     fn clone(&self) -> Self {
         let bandwidth = self.bandwidth.as_ref().map(|it| Bandwidth { ..*it });
         let codec = self.codec.as_ref().map(|it| RoundTrips { ..*it });
-        Self { bandwidth, codec, detectors: self.detectors.clone(), ..*self }
+        let stored_logs = self.stored_logs.as_ref().map(StoredLogs::copy);
+        Self { bandwidth, codec, stored_logs, detectors: self.detectors.clone(), ..*self }
     }
 }
 

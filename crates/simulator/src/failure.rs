@@ -3,7 +3,8 @@
 //! 1. A crash drops the process with its queued inputs, its effects that wait for an fsync, and its
 //!    timer. Messages that were already sent are still delivered.
 //! 2. The log keeps its durable records and a random prefix of the others; the choice zero keeps
-//!    all. A torn write loses at least the record that was being written.
+//!    all. A torn write loses at least the record that was being written. A stored log decides this
+//!    itself.
 //! 3. A failed fsync is a crash, and is never retried.
 //! 4. A restart recovers from the log, and then delivers [`Input::Start`].
 //! 5. A lost disk is a crash that leaves no records. The workload decides whether a node may lose
@@ -11,10 +12,14 @@
 
 use transport::{Disk, Effects, Gate, Input, NodeId};
 
+use crate::stored_log::NodeLog;
 use crate::trace::{Condition, Loss, TraceEvent};
 use crate::triggers::RESTARTS;
 use crate::world::{DiskFaults, Event, Mark, NEVER};
 use crate::{Cluster, Fault, Simulated, WorkloadContext, run::Run};
+
+/// The time until a node that has failed to start tries again.
+const RETRY_NS: u64 = 1_000_000;
 
 impl<P: Simulated> Run<'_, P> {
     /// Crashes a running node, and schedules its restart after `away_ns`.
@@ -35,10 +40,14 @@ impl<P: Simulated> Run<'_, P> {
         let unsynced = state.disk.unsynced();
         let lost = if fault == Fault::LostDisk {
             let disk = core::mem::replace(&mut state.disk, Disk::new());
+            state.stored_log = NodeLog::default();
             disk.durable().len() + unsynced
         } else {
             let least = usize::from(fault == Fault::Torn && unsynced > 0);
-            let lost = least + wire.tape.draw((unsynced - least) as u64 + 1) as usize;
+            let lost = match state.stored_log.crash(wire, node) {
+                Some(lost) => lost,
+                None => least + wire.tape.draw((unsynced - least) as u64 + 1) as usize,
+            };
             state.disk.crash(lost);
             lost
         };
@@ -48,7 +57,7 @@ impl<P: Simulated> Run<'_, P> {
         wire.mark(Mark::Crash, node, fault as u32);
         wire.hasher.word(lost as u64);
         let text = match fault {
-            Fault::Torn => format!(
+            Fault::Torn if lost > 0 => format!(
                 "n{node} crashes while writing: {lost} of {unsynced} unsynced records lost, the first of them torn"
             ),
             Fault::DiskFailure => format!(
@@ -131,13 +140,7 @@ impl<P: Simulated> Run<'_, P> {
         match recovered {
             None => return,
             Some(Ok(process)) => state.process = Some(process),
-            Some(Err(error)) => {
-                wire.violate(
-                    "recovery",
-                    format!("n{node} cannot recover from its own log: {error}"),
-                );
-                return;
-            }
+            Some(Err(error)) => return self.fail_start(node, life, &error),
         }
         state.effects = Effects::resume(state.disk.durable_to());
         state.detector = wire.environment.detector();
@@ -151,6 +154,21 @@ impl<P: Simulated> Run<'_, P> {
         self.workload.on_restart(NodeId(node), &mut WorkloadContext { world });
         self.step(node, Input::Start);
         self.on_trigger(node, RESTARTS);
+    }
+
+    /// Reports a failed recovery, unless the workload has caused it.
+    fn fail_start(&mut self, node: u32, life: u32, error: &str) {
+        let world = &mut self.world;
+        let is_expected =
+            self.workload.on_failed_start(NodeId(node), error, &mut WorkloadContext { world });
+
+        let wire = &mut self.world.wire;
+        if is_expected {
+            wire.note_change(node, Condition::Down, format!("n{node} does not start: {error}"));
+            wire.queue.push(wire.now_ns + RETRY_NS, Event::Restart { node, life });
+        } else {
+            wire.violate("recovery", format!("n{node} cannot recover from its own log: {error}"));
+        }
     }
 
     /// Ends every fault of one node.

@@ -90,6 +90,9 @@ pub use slow_steps::SlowSteps;
 
 mod step;
 
+mod stored_log;
+pub use stored_log::StoredLog;
+
 mod tape;
 pub use tape::Tape;
 

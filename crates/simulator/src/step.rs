@@ -95,6 +95,7 @@ impl<P: Simulated> Run<'_, P> {
         }
         let durable_to = state.disk.finish_sync();
         let wire = &mut self.world.wire;
+        state.stored_log.sync(wire, node, durable_to);
         for effect in state.gate.durable(durable_to) {
             release(&state.disk, wire, node, effect, &mut self.emitted);
         }
@@ -279,7 +280,10 @@ fn carry_out<P: Simulated>(
                 wire.hasher.word(token.0);
                 record.hash(&mut wire.hasher);
                 let written = state.gate.write(token, 0);
-                written.and_then(|()| state.disk.append(token, wire.stored(node, record), None))
+                written.and_then(|()| {
+                    state.stored_log.append(wire, token, None, &record);
+                    state.disk.append(token, wire.stored(node, record), None)
+                })
             }
             Effect::Checkpoint { token, record, keep_from } => {
                 wire.mark(Mark::Checkpoint, node, 0);
@@ -288,6 +292,7 @@ fn carry_out<P: Simulated>(
                 record.hash(&mut wire.hasher);
                 let written = state.gate.write(token, 0);
                 written.and_then(|()| {
+                    state.stored_log.append(wire, token, Some(keep_from), &record);
                     state.disk.append(token, wire.stored(node, record), Some(keep_from))
                 })
             }

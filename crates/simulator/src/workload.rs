@@ -96,6 +96,19 @@ pub trait Workload<P: Simulated> {
         None
     }
 
+    /// Called when the recovery of a restarting node fails. Returns `true` if the workload has
+    /// caused that, for example by damaging a database; the node then starts again a moment later.
+    /// By default it is a `recovery` violation.
+    fn on_failed_start(
+        &mut self,
+        node: NodeId,
+        error: &str,
+        cx: &mut WorkloadContext<'_, P>,
+    ) -> bool {
+        let _ = (node, error, cx);
+        false
+    }
+
     /// Called after a node has restarted.
     fn on_restart(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
         let _ = (node, cx);

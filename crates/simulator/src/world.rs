@@ -10,6 +10,7 @@ use crate::clock::Clock;
 use crate::network::{Network, Route};
 use crate::queue::Queue;
 use crate::slow_steps::Pace;
+use crate::stored_log::NodeLog;
 use crate::trace::{Condition, Listener, Loss, TraceEvent};
 use crate::triggers::Detector;
 use crate::{
@@ -68,6 +69,7 @@ pub(crate) struct Node<P: Process> {
     pub(crate) process: Option<P>,
     pub(crate) effects: Effects<P>,
     pub(crate) disk: Disk<P::Record>,
+    pub(crate) stored_log: NodeLog,
     pub(crate) clock: Clock,
     /// The time of its single pending timer, or [`NEVER`].
     pub(crate) wake_at_ns: u64,
@@ -111,6 +113,7 @@ impl<P: Process> Node<P> {
             process: None,
             effects: Effects::new(),
             disk: Disk::new(),
+            stored_log: NodeLog::default(),
             clock,
             wake_at_ns: NEVER,
             life: 0,

@@ -13,7 +13,8 @@ use super::operator::{Operator, WithOperator};
 use super::replicas::{Comparison, Replicas};
 use super::{SimulationReport, Trial};
 use crate::{
-    Environment, EnvironmentPlan, FaultPlan, Settings, Simulated, SimulatorError, Tape, Workload,
+    Delay, Environment, EnvironmentPlan, FaultPlan, Settings, Simulated, SimulatorError, Tape,
+    Workload,
 };
 
 /// A builder for [`simulate`](crate::simulate) with further options: comparing replicas and snapshots,
@@ -63,6 +64,7 @@ use crate::{
 pub struct Campaign<'a, P: Simulated, S = ()> {
     nodes: Nodes<'a, P::Config>,
     trial: Trial,
+    latency: Option<Delay>,
     environment: Environment<P>,
     /// `Environment::with_plan`, if each seed draws its environment options.
     with_plan: Option<WithPlan<P>>,
@@ -98,6 +100,7 @@ impl<'a, P: Simulated> Campaign<'a, P> {
         Self {
             nodes,
             trial: Trial::default(),
+            latency: None,
             environment: Environment::new(),
             with_plan: None,
             has_retries: false,
@@ -115,9 +118,19 @@ impl<'a, P: Simulated> Campaign<'a, P> {
     /// reports none, the result is unknown.
     /// [`Context::should_yield`](transport::Context::should_yield) is always true in these runs, so that a step applies one entry.
     pub fn compare_replicas<S>(self, state: impl Fn(&P) -> S + 'a) -> Campaign<'a, P, S> {
-        let Self { nodes, trial, environment, with_plan, has_retries, operator, .. } = self;
+        let Self { nodes, trial, latency, environment, with_plan, has_retries, operator, .. } =
+            self;
         let comparison = Comparison { state: Some(Box::new(state)), restored: None };
-        Campaign { nodes, trial, environment, with_plan, has_retries, operator, comparison }
+        Campaign {
+            nodes,
+            trial,
+            latency,
+            environment,
+            with_plan,
+            has_retries,
+            operator,
+            comparison,
+        }
     }
 }
 
@@ -149,6 +162,12 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
     /// Sets the number of clients and operations, and the faults.
     pub fn trial(mut self, trial: Trial) -> Self {
         self.trial = trial;
+        self
+    }
+
+    /// Sets the latency of the healthy network, in place of the default of [`Settings::delay`].
+    pub const fn latency(mut self, latency: Delay) -> Self {
+        self.latency = Some(latency);
         self
     }
 
@@ -206,7 +225,8 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         for seed in seeds.clone() {
             // Stream 1 of the seed draws the plan, so that the run's own tape holds only the run.
             let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), faults, chaos_ns);
-            let settings = Settings { plan, chaos_ns, ..Settings::new(self.nodes.count()) };
+            let mut settings = Settings { plan, chaos_ns, ..Settings::new(self.nodes.count()) };
+            settings.delay = self.latency.unwrap_or(settings.delay);
             settings.check()?;
             let mut environment = self.environment_of(seed, chaos_ns);
             environment.always_yields = compares;

@@ -47,6 +47,15 @@ impl<P: Simulated, C: Workload<P>> Workload<P> for WithOperator<'_, P, C> {
         self.operator.reconfigure(node).or_else(|| self.clients.reconfigure(node))
     }
 
+    fn on_failed_start(
+        &mut self,
+        node: NodeId,
+        error: &str,
+        cx: &mut WorkloadContext<'_, P>,
+    ) -> bool {
+        self.operator.on_failed_start(node, error, cx)
+    }
+
     fn on_restart(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
         self.clients.on_restart(node, cx);
         self.operator.on_restart(node, cx);
