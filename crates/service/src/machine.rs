@@ -11,6 +11,8 @@
 //! on disk. `export` has backups, and `scan` the digest.
 
 mod directory;
+#[cfg(feature = "simulate")]
+pub(crate) use directory::FileSystem;
 pub(crate) use directory::Location;
 mod export;
 pub(crate) use export::SharedView;

@@ -97,6 +97,11 @@ impl Server {
         self.replica.machine()
     }
 
+    #[cfg(feature = "simulate")]
+    pub(crate) const fn raft(&self) -> &raft_core::Raft<Entry> {
+        self.replica.raft()
+    }
+
     const fn id(&self) -> NodeId {
         self.settings.raft.id()
     }

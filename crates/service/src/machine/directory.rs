@@ -8,20 +8,40 @@
 //!
 //! Renaming `state.incoming` to `state.new` is the commit point of an installation.
 
+use std::fmt::Debug;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Where a node keeps its database, and whether it may adopt an existing one.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Location {
     data: PathBuf,
     pub(crate) imports: bool,
+    /// `None`: that of the operating system.
+    file_system: Option<Arc<dyn FileSystem>>,
+}
+
+/// The operations on directories, which a simulation replaces.
+pub(crate) trait FileSystem: Debug + Send + Sync {
+    fn is_empty(&self, directory: &Path) -> io::Result<bool>;
+    fn create(&self, directory: &Path) -> io::Result<()>;
+    /// Deletes a directory with its content.
+    fn remove(&self, directory: &Path) -> io::Result<()>;
+    fn rename(&self, source: &Path, target: &Path) -> io::Result<()>;
+    /// Makes the names in a directory durable.
+    fn sync(&self, directory: &Path) -> io::Result<()>;
 }
 
 impl Location {
     pub(crate) fn new(data: &Path, imports: bool) -> Self {
-        Self { data: data.to_owned(), imports }
+        Self { data: data.to_owned(), imports, file_system: None }
+    }
+
+    #[cfg(feature = "simulate")]
+    pub(crate) fn on(self, file_system: Arc<dyn FileSystem>) -> Self {
+        Self { file_system: Some(file_system), ..self }
     }
 
     pub(crate) fn state(&self) -> PathBuf {
@@ -47,41 +67,46 @@ impl Location {
         }
         self.discard()?;
         self.promote()?;
-        match fs::read_dir(self.state()) {
-            Ok(mut files) => Ok(files.next().is_some()),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
-            Err(error) => Err(error),
-        }
+        Ok(if_present(self.files().is_empty(&self.state()))? == Some(false))
     }
 
     /// Creates an empty directory for the next database.
     pub(super) fn stage(&self) -> io::Result<PathBuf> {
         self.discard()?;
-        runtime::files::create_private_directory(&self.data)?;
-        runtime::files::create_private_directory(&self.incoming())?;
+        self.files().create(&self.data)?;
+        self.files().create(&self.incoming())?;
         Ok(self.incoming())
     }
 
     pub(super) fn discard(&self) -> io::Result<()> {
-        remove(&self.incoming())
+        self.remove(&self.incoming())
     }
 
     /// Replaces the database with the staged one. Both must be closed.
     pub(super) fn install(&self) -> io::Result<()> {
-        sync(&self.incoming())?;
-        fs::rename(self.incoming(), self.complete())?;
+        self.files().sync(&self.incoming())?;
+        self.files().rename(&self.incoming(), &self.complete())?;
         self.promote()
     }
 
     fn promote(&self) -> io::Result<()> {
-        if self.complete().try_exists()? {
+        let files = self.files();
+        if if_present(files.is_empty(&self.complete()))?.is_some() {
             // The commit point must be durable before the old database loses a file.
-            sync(&self.data)?;
-            remove(&self.state())?;
-            fs::rename(self.complete(), self.state())?;
-            sync(&self.data)?;
+            files.sync(&self.data)?;
+            self.remove(&self.state())?;
+            files.rename(&self.complete(), &self.state())?;
+            files.sync(&self.data)?;
         }
         Ok(())
+    }
+
+    fn remove(&self, directory: &Path) -> io::Result<()> {
+        if_present(self.files().remove(directory)).map(drop)
+    }
+
+    fn files(&self) -> &dyn FileSystem {
+        self.file_system.as_deref().unwrap_or(&OsFileSystem)
     }
 
     fn is_elsewhere(&self) -> bool {
@@ -107,16 +132,37 @@ impl Location {
     }
 }
 
-fn remove(directory: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(directory) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        result => result,
+fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
     }
 }
 
-fn sync(directory: &Path) -> io::Result<()> {
-    // Other systems cannot open a directory.
-    if cfg!(unix) { File::open(directory)?.sync_all() } else { Ok(()) }
+#[derive(Debug)]
+struct OsFileSystem;
+
+impl FileSystem for OsFileSystem {
+    fn is_empty(&self, directory: &Path) -> io::Result<bool> {
+        Ok(fs::read_dir(directory)?.next().is_none())
+    }
+
+    fn create(&self, directory: &Path) -> io::Result<()> {
+        runtime::files::create_private_directory(directory)
+    }
+
+    fn remove(&self, directory: &Path) -> io::Result<()> {
+        fs::remove_dir_all(directory)
+    }
+
+    fn rename(&self, source: &Path, target: &Path) -> io::Result<()> {
+        fs::rename(source, target)
+    }
+
+    fn sync(&self, directory: &Path) -> io::Result<()> {
+        // Other systems cannot open a directory.
+        if cfg!(unix) { File::open(directory)?.sync_all() } else { Ok(()) }
+    }
 }
 
 #[cfg(test)]

@@ -1,17 +1,18 @@
-//! A state on disk in the simulation: real files, with simulated crashes and disk errors.
-//!
-//! Closing a database often flushes it, which a crash does not. So a database that is dropped has
-//! its files copied first, and that copy replaces them afterwards, as after `kill -9`.
+//! A state on disk in the simulation: the wrapper that connects a user's database to its `volume`.
 
 use std::any::Any;
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io, iter, thread};
+use std::{iter, mem, thread};
 
+use super::late_view::LateView;
+use super::timers::Timers;
 use super::view::{Candidate, Counted, rewrite};
+use super::volume::Volume;
 use crate::application::Build;
-use crate::machine::{Location, TIMER_STUCK};
+use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::{Commit, Context, DiskError, DiskService, MetadataRow, OnDisk};
 
 /// The text of an injected error.
@@ -19,6 +20,9 @@ pub(super) const INJECTED: &str = "a simulated disk error";
 
 /// No key of the tables has this encoding.
 const COUNT_KEY: &[u8] = b"\xffcount";
+
+/// How many commits with commands pass between two checks of a view.
+const LATE_VIEW_GAP: u32 = 4;
 
 /// A [`DiskService`] whose state [`simulate`](crate::simulate) can compare between nodes.
 pub trait Inspect: DiskService {
@@ -34,97 +38,100 @@ pub trait Inspect: DiskService {
     fn contents(&self) -> Result<Self::Contents, DiskError>;
 }
 
-/// Makes the next commit of a node fail.
-pub(super) fn inject_error(location: &Location) -> io::Result<()> {
-    fs::write(error_marker(&location.state()), "")
-}
-
-/// A service is given only its directory, so a file beside that carries the fault.
-fn error_marker(directory: &Path) -> PathBuf {
-    directory.with_extension("error")
-}
-
 pub(super) fn candidate<D: Inspect>() -> Candidate<D::Contents> {
-    fn wrapped<D: DiskService>(state: &dyn Any) -> Option<&Wrapped<D>> {
+    fn wrapped<D: Inspect>(state: &dyn Any) -> Option<&Wrapped<D>> {
         state.downcast_ref()
     }
     Candidate {
         build: Build::of::<OnDisk<Wrapped<D>>>(),
         count: |state| wrapped::<D>(state).map(|it| it.count),
+        timers: |state| wrapped::<D>(state).map(|it| it.timers),
         rewrite: rewrite::<OnDisk<D>>,
         state: |state| {
-            let Wrapped { count, service, .. } = wrapped::<D>(state)?;
+            let Wrapped { count, timers, service, .. } = wrapped::<D>(state)?;
             let contents = service.contents().map_err(|error| format!("`contents`: {error}"));
-            Some(contents.map(|state| Counted { count: *count, state }))
+            Some(contents.map(|state| Counted { count: *count, timers: *timers, state }))
         },
     }
 }
 
-/// A service that also counts its commands. The count is a row of the metadata, and the first part
-/// of a view.
-struct Wrapped<D> {
-    /// Fields are dropped in this order.
-    _before_close: Image,
+/// A service that also counts its commands, and whose time can jump. Both are a row of the metadata,
+/// and the first part of a view.
+struct Wrapped<D: Inspect> {
+    /// It is declared first, so that it is dropped before its database.
+    late_view: Option<LateView<D>>,
     service: D,
-    _after_close: Restore,
+    /// `None` for a database that only this run's checks use.
+    volume: Option<Arc<Volume>>,
     directory: PathBuf,
     count: u64,
+    timers: Timers,
     has_loaded_count: bool,
+    /// Whether the open transaction has the effects of a command or a timer.
+    has_changed: bool,
+    commits_since_view: u32,
 }
 
-struct Image(PathBuf);
-struct Restore(PathBuf);
+impl<D: Inspect> Wrapped<D> {
+    fn encoded_count(&self) -> Result<Vec<u8>, DiskError> {
+        Ok(codec::encode(&(self.count, self.timers))?)
+    }
 
-impl Drop for Image {
-    fn drop(&mut self) {
-        check(copy(&self.0, &self.0.with_extension("image")));
+    /// Advances the check of a view, after a commit that has changed the state.
+    fn check_view(&mut self) -> Result<(), DiskError> {
+        if let Some(view) = &mut self.late_view {
+            if view.advance(&self.directory.with_extension("scratch"))? {
+                self.late_view = None;
+            }
+            return Ok(());
+        }
+
+        self.commits_since_view += 1;
+        if self.commits_since_view == LATE_VIEW_GAP {
+            self.commits_since_view = 0;
+            self.late_view = Some(LateView::open(&self.service)?);
+        }
+        Ok(())
     }
 }
 
-impl Drop for Restore {
+/// Closing a database often flushes it, which a crash does not. So its files are taken first.
+impl<D: Inspect> Drop for Wrapped<D> {
     fn drop(&mut self) {
-        let image = self.0.with_extension("image");
-        check(fs::remove_dir_all(&self.0).and_then(|()| fs::rename(image, &self.0)));
-    }
-}
-
-fn check(result: io::Result<()>) {
-    assert!(result.is_ok() || thread::panicking(), "cannot simulate a crash: {result:?}");
-}
-
-fn copy(source: &Path, target: &Path) -> io::Result<()> {
-    fs::create_dir(target)?;
-    for entry in fs::read_dir(source)? {
-        let entry = entry?;
-        let (source, target) = (entry.path(), target.join(entry.file_name()));
-        if entry.file_type()?.is_dir() {
-            copy(&source, &target)?;
-        } else {
-            fs::copy(source, target)?;
+        if let Some(volume) = &self.volume
+            && let Err(error) = volume.pack(&self.directory, false)
+        {
+            assert!(volume.is_cut() || thread::panicking(), "cannot simulate a crash: {error}");
         }
     }
-    Ok(())
 }
 
-impl<D: DiskService> DiskService for Wrapped<D> {
+impl<D: Inspect> DiskService for Wrapped<D> {
     const VERSION: u32 = D::VERSION;
     type Command = D::Command;
     type Reply = (u64, D::Reply);
     type View = iter::Chain<iter::Once<Result<Vec<u8>, DiskError>>, D::View>;
 
     fn open(directory: &Path) -> Result<Self, DiskError> {
+        let volume = Volume::of(directory);
+        if let Some(volume) = &volume {
+            volume.unpack(directory)?;
+        }
+
         let service = D::open(directory)?;
-        let count = match service.metadata()?.into_iter().find(|(key, _)| key == COUNT_KEY) {
-            Some((_, value)) => u64::from_le_bytes(value[..].try_into()?),
-            None => 0,
-        };
+        let row = service.metadata()?.into_iter().find(|(key, _)| key == COUNT_KEY);
+        let stored = row.map(|(_, value)| codec::decode_lenient(&value, STATE_DEPTH_MAX));
+        let (count, timers) = stored.transpose()?.unwrap_or_default();
         Ok(Self {
-            _before_close: Image(directory.to_owned()),
+            late_view: None,
             service,
-            _after_close: Restore(directory.to_owned()),
+            volume,
             directory: directory.to_owned(),
             count,
+            timers,
             has_loaded_count: false,
+            has_changed: false,
+            commits_since_view: 0,
         })
     }
 
@@ -140,37 +147,51 @@ impl<D: DiskService> DiskService for Wrapped<D> {
 
     fn apply(&mut self, command: D::Command, context: Context) -> Result<Self::Reply, DiskError> {
         self.count += 1;
-        Ok((self.count, self.service.apply(command, context)?))
+        self.has_changed = true;
+        let reply = self.service.apply(command, self.timers.shift(context))?;
+        self.timers.after_command(self.count, context, self.service.next_timer());
+        Ok((self.count, reply))
     }
 
     fn commit(&mut self, commit: &Commit) -> Result<(), DiskError> {
-        if fs::remove_file(error_marker(&self.directory)).is_ok() {
+        if self.volume.as_deref().is_some_and(Volume::take_commit_failure) {
             return Err(INJECTED.into());
         }
+
         let mut commit = commit.clone();
-        commit.metadata.push((COUNT_KEY.to_vec(), Some(self.count.to_le_bytes().to_vec())));
-        self.service.commit(&commit)
+        commit.metadata.push((COUNT_KEY.to_vec(), Some(self.encoded_count()?)));
+        self.service.commit(&commit)?;
+        if let Some(volume) = self.volume.as_ref().filter(|_| commit.is_durable) {
+            volume.pack(&self.directory, true)?;
+        }
+
+        if mem::take(&mut self.has_changed) { self.check_view() } else { Ok(()) }
     }
 
     fn view(&self) -> Result<Self::View, DiskError> {
-        Ok(iter::once(Ok(self.count.to_le_bytes().to_vec())).chain(self.service.view()?))
+        Ok(iter::once(self.encoded_count()).chain(self.service.view()?))
     }
 
     fn load(&mut self, part: &[u8]) -> Result<(), DiskError> {
+        if let Some(volume) = &self.volume {
+            volume.note_part_loaded();
+        }
         if self.has_loaded_count {
             return self.service.load(part);
         }
-        (self.count, self.has_loaded_count) = (u64::from_le_bytes(part.try_into()?), true);
+        (self.count, self.timers) = codec::decode_lenient(part, STATE_DEPTH_MAX)?;
+        self.has_loaded_count = true;
         Ok(())
     }
 
     fn next_timer(&self) -> Option<Duration> {
-        self.service.next_timer()
+        self.timers.log_time(self.service.next_timer())
     }
 
     fn on_timer(&mut self, context: Context) -> Result<(), DiskError> {
-        self.service.on_timer(context)?;
-        assert!(self.next_timer().is_none_or(|due| due > context.time), "{TIMER_STUCK}");
+        self.has_changed = true;
+        self.service.on_timer(self.timers.shift(context))?;
+        self.timers.after_timer(context, self.service.next_timer());
         Ok(())
     }
 }

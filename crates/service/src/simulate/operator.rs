@@ -1,88 +1,37 @@
 //! The simulated operator: leadership transfers, membership changes, upgrades and rollbacks.
 //!
-//! It acts at random while there are faults, and completes its work afterwards. It also watches
-//! for nodes that halt. Two halts are legitimate: one after an injected disk error, and that of an
+//! It acts at random while there are faults, and completes its work afterwards. Then it probes
+//! each member. It also watches for nodes that halt.
+//! Two halts are legitimate: one after an injected disk error, and that of an
 //! old build which started too late to hold a new version back.
 
 use std::cell::RefCell;
-use std::path::Path;
 use std::time::Duration;
 
 use simulator::{OPERATOR_TIMER, Violation, Workload, WorkloadContext};
 use transport::{NodeId, RequestId};
 
-use super::{Report, disk, empty_directory};
+use super::load::Load;
+use super::probes::Probes;
+use super::scenario::{Profile, SPARE, Scenario, address};
+use super::timers::Timers;
+use super::{Report, disk, late_view};
 use crate::Failure;
 use crate::application::Build;
+use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::entry::ENTRY_VERSION_FIRST;
 use crate::error::Halt;
-use crate::machine::Location;
-use crate::server::{Event, Limits, Operation, Request, Server, Settings};
+use crate::server::{Event, Operation, Query, Request, Server, Settings};
 
-const INITIAL_MEMBERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
-const SPARE: NodeId = NodeId(3);
 const DOWNTIME: Duration = Duration::from_millis(20);
 
-type Cx<'a> = WorkloadContext<'a, Server>;
+/// One in so many crashes is followed by a rollback of the database.
+const CRASHES_PER_ROLLBACK: u64 = 6;
 
-#[derive(Clone, Copy)]
-pub(super) struct Scenario<'a> {
-    pub(super) current: Build,
-    pub(super) previous: Option<Build>,
-    pub(super) has_retries: bool,
-    pub(super) changes_members: bool,
-    /// The limit of the key table, in a run without retries.
-    pub(super) key_bytes_max: u64,
-    /// The parent of the nodes' data directories, for a state on disk.
-    pub(super) directory: Option<&'a Path>,
-}
+/// Part of the error of a node whose database lacks entries that its log has compacted.
+const STATE_BEHIND_LOG: &str = "it was lost, rolled back or replaced";
 
-impl Scenario<'_> {
-    pub(super) fn nodes(&self) -> u32 {
-        3 + u32::from(self.changes_members)
-    }
-
-    /// Prepares the first start of a node in a run.
-    pub(super) fn first(&self, node: NodeId) -> Settings {
-        if let Some(directory) = self.directory {
-            empty_directory(&directory.join(node.to_string()));
-        }
-        self.settings(node, self.previous.unwrap_or(self.current))
-    }
-
-    fn settings(&self, node: NodeId, build: Build) -> Settings {
-        let raft = match node {
-            SPARE => raft_core::Config::joining(node),
-            _ => raft_core::Config::new(node, INITIAL_MEMBERS),
-        };
-        // Without kept entries, a follower that lags behind a snapshot receives it.
-        let raft = raft.expect("three distinct voters are valid").kept_bytes_max(0);
-        let timeout = Duration::from_secs(1);
-        let mut limits = Limits { timeout, snapshot_entries: 8, ..Limits::default() };
-        // A key that a client repeats must outlast the run.
-        if !self.has_retries {
-            limits.key_window = Duration::from_millis(500);
-            limits.key_bytes_max = self.key_bytes_max;
-        }
-        Settings {
-            build,
-            raft,
-            address: address(node),
-            limits,
-            location: self.location(node),
-            restore: None,
-        }
-    }
-
-    fn location(&self, node: NodeId) -> Location {
-        let data = self.directory.map(|directory| directory.join(node.to_string()));
-        Location::new(&data.unwrap_or_default(), false)
-    }
-}
-
-fn address(node: NodeId) -> String {
-    format!("{node}:1")
-}
+pub(super) type Cx<'a> = WorkloadContext<'a, Server>;
 
 pub(super) struct Operator<'a> {
     scenario: Scenario<'a>,
@@ -97,6 +46,10 @@ pub(super) struct Operator<'a> {
     /// The newest version that any node has reported in force.
     in_force: u32,
     entry_version: u32,
+    load: Option<Load<'a>>,
+    /// The query of the probes, which returns the `Timers`.
+    timers: Query,
+    probes: Option<Probes>,
 }
 
 #[derive(Clone, Default)]
@@ -109,7 +62,8 @@ struct NodeState {
 }
 
 impl<'a> Operator<'a> {
-    pub(super) fn new(scenario: Scenario<'a>, report: &'a RefCell<Report>) -> Self {
+    pub(super) fn new(scenario: Scenario<'a>, timers: Query, report: &'a RefCell<Report>) -> Self {
+        let has_load = scenario.profile == Profile::Load;
         let node = NodeState { is_old: scenario.previous.is_some(), ..NodeState::default() };
         Self {
             scenario,
@@ -121,6 +75,9 @@ impl<'a> Operator<'a> {
             request_count: 0,
             in_force: 1,
             entry_version: ENTRY_VERSION_FIRST,
+            load: has_load.then(|| Load::new(&scenario)),
+            timers,
+            probes: None,
         }
     }
 
@@ -129,8 +86,8 @@ impl<'a> Operator<'a> {
     }
 
     fn request(&mut self, operation: Operation, cx: &mut Cx<'_>) -> Option<(RequestId, NodeId)> {
-        self.request_count += 1;
-        let (id, node) = (RequestId(OPERATOR_TIMER + self.request_count), self.any_node(cx));
+        let id = next_id(&mut self.request_count);
+        let node = self.any_node(cx);
         cx.request(node, Request { id, operation }).then_some((id, node))
     }
 
@@ -153,21 +110,76 @@ impl<'a> Operator<'a> {
         }
     }
 
+    /// Disturbs the cluster, while there are faults.
+    fn interfere(&mut self, cx: &mut Cx<'_>) {
+        if cx.choose(4) == 1 {
+            self.request(Operation::StepDown, cx);
+        }
+        if let Some(volume) = self.scenario.volume(self.any_node(cx))
+            && cx.choose(3) == 1
+        {
+            volume.inject_fault(cx);
+        }
+    }
+
+    /// Decides what a crash leaves of a node's database, and what happens to it before the start.
+    fn crash_volume(&self, node: NodeId, may_roll_back: bool, cx: &mut Cx<'_>) {
+        let Some(volume) = self.scenario.volume(node) else {
+            return;
+        };
+        volume.restart(cx);
+        if cx.is_healed() || self.load.is_some() {
+            return;
+        }
+
+        if may_roll_back && cx.choose(CRASHES_PER_ROLLBACK) == 1 {
+            cx.note(format!("the database of {node} is rolled back or deleted"));
+            volume.roll_back(cx).expect("a new simulated disk works");
+            self.report.borrow_mut().databases_rolled_back += 1;
+        }
+        volume.endanger_start(cx);
+    }
+
+    fn probe(&mut self, cx: &mut Cx<'_>) {
+        let members = cx.nodes().filter(|node| Some(*node) != self.removed);
+        let probes =
+            self.probes.get_or_insert_with(|| Probes::new(members, &self.timers, cx.now()));
+        probes.send(|| next_id(&mut self.request_count), cx);
+    }
+
+    fn note_timers(&self, encoded: &[u8]) {
+        if let Ok(timers) = codec::decode_lenient::<Timers>(encoded, STATE_DEPTH_MAX) {
+            let mut report = self.report.borrow_mut();
+            report.timers_fired = report.timers_fired.max(timers.fired);
+            report.has_set_timer |= timers.was_set;
+        }
+    }
+
+    /// Whether the membership changes and the upgrade are complete.
+    fn has_finished_changes(&self) -> bool {
+        let current = self.scenario.current;
+        self.changes.is_empty()
+            && self.in_force == current.version
+            && self.entry_version == current.entry_versions.supported
+    }
+
     fn on_halt(&mut self, node: NodeId, halt: Halt, cx: &mut Cx<'_>) {
         let was_ready = self.nodes[node.0 as usize].was_ready && self.removed != Some(node);
+        let is_cut = self.scenario.volume(node).is_some_and(|volume| volume.is_cut());
         match halt {
             Halt::Version { .. } if !was_ready => self.restart(node, false, cx),
             // No session reports the entry version, so the node may have become ready meanwhile.
             Halt::Undecodable { cause, .. } if cause.starts_with("entry version") => {
                 self.restart(node, false, cx);
             }
-            Halt::Database(cause) if cause.ends_with(disk::INJECTED) => {
+            Halt::Database(cause) if is_cut || cause.ends_with(disk::INJECTED) => {
                 self.report.borrow_mut().disk_errors += 1;
                 cx.note(format!("{node} stops: {cause}"));
                 cx.restart(node, DOWNTIME);
             }
             Halt::Database(cause) => {
-                cx.violate(Violation::new("database", format!("{node} stops: {cause}")));
+                let rule = if cause.contains(late_view::CHANGED) { "snapshot" } else { "database" };
+                cx.violate(Violation::new(rule, format!("{node} stops: {cause}")));
             }
             halt => {
                 let detail = format!("{node} stops: {}", Failure::from(halt));
@@ -177,11 +189,19 @@ impl<'a> Operator<'a> {
     }
 }
 
+fn next_id(request_count: &mut u64) -> RequestId {
+    *request_count += 1;
+    RequestId(OPERATOR_TIMER + *request_count)
+}
+
 impl Workload<Server> for Operator<'_> {
     fn start(&mut self, cx: &mut Cx<'_>) {
         if self.scenario.changes_members {
             let removed = self.any_node(cx);
             self.changes = vec![Operation::Remove(removed), Operation::Add(SPARE, address(SPARE))];
+        }
+        if let Some(load) = &mut self.load {
+            load.start(cx);
         }
         cx.set_timer(Duration::from_millis(400), OPERATOR_TIMER);
     }
@@ -199,13 +219,15 @@ impl Workload<Server> for Operator<'_> {
         if let Some(previous) = self.scenario.previous {
             self.change_build(previous, cx);
         }
-        if !cx.is_healed() && cx.choose(4) == 1 {
-            self.request(Operation::StepDown, cx);
+
+        if cx.is_healed() {
+            if self.has_finished_changes() {
+                self.probe(cx);
+            }
+        } else if self.load.is_none() {
+            self.interfere(cx);
         }
-        if self.scenario.directory.is_some() && !cx.is_healed() && cx.choose(4) == 1 {
-            let location = self.scenario.location(self.any_node(cx));
-            disk::inject_error(&location).expect("the temporary directory is writable");
-        }
+
         let pause = Duration::from_millis(1 + cx.choose(500));
         cx.set_timer(pause, OPERATOR_TIMER);
     }
@@ -229,14 +251,48 @@ impl Workload<Server> for Operator<'_> {
                 self.entry_version = self.entry_version.max(status.entry_version);
             }
             Event::Halted(halt) => self.on_halt(node, halt, cx),
-            Event::Ended(..) | Event::Applied(_) => {}
+            Event::Ended(id, result) => {
+                if let Some(timers) = self.probes.as_mut().and_then(|it| it.on_ended(id, result)) {
+                    self.note_timers(&timers);
+                }
+            }
+            Event::Applied(applied) => {
+                if let Some(load) = self.load.as_mut().filter(|_| !cx.is_healed()) {
+                    load.on_applied(node, applied, cx);
+                }
+            }
         }
     }
 
-    fn on_crash(&mut self, node: NodeId, _: &mut Cx<'_>) {
+    fn on_crash(&mut self, node: NodeId, cx: &mut Cx<'_>) {
+        self.crash_volume(node, true, cx);
         self.open.take_if(|(_, asked)| *asked == node);
+        if let Some(probes) = &mut self.probes {
+            probes.on_crash(node);
+        }
         let state = &mut self.nodes[node.0 as usize];
         (state.was_ready, state.snapshots_loaded) = (false, 0);
+    }
+
+    fn on_failed_start(&mut self, node: NodeId, error: &str, cx: &mut Cx<'_>) -> bool {
+        let Some(volume) = self.scenario.volume(node) else {
+            return false;
+        };
+        if volume.is_cut() || error.ends_with(disk::INJECTED) {
+            self.crash_volume(node, false, cx);
+            return true;
+        }
+        error.contains(STATE_BEHIND_LOG) && volume.undo_rollback()
+    }
+
+    fn on_restart(&mut self, node: NodeId, _: &mut Cx<'_>) {
+        if let Some(volume) = self.scenario.volume(node) {
+            volume.accept_rollback();
+        }
+    }
+
+    fn on_heal(&mut self, _: &mut Cx<'_>) {
+        self.scenario.volumes.iter().for_each(|volume| volume.end_faults());
     }
 
     fn reconfigure(&mut self, node: NodeId) -> Option<Settings> {
@@ -245,9 +301,6 @@ impl Workload<Server> for Operator<'_> {
     }
 
     fn is_done(&self) -> bool {
-        let current = self.scenario.current;
-        self.changes.is_empty()
-            && self.in_force == current.version
-            && self.entry_version == current.entry_versions.supported
+        self.probes.as_ref().is_some_and(Probes::is_done)
     }
 }

@@ -1,5 +1,6 @@
 //! The result of a simulation: what it covered, or the first violation.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use simulator::FaultCounts;
@@ -22,8 +23,18 @@ pub struct Report {
     pub upgrades: u64,
     /// Restarts of an upgraded node with the old build.
     pub rollbacks: u64,
-    /// Commits of a state on disk that were made to fail. Each is a crash with an open transaction.
+    /// Commits and installations of a state on disk that were made to fail. Each is a crash.
     pub disk_errors: u64,
+    /// Starts with a database that was deleted or replaced by an earlier one.
+    pub databases_rolled_back: u64,
+    /// Calls of `on_timer`, counted once for all replicas.
+    pub timers_fired: u64,
+    /// The commands that were answered, by variant. A variant that never ran has the count zero.
+    /// It is empty unless the command is an enum.
+    pub commands: BTreeMap<String, u64>,
+    /// The same for their replies, under names such as `Ok(None)` or `Err(Expired)`.
+    pub replies: BTreeMap<String, u64>,
+    pub(super) has_set_timer: bool,
     pub(super) faults: FaultCounts,
 }
 
@@ -37,7 +48,17 @@ impl Report {
         self.upgrades += other.upgrades;
         self.rollbacks += other.rollbacks;
         self.disk_errors += other.disk_errors;
+        self.databases_rolled_back += other.databases_rolled_back;
+        self.timers_fired += other.timers_fired;
+        self.has_set_timer |= other.has_set_timer;
         self.faults.merge(&other.faults);
+
+        let tables = [(&mut self.commands, &other.commands), (&mut self.replies, &other.replies)];
+        for (own, other) in tables {
+            for (name, count) in other {
+                *own.entry(name.clone()).or_default() += count;
+            }
+        }
     }
 }
 
@@ -51,6 +72,18 @@ impl fmt::Display for Report {
         }
         if self.disk_errors > 0 {
             write!(f, ", {} disk errors", self.disk_errors)?;
+        }
+        if self.databases_rolled_back > 0 {
+            write!(f, ", {} databases rolled back", self.databases_rolled_back)?;
+        }
+        if self.has_set_timer {
+            write!(f, ", {} timers fired", self.timers_fired)?;
+        }
+        for (title, counts) in [("commands", &self.commands), ("replies", &self.replies)] {
+            let counts: Vec<_> = counts.iter().map(|(name, n)| format!("{name} {n}")).collect();
+            if !counts.is_empty() {
+                write!(f, "; {title}: {}", counts.join(", "))?;
+            }
         }
         write!(f, "; faults: {}", self.faults)
     }

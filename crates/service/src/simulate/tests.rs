@@ -46,10 +46,10 @@ impl Service for New {
 
 /// Runs the even seeds, whose keys fill the table. `CONCORD_SEEDS` lengthens the campaign.
 fn run<S: Simulated<Command = ()>>(simulation: &Simulation<S>) -> Result<Report, Violation> {
-    let seeds = std::env::var("CONCORD_SEEDS").map_or(8, |seeds| seeds.parse().unwrap());
+    let seeds = std::env::var("CONCORD_SEEDS").map_or(16, |seeds| seeds.parse().unwrap());
     let mut report = Report::default();
     for seed in (0..seeds).step_by(2) {
-        report.add(&simulation.run_seed(seed, &|_| ())?.report);
+        report.add(&simulation.run_seed(seed, &|_, _| ())?.report);
     }
     Ok(report)
 }
@@ -58,7 +58,7 @@ fn run<S: Simulated<Command = ()>>(simulation: &Simulation<S>) -> Result<Report,
 fn from_earlier_release<S: Service + Clone + Simulated<Contents = S>>() -> Simulation<S> {
     let mut previous = Candidate::previous::<Old>();
     previous.build.entry_versions.supported = 1;
-    Simulation { previous: Some(previous) }
+    Simulation { previous: Some(previous), ..Simulation::new() }
 }
 
 #[test]

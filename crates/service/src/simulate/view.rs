@@ -10,18 +10,21 @@ use replica::Machine as _;
 use serde::{Deserialize, Serialize};
 
 use super::Simulated;
+use super::timers::Timers;
 use crate::application::Build;
 use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
 use crate::entry::Outcome;
 use crate::error::Halt;
-use crate::machine::{Location, StateMachine, TIMER_STUCK};
+use crate::machine::{Location, StateMachine};
 use crate::server::Operation;
 use crate::{Context, Failure, Replicated, Service};
 
-/// A service that also counts its commands, and returns the count with each reply.
+/// A service that also counts its commands, and returns the count with each reply. Its time can
+/// jump.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub(super) struct Counted<S> {
     pub(super) count: u64,
+    pub(super) timers: Timers,
     pub(super) state: S,
 }
 
@@ -32,16 +35,18 @@ impl<S: Service> Service for Counted<S> {
 
     fn apply(&mut self, command: S::Command, context: Context) -> Self::Reply {
         self.count += 1;
-        (self.count, self.state.apply(command, context))
+        let reply = self.state.apply(command, self.timers.shift(context));
+        self.timers.after_command(self.count, context, self.state.next_timer());
+        (self.count, reply)
     }
 
     fn next_timer(&self) -> Option<Duration> {
-        self.state.next_timer()
+        self.timers.log_time(self.state.next_timer())
     }
 
     fn on_timer(&mut self, context: Context) {
-        self.state.on_timer(context);
-        assert!(self.next_timer().is_none_or(|due| due > context.time), "{TIMER_STUCK}");
+        self.state.on_timer(self.timers.shift(context));
+        self.timers.after_timer(context, self.state.next_timer());
     }
 }
 
@@ -51,6 +56,7 @@ impl<S: Service> Service for Counted<S> {
 pub struct Candidate<S> {
     pub(super) build: Build,
     pub(super) count: fn(&dyn Any) -> Option<u64>,
+    pub(super) timers: fn(&dyn Any) -> Option<Timers>,
     /// Turns an encoded command into the nearest write of this build, if it has one.
     pub(super) rewrite: Rewrite,
     pub(super) state: fn(&dyn Any) -> Option<Converted<S>>,
@@ -64,6 +70,7 @@ impl<S: Service + Clone> Candidate<S> {
         Self {
             build: Build::of::<Counted<S>>(),
             count: count::<S>,
+            timers: timers::<S>,
             rewrite: rewrite::<S>,
             state: |state| state.downcast_ref().cloned().map(Ok),
         }
@@ -74,6 +81,7 @@ impl<S: Service + Clone> Candidate<S> {
         Self {
             build: Build::of::<Counted<Old>>(),
             count: count::<Old>,
+            timers: timers::<Old>,
             rewrite: rewrite::<Old>,
             state: |state| {
                 let bytes = codec::encode(state.downcast_ref::<Counted<Old>>()?);
@@ -95,8 +103,12 @@ fn count<S: Service>(state: &dyn Any) -> Option<u64> {
     state.downcast_ref::<Counted<S>>().map(|counted| counted.count)
 }
 
-/// An error is something that cannot be encoded or decoded. `None` is a node whose database has
-/// failed: its state is not defined, and equals any other.
+fn timers<S: Service>(state: &dyn Any) -> Option<Timers> {
+    state.downcast_ref::<Counted<S>>().map(|counted| counted.timers)
+}
+
+/// An error is something that cannot be encoded or decoded. `None` equals any other view: it is
+/// that of a node whose database has failed, or one that is not compared.
 pub(super) struct View<S: Simulated>(Option<Viewed<S>>);
 
 type Viewed<S> = Result<Parts<<S as Simulated>::Contents, <S as Replicated>::Reply>, String>;
@@ -117,6 +129,8 @@ struct Parts<S, R> {
 }
 
 impl<S: Simulated> View<S> {
+    pub(super) const SKIPPED: Self = Self(None);
+
     pub(super) fn of(machine: &StateMachine, builds: &[&Candidate<S::Contents>]) -> Self {
         let has_failed = matches!(machine.halt(), Some(Halt::Database(_)));
         Self((!has_failed).then(|| Self::parts(machine, builds)))
@@ -201,6 +215,7 @@ impl<S: Simulated> Debug for View<S> {
                     .field("state", &counted.state)
                     .field("recent_replies", replies)
                     .field("commands", &counted.count)
+                    .field("timers", &counted.timers)
                     .field("time", &format_args!("{time}"))
                     .field("version", version)
                     .field("entry_version", entry_version)

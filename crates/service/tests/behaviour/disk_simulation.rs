@@ -1,19 +1,11 @@
 //! `simulate` accepts a correct state on disk, and finds the bugs that only a database can have.
 
-use service::{DiskError, Inspect, OnDisk, Random, Simulation, Violation, simulate};
+use service::{OnDisk, Random, Simulation, Violation, simulate};
 
 use crate::journal::{
-    CORRECT, IGNORES_DURABILITY, Journal, Sums, VIEW_CHANGES, VIEW_OMITS_A_KEY,
+    CORRECT, IGNORES_DURABILITY, Journal, VIEW_BEGINS_LATE, VIEW_CHANGES, VIEW_OMITS_A_KEY,
     WRITES_OUTSIDE_TRANSACTION,
 };
-
-impl<const BUG: u8, const VERSION: u32> Inspect for Journal<BUG, VERSION> {
-    type Contents = Sums;
-
-    fn contents(&self) -> Result<Sums, DiskError> {
-        Ok(self.sums())
-    }
-}
 
 fn command(random: &mut Random<'_>) -> (u64, u64) {
     (random.below(12), 1 + random.below(9))
@@ -25,7 +17,7 @@ fn violation<const BUG: u8>() -> Violation {
 
 #[test]
 fn a_correct_database_survives_crashes_disk_errors_and_transfers() {
-    let report = simulate::<OnDisk<Journal>>(8, command).unwrap();
+    let report = simulate::<OnDisk<Journal>>(11, command).unwrap();
     assert!(report.disk_errors > 0 && report.snapshots_loaded > 0, "{report}");
 }
 
@@ -49,8 +41,10 @@ fn a_view_that_omits_data_is_found() {
 
 #[test]
 fn a_view_that_sees_later_commits_is_found() {
-    let violation = violation::<VIEW_CHANGES>();
-    assert_eq!(violation.rule, "divergence", "{violation}");
+    for violation in [violation::<VIEW_CHANGES>(), violation::<VIEW_BEGINS_LATE>()] {
+        assert_eq!((violation.seed, &*violation.rule), (0, "snapshot"), "{violation}");
+        assert!(violation.detail.contains("commits that came after it was opened"), "{violation}");
+    }
 }
 
 #[test]

@@ -14,6 +14,7 @@ pub(crate) const WRITES_OUTSIDE_TRANSACTION: u8 = 1;
 pub(crate) const VIEW_OMITS_A_KEY: u8 = 2;
 pub(crate) const VIEW_CHANGES: u8 = 3;
 pub(crate) const IGNORES_DURABILITY: u8 = 4;
+pub(crate) const VIEW_BEGINS_LATE: u8 = 5;
 
 /// The key that each timer increments.
 const TIMERS: u64 = 100;
@@ -39,7 +40,12 @@ impl File {
     }
 
     pub(crate) fn write(&self, directory: &Path) -> Result<(), DiskError> {
-        Ok(fs::write(directory.join("journal"), encode(self)?)?)
+        // Some file systems wait for the disk when a file is truncated.
+        let path = directory.join("journal");
+        if path.exists() {
+            fs::remove_file(&path)?;
+        }
+        Ok(fs::write(path, encode(self)?)?)
     }
 }
 
@@ -135,13 +141,21 @@ impl<const BUG: u8, const VERSION: u32> DiskService for Journal<BUG, VERSION> {
     }
 
     fn view(&self) -> Result<Self::View, DiskError> {
-        let (timer, live) = (Part::Timer(self.transaction.timer), Arc::clone(&self.committed));
-        let sums = self.sums().into_iter().skip(usize::from(BUG == VIEW_OMITS_A_KEY));
-        let sums = sums.map(move |(key, sum)| {
-            let sum = if BUG == VIEW_CHANGES { live.lock().unwrap().sums[&key] } else { sum };
-            Part::Sum(key, sum, " ".repeat(sum as usize))
-        });
-        Ok(Box::new([timer].into_iter().chain(sums).map(|part| encode(&part))))
+        let live = Arc::clone(&self.committed);
+        let parts = move || {
+            let File { sums, timer, .. } = live.lock().unwrap().clone();
+            let sums = sums.into_iter().skip(usize::from(BUG == VIEW_OMITS_A_KEY));
+            let sums = sums.map(move |(key, sum)| {
+                let sum = if BUG == VIEW_CHANGES { live.lock().unwrap().sums[&key] } else { sum };
+                Part::Sum(key, sum, " ".repeat(sum as usize))
+            });
+            [Part::Timer(timer)].into_iter().chain(sums).map(|part| encode(&part))
+        };
+        Ok(if BUG == VIEW_BEGINS_LATE {
+            Box::new(std::iter::once_with(parts).flatten())
+        } else {
+            Box::new(parts())
+        })
     }
 
     fn load(&mut self, part: &[u8]) -> Result<(), DiskError> {
@@ -161,5 +175,14 @@ impl<const BUG: u8, const VERSION: u32> DiskService for Journal<BUG, VERSION> {
         self.transaction.timer = None;
         *self.transaction.sums.entry(TIMERS).or_default() += 1;
         Ok(())
+    }
+}
+
+#[cfg(feature = "simulate")]
+impl<const BUG: u8, const VERSION: u32> service::Inspect for Journal<BUG, VERSION> {
+    type Contents = Sums;
+
+    fn contents(&self) -> Result<Sums, DiskError> {
+        Ok(self.sums())
     }
 }

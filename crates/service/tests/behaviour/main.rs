@@ -2,6 +2,8 @@
 
 mod backup;
 mod by_name;
+#[cfg(feature = "simulate")]
+mod coverage;
 mod disk;
 #[cfg(feature = "simulate")]
 mod disk_simulation;

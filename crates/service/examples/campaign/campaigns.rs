@@ -1,0 +1,126 @@
+//! The two campaigns: leases in memory, and sums in a file. Half of the seeds have an upgrade.
+
+#[path = "../../tests/behaviour/journal.rs"]
+mod journal;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use journal::{CORRECT, Journal};
+use serde::{Deserialize, Serialize};
+use service::{Context, OnDisk, Random, Report, Service, Simulation, Violation};
+
+/// Blocks of so many seeds alternate between runs with and without an upgrade.
+const BLOCK_SEEDS: u64 = 125;
+
+#[derive(Clone, Copy)]
+pub(crate) enum State {
+    InMemory,
+    OnDisk,
+}
+
+/// Returns a report for each block of seeds.
+pub(crate) fn run(state: State, seeds: Range<u64>) -> Result<Vec<Report>, Violation> {
+    let mut reports = Vec::new();
+    let mut first = seeds.start;
+    while first < seeds.end {
+        let block = first / BLOCK_SEEDS;
+        let end = seeds.end.min((block + 1).saturating_mul(BLOCK_SEEDS));
+        reports.push(run_block(state, block.is_multiple_of(2), first..end)?);
+        first = end;
+    }
+    Ok(reports)
+}
+
+fn run_block(state: State, upgrades: bool, seeds: Range<u64>) -> Result<Report, Violation> {
+    match state {
+        State::InMemory => {
+            let plain = Simulation::<Leases>::new();
+            let simulation = if upgrades { plain.upgrade_from::<OldLeases>() } else { plain };
+            simulation.run_with_replies(seeds, lease_command)
+        }
+        State::OnDisk => {
+            let plain = Simulation::<OnDisk<Journal<CORRECT, 2>>>::new();
+            let simulation = if upgrades { plain.upgrade_from::<Journal>() } else { plain };
+            simulation.run(seeds, |random| (random.below(12), 1 + random.below(9)))
+        }
+    }
+}
+
+#[derive(Deserialize, Serialize)]
+enum Command {
+    Acquire(Duration),
+    Release(u64),
+}
+
+fn lease_command(random: &mut Random<'_>, replies: &[(Command, Option<Lease>)]) -> Command {
+    let tokens: Vec<u64> = replies.iter().filter_map(|it| Some(it.1.as_ref()?.token)).collect();
+    if tokens.is_empty() || random.below(2) == 0 {
+        Command::Acquire(Duration::from_millis(random.pick(&[200, 30_000])))
+    } else {
+        Command::Release(random.pick(&tokens))
+    }
+}
+
+/// Version 1: the expiry of each lease, by its token.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct OldLeases(BTreeMap<u64, Duration>);
+
+#[derive(Deserialize, Serialize)]
+struct OldLease {
+    token: u64,
+}
+
+impl Service for OldLeases {
+    type Command = Command;
+    type Reply = Option<OldLease>;
+
+    fn apply(&mut self, command: Command, context: Context) -> Option<OldLease> {
+        match command {
+            Command::Acquire(duration) => {
+                self.0.insert(context.index, context.time + duration);
+                Some(OldLease { token: context.index })
+            }
+            Command::Release(token) => self.0.remove(&token).map(|_| OldLease { token }),
+        }
+    }
+
+    fn next_timer(&self) -> Option<Duration> {
+        self.0.values().min().copied()
+    }
+
+    fn on_timer(&mut self, context: Context) {
+        self.0.retain(|_, expiry| *expiry > context.time);
+    }
+}
+
+/// Version 2, whose replies have another field.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct Leases(OldLeases);
+
+#[derive(Debug, Deserialize, PartialEq, Serialize)]
+struct Lease {
+    token: u64,
+    log_time_of_the_command_that_returned_it: Option<Duration>,
+}
+
+impl Service for Leases {
+    const VERSION: u32 = 2;
+    type Command = Command;
+    type Reply = Option<Lease>;
+
+    fn apply(&mut self, command: Command, context: Context) -> Option<Lease> {
+        let OldLease { token } = self.0.apply(command, context)?;
+        let time = (context.version >= 2).then_some(context.time);
+        Some(Lease { token, log_time_of_the_command_that_returned_it: time })
+    }
+
+    fn next_timer(&self) -> Option<Duration> {
+        self.0.next_timer()
+    }
+
+    fn on_timer(&mut self, context: Context) {
+        self.0.on_timer(context);
+    }
+}

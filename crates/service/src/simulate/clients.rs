@@ -1,0 +1,144 @@
+//! The requests of the simulated clients, and what they remember of the replies.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::de::IgnoredAny;
+use transport::{Bytes, Choose, Ended, RequestId};
+
+use super::variants::Variants;
+use super::view::Candidate;
+use super::{Generator, Random, Report, Simulated};
+use crate::Error;
+use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
+use crate::server::{Event, Operation, Query, Request};
+
+/// How many of the latest replies the generator of commands sees.
+const REPLIES_MAX: usize = 16;
+
+/// An operation of the counter. Both return the count.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) enum Access {
+    Read,
+    Write,
+}
+
+/// A rule that the service violates, and how.
+pub(super) type Unusable = (&'static str, String);
+
+pub(super) struct Clients<'a, S: Simulated> {
+    generator: Generator<'a, S>,
+    previous: Option<&'a Candidate<S::Contents>>,
+    has_retries: bool,
+    read: Query,
+    /// The encoded commands that have no reply yet.
+    open: BTreeMap<RequestId, Bytes>,
+    replies: Vec<(S::Command, S::Reply)>,
+    command_variants: Variants,
+    reply_variants: Variants,
+    pub(super) report: Report,
+    pub(super) unusable: Option<Unusable>,
+}
+
+impl<'a, S: Simulated> Clients<'a, S> {
+    /// `builds` has the current build, and then the previous one if there is one.
+    pub(super) fn new(
+        generator: Generator<'a, S>,
+        builds: &[&'a Candidate<S::Contents>],
+        has_retries: bool,
+    ) -> Self {
+        let counts: Vec<_> = builds.iter().map(|build| build.count).collect();
+        let read = Query(Arc::new(move |machine| {
+            let count = counts.iter().find_map(|count| count(machine.state()));
+            codec::encode(&(count, ())).unwrap_or_default().into()
+        }));
+
+        let command_variants = Variants::of::<S::Command>();
+        let reply_variants = Variants::of::<S::Reply>();
+        let (commands, replies) = (command_variants.zeros(), reply_variants.zeros());
+        Self {
+            generator,
+            previous: builds.get(1).copied(),
+            has_retries,
+            read,
+            open: BTreeMap::new(),
+            replies: Vec::new(),
+            command_variants,
+            reply_variants,
+            report: Report { commands, replies, ..Report::default() },
+            unusable: None,
+        }
+    }
+
+    /// Forgets the replies. The simulator repeats a run that has failed.
+    pub(super) fn restart(&mut self) {
+        self.open.clear();
+        self.replies.clear();
+    }
+
+    pub(super) fn ask(&mut self, id: RequestId, choices: &mut dyn Choose) -> (Access, Request) {
+        if choices.choose(3) > 0 {
+            match self.write(id, choices) {
+                Ok(operation) => return (Access::Write, Request { id, operation }),
+                Err(unusable) => self.unusable = Some(unusable),
+            }
+        }
+        (Access::Read, Request { id, operation: Operation::Read(self.read.clone()) })
+    }
+
+    /// Returns the outcome that an event reports, as the count of commands.
+    pub(super) fn hear(&mut self, event: Event) -> Option<Ended<u64>> {
+        let Event::Ended(id, result) = event else {
+            return None;
+        };
+        let reply = match result {
+            Ok(reply) => reply,
+            Err(Error::NotExecuted(_)) => return Some(Ended::NotExecuted),
+            Err(Error::Unknown(_)) => return Some(Ended::Unknown),
+        };
+        let Ok((count, IgnoredAny)) = codec::decode_lenient(&reply, STATE_DEPTH_MAX) else {
+            return Some(Ended::Unknown);
+        };
+
+        self.report.writes = self.report.writes.max(count);
+        if let Some(command) = self.open.remove(&id)
+            && let Ok(command) = codec::decode_lenient(&command, COMMAND_DEPTH_MAX)
+            && let Ok((IgnoredAny, reply)) = codec::decode_lenient(&reply, STATE_DEPTH_MAX)
+        {
+            self.remember(command, reply);
+        }
+        Some(Ended::Done(count))
+    }
+
+    fn remember(&mut self, command: S::Command, reply: S::Reply) {
+        self.command_variants.count(&command, &mut self.report.commands);
+        self.reply_variants.count(&reply, &mut self.report.replies);
+        if self.replies.len() == REPLIES_MAX {
+            self.replies.remove(0);
+        }
+        self.replies.push((command, reply));
+    }
+
+    /// Draws a write. A command that the previous build has too may be encoded by that build.
+    fn write(&mut self, id: RequestId, choices: &mut dyn Choose) -> Result<Operation, Unusable> {
+        let key = id.0.to_be_bytes();
+        let key = (self.has_retries || choices.choose(3) == 1).then_some(&key[..]);
+        let command = (self.generator)(&mut Random(choices), &self.replies);
+        let mut write =
+            Operation::write::<S>(key, &command).map_err(|it| ("encoding", it.to_string()))?;
+
+        let old = self.previous.zip(write.command());
+        if let Some(old) = old.and_then(|(previous, bytes)| (previous.rewrite)(key, bytes)) {
+            codec::decode::<S::Command>(old.command().unwrap_or_default(), COMMAND_DEPTH_MAX)
+                .map_err(|cause| {
+                    ("upgrade", format!("the new build cannot decode an old command: {cause}"))
+                })?;
+            if choices.choose(2) == 1 {
+                write = old;
+            }
+        }
+
+        self.open.extend(write.command().map(|command| (id, command.into())));
+        Ok(write)
+    }
+}

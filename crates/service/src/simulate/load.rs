@@ -1,0 +1,125 @@
+//! Sustained load: entries arrive faster than a node applies them, so its backlog never empties.
+//!
+//! Applying an entry takes virtual time. There is no random fault, so the cluster must keep working
+//! while the load lasts. One node either is much slower than the others, or starts late and needs
+//! a snapshot.
+//!
+//! | rule | holds if |
+//! |---|---|
+//! | `log-bound` | every node takes snapshots, and takes no more entries than it can apply |
+//! | `progress` | a node that lags behind keeps applying entries, or loading parts of a snapshot |
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_core::Index;
+use replica::Machine as _;
+use simulator::Violation;
+use transport::{NodeId, Time};
+
+use super::operator::Cx;
+use super::scenario::{SNAPSHOT_ENTRIES, Scenario};
+use super::volume::Volume;
+
+/// How long the leader needs for one entry of each client.
+const ROUND: Duration = Duration::from_millis(200);
+const CLIENTS_MIN: u32 = 16;
+
+const SLOWDOWN: u32 = 4;
+
+/// Long enough for the leader to compact the entries that the node lacks.
+const DOWNTIME: Duration = Duration::from_millis(900);
+
+const STALL_MAX: Duration = Duration::from_millis(1_200);
+
+pub(super) struct Load<'a> {
+    volumes: &'a [Arc<Volume>],
+    clients: u32,
+    nodes: Vec<Progress>,
+    slow: Option<NodeId>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Progress {
+    applied: u64,
+    parts_loaded: u64,
+    /// When the node last advanced, was down, or lagged behind no other.
+    at: Time,
+}
+
+impl<'a> Load<'a> {
+    pub(super) fn new(scenario: &Scenario<'a>) -> Self {
+        let Scenario { volumes, clients, .. } = *scenario;
+        let nodes = vec![Progress::default(); scenario.nodes() as usize];
+        Self { volumes, clients, nodes, slow: None }
+    }
+
+    pub(super) fn start(&mut self, cx: &mut Cx<'_>) {
+        let node = NodeId(cx.choose(self.nodes.len() as u64) as u32);
+        if cx.choose(2) == 0 {
+            cx.note(format!("{node} is much slower than the others"));
+            self.slow = Some(node);
+        } else {
+            // A later crash would leave many writes unknown, and their history too hard to check.
+            cx.restart(node, DOWNTIME);
+        }
+    }
+
+    pub(super) fn on_applied(&mut self, node: NodeId, applied: u64, cx: &mut Cx<'_>) {
+        let cost = ROUND / self.clients.max(CLIENTS_MIN);
+        let leads = cx.process(node).is_some_and(|server| server.raft().leader() == Some(node));
+        let cost = match self.slow {
+            Some(slow) if slow == node => cost * SLOWDOWN,
+            _ if leads => cost,
+            // A leader that has to wait for its quorum would empty its backlog.
+            _ => cost / SLOWDOWN,
+        };
+        cx.slow_step(node, cost);
+
+        let progress = &mut self.nodes[node.0 as usize];
+        progress.applied = applied;
+        progress.at = cx.now();
+        if let Err(violation) = self.check_log(node, cx).and_then(|()| self.check_progress(cx)) {
+            cx.violate(violation);
+        }
+    }
+
+    fn check_log(&self, node: NodeId, cx: &Cx<'_>) -> Result<(), Violation> {
+        let Some(server) = cx.process(node) else {
+            return Ok(());
+        };
+        let snapshot = server.raft().snapshot().map_or(Index(0), |it| it.position().index);
+        let entries = server.raft().log().last().index.0.saturating_sub(snapshot.0);
+
+        // A large state is written less often. Besides the entries since the last snapshot, a node
+        // holds those that wait for the machine, and the writes that are in flight.
+        let interval = SNAPSHOT_ENTRIES.max(server.machine().keys_len().unwrap_or(0) as u64);
+        let entries_max = 2 * interval + 4 * SNAPSHOT_ENTRIES + 2 * u64::from(self.clients);
+        if entries <= entries_max || server.machine().snapshot_error().is_some() {
+            return Ok(());
+        }
+        let detail = format!(
+            "under load, {node} has {entries} entries after its last snapshot, which is due every {interval}"
+        );
+        Err(Violation::new("log-bound", detail))
+    }
+
+    fn check_progress(&mut self, cx: &Cx<'_>) -> Result<(), Violation> {
+        let newest = self.nodes.iter().map(|it| it.applied).max().unwrap_or(0);
+        for (node, progress) in cx.nodes().zip(&mut self.nodes) {
+            let parts_loaded = self.volumes.get(node.0 as usize).map_or(0, |it| it.parts_loaded());
+            if !cx.is_up(node) || progress.applied == newest || progress.parts_loaded < parts_loaded
+            {
+                progress.parts_loaded = parts_loaded;
+                progress.at = cx.now();
+            } else if cx.now().since(progress.at) > STALL_MAX {
+                let applied = progress.applied;
+                let detail = format!(
+                    "under load, {node} has stayed at entry {applied} of {newest} for {STALL_MAX:?}"
+                );
+                return Err(Violation::new("progress", detail));
+            }
+        }
+        Ok(())
+    }
+}

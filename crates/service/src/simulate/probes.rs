@@ -1,0 +1,91 @@
+//! The last check of a run: once the faults have ended, every member serves reads and writes.
+//!
+//! Clients cannot show this, because they move on to the next node after a timeout.
+
+use std::time::Duration;
+
+use simulator::Violation;
+use transport::{Bytes, NodeId, RequestId, Time};
+
+use super::operator::Cx;
+use crate::server::{Operation, Query, Request};
+use crate::{Error, Reason};
+
+/// How long a member may fail its probes.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// The probes that have not succeeded.
+pub(super) struct Probes {
+    probes: Vec<Probe>,
+    deadline: Time,
+}
+
+struct Probe {
+    node: NodeId,
+    operation: Operation,
+    open: Option<RequestId>,
+    last_error: Option<Error>,
+}
+
+impl Probes {
+    pub(super) fn new(members: impl Iterator<Item = NodeId>, query: &Query, now: Time) -> Self {
+        // This write passes through the log, which rejects it. So it is no part of the history.
+        let write =
+            Operation::Write { command: Bytes::default(), required_version: u32::MAX, key: None };
+        let probes = members.flat_map(|node| {
+            [write.clone(), Operation::Read(query.clone())].map(|operation| Probe {
+                node,
+                operation,
+                open: None,
+                last_error: None,
+            })
+        });
+        Self { probes: probes.collect(), deadline: now + PATIENCE }
+    }
+
+    /// Sends the probes that are not in flight.
+    pub(super) fn send(&mut self, mut next_id: impl FnMut() -> RequestId, cx: &mut Cx<'_>) {
+        if let Some(probe) = self.probes.first().filter(|_| cx.now() > self.deadline) {
+            let kind = if probe.operation.command().is_some() { "write" } else { "read" };
+            let cause = probe.last_error.as_ref().map_or("no response".into(), Error::to_string);
+            let detail = format!("{} serves no {kind} on a healthy network: {cause}", probe.node);
+            return cx.violate(Violation::new("progress", detail));
+        }
+
+        for probe in self.probes.iter_mut().filter(|probe| probe.open.is_none()) {
+            let id = next_id();
+            let request = Request { id, operation: probe.operation.clone() };
+            probe.open = cx.request(probe.node, request).then_some(id);
+        }
+    }
+
+    /// Takes the result of any request, and returns the reply if it is that of a probe's query.
+    pub(super) fn on_ended(
+        &mut self,
+        id: RequestId,
+        result: Result<Bytes, Error>,
+    ) -> Option<Bytes> {
+        let at = self.probes.iter().position(|probe| probe.open == Some(id))?;
+        match result {
+            Ok(_) | Err(Error::NotExecuted(Reason::Version { .. })) => {
+                self.probes.remove(at);
+                result.ok()
+            }
+            Err(error) => {
+                self.probes[at].open = None;
+                self.probes[at].last_error = Some(error);
+                None
+            }
+        }
+    }
+
+    pub(super) fn on_crash(&mut self, node: NodeId) {
+        for probe in self.probes.iter_mut().filter(|probe| probe.node == node) {
+            probe.open = None;
+        }
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.probes.is_empty()
+    }
+}

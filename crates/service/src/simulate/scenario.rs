@@ -1,0 +1,224 @@
+//! The parameters of one run, which its seed selects.
+//!
+//! | the seed modulo 11 | profile |
+//! |---|---|
+//! | 6 | [`Profile::Distant`] |
+//! | 10 | [`Profile::Load`] |
+//! | any other | [`Profile::Ordinary`] |
+//!
+//! | bit of the seed | clear | set |
+//! |---|---|---|
+//! | 0 | sessions alone prevent duplicates; some writes have keys, which expire and fill the table | all writes have keys, and are repeated at other nodes |
+//! | 1 | three fixed members | in an ordinary run, a fourth node is added, and any node is removed |
+//!
+//! A run with an upgrade begins at the newest entry version, as the guide demands; the others agree
+//! on it first.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use simulator::{Delay, FaultSet, Tape, Trial};
+use transport::NodeId;
+
+use super::Random;
+use super::volume::Volume;
+use crate::application::Build;
+use crate::machine::Location;
+use crate::server::{Limits, Settings};
+
+const INITIAL_MEMBERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
+pub(super) const SPARE: NodeId = NodeId(3);
+
+pub(super) const NODES_MAX: u32 = 4;
+
+pub(super) const SNAPSHOT_ENTRIES: u64 = 8;
+
+/// The operations of all clients in a second, unless the run has sustained load.
+const OPERATIONS_PER_S: f64 = 50.0;
+
+/// The longest latency between distant nodes. Elections need several round trips within 150 ms.
+const LATENCY_MAX: Duration = Duration::from_millis(20);
+
+/// The timeout as a multiple of that latency. A request at a follower takes four latencies.
+const LATENCIES_PER_TIMEOUT: u32 = 6;
+
+/// The simulator draws from the first streams of a seed.
+const STREAM: u64 = 100;
+
+/// The parameters that the user has set. The seed selects the others.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Options {
+    pub(super) clients: Option<u32>,
+    pub(super) timeout: Option<Duration>,
+    pub(super) key_bytes_max: Option<u64>,
+    pub(super) duration: Option<Duration>,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Profile {
+    /// A few clients on a fast network, with all faults.
+    Ordinary,
+    /// The same on a network so slow that a request needs most of its timeout.
+    Distant,
+    /// Many clients that never pause, and commands that take time: see `load`.
+    Load,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Scenario<'a> {
+    pub(super) profile: Profile,
+    pub(super) current: Build,
+    pub(super) previous: Option<Build>,
+    pub(super) has_retries: bool,
+    pub(super) changes_members: bool,
+    /// Whether replicas are compared. That limits a step to one entry, so some runs apply entries
+    /// in batches instead, as in production.
+    pub(super) compares: bool,
+    pub(super) clients: u32,
+    /// The length of the phase with faults or load.
+    duration: Duration,
+    /// The random faults. Seed 0 has none, so that it runs many commands, and a plain bug of the
+    /// service has a plain timeline.
+    faults: FaultSet,
+    limits: Limits,
+    /// Whether the leader of a state on disk keeps entries for a silent peer as long as in
+    /// production. That outlasts the run, so few peers need a snapshot then.
+    waits_for_silent_peers: bool,
+    /// Whether the records also pass through the write-ahead log of `runtime`.
+    pub(super) stores_log: bool,
+    /// The data directory of each node, for a state on disk.
+    pub(super) volumes: &'a [Arc<Volume>],
+}
+
+impl<'a> Scenario<'a> {
+    pub(super) fn draw(
+        seed: u64,
+        options: Options,
+        mut current: Build,
+        mut previous: Option<Build>,
+        volumes: &'a [Arc<Volume>],
+    ) -> Self {
+        let profile = match seed % 11 {
+            6 => Profile::Distant,
+            10 => Profile::Load,
+            _ => Profile::Ordinary,
+        };
+        let has_retries = seed & 1 == 1;
+        let is_calm = seed == 0 || profile == Profile::Load;
+
+        // Both builds begin at the entry version that the previous one had reached.
+        if let Some(previous) = &mut previous {
+            previous.entry_versions.initial = previous.entry_versions.supported;
+            current.entry_versions.initial = previous.entry_versions.supported;
+        }
+
+        let mut tape = Tape::seeded_stream(seed, STREAM);
+        let mut random = Random(&mut tape);
+        let (clients, duration_s) = match profile {
+            Profile::Load => (random.pick(&[16, 24]), 3),
+            _ => (random.pick(&[2, 3, 5]), random.pick(&[2, 4, 4, 6])),
+        };
+        let timeout = match profile {
+            Profile::Ordinary => Duration::from_millis(random.pick(&[300, 1_000, 3_000])),
+            Profile::Distant => LATENCY_MAX * LATENCIES_PER_TIMEOUT,
+            Profile::Load => Duration::from_secs(3),
+        };
+        let duration = options.duration.unwrap_or(Duration::from_secs(duration_s));
+
+        let timeout = options.timeout.unwrap_or(timeout);
+        let mut limits =
+            Limits { timeout, snapshot_entries: SNAPSHOT_ENTRIES, ..Limits::default() };
+        if has_retries {
+            // A key that a client repeats must outlast the run.
+            limits.key_window = limits.key_window.saturating_add(duration);
+        } else {
+            limits.key_window = Duration::from_millis(500);
+            limits.key_bytes_max = key_bytes_max(seed);
+        }
+        limits.key_bytes_max = options.key_bytes_max.unwrap_or(limits.key_bytes_max);
+
+        Self {
+            profile,
+            current,
+            previous: previous.filter(|_| profile != Profile::Load),
+            has_retries,
+            changes_members: profile == Profile::Ordinary && seed & 2 == 2,
+            compares: profile == Profile::Load || seed % 5 != 4,
+            clients: options.clients.unwrap_or(clients),
+            duration,
+            faults: if is_calm { FaultSet::none() } else { FaultSet::all() },
+            limits,
+            waits_for_silent_peers: profile != Profile::Load && random.below(4) == 0,
+            stores_log: profile != Profile::Load && random.below(3) == 0,
+            volumes,
+        }
+    }
+
+    pub(super) fn nodes(&self) -> u32 {
+        3 + u32::from(self.changes_members)
+    }
+
+    pub(super) fn trial(&self) -> Trial {
+        let Self { clients, duration: chaos, faults, .. } = *self;
+        if self.profile == Profile::Load {
+            return Trial { clients, operations: u32::MAX, chaos, faults };
+        }
+        let operations = (OPERATIONS_PER_S * chaos.as_secs_f64() / f64::from(clients)).ceil();
+        Trial { clients, operations: operations as u32, chaos, faults }
+    }
+
+    /// The latency of the healthy network, unless it is the simulator's default.
+    pub(super) fn latency(&self) -> Option<Delay> {
+        let latency = LATENCY_MAX.min(self.limits.timeout / LATENCIES_PER_TIMEOUT);
+        let max_ns = latency.as_nanos() as u64;
+        (self.profile == Profile::Distant)
+            .then_some(Delay::Uniform { min_ns: max_ns / 10 * 9, max_ns })
+    }
+
+    /// Prepares the first start of a node in a run.
+    pub(super) fn first(&self, node: NodeId) -> Settings {
+        if let Some(volume) = self.volume(node) {
+            volume.erase();
+        }
+        self.settings(node, self.previous.unwrap_or(self.current))
+    }
+
+    pub(super) fn settings(&self, node: NodeId, build: Build) -> Settings {
+        let mut raft = match node {
+            SPARE => raft_core::Config::joining(node),
+            _ => raft_core::Config::new(node, INITIAL_MEMBERS),
+        };
+        if self.profile == Profile::Load {
+            // An append must be small against the snapshot interval, as it is in production.
+            raft = raft.and_then(|raft| raft.append_entries_max(SNAPSHOT_ENTRIES as usize));
+        }
+
+        // Without kept entries, a follower that lags behind a snapshot receives it.
+        let mut raft = raft.expect("the simulated configuration is valid").kept_bytes_max(0);
+        if !self.waits_for_silent_peers {
+            raft = raft.transfer_patience(Duration::ZERO);
+        }
+
+        let (address, location) = (address(node), self.location(node));
+        Settings { build, raft, address, limits: self.limits, location, restore: None }
+    }
+
+    pub(super) fn volume(&self, node: NodeId) -> Option<&'a Arc<Volume>> {
+        self.volumes.get(node.0 as usize)
+    }
+
+    fn location(&self, node: NodeId) -> Location {
+        let on_disk = |volume: &Arc<Volume>| Location::new(volume.root(), false).on(volume.clone());
+        self.volume(node).map(on_disk).unwrap_or_default()
+    }
+}
+
+pub(super) fn address(node: NodeId) -> String {
+    format!("{node}:1")
+}
+
+/// Room for one to three keys. Consecutive seeds spread over that range, so that some limit falls
+/// between the sizes that two builds give to the same keys.
+const fn key_bytes_max(seed: u64) -> u64 {
+    130 + seed % 300 * 37 % 300
+}

@@ -1,0 +1,191 @@
+//! The run of one seed: its clients, its operator, and the comparison of its replicas.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use simulator::{Campaign, Environment, SimulationReport, SlowSteps, Specification};
+
+use super::clients::{Access, Clients, Unusable};
+use super::operator::Operator;
+use super::scenario::{NODES_MAX, Profile, Scenario};
+use super::view::{Candidate, View};
+use super::volume::Volume;
+use super::{Generator, Report, Simulated, Simulation, Violation};
+use super::{difference, empty_directory, runtime_log, triggers};
+use crate::application::Kind;
+use crate::codec;
+use crate::server::{Query, Server};
+
+/// An expensive comparison runs after so many entries: any under load, and the transfer of a state
+/// on disk to a new database.
+const SPARSE_INTERVAL: u64 = 16;
+
+/// How long the peers of a busy node wait for it.
+const STEP_LIMIT: Duration = Duration::from_millis(250);
+
+/// What one seed leaves for the report.
+pub(super) struct Run<S: Simulated> {
+    pub(super) report: Report,
+    /// The first view after each entry.
+    pub(super) views: BTreeMap<u64, View<S>>,
+}
+
+impl<S: Simulated> Simulation<S> {
+    pub(super) fn run_seed(
+        &self,
+        seed: u64,
+        generator: Generator<'_, S>,
+    ) -> Result<Run<S>, Violation> {
+        let inconclusive = |why: String| Violation::new(seed, "inconclusive", why);
+        let current = S::simulated_build();
+        let builds: Vec<_> = [&current].into_iter().chain(&self.previous).collect();
+        let directory = matches!(current.build.kind, Kind::Disk(_)).then(tempfile::tempdir);
+        let directory = directory
+            .transpose()
+            .map_err(|error| inconclusive(format!("no temporary directory: {error}")))?;
+        let roots =
+            directory.iter().flat_map(|it| (0..NODES_MAX).map(|n| it.path().join(n.to_string())));
+        let volumes: Vec<_> = roots.map(Volume::new).collect();
+        let scenario = Scenario::draw(
+            seed,
+            self.options,
+            current.build,
+            self.previous.as_ref().map(|it| it.build),
+            &volumes,
+        );
+
+        let report = RefCell::new(Report::default());
+        let clients = RefCell::new(Clients::<S>::new(generator, &builds, scenario.has_retries));
+        let comparison = RefCell::new(Comparison::<S>::new(scenario, &builds));
+        let timers = timers_query(&builds);
+        let campaign = campaign(&scenario).operator(|| {
+            clients.borrow_mut().restart();
+            Operator::new(scenario, timers.clone(), &report)
+        });
+
+        let counter = Specification::new(0, |count: &mut u64, access: &Access| {
+            *count += u64::from(*access == Access::Write);
+            *count
+        });
+        let ask = |id, choices: &mut dyn transport::Choose| clients.borrow_mut().ask(id, choices);
+        let hear = |event| clients.borrow_mut().hear(event);
+        let seeds = seed..seed + 1;
+        let result = if scenario.compares {
+            campaign
+                .compare_replicas(|server| comparison.borrow_mut().replica(server))
+                .compare_snapshots(|server, index| comparison.borrow_mut().restored(server, index))
+                .simulate(&counter, ask, hear, seeds)
+        } else {
+            let result = campaign.simulate(&counter, ask, hear, seeds);
+            drop(campaign);
+            result
+        };
+
+        let (clients, comparison) = (clients.into_inner(), comparison.into_inner());
+        if let Some((rule, detail)) = clients.unusable.or(comparison.unusable) {
+            return Err(Violation::new(seed, rule, detail));
+        }
+        let SimulationReport { failure, unknown, operations, faults, .. } =
+            result.map_err(|error| inconclusive(error.to_string()))?;
+        if let Some(failure) = failure {
+            return Err(Violation::of(*failure, comparison.difference));
+        }
+        if let Some((_, reason)) = unknown.into_iter().next() {
+            return Err(inconclusive(reason));
+        }
+
+        let mut report = Report { seeds: 1, operations, faults, ..report.into_inner() };
+        report.add(&clients.report);
+        Ok(Run { report, views: comparison.views })
+    }
+}
+
+fn campaign<'a>(scenario: &'a Scenario<'_>) -> Campaign<'a, Server> {
+    let mut environment = Environment::new().codec().slow_steps(SlowSteps::new(STEP_LIMIT));
+    if scenario.stores_log {
+        environment = environment.stored_log(runtime_log::create);
+    }
+
+    let mut campaign = Campaign::open(scenario.nodes(), |node, _| scenario.first(node))
+        .trial(scenario.trial())
+        .environment(environment.triggers(triggers::detector()));
+    if scenario.profile != Profile::Load {
+        campaign = campaign.swarm_environment();
+    }
+    if let Some(latency) = scenario.latency() {
+        campaign = campaign.latency(latency);
+    }
+    if scenario.has_retries { campaign.retry_requests() } else { campaign }
+}
+
+/// The query for the `Timers` of any of these builds.
+fn timers_query<C>(builds: &[&Candidate<C>]) -> Query {
+    let readers: Vec<_> = builds.iter().map(|build| build.timers).collect();
+    Query(Arc::new(move |machine| {
+        let timers = readers.iter().find_map(|timers| timers(machine.state()));
+        codec::encode(&timers).unwrap_or_default().into()
+    }))
+}
+
+/// The views that the simulator compares, and what it cannot say about them.
+struct Comparison<'a, S: Simulated> {
+    scenario: Scenario<'a>,
+    builds: &'a [&'a Candidate<S::Contents>],
+    views: BTreeMap<u64, View<S>>,
+    /// The entries after which a state on disk was transferred.
+    transferred: BTreeSet<u64>,
+    /// The part of the state behind the first violation.
+    difference: Option<String>,
+    unusable: Option<Unusable>,
+}
+
+impl<'a, S: Simulated> Comparison<'a, S> {
+    fn new(scenario: Scenario<'a>, builds: &'a [&'a Candidate<S::Contents>]) -> Self {
+        let (views, transferred) = (BTreeMap::new(), BTreeSet::new());
+        Self { scenario, builds, views, transferred, difference: None, unusable: None }
+    }
+
+    fn replica(&mut self, server: &Server) -> View<S> {
+        let machine = server.machine();
+        let index = machine.applied_index();
+        if self.scenario.profile == Profile::Load && !index.is_multiple_of(SPARSE_INTERVAL) {
+            return View::SKIPPED;
+        }
+        let own = View::of(machine, self.builds);
+        if machine.halt().is_some() {
+            return own;
+        }
+
+        let first = self.views.entry(index).or_insert_with(|| View::of(machine, self.builds));
+        if *first != own {
+            self.difference.get_or_insert_with(|| difference::describe(first, &own));
+        }
+        if let Some(cause) = own.error() {
+            self.unusable.get_or_insert(("encoding", cause.to_owned()));
+        }
+        own
+    }
+
+    fn restored(&mut self, server: &Server, index: u64) -> View<S> {
+        let machine = server.machine();
+        let is_due = index.is_multiple_of(SPARSE_INTERVAL) && machine.halt().is_none();
+        let restored = match self.scenario.volumes.first() {
+            _ if self.scenario.profile == Profile::Load => return View::SKIPPED,
+            None => View::restored(machine, index, self.builds),
+            Some(volume) if is_due && self.transferred.insert(index) => {
+                let directory = volume.root().with_file_name("restored");
+                empty_directory(&directory);
+                View::transferred(machine, &directory, self.builds)
+            }
+            Some(_) => return View::SKIPPED,
+        };
+
+        let own = View::of(machine, self.builds);
+        if own != restored {
+            self.difference.get_or_insert_with(|| difference::describe(&own, &restored));
+        }
+        restored
+    }
+}

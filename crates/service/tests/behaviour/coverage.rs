@@ -1,0 +1,102 @@
+//! `simulate` reaches distant timers and commands that quote a reply, and says what never ran.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use service::{Context, Random, Service, Simulation, simulate};
+
+const YEAR: Duration = Duration::from_secs(365 * 86_400);
+
+/// Leases that nobody can guess: the expiry of each, by its receipt.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct Leases(BTreeMap<u64, Duration>);
+
+#[derive(Deserialize, Serialize)]
+enum Command {
+    Take(Duration),
+    Ack(u64),
+}
+
+#[derive(Debug, Deserialize, PartialEq, Serialize)]
+enum Reply {
+    Taken(u64),
+    Acked(bool),
+}
+
+impl Service for Leases {
+    type Command = Command;
+    type Reply = Reply;
+
+    fn apply(&mut self, command: Command, context: Context) -> Reply {
+        match command {
+            Command::Take(duration) => {
+                let receipt = context.index << 32;
+                self.0.insert(receipt, context.time.saturating_add(duration));
+                Reply::Taken(receipt)
+            }
+            Command::Ack(receipt) => Reply::Acked(self.0.remove(&receipt).is_some()),
+        }
+    }
+
+    fn next_timer(&self) -> Option<Duration> {
+        self.0.values().min().copied()
+    }
+
+    fn on_timer(&mut self, context: Context) {
+        let before = self.0.len();
+        self.0.retain(|_, expiry| *expiry > context.time);
+        assert!(self.0.len() < before, "a timer has fired early");
+    }
+}
+
+fn take(_: &mut Random<'_>) -> Command {
+    Command::Take(YEAR)
+}
+
+#[test]
+fn a_single_seed_reaches_a_timer_that_is_a_year_away_and_lists_what_never_ran() {
+    let report = simulate::<Leases>(1, take).unwrap();
+    assert!(report.timers_fired > 0 && report.commands["Take"] > 0, "{report}");
+    assert!(report.to_string().contains("; commands: Ack 0, Take "), "{report}");
+    assert!(report.to_string().contains("; replies: Acked(false) 0, Acked(true) 0, Taken "));
+}
+
+#[test]
+fn a_timer_that_never_fires_is_inconclusive() {
+    let violation = simulate::<Leases>(1, |_| Command::Take(Duration::MAX)).unwrap_err();
+    assert_eq!(violation.rule, "inconclusive");
+    assert!(violation.detail.contains("`on_timer` has run in no seed"), "{violation}");
+}
+
+#[test]
+fn a_command_can_quote_an_earlier_reply() {
+    let report =
+        Simulation::<Leases>::new().run_with_replies(0..2, |random, replies| {
+            match replies.last() {
+                Some((_, Reply::Taken(receipt))) if random.below(2) == 0 => Command::Ack(*receipt),
+                _ => take(random),
+            }
+        });
+    assert!(report.unwrap().replies["Acked(true)"] > 0);
+}
+
+#[test]
+fn the_parameters_of_a_run_can_be_set() {
+    let second = Duration::from_secs(1);
+    let short = || Simulation::<Leases>::new().duration(second / 2);
+    let ack = |_: &mut Random<'_>| Command::Ack(0);
+
+    // Under sustained load, each client has a request open at all times.
+    let operations =
+        |simulation: Simulation<Leases>| simulation.run(10..11, ack).unwrap().operations;
+    let few = operations(short().clients(1));
+    assert!(operations(short().clients(40)) > few);
+    assert!(operations(short().clients(1).duration(2 * second)) > 2 * few);
+
+    // In this seed every write has a key.
+    let violation = short().key_bytes_max(0).run(1..2, ack).unwrap_err();
+    assert_eq!(violation.detail, "no write was applied");
+    let violation = short().timeout(Duration::from_micros(1)).run(0..1, ack).unwrap_err();
+    assert_eq!(violation.rule, "progress", "{violation}");
+}
