@@ -9,6 +9,7 @@ mod linearizable;
 mod quorums;
 mod raft_events;
 mod rows;
+mod runtime_log;
 mod simplify;
 
 mod artefact;

@@ -52,6 +52,9 @@ pub struct Setup {
     /// The life cycle that the run simulates instead of a fixed cluster, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub life_cycle: Option<simulator_lifecycle::Plan>,
+    /// Whether records also pass through the runtime's write-ahead log, on a simulated disk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stores_log: bool,
     /// Records a diagram of the run, without affecting it.
     #[serde(skip)]
     pub drawn: Option<Drawn>,

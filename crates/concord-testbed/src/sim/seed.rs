@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use simulator::{EnvironmentPlan, Fault, FaultPlan, FaultSet, SlowSteps, Tape};
 use simulator_lifecycle::Plan;
+use transport::Choose;
 
 use super::case::{Case, Setup, nanos};
 use super::life_cycle;
@@ -15,6 +16,10 @@ const SEEDS_PER_CODEC: u64 = 10;
 
 /// The random stream of a seed from which its life cycle is drawn.
 const LIFE_CYCLE_STREAM: u64 = 101;
+
+/// One in so many seeds of the protocols on Raft runs the real write-ahead log.
+const SEEDS_PER_STORED_LOG: u64 = 8;
+const STORED_LOG_STREAM: u64 = 102;
 
 /// The options of a campaign. Together with a seed, they determine a run.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -94,6 +99,8 @@ impl Scenario {
             codec: codec && !system.draws_environment,
             environment,
             is_thorough: false,
+            stores_log: matches!(self.protocol, Protocol::Raft | Protocol::Redis)
+                && Tape::seeded_stream(seed, STORED_LOG_STREAM).choose(SEEDS_PER_STORED_LOG) == 0,
             drawn: None,
         })
     }

@@ -207,6 +207,9 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     if setup.codec {
         environment = environment.codec();
     }
+    if setup.stores_log {
+        environment = environment.stored_log(super::runtime_log::create);
+    }
     if setup.is_thorough {
         environment = environment.thorough();
     }

@@ -5,6 +5,7 @@
 //! - It becomes durable independently of the log, so a crash can leave it behind or ahead of that.
 //! - A worker executes Raft's tasks after a delay, and reports them after another. Messages and
 //!   crashes fall in between.
+//! - Before a start it may be deleted or rolled back. If Raft rejects that, the operator undoes it.
 //! - Each view starts at a random command, and has parts of random sizes.
 
 use std::cell::RefCell;
@@ -25,6 +26,9 @@ const DELAY_NS: u64 = 1_000_000;
 /// The same around an installation, which may outlast an election timeout.
 const INSTALLATION_NS: u64 = 150_000_000;
 
+/// Three in so many fsyncs of the database plan a rollback.
+const ROLLBACK_PERIOD: u64 = 32;
+
 /// The machine after the entry at `position`.
 #[derive(Clone)]
 pub(super) struct State {
@@ -42,6 +46,8 @@ impl State {
 #[derive(Clone)]
 pub(super) struct Disk {
     pub(super) durable: Rc<RefCell<State>>,
+    /// An earlier state that replaces the durable one at the next start.
+    pub(super) rollback: Rc<RefCell<Option<State>>>,
     pub(super) empty: Machine,
     pub(super) snapshot_entries: u64,
 }
@@ -71,9 +77,20 @@ impl Database {
         disk: &Disk,
         records: Vec<Stored<Record<Command>>>,
     ) -> Result<Self, RecoverError> {
-        let state = disk.durable.borrow().clone();
+        let recover = |state: &State, records| {
+            let config = config.clone().external_snapshots(state.position);
+            Raft::recover(&config, records).map(|raft| (raft, state.clone()))
+        };
+        let rolled_back = disk.rollback.borrow().as_ref().map(|it| recover(it, records.clone()));
+        let (raft, state) = match rolled_back {
+            None | Some(Err(RecoverError::StateBehindLog { .. })) => {
+                recover(&disk.durable.borrow(), records)?
+            }
+            Some(recovered) => recovered?,
+        };
+
         Ok(Self {
-            raft: Raft::recover(&config.clone().external_snapshots(state.position), records)?,
+            raft,
             effects: Effects::new(),
             state,
             disk: disk.clone(),
@@ -89,7 +106,13 @@ impl Database {
 
     pub(super) fn step(&mut self, input: Input<KvNode>, cx: &mut Cx<'_>) {
         let input = match input {
-            Input::Start => Input::Start,
+            Input::Start => {
+                // `open` changes nothing, because the invariants call it too.
+                if self.disk.rollback.take().is_some() {
+                    self.sync();
+                }
+                Input::Start
+            }
             Input::Message { from, message } => Input::Message { from, message },
             Input::Request(request) => Input::Request(self.plan(request)),
             Input::Durable(token) => Input::Durable(token),
@@ -137,6 +160,7 @@ impl Database {
                     self.state.machine.apply_batch(&batch, keep);
                     self.state.position = Position { term: batch.term(), index: batch.last() };
                     if cx.choose(4) == 3 {
+                        self.plan_rollback(cx);
                         self.sync();
                     }
                 }
@@ -199,6 +223,16 @@ impl Database {
 
     fn sync(&mut self) {
         self.disk.durable.replace(self.state.clone());
+    }
+
+    /// Sometimes selects the durable state, or an empty one, for the next start.
+    fn plan_rollback(&self, cx: &mut Cx<'_>) {
+        let state = match cx.choose(ROLLBACK_PERIOD) {
+            1 => State::new(self.disk.empty.clone()),
+            2 | 3 => self.disk.durable.borrow().clone(),
+            _ => return,
+        };
+        self.disk.rollback.replace(Some(state));
     }
 
     fn compact(&mut self, cx: &mut Cx<'_>) {

@@ -36,7 +36,7 @@ impl KvConfig {
     pub(super) fn on_disk(kv: kv::Config, snapshot_entries: u64) -> Self {
         let empty = Machine::new(&kv);
         let durable = Rc::new(RefCell::new(State::new(empty.clone())));
-        Self { kv, disk: Some(Disk { durable, empty, snapshot_entries }) }
+        Self { kv, disk: Some(Disk { durable, rollback: Rc::default(), empty, snapshot_entries }) }
     }
 
     /// The machine before the first entry.

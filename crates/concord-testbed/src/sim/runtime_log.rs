@@ -1,0 +1,25 @@
+//! The write-ahead log of `runtime` as the simulator's stored log.
+
+use runtime::simulated::SimulatedLog;
+use simulator::StoredLog;
+use transport::{Choose, Token};
+
+struct RuntimeLog(SimulatedLog);
+
+pub(super) fn create(choices: &mut dyn Choose) -> Box<dyn StoredLog> {
+    Box::new(RuntimeLog(SimulatedLog::new(choices)))
+}
+
+impl StoredLog for RuntimeLog {
+    fn append(&mut self, token: Token, keep_from: Option<Token>, record: Vec<u8>) {
+        self.0.append(token, keep_from, record);
+    }
+
+    fn sync(&mut self, last: Token, choices: &mut dyn Choose) -> Result<(), String> {
+        self.0.sync(last, choices)
+    }
+
+    fn crash(&mut self, choices: &mut dyn Choose) -> Result<usize, String> {
+        self.0.crash(choices)
+    }
+}
