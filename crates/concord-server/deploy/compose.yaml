@@ -7,6 +7,8 @@ x-node: &node
   environment:
     # This list stays the same when nodes are added.
     CONCORD_INITIAL_MEMBERS: concord-0,concord-1,concord-2
+    # Set this after the first start, from `redis-cli cluster id`: no node then founds a second cluster.
+    CONCORD_CLUSTER_ID: ""
     CONCORD_PASSWORD_FILE: /run/secrets/password
   secrets: [password]
   read_only: true

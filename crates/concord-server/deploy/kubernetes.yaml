@@ -96,6 +96,9 @@ spec:
             # This list stays the same when the number of replicas changes.
             - name: CONCORD_INITIAL_MEMBERS
               value: concord-0.$(DOMAIN),concord-1.$(DOMAIN),concord-2.$(DOMAIN)
+            # Set this after the first start, from `redis-cli cluster id`: no pod then founds a second cluster.
+            - name: CONCORD_CLUSTER_ID
+              value: ""
             - name: CONCORD_ADVERTISE
               value: $(POD).$(DOMAIN)
             # The node that `ctl` asks when it runs in this pod.

@@ -64,6 +64,74 @@ fn a_stale_address_stops_no_member_and_the_advice_harms_no_other_cluster() {
 }
 
 #[test]
+fn a_sole_initial_member_that_lost_its_disk_stops_or_does_not_start() {
+    let site = Site::new();
+    let first = site.single(&[]);
+    hear(site.ports[0], "SET site first", "+OK");
+    let contact = format!("127.0.0.1:{}", site.ports[0]);
+    let start = |node: usize, options: &[&str]| {
+        let (name, port) = (node.to_string(), site.ports[node - 1]);
+        site.serve(&name, port, &[&["--data", &name], options].concat(), &[])
+    };
+    let others = [2, 3].map(|node| {
+        let joiner =
+            start(node, &["--join", &contact, "--port", &site.ports[node - 1].to_string()]);
+        joiner.wait("is a member", Node::log);
+        wait_for("an ID", || (joiner.ask("CLUSTER ID").len() == 16).then_some(()));
+        joiner
+    });
+    let id = others[0].ask("CLUSTER ID");
+    drop((first, others));
+    fs::remove_dir_all(site.data(1)).expect("a directory");
+
+    let serve = ["serve", "--data", site.data(1).to_str().expect("UTF-8")].map(String::from);
+    let serve = |options: &[&str]| {
+        let port = site.ports[0].to_string();
+        Outcome::of(Command::new(SERVER).args(&serve).args(["--port", &port]).args(options))
+    };
+    serve(&["--cluster-id", &id]).expect(2, &["would found a cluster"]);
+
+    let mut second = site.single(&[]);
+    hear(site.ports[0], "SET site second", "+OK");
+    let _others = [2, 3].map(|node| start(node, &[]));
+    wait_for("an exit", || (!second.is_running()).then_some(()));
+    hear(site.ports[1], "GET site", "first");
+    serve(&[]).expect(2, &["its disk was lost", "verdict is deleted"]);
+}
+
+#[test]
+fn an_old_copy_without_a_leader_is_kept_for_a_rescue() {
+    let site = Site::new();
+    let ([one, _, _], _) = found(&site, "old");
+    let copy = site.path().join("copy");
+    drop(one);
+    fs::create_dir(&copy).expect("a directory");
+    for file in fs::read_dir(site.data(1)).expect("a directory").flatten() {
+        fs::copy(file.path(), copy.join(file.file_name())).expect("a file");
+    }
+
+    let [one, two] = [1, 2].map(|node| site.member(node, site.ports, &[]));
+    hear(site.ports[0], "SET site new", "+OK");
+    let identity = || fs::read(site.data(2).join("identity")).expect("a file");
+    // The second of these writes has a token that the copy lacks.
+    for _ in 0..2 {
+        let before = identity();
+        wait_for("a newer mark", || {
+            ask(site.ports[0], "INCR n");
+            (identity() != before).then_some(())
+        });
+    }
+    drop((one, two));
+    fs::remove_dir_all(site.data(1)).expect("a directory");
+    fs::rename(copy, site.data(1)).expect("a directory");
+
+    let [mut old, _two] = [1, 2].map(|node| site.member(node, site.ports, &[]));
+    wait_for("an exit", || (!old.is_running()).then_some(()));
+    let said = old.log();
+    assert!(said.contains("no leader of the cluster was found") && said.contains("ctl rescue"));
+}
+
+#[test]
 fn forked_copies_form_a_cluster_of_their_own() {
     let (original, copies) = (Site::new(), Site::new());
     let (nodes, id) = found(&original, "original");

@@ -75,3 +75,12 @@ fn a_name_that_means_loopback_here_is_told_as_a_name_with_a_warning() {
     outcome.expect(0, &["told: db-1.example.org 6379", "loopback address 127.0.1.1"]);
     run("").expect("namespaces").expect(0, &["other machines cannot reach this node"]);
 }
+
+#[test]
+fn a_node_waits_for_an_address_that_the_machine_does_not_have_yet() {
+    let site = Site::new();
+    // This address is reserved for documentation. The node only tries to bind it.
+    let mut node = site.single(&["--listen", "192.0.2.1", "--open"]);
+    node.wait("this node waits for the address 192.0.2.1", |node| node.log());
+    assert!(node.is_running());
+}

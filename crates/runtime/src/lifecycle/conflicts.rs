@@ -18,7 +18,7 @@
 //! |---|---|
 //! | new, and a member whose log does not name it | the new one: `Stranger` |
 //! | two new ones with different lists | none, and they do not meet |
-//! | a node that has founded a cluster alone and is still its only member, and a peer with a quorum that dials it as a member with another storage ID | the founder, although it is its own quorum: it has lost its disk. `OtherFolder` |
+//! | a node that has founded a cluster alone and is still its only member, and a peer with a quorum that dials it as a member with another storage ID | the single node, although it is its own quorum: it has lost its disk. `OtherFolder` |
 //! | members of two clusters (`cluster_id`) | none: they reject each other. A stale address looks like an old data directory, and only the operator can tell them apart |
 //! | members without a common cluster ID, and one has another data directory than the other one knows | the same: they may be of two new clusters |
 //! | the same, and one is a single-node cluster that was configured with the other, which counts it as a member | the single node, although it is its own quorum: its member list was edited |

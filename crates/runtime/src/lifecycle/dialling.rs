@@ -64,11 +64,13 @@ pub(super) struct Links {
     configured: BTreeMap<NodeId, String>,
     /// Peers that the program has connected at run time, until the process names them.
     requested: BTreeSet<NodeId>,
-    links: BTreeMap<NodeId, Link>,
+    /// In the order of their creation, which the status shows.
+    links: Vec<Link>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Link {
+    peer: NodeId,
     address: String,
     hint: Option<String>,
     /// The address of the last dial.
@@ -126,7 +128,7 @@ impl Lifecycle {
     /// The way of a message to `peer`.
     #[must_use]
     pub fn route(&self, peer: NodeId) -> Route {
-        match self.links.links.get(&peer) {
+        match self.links.get(peer) {
             _ if matches!(self.phase, Phase::Exited(_)) => Route::Drop,
             Some(Link { state: LinkState::Up(id), .. }) => Route::Send(*id),
             // Switching connections at every start would reorder the first messages.
@@ -140,7 +142,7 @@ impl Lifecycle {
     /// It never overtakes a greeting: an earlier release would take that for a rollback.
     #[must_use]
     pub fn header(&self, peer: NodeId) -> u64 {
-        let greeted_with = self.links.links.get(&peer).and_then(|link| link.greeted_with);
+        let greeted_with = self.links.get(peer).and_then(|link| link.greeted_with);
         greeted_with.or(self.identity.as_ref().map(|it| it.ids.own.newest)).unwrap_or(0)
     }
 
@@ -152,9 +154,9 @@ impl Lifecycle {
         };
 
         let mut views = Vec::new();
-        for (&peer, link) in self.links.links.iter().filter(|(peer, _)| !self.is_excluded(**peer)) {
+        for link in self.links.links.iter().filter(|link| !self.is_excluded(link.peer)) {
             let down = (!matches!(link.state, LinkState::Up(_))).then(|| link.reason.clone());
-            views.push(view(peer, Some(link.dialled.clone()), link.connection(), down));
+            views.push(view(link.peer, Some(link.dialled.clone()), link.connection(), down));
         }
 
         let mut inbound = BTreeMap::new();
@@ -173,21 +175,21 @@ impl Lifecycle {
         let mut wanted = self.wanted(node);
         wanted.remove(&node);
 
-        for peer in self.links.links.keys().copied().collect::<Vec<_>>() {
-            if !wanted.contains_key(&peer) && !self.is_excluded(peer) {
-                let link = self.links.links.remove(&peer);
-                if let Some(id) = link.and_then(|link| link.connection()) {
-                    self.close_connection(id, "the peer has left");
-                }
+        let mut links = std::mem::take(&mut self.links.links);
+        let has_left = |it: &mut Link| !wanted.contains_key(&it.peer) && !self.is_excluded(it.peer);
+        let mut outdated: Vec<_> =
+            links.extract_if(.., has_left).map(|it| it.connection()).collect();
+
+        for (peer, address) in wanted {
+            match links.iter_mut().find(|link| link.peer == peer) {
+                Some(link) => outdated.push(link.move_to(address, self.now)),
+                None => links.push(Link::new(peer, address, self.now)),
             }
         }
 
-        for (peer, address) in wanted {
-            let now = self.now;
-            let link = self.links.links.entry(peer).or_insert_with(|| Link::new(&address, now));
-            if let Some(outdated) = link.move_to(address, now) {
-                self.close_connection(outdated, "");
-            }
+        self.links.links = links;
+        for id in outdated.into_iter().flatten() {
+            self.close_connection(id, "");
         }
     }
 
@@ -209,9 +211,9 @@ impl Lifecycle {
         let node = self.identity.as_ref().map(|identity| identity.ids.node);
 
         let mut listeners = Vec::from_iter(node.zip(own));
-        for (peer, link) in &self.links.links {
+        for link in &self.links.links {
             if matches!(link.state, LinkState::Up(_)) {
-                listeners.push((*peer, link.dialled.clone()));
+                listeners.push((link.peer, link.dialled.clone()));
             }
         }
         let name = self.discovery.as_ref().map(|discovery| discovery.machine.address.clone());
@@ -288,12 +290,12 @@ impl Links {
     }
 
     pub(super) fn get_mut(&mut self, peer: NodeId) -> Option<&mut Link> {
-        self.links.get_mut(&peer)
+        self.links.iter_mut().find(|link| link.peer == peer)
     }
 
     /// Takes note that the handshake with `peer` is complete.
     pub(super) fn open(&mut self, peer: NodeId) {
-        if let Some(link) = self.links.get_mut(&peer)
+        if let Some(link) = self.get_mut(peer)
             && let LinkState::Handshake(id) = link.state
         {
             link.state = LinkState::Up(id);
@@ -305,36 +307,41 @@ impl Links {
 
     /// Takes the end of a connection, if it belongs to a link.
     pub(super) fn retry(&mut self, id: ConnectionId, retry: Retry, reason: &str, now: Time) {
-        if let Some(link) = self.links.values_mut().find(|link| link.connection() == Some(id)) {
+        if let Some(link) = self.links.iter_mut().find(|link| link.connection() == Some(id)) {
             link.go_down(retry, reason, now);
         }
     }
 
     pub(super) fn contains(&self, peer: NodeId) -> bool {
-        self.links.contains_key(&peer)
+        self.get(peer).is_some()
     }
 
     /// The peers whose first handshake is under way.
     pub(super) fn opening(&self) -> impl Iterator<Item = NodeId> {
-        self.links.iter().filter(|(_, link)| link.is_opening).map(|(peer, _)| *peer)
+        self.links.iter().filter(|link| link.is_opening).map(|link| link.peer)
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
-        self.links.values().filter_map(Link::due).min()
+        self.links.iter().filter_map(Link::due).min()
+    }
+
+    fn get(&self, peer: NodeId) -> Option<&Link> {
+        self.links.iter().find(|link| link.peer == peer)
     }
 
     fn next_due(&self, now: Time) -> Option<NodeId> {
         let mut links = self.links.iter();
-        links.find(|(_, link)| link.due().is_some_and(|due| due <= now)).map(|(peer, _)| *peer)
+        links.find(|link| link.due().is_some_and(|due| due <= now)).map(|link| link.peer)
     }
 }
 
 impl Link {
-    fn new(address: &str, now: Time) -> Self {
+    fn new(peer: NodeId, address: String, now: Time) -> Self {
         Self {
-            address: address.to_owned(),
+            peer,
+            dialled: address.clone(),
+            address,
             hint: None,
-            dialled: address.to_owned(),
             state: LinkState::Down { due: now },
             is_opening: true,
             pause: PAUSE_MIN,

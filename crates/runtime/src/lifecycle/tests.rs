@@ -254,14 +254,41 @@ fn the_witness_of_a_rollback_does_not_start_until_its_verdict_is_deleted() {
     assert_eq!(restart(&rescued), Ok(()));
 }
 
+/// An earlier release offers none to a peer that it dials.
+#[test]
+fn a_peer_that_offers_no_responses_is_checked_too() {
+    let mut network = witness_and_leader();
+    let files = network.stop(2);
+    network.start((2, TWO), dialling(&[]), (files, 5), member(&[1, 2, 3], Some(TWO))).unwrap();
+    let old = network.host(2).lifecycle.identity.clone().unwrap();
+
+    let mut welcome = Vec::new();
+    hello::append(&hello::Response::Welcome, &mut welcome);
+    hello::append(&hello::Reply { supported_version: 0, introduction: None }, &mut welcome);
+    hello::append(&old.claim(ONE), &mut welcome);
+    hello::append(&old.lineage(ONE, 5), &mut welcome);
+
+    let lifecycle = &mut network.host(1).lifecycle;
+    let id = greet(lifecycle, TWO);
+    lifecycle.received(id, &welcome);
+    network.run(1);
+    assert!(matches!(network.exit(1), Some(Error::PeerRolledBack { .. })));
+}
+
+/// Dials an address at which the test responds.
+fn greet(lifecycle: &mut Lifecycle, peer: NodeId) -> ConnectionId {
+    lifecycle.connect(peer, address(9));
+    lifecycle.tick(Time::ZERO, Time::ZERO);
+    let Some(Action::Dial(id, _)) = lifecycle.next_action() else { panic!("no dial") };
+    lifecycle.connected(id);
+    id
+}
+
 #[test]
 fn no_message_reports_a_newer_token_than_an_unanswered_greeting() {
     let mut network = witness_and_leader();
     let lifecycle = &mut network.host(1).lifecycle;
-    lifecycle.connect(TWO, address(2));
-    lifecycle.tick(Time::ZERO, Time::ZERO);
-    let Some(Action::Dial(id, _)) = lifecycle.next_action() else { panic!("no dial") };
-    lifecycle.connected(id);
+    let id = greet(lifecycle, TWO);
 
     lifecycle.durable(Token(3));
     assert_eq!(lifecycle.header(TWO), 0);
