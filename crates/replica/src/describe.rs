@@ -7,7 +7,7 @@ use core::fmt::Debug;
 use raft_core::{Raft, Term};
 use transport::{Describe, Summary, Time};
 
-use crate::message::Wire;
+use crate::message::{Attempt, Wire};
 use crate::{Event, EventOf, Machine, Message, Replica, Request};
 
 impl<M, W> Describe for Replica<M, W>
@@ -24,8 +24,13 @@ where
                 }
             }
             Message::Raft(message) => Raft::message(&message),
-            Message::Forward(forward) => format!("forward   {:?}", forward.ask),
-            Message::Answer(answer) => format!("answer    {:?}", answer.outcome),
+            Message::Forward(forward) => match forward.noted() {
+                Some(note) => format!("note      {note:?}"),
+                None => format!("forward   {} {:?}", attempt_id(forward.attempt), forward.ask),
+            },
+            Message::Answer(answer) => {
+                format!("answer    {} {:?}", attempt_id(answer.attempt), answer.outcome)
+            }
         }
     }
 
@@ -52,4 +57,9 @@ where
         };
         Summary { news, ..raft.summary() }
     }
+}
+
+/// The fields by which a response finds its request. `life` differs for each start of the sender.
+fn attempt_id(Attempt { term, life, number, ticket }: Attempt) -> String {
+    format!("#{number}@{term} (life {life:x}, ticket {ticket})")
 }
