@@ -37,4 +37,7 @@ pub use restore::{Restore, RestoreDryRun, RestorePlan, RestoreScan, RestoreTooLa
 #[cfg(feature = "server")]
 mod server;
 #[cfg(feature = "server")]
+#[doc(hidden)]
+pub use server::{MemoryClient, MemoryServer};
+#[cfg(feature = "server")]
 pub use server::{Naming, Server, ServerConfig, StartupProbes, Warning};

@@ -9,7 +9,7 @@
 //! 2. `pipeline` and `pause`: batching of a connection's commands.
 //! 3. `commands`: the handlers of the commands that a node answers locally.
 //! 4. `shared` and its parts: the state that all connections share.
-//! 5. `connection` and `parser`: the state of one connection.
+//! 5. `connection`, `parser` and `socket`: the state of one connection.
 
 mod addresses;
 mod arguments;
@@ -25,20 +25,21 @@ mod inline;
 mod liveness;
 mod mailbox;
 mod monitor;
+mod node_handle;
 mod parser;
 mod pause;
 mod pipeline;
 mod probes;
 mod shared;
 mod slowlog;
+mod socket;
 mod subcommands;
 mod subscribers;
 mod subscriptions;
 mod warning;
 
 use std::net::{SocketAddr, TcpListener};
-use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -48,12 +49,10 @@ use transport::RequestId;
 
 use crate::{Endpoint, Event, Member, Node, NodeConfig, Request};
 pub use addresses::Naming;
-use counters::Counts;
-use errands::Errands;
-use event_loop::EventLoop;
+pub use event_loop::memory::{MemoryClient, MemoryServer};
+use event_loop::sockets::{SocketLoop, WAKER};
 use mailbox::{Mailbox, MailboxWriter};
 pub use probes::StartupProbes;
-use subscribers::RemoteCounts;
 pub use warning::Warning;
 
 /// The configuration of a server.
@@ -139,16 +138,8 @@ impl Server {
         // Clients of a failed node come together, and one that finds the queue full tries again after a second.
         socket2::SockRef::from(&config.listener).listen(i32::MAX).map_err(io)?;
         let poll = mio::Poll::new().map_err(io)?;
-        let mailbox = Arc::new(Mailbox {
-            events: Mutex::default(),
-            warnings: Mutex::default(),
-            introduced: Mutex::default(),
-            errands: Errands::default(),
-            counts: Counts::default(),
-            subscribers: RemoteCounts::default(),
-            alarm: Alarm::new(&poll, event_loop::WAKER).map_err(io)?,
-            is_closed: AtomicBool::new(false),
-        });
+        let alarm = Some(Alarm::new(&poll, WAKER).map_err(io)?);
+        let mailbox = Arc::new(Mailbox { alarm, ..Mailbox::default() });
         let writer = MailboxWriter { mailbox: Arc::clone(&mailbox), events: Vec::new() };
         naming.complete(&config.members);
         let peers = naming.endpoints.iter().filter(|peer| peer.ports().1 != 0);
@@ -159,7 +150,7 @@ impl Server {
         let runtime =
             Runtime::start_with_bulk(runtime, &config.node, writer, crate::Message::is_bulk)?;
         let runtime = Arc::new(runtime);
-        let event_loop = EventLoop::new(
+        let event_loop = SocketLoop::new(
             poll,
             config.listener,
             Arc::clone(&runtime),
@@ -207,7 +198,7 @@ impl Server {
         let mut mailbox = mailbox.unwrap_or_else(PoisonError::into_inner);
         mailbox.push(Event::Members { ids: Vec::new(), joined: Vec::new() });
         drop(mailbox);
-        let _ = self.mailbox.alarm.ring();
+        self.mailbox.ring();
     }
 
     /// Returns this server's side of a [bootstrap by name](runtime::bootstrap), whose addresses have

@@ -201,8 +201,10 @@ impl Shared {
         let is_unlisted = own.member().is_none() || self.addresses.naming.ignores_log;
         let own = own.clone();
         let entry = move |node: &Node| node.address_entry(&own, is_unlisted);
-        if let Ok(Some(calls)) = self.runtime.inspect_within(INSPECTION_MAX, entry) {
-            self.mailbox.errands.run(&self.runtime, (calls, false), Duration::ZERO);
+        if let Ok(Some(calls)) = self.runtime.inspect_within(INSPECTION_MAX, entry)
+            && let Some(runtime) = self.runtime.runtime()
+        {
+            self.mailbox.errands.run(runtime, (calls, false), Duration::ZERO);
         }
     }
 

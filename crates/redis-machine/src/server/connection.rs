@@ -11,14 +11,14 @@
 //! Backpressure: a connection takes further commands only while it is ready and its client reads
 //! the replies. So a client that does not read costs one buffer and delays nobody else.
 
-use std::io::{self, ErrorKind, Write};
-use std::net::{Shutdown, SocketAddr};
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
 use std::time::Instant;
 
-use runtime::Stream;
 use transport::NodeId;
 
 use super::parser::Parser;
+use super::socket::Socket;
 use super::subscriptions::{Kind, Subscriptions};
 use crate::{Calls, CallsBuilder, Replies, Snapshot};
 
@@ -36,7 +36,7 @@ const REFUSED_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Debug)]
 pub(super) struct Connection {
-    pub(super) stream: Stream,
+    pub(super) stream: Socket,
     pub(super) id: u64,
     pub(super) input: Vec<u8>,
     pub(super) parser: Parser,
@@ -202,7 +202,7 @@ pub(super) enum Next {
 }
 
 impl Connection {
-    pub(super) fn new(stream: Stream, id: u64, is_authenticated: bool) -> Self {
+    pub(super) fn new(stream: Socket, id: u64, is_authenticated: bool) -> Self {
         let now = Instant::now();
         Self {
             stream,
@@ -317,7 +317,7 @@ impl Connection {
     }
 
     /// Whether it may read.
-    pub(super) const fn wants_input(&self) -> bool {
+    pub(super) fn wants_input(&self) -> bool {
         self.stream.is_readable()
             && !self.is_held
             && (self.is_ready()
@@ -351,8 +351,7 @@ impl Connection {
             && let Stage::Refusing { is_told: is_told @ false, .. } = &mut self.stage
         {
             *is_told = true;
-            self.stream.close();
-            self.stream.socket().shutdown(Shutdown::Write)?;
+            self.stream.close_replies()?;
         }
         let is_done = !self.has_unsent() && matches!(self.stage, Stage::Closing);
         if is_done {
@@ -378,12 +377,12 @@ impl Connection {
 
     /// The address of its client.
     pub(super) fn peer_address(&self) -> io::Result<SocketAddr> {
-        self.stream.socket().peer_addr().map(unmapped)
+        self.stream.peer_address()
     }
 
     /// The address to which its client has connected.
     pub(super) fn local_address(&self) -> io::Result<SocketAddr> {
-        self.stream.socket().local_addr().map(unmapped)
+        self.stream.local_address()
     }
 
     /// Its place in the table.
@@ -404,10 +403,4 @@ impl Connection {
             self.output.shrink_to(BUFFER_BYTES);
         }
     }
-}
-
-/// A socket for both families reports an IPv4 address as `::ffff:10.0.0.1`.
-fn unmapped(mut address: SocketAddr) -> SocketAddr {
-    address.set_ip(address.ip().to_canonical());
-    address
 }

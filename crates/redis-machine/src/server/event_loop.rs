@@ -1,45 +1,37 @@
-//! The event loop: accepts connections, moves their bytes, and submits their requests to the node.
+//! The event loop: moves the bytes of connections, and submits their requests to the node.
+//!
+//! `sockets` drives it in a server, and `memory` in a simulation.
 
 mod blocked;
 mod long_replies;
+pub(super) mod memory;
 mod relay;
 mod reports;
 mod reserve;
 mod responses;
+pub(super) mod sockets;
 mod startup;
 
 use std::collections::VecDeque;
-use std::io::{self, ErrorKind};
-use std::net::TcpListener;
+use std::io::ErrorKind;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
-use mio::{Events, Interest, Poll, Token};
-use runtime::{Refused, Runtime, Stream};
+use runtime::Refused;
 use transport::RequestId;
 
 use super::commands::client::Clients;
-use super::commands::cluster;
-use super::commands::operator::TOO_MANY_CLIENTS;
 use super::connection::{CLIENTS_MAX, Connection, Next, PLACE_BITS, Pop, Stage};
 use super::counters::Failure;
-use super::mailbox::Mailbox;
-use super::shared::{Settings, Shared};
-use crate::{Calls, Event, Node, Request};
+use super::node_handle::NodeHandle;
+use super::shared::Shared;
+use super::socket::Socket;
+use crate::{Calls, Event, Request};
 use long_replies::PartialReplies;
 use relay::Relays;
 use reserve::Reserve;
 use startup::{Progress, StartupQueue};
 
-pub(super) const WAKER: Token = Token(0);
-const LISTENER: Token = Token(1);
-const FIRST: usize = 2;
-
-/// How long a server that stops waits for the answers to open requests, and for clients to read them.
-const LEAVE_MAX: Duration = Duration::from_secs(2);
-/// How long an idle connection outlasts a client that has vanished, or a silent network.
-const SILENCE_MAX: Duration = Duration::from_secs(20);
 /// How long subscribers and blocked clients stay at a node that has lost its leader. Some elections take less.
 const LEADERLESS_MAX: Duration = Duration::from_secs(10);
 /// How often to retry what the node could not take yet.
@@ -47,14 +39,10 @@ const EARLY_PAUSE: Duration = Duration::from_millis(10);
 
 const TLS_ONLY: &[u8] = b"-ERR This port takes connections with TLS only\r\n";
 
-pub(super) struct EventLoop {
-    poll: Poll,
-    listener: mio::net::TcpListener,
+struct EventLoop {
     connections: Vec<Option<Connection>>,
     free: Vec<usize>,
     accepted: u64,
-    /// Clients wait for a place, because no file descriptor was left.
-    is_queue_open: bool,
     scratch: Vec<u8>,
     early: StartupQueue,
     parts: PartialReplies,
@@ -70,26 +58,11 @@ pub(super) struct EventLoop {
 }
 
 impl EventLoop {
-    pub(super) fn new(
-        poll: Poll,
-        listener: TcpListener,
-        runtime: Arc<Runtime<Node>>,
-        mailbox: Arc<Mailbox>,
-        mut settings: Settings,
-    ) -> io::Result<Self> {
-        listener.set_nonblocking(true)?;
-        let address = listener.local_addr()?;
-        let mut listener = mio::net::TcpListener::from_std(listener);
-        let registry = poll.registry();
-        registry.register(&mut listener, LISTENER, Interest::READABLE)?;
-        settings.clients_max = settings.clients_max.min(CLIENTS_MAX);
-        Ok(Self {
-            poll,
-            listener,
+    fn new(shared: Shared) -> Self {
+        Self {
             connections: Vec::new(),
             free: Vec::new(),
             accepted: 0,
-            is_queue_open: false,
             scratch: vec![0; 1 << 16],
             early: StartupQueue::new(),
             parts: PartialReplies::default(),
@@ -98,53 +71,24 @@ impl EventLoop {
             cut_off_at: None,
             woken: Vec::new(),
             unsent: VecDeque::new(),
-            shared: Shared::new(mailbox, runtime, settings, address),
-        })
+            shared,
+        }
     }
 
-    pub(super) fn run(mut self) {
-        let mut events = Events::with_capacity(1_024);
-        let mut answers = Vec::new();
-        while !self.shared.mailbox.is_closed.load(Ordering::SeqCst) {
-            self.shared.mailbox.alarm.arm();
-            let has_answers = !self.answers().is_empty();
-            let is_closed = self.shared.mailbox.is_closed.load(Ordering::SeqCst);
-            let timeout =
-                if has_answers || is_closed { Some(Duration::ZERO) } else { self.timeout() };
-            let polled = self.poll.poll(&mut events, timeout);
-            self.shared.mailbox.alarm.disarm();
-            if polled.is_err_and(|error| error.kind() != ErrorKind::Interrupted) {
-                return;
-            }
-            std::mem::swap(&mut *self.answers(), &mut answers);
-            self.take_early();
-            for event in answers.drain(..) {
-                if let Some(at) = self.settle(event) {
-                    self.advance(at);
-                }
-            }
-            for event in &events {
-                match event.token() {
-                    WAKER => {}
-                    LISTENER => self.accept(),
-                    Token(token) => {
-                        let at = token - FIRST;
-                        if let Some(Some(connection)) = self.connections.get_mut(at) {
-                            connection.stream.on_event(event);
-                            connection.is_writable |= event.is_writable();
-                            self.advance(at);
-                        }
-                    }
-                }
-            }
-            self.watch_time();
-            self.report_commands();
-            while let Some(at) = self.woken.pop() {
-                self.advance(at);
-            }
-            self.report_subscribers();
+    /// Gives an event of the node to its connection, which then continues.
+    fn on_event(&mut self, event: Event) {
+        if let Some(at) = self.settle(event) {
+            self.advance(at);
         }
-        self.shut_down();
+    }
+
+    /// Does what the inputs of a round have left to do.
+    fn end_round(&mut self) {
+        self.report_commands();
+        while let Some(at) = self.woken.pop() {
+            self.advance(at);
+        }
+        self.report_subscribers();
     }
 
     /// How long nothing happens by itself. `None`: for ever.
@@ -184,113 +128,23 @@ impl EventLoop {
         self.send_unsent();
     }
 
-    /// Graceful shutdown: waits for the responses to open requests, and submits no others. A client
-    /// retries a request whose connection closes without a reply, so such a request must not have
-    /// been executed.
-    fn shut_down(&mut self) {
-        let begin = Instant::now();
-        for at in 0..self.connections.len() {
-            self.end_wait(at, Pop::Stopping);
-        }
-        for id in self.early.clear() {
-            if let Some(at) = self.place(id.0) {
-                self.refuse(at, Failure::Stopping, None);
-            }
-        }
-        loop {
-            self.send_unsent();
-            let is_last = begin.elapsed() > LEAVE_MAX || !self.shared.runtime.is_running();
-            std::thread::sleep(Duration::from_millis(1));
-            let answers = std::mem::take(&mut *self.answers());
-            for event in answers {
-                self.settle(event);
-            }
-            let mut is_open = false;
-            for place in &mut self.connections {
-                let Some(connection) = place else {
-                    continue;
-                };
-                (connection.is_writable, connection.awaits_report) = (true, false);
-                if connection.write().is_err() {
-                    *place = None;
-                } else {
-                    is_open |= connection.is_open();
-                }
-            }
-            if is_last || !is_open {
-                break;
-            }
-        }
-        let text = cluster::shutdown_error(&self.shared);
-        for connection in self.connections.iter_mut().flatten() {
-            if connection.is_asking() {
-                connection.refuse(&text);
-                self.shared.mailbox.counts.failed(Failure::Unknown);
-            }
-            let _ = connection.write();
-            connection.stream.close();
-        }
+    /// Takes a free place in the table of connections.
+    fn take_place(&mut self) -> usize {
+        self.free.pop().unwrap_or_else(|| {
+            self.connections.push(None);
+            self.connections.len() - 1
+        })
     }
 
-    fn answers(&self) -> std::sync::MutexGuard<'_, Vec<Event>> {
-        let events = self.shared.mailbox.events.lock();
-        events.unwrap_or_else(PoisonError::into_inner)
-    }
+    /// Opens a connection at a place that was taken for it.
+    fn open(&mut self, at: usize, socket: Socket) -> &mut Connection {
+        self.accepted += 1;
+        self.shared.accepted += 1;
+        self.shared.mailbox.counts.clients.fetch_add(1, Ordering::Relaxed);
 
-    fn accept(&mut self) {
-        loop {
-            let mut stream = match self.listener.accept() {
-                Ok((stream, _)) => stream,
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return,
-                Err(error) if is_passing(&error) => continue,
-                Err(_) => {
-                    self.is_queue_open = true;
-                    return;
-                }
-            };
-            let clients = self.shared.clients();
-            let is_beyond_limit = clients - self.reserve.len() >= self.shared.settings.clients_max;
-            if is_beyond_limit && self.reserve.is_full() || clients == CLIENTS_MAX {
-                self.shared.warn_of_clients();
-                // Before the handshake of TLS there is no way to say so.
-                if self.shared.settings.tls.is_none() {
-                    let text = format!("-{TOO_MANY_CLIENTS}\r\n");
-                    let _ = io::Write::write(&mut stream, text.as_bytes());
-                }
-                continue;
-            }
-            let at = self.free.pop().unwrap_or_else(|| {
-                self.connections.push(None);
-                self.connections.len() - 1
-            });
-            let interest = Interest::READABLE | Interest::WRITABLE;
-            let token = Token(FIRST + at);
-            let registry = self.poll.registry();
-            let ready = registry
-                .register(&mut stream, token, interest)
-                .and_then(|()| stream.set_nodelay(true));
-            let tls = self.shared.settings.tls.as_ref();
-            let stream = ready.and_then(|()| Stream::accept(stream, tls)).and_then(|stream| {
-                // A user timeout would also reset a live client whose receive window stays closed.
-                stream.keep_alive(SILENCE_MAX)?;
-                Ok(stream)
-            });
-            let Ok(stream) = stream else {
-                self.free.push(at);
-                continue;
-            };
-            self.accepted += 1;
-            self.shared.accepted += 1;
-            self.shared.mailbox.counts.clients.fetch_add(1, Ordering::Relaxed);
-            let id = self.accepted << PLACE_BITS | at as u64;
-            let is_authenticated = self.shared.settings.password.is_none();
-            let mut connection = Connection::new(stream, id, is_authenticated);
-            if is_beyond_limit {
-                connection.is_on_probation = true;
-                self.reserve.add(id);
-            }
-            self.connections[at] = Some(connection);
-        }
+        let id = self.accepted << PLACE_BITS | at as u64;
+        let is_authenticated = self.shared.settings.password.is_none();
+        self.connections[at].insert(Connection::new(socket, id, is_authenticated))
     }
 
     /// Does everything that a connection can do now.
@@ -381,9 +235,6 @@ impl EventLoop {
         }
         self.free.push(at);
         self.shared.mailbox.counts.clients.fetch_sub(1, Ordering::Relaxed);
-        if std::mem::take(&mut self.is_queue_open) {
-            self.accept();
-        }
     }
 
     /// Gives a request of a connection to the node, or its error to the connection.
@@ -396,7 +247,7 @@ impl EventLoop {
         if !is_read && self.shared.runtime.is_disk_full() {
             return self.refuse(at, Failure::DiskFull, None);
         }
-        let observe = |begin| Progress::of(&self.shared.runtime, begin);
+        let observe = |begin| progress(&self.shared.runtime, begin);
         let request = match self.early.hold(Request { id, calls, is_read }, observe) {
             None => return,
             Some(Ok(request)) => request,
@@ -425,7 +276,7 @@ impl EventLoop {
 
     /// Retries the requests that arrived before the node was ready.
     fn take_early(&mut self) {
-        for (id, outcome) in self.early.release(|begin| Progress::of(&self.shared.runtime, begin)) {
+        for (id, outcome) in self.early.release(|begin| progress(&self.shared.runtime, begin)) {
             let text = match outcome.map(|request| self.shared.runtime.request(request)) {
                 Ok(Ok(())) => continue,
                 Ok(Err(_)) => Failure::Stopping.text().to_owned(),
@@ -445,6 +296,7 @@ impl EventLoop {
     }
 }
 
-fn is_passing(error: &io::Error) -> bool {
-    matches!(error.kind(), ErrorKind::Interrupted | ErrorKind::ConnectionAborted)
+/// The state of a node's start. Only a runtime has to meet the other members.
+fn progress(node: &NodeHandle, begin: Instant) -> Progress {
+    node.runtime().map_or(Progress::Ready, |runtime| Progress::of(runtime, begin))
 }

@@ -19,7 +19,7 @@ pub(super) const INSPECTION_MAX: Duration = Duration::from_millis(20);
 const WARNINGS_MAX: usize = 64;
 
 /// Events on their way from the node to the connections.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Mailbox {
     pub(super) events: Mutex<Vec<Event>>,
     pub(super) warnings: Mutex<Vec<Warning>>,
@@ -28,7 +28,8 @@ pub(super) struct Mailbox {
     pub(super) errands: Errands,
     pub(super) counts: Counts,
     pub(super) subscribers: RemoteCounts,
-    pub(super) alarm: Alarm,
+    /// `None`: the connections are in memory, and no thread waits for them.
+    pub(super) alarm: Option<Alarm>,
     pub(super) is_closed: AtomicBool,
 }
 
@@ -68,7 +69,7 @@ impl Handler<Event> for MailboxWriter {
             mailbox.append(&mut self.events);
         }
         drop(mailbox);
-        let _ = self.mailbox.alarm.ring();
+        self.mailbox.ring();
     }
 }
 
@@ -95,6 +96,13 @@ impl Mailbox {
 
     pub(super) fn close(&self) {
         self.is_closed.store(true, Ordering::SeqCst);
-        let _ = self.alarm.ring();
+        self.ring();
+    }
+
+    /// Wakes the connection loop.
+    pub(super) fn ring(&self) {
+        if let Some(alarm) = &self.alarm {
+            let _ = alarm.ring();
+        }
     }
 }

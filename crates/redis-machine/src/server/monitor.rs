@@ -7,10 +7,10 @@ use std::fmt::Write;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use redis_commands::internal::TRACED_ARGUMENT_BYTES_MAX;
-use runtime::Runtime;
 
 use super::connection::Connection;
-use crate::{Calls, Node};
+use super::node_handle::NodeHandle;
+use crate::Calls;
 
 /// Between two rounds of the loop, no more is kept. What comes then is not shown.
 pub(super) const BYTES_MAX: usize = 1 << 20;
@@ -68,7 +68,7 @@ impl Monitor {
     }
 
     /// Lets the node report the calls of scripts while a client watches.
-    pub(super) fn trace_scripts(&mut self, runtime: &Runtime<Node>) {
+    pub(super) fn trace_scripts(&mut self, runtime: &NodeHandle) {
         let is_wanted = !self.clients.is_empty();
         if std::mem::replace(&mut self.is_tracing, is_wanted) != is_wanted {
             let timeout = if is_wanted { Duration::MAX } else { Duration::ZERO };

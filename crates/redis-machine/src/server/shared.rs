@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use redis_commands::internal::Memory;
-use runtime::{Runtime, Tls};
+use runtime::Tls;
 use transport::NodeId;
 
 use super::addresses::{Addresses, Naming};
@@ -17,10 +17,11 @@ use super::counters::Rate;
 use super::liveness::Liveness;
 use super::mailbox::Mailbox;
 use super::monitor::Monitor;
+use super::node_handle::NodeHandle;
 use super::slowlog::SlowLog;
 use super::warning::Warning;
+use crate::Member;
 use crate::node::Totals;
-use crate::{Member, Node};
 
 const CLIENTS_WARNING_PAUSE: Duration = Duration::from_secs(60);
 /// How long the names of the members out of reach are good.
@@ -41,7 +42,7 @@ pub(super) struct Settings {
 /// The state that all connections share.
 pub(super) struct Shared {
     pub(super) mailbox: Arc<Mailbox>,
-    pub(super) runtime: Arc<Runtime<Node>>,
+    pub(super) runtime: NodeHandle,
     pub(super) settings: Settings,
     /// Where clients connect.
     pub(super) address: SocketAddr,
@@ -88,7 +89,7 @@ pub(super) struct Pause {
 impl Shared {
     pub(super) fn new(
         mailbox: Arc<Mailbox>,
-        runtime: Arc<Runtime<Node>>,
+        runtime: NodeHandle,
         mut settings: Settings,
         address: SocketAddr,
     ) -> Self {

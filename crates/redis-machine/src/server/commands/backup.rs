@@ -9,13 +9,11 @@
 //! snapshot is copy-on-write: it costs memory only for keys that change meanwhile, until the
 //! connection closes.
 
-use runtime::Runtime;
-
-use crate::Node;
 use crate::server::connection::Connection;
 use crate::server::counters::Failure;
+use crate::server::node_handle::NodeHandle;
 
-pub(super) fn backup(call: &[&[u8]], runtime: &Runtime<Node>, connection: &mut Connection) {
+pub(super) fn backup(call: &[&[u8]], runtime: &NodeHandle, connection: &mut Connection) {
     match &call[1].to_ascii_uppercase()[..] {
         b"BEGIN" => {
             match runtime.inspect(|node| (!node.is_diverged()).then(|| node.machine().snapshot())) {

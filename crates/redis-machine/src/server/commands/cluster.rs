@@ -123,8 +123,8 @@ fn line(shared: &Shared, at: usize, member: &Member) -> String {
 
 /// The error for requests that are open when the node exits.
 pub(in crate::server) fn shutdown_error(shared: &Shared) -> String {
-    let ended = if shared.runtime.is_running() { Ok(()) } else { shared.runtime.stop() };
-    let Err(Error::Removed { peer, .. }) = ended else {
+    let exited = shared.runtime.runtime().filter(|runtime| !runtime.is_running());
+    let Some(Err(Error::Removed { peer, .. })) = exited.map(|runtime| runtime.stop()) else {
         return Failure::Unknown.text().to_owned();
     };
     let member = shared.settings.members.iter().find(|member| member.id == peer);

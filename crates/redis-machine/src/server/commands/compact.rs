@@ -11,14 +11,14 @@
 use std::time::Duration;
 
 use raft_core::Index;
-use runtime::Runtime;
 
+use crate::server::node_handle::NodeHandle;
 use crate::{Compacting, Node, Replies};
 
 /// All clients of this node wait meanwhile.
 const PATIENCE: Duration = Duration::from_millis(250);
 
-pub(super) fn compact(arguments: &[&[u8]], runtime: &Runtime<Node>, replies: &mut Replies<'_>) {
+pub(super) fn compact(arguments: &[&[u8]], runtime: &NodeHandle, replies: &mut Replies<'_>) {
     let index = match arguments {
         [] => Some(u64::MAX),
         [index] => std::str::from_utf8(index).ok().and_then(|index| index.parse().ok()),

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use runtime::Runtime;
 use transport::{Bytes, RequestId};
 
+use crate::Request;
 use crate::node::LongReply;
 use crate::server::counters::Failure;
-use crate::{Node, Request};
+use crate::server::node_handle::NodeHandle;
 
 /// The replies that are coming, by the connections that wait for them.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ impl PartialReplies {
         id: u64,
         outcome: Result<Bytes, Failure>,
         is_open: bool,
-        runtime: &Runtime<Node>,
+        runtime: &NodeHandle,
     ) -> Answer {
         let long = match (self.0.remove(&id), &outcome) {
             (None, Ok(replies)) => match LongReply::announced(replies) {

@@ -1,0 +1,127 @@
+//! The event loop without I/O, for simulations: the caller carries its bytes, requests and events.
+//!
+//! The loop's timers do not run, and a command that inspects the node finds none. The system clock
+//! enters only statistics, and commands that report the time.
+
+use std::cell::RefCell;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use redis_commands::internal::{Memory, POSTPONED};
+use transport::{NodeId, RequestId};
+
+use super::EventLoop;
+use crate::server::Naming;
+use crate::server::connection::{CLIENTS_MAX, PLACE_BITS};
+use crate::server::mailbox::Mailbox;
+use crate::server::node_handle::NodeHandle;
+use crate::server::shared::{Settings, Shared};
+use crate::server::socket::{Pipe, Socket};
+use crate::{Event, Eviction, Request};
+
+/// The connections of one server, in memory.
+pub struct MemoryServer(EventLoop);
+
+/// The client's end of a connection to a [`MemoryServer`]. The server notices what the client has
+/// done at the next [`MemoryServer::poll`].
+#[derive(Debug)]
+pub struct MemoryClient {
+    id: u64,
+    pipe: Pipe,
+}
+
+impl MemoryServer {
+    /// The reply of a node to a command that it leaves to a later entry.
+    pub const POSTPONED: &[u8] = POSTPONED;
+
+    /// Creates the server of a node. The IDs of its connections are greater than `ids_from`.
+    #[must_use]
+    pub fn new(id: NodeId, ids_from: RequestId) -> Self {
+        let settings = Settings {
+            id,
+            members: Vec::new(),
+            naming: Naming::default(),
+            password: None,
+            clients_max: CLIENTS_MAX,
+            memory: Memory { bytes_max: 0, eviction: Eviction::None },
+            tls: None,
+        };
+        let mailbox = Arc::new(Mailbox::default());
+        let node = NodeHandle::Queue(RefCell::default());
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+
+        let mut event_loop = EventLoop::new(Shared::new(mailbox, node, settings, address));
+        event_loop.accepted = ids_from.0 >> PLACE_BITS;
+        Self(event_loop)
+    }
+
+    /// Opens a connection that holds at most `window_bytes` of replies until its client reads them.
+    pub fn connect(&mut self, window_bytes: usize) -> MemoryClient {
+        let pipe = Pipe::default();
+        pipe.buffers().window_bytes = window_bytes;
+        let at = self.0.take_place();
+        let id = self.0.open(at, Socket::Memory(pipe.clone())).id;
+        MemoryClient { id, pipe }
+    }
+
+    /// Lets the connection of a client read and write.
+    pub fn poll(&mut self, client: &MemoryClient) {
+        if let Some(at) = self.0.place(client.id)
+            && let Some(connection) = &mut self.0.connections[at]
+        {
+            connection.is_writable = true;
+            self.0.advance(at);
+        }
+        self.0.end_round();
+    }
+
+    /// Handles an event of the node.
+    pub fn on_event(&mut self, event: Event) {
+        self.0.on_event(event);
+        self.0.end_round();
+    }
+
+    /// Takes the oldest request for the node.
+    pub fn take_request(&mut self) -> Option<Request> {
+        match &mut self.0.shared.runtime {
+            NodeHandle::Queue(queue) => queue.get_mut().pop_front(),
+            NodeHandle::Runtime(_) => None,
+        }
+    }
+}
+
+impl std::fmt::Debug for MemoryServer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("MemoryServer").finish_non_exhaustive()
+    }
+}
+
+impl MemoryClient {
+    /// Returns the ID of the requests of this connection.
+    #[must_use]
+    pub const fn id(&self) -> RequestId {
+        RequestId(self.id)
+    }
+
+    /// Sends bytes.
+    pub fn send(&self, bytes: &[u8]) {
+        self.pipe.buffers().requests.extend_from_slice(bytes);
+    }
+
+    /// Closes the client's direction.
+    pub fn close(&self) {
+        self.pipe.buffers().have_requests_ended = true;
+    }
+
+    /// Takes the bytes that the server has written.
+    #[must_use]
+    pub fn receive(&self) -> Vec<u8> {
+        std::mem::take(&mut self.pipe.buffers().replies)
+    }
+
+    /// Returns `true` if the server has closed its direction in an orderly way.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        self.pipe.buffers().have_replies_ended
+    }
+}

@@ -1,0 +1,213 @@
+//! The I/O of the event loop: the listener, the readiness of sockets, and the node's mailbox.
+
+use std::io::{self, ErrorKind};
+use std::net::TcpListener;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
+use std::time::{Duration, Instant};
+
+use mio::{Events, Interest, Poll, Token};
+use runtime::{Runtime, Stream};
+
+use super::EventLoop;
+use crate::server::commands::cluster;
+use crate::server::commands::operator::TOO_MANY_CLIENTS;
+use crate::server::connection::{CLIENTS_MAX, Pop};
+use crate::server::counters::Failure;
+use crate::server::mailbox::Mailbox;
+use crate::server::node_handle::NodeHandle;
+use crate::server::shared::{Settings, Shared};
+use crate::server::socket::Socket;
+use crate::{Event, Node};
+
+pub(in crate::server) const WAKER: Token = Token(0);
+const LISTENER: Token = Token(1);
+const FIRST: usize = 2;
+
+/// How long a server that stops waits for the answers to open requests, and for clients to read them.
+const LEAVE_MAX: Duration = Duration::from_secs(2);
+/// How long an idle connection outlasts a client that has vanished, or a silent network.
+const SILENCE_MAX: Duration = Duration::from_secs(20);
+
+/// An event loop on TCP sockets.
+pub(in crate::server) struct SocketLoop {
+    poll: Poll,
+    listener: mio::net::TcpListener,
+    /// Clients wait for a place, because no file descriptor was left.
+    is_queue_open: bool,
+    event_loop: EventLoop,
+}
+
+impl SocketLoop {
+    pub(in crate::server) fn new(
+        poll: Poll,
+        listener: TcpListener,
+        runtime: Arc<Runtime<Node>>,
+        mailbox: Arc<Mailbox>,
+        mut settings: Settings,
+    ) -> io::Result<Self> {
+        listener.set_nonblocking(true)?;
+        let address = listener.local_addr()?;
+        let mut listener = mio::net::TcpListener::from_std(listener);
+        poll.registry().register(&mut listener, LISTENER, Interest::READABLE)?;
+
+        settings.clients_max = settings.clients_max.min(CLIENTS_MAX);
+        let shared = Shared::new(mailbox, NodeHandle::Runtime(runtime), settings, address);
+        Ok(Self { poll, listener, is_queue_open: false, event_loop: EventLoop::new(shared) })
+    }
+
+    pub(in crate::server) fn run(mut self) {
+        let mailbox = Arc::clone(&self.event_loop.shared.mailbox);
+        let Some(alarm) = &mailbox.alarm else { return };
+        let mut events = Events::with_capacity(1_024);
+        let mut answers = Vec::new();
+        while !mailbox.is_closed.load(Ordering::SeqCst) {
+            alarm.arm();
+            let has_answers = !self.event_loop.answers().is_empty();
+            let has_work = has_answers || mailbox.is_closed.load(Ordering::SeqCst);
+            let timeout = if has_work { Some(Duration::ZERO) } else { self.event_loop.timeout() };
+            let polled = self.poll.poll(&mut events, timeout);
+            alarm.disarm();
+            if polled.is_err_and(|error| error.kind() != ErrorKind::Interrupted) {
+                return;
+            }
+
+            std::mem::swap(&mut *self.event_loop.answers(), &mut answers);
+            self.event_loop.take_early();
+            answers.drain(..).for_each(|event| self.event_loop.on_event(event));
+            for event in &events {
+                match event.token() {
+                    WAKER => {}
+                    LISTENER => self.accept(),
+                    Token(token) => self.event_loop.on_readiness(token - FIRST, event),
+                }
+            }
+            self.event_loop.watch_time();
+            self.event_loop.end_round();
+
+            // A connection may have closed, and the listener does not report its queue again.
+            if std::mem::take(&mut self.is_queue_open) {
+                self.accept();
+            }
+        }
+        self.event_loop.shut_down();
+    }
+
+    fn accept(&mut self) {
+        loop {
+            match self.listener.accept() {
+                Ok((stream, _)) => self.event_loop.admit(stream, self.poll.registry()),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return,
+                Err(error) if is_passing(&error) => {}
+                Err(_) => {
+                    self.is_queue_open = true;
+                    return;
+                }
+            }
+        }
+    }
+}
+
+impl EventLoop {
+    /// Opens the connection of a new client, unless there are too many.
+    fn admit(&mut self, mut stream: mio::net::TcpStream, registry: &mio::Registry) {
+        let clients = self.shared.clients();
+        let is_beyond_limit = clients - self.reserve.len() >= self.shared.settings.clients_max;
+        if is_beyond_limit && self.reserve.is_full() || clients == CLIENTS_MAX {
+            self.shared.warn_of_clients();
+            // Before the handshake of TLS there is no way to say so.
+            if self.shared.settings.tls.is_none() {
+                let text = format!("-{TOO_MANY_CLIENTS}\r\n");
+                let _ = io::Write::write(&mut stream, text.as_bytes());
+            }
+            return;
+        }
+
+        let at = self.take_place();
+        let interest = Interest::READABLE | Interest::WRITABLE;
+        let ready = registry
+            .register(&mut stream, Token(FIRST + at), interest)
+            .and_then(|()| stream.set_nodelay(true));
+        let tls = self.shared.settings.tls.as_ref();
+        let stream = ready.and_then(|()| Stream::accept(stream, tls)).and_then(|stream| {
+            // A user timeout would also reset a live client whose receive window stays closed.
+            stream.keep_alive(SILENCE_MAX)?;
+            Ok(stream)
+        });
+        let Ok(stream) = stream else {
+            return self.free.push(at);
+        };
+
+        let connection = self.open(at, Socket::Tcp(stream));
+        if is_beyond_limit {
+            connection.is_on_probation = true;
+            let id = connection.id;
+            self.reserve.add(id);
+        }
+    }
+
+    fn on_readiness(&mut self, at: usize, event: &mio::event::Event) {
+        if let Some(Some(connection)) = self.connections.get_mut(at) {
+            connection.stream.on_event(event);
+            connection.is_writable |= event.is_writable();
+            self.advance(at);
+        }
+    }
+
+    /// Graceful shutdown: waits for the responses to open requests, and submits no others. A client
+    /// retries a request whose connection closes without a reply, so such a request must not have
+    /// been executed.
+    fn shut_down(&mut self) {
+        let begin = Instant::now();
+        for at in 0..self.connections.len() {
+            self.end_wait(at, Pop::Stopping);
+        }
+        for id in self.early.clear() {
+            if let Some(at) = self.place(id.0) {
+                self.refuse(at, Failure::Stopping, None);
+            }
+        }
+        loop {
+            self.send_unsent();
+            let is_last = begin.elapsed() > LEAVE_MAX || !self.shared.runtime.is_running();
+            std::thread::sleep(Duration::from_millis(1));
+            let answers = std::mem::take(&mut *self.answers());
+            for event in answers {
+                self.settle(event);
+            }
+            let mut is_open = false;
+            for place in &mut self.connections {
+                let Some(connection) = place else {
+                    continue;
+                };
+                (connection.is_writable, connection.awaits_report) = (true, false);
+                if connection.write().is_err() {
+                    *place = None;
+                } else {
+                    is_open |= connection.is_open();
+                }
+            }
+            if is_last || !is_open {
+                break;
+            }
+        }
+        let text = cluster::shutdown_error(&self.shared);
+        for connection in self.connections.iter_mut().flatten() {
+            if connection.is_asking() {
+                connection.refuse(&text);
+                self.shared.mailbox.counts.failed(Failure::Unknown);
+            }
+            let _ = connection.write();
+            connection.stream.close();
+        }
+    }
+
+    fn answers(&self) -> std::sync::MutexGuard<'_, Vec<Event>> {
+        let events = self.shared.mailbox.events.lock();
+        events.unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn is_passing(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::Interrupted | ErrorKind::ConnectionAborted)
+}
