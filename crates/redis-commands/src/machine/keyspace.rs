@@ -8,6 +8,7 @@
 //! A snapshot shares the table of `buckets`, so starting one copies no keys.
 
 mod deadlines;
+mod difference;
 mod memory;
 mod undo;
 

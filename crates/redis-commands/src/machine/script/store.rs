@@ -132,6 +132,12 @@ impl PartialEq for Source {
 impl Eq for Source {}
 
 impl Scripts {
+    /// The digest of each cached script, and its rank.
+    pub(in crate::machine) fn digests(&self) -> Vec<(String, u64)> {
+        let known = self.cache.known.iter();
+        known.map(|(sha1, (rank, _))| (sha1.escape_ascii().to_string(), *rank)).collect()
+    }
+
     /// Begins a log entry.
     pub(in crate::machine) fn begin(&mut self) {
         self.journal.clear();
