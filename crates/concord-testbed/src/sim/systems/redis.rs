@@ -1,27 +1,42 @@
-//! Simulated system for the Redis server: the node of `concord serve`, without its sockets.
+//! Simulated system for the Redis server: the node of `concord serve`, and its connections without sockets.
 //!
 //! | module | contents |
 //! |---|---|
 //! | `features` | what a seed turns on, and the configuration of its nodes |
 //! | `commands` | random commands from the command table, scripts and transactions |
-//! | `clients`, `operator` | the phases of a run, its requests, and membership changes and upgrades |
+//! | `clients`, `timers`, `operator` | the phases of a run, its requests, and membership changes and upgrades |
+//! | `connections`, `dialogue` | clients that send RESP through the server's connection code |
+//! | `session`, `replies` | the specification of such a connection |
 //! | `model` | one sequential machine that applies the committed log, and the check of each reply against it |
-//! | `effects` | invariants on the effects of each entry, which do not trust that machine |
+//! | `entry`, `keys` | an applied entry and the keys around it, for the rules that do not trust that machine |
+//! | `effects`, `deadlines`, `watches`, `wakeups` | those rules |
 //! | `replicas` | Raft's invariants; replicas, snapshots and their digests against the model |
 //! | `messages` | the published messages that the nodes report |
-//! | `leases` | log time against the simulator's true time |
+//! | `leases`, `expired_reads`, `contest` | log time against the simulator's true time |
 //! | `coverage` | the rare situations that a campaign has to reach |
 
 mod clients;
 mod commands;
+mod connections;
+mod contest;
 mod coverage;
+mod deadlines;
+mod dialogue;
 mod effects;
+mod entry;
+mod expired_reads;
 mod features;
+mod keys;
 mod leases;
 mod messages;
 mod model;
 mod operator;
 mod replicas;
+mod replies;
+mod session;
+mod timers;
+mod wakeups;
+mod watches;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -58,6 +73,8 @@ impl System for Redis {
     };
 
     const SEEDS: u64 = 500;
+
+    const DRAWS_ENVIRONMENT: bool = true;
 
     const SITUATIONS: &[&str] = coverage::ALL;
 

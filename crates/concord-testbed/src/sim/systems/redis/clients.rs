@@ -5,6 +5,7 @@
 //! | faults | send bursts of requests to any nodes, except in the quiet period; blocked ones may leave | with the faults |
 //! | recovery | wait, while the remaining nodes are upgraded and the operator finishes | when old requests and attempts have timed out |
 //! | calm | send a burst, and then nothing for a moment: no client may stay blocked beside its element | after [`CALM_ROUNDS`] |
+//! | contest | in some runs, compete for a lock behind slow steps | after [`BIDS`] |
 //! | end | write until every member has taken another snapshot and applied the whole log, and blocked clients are served | |
 
 use std::cell::RefCell;
@@ -17,23 +18,20 @@ use simulator::{Violation, Workload, WorkloadContext};
 use transport::sorted::SortedMap;
 use transport::{Ends, NodeId, RequestId, Time};
 
-use super::commands::{Call, Generator, SCRIPT_STEPS, call, calls};
+use super::commands::{Call, Generator, LOCKS, SCRIPT_STEPS, any, call, calls};
+use super::connections::Connections;
+use super::contest::{BID_PAUSE, BIDS, Contest};
 use super::features::Features;
+use super::keys::{Expiry, Key};
 use super::messages::Messages;
 use super::model::{Kind, Model, tag};
 use super::operator::{FIRST_ID, Operator};
-use super::{Redis, coverage};
+use super::session::Input;
+use super::timers::Timer;
+use super::{Redis, coverage, dialogue, replies};
 use crate::sim::case::{Case, nanos};
 use crate::sim::clients::any_node;
 use crate::sim::system::System;
-
-/// Timers. From `LEAVE` on, the client of a request leaves.
-const PHASE: u64 = 0;
-const BURST: u64 = 1;
-const SEND: u64 = 2;
-const OPERATOR: u64 = 3;
-const POLL: u64 = 4;
-const LEAVE: u64 = 5;
 
 const RECOVERY: Duration = Duration::from_secs(6);
 const CALM_ROUNDS: u32 = 10;
@@ -44,12 +42,25 @@ const END_MAX: Duration = Duration::from_secs(40);
 const BLOCKED_MAX: usize = 6;
 /// The longest interval between two polls.
 const POLL_US_MAX: u64 = 12_000;
+/// In the quiet period, which is long, even a fast operator waits up to so long between two actions.
+const QUIET_ACTION_MS_MAX: u64 = 600;
+/// How long half of the requests go to a node that a triggered fault has struck.
+const FOCUS: Duration = Duration::from_millis(400);
+/// Clients read a key from so long before its deadline, at intervals of at most half of that.
+const EXPIRY_LEAD_MS: u64 = 6;
+/// How soon they look again, because another key may get an earlier deadline.
+const EXPIRY_PAUSE_MS_MAX: u64 = 30;
+/// The most such reads of a run.
+const EXPIRY_READS_MAX: u32 = 150;
 
 #[derive(Clone, Copy)]
 enum Phase {
     Faults,
     Calm {
         rounds_left: u32,
+    },
+    Contest {
+        bids_left: u32,
     },
     /// Since when, and from which index on.
     End(Time, Index),
@@ -63,16 +74,35 @@ pub(crate) struct Clients {
     generator: Generator,
     operator: Operator,
     messages: Messages,
+    connections: Connections,
+    contest: Option<Contest>,
+    /// The node of the last triggered fault, and until when clients prefer it.
+    focus: Option<(NodeId, Time)>,
+    expiry_reads_left: u32,
     phase: Phase,
     healed_at: Option<Time>,
     operations_left: u64,
-    /// The open `WATCH` requests, and their keys.
-    watching: SortedMap<usize, &'static str>,
+    /// The `WATCH` requests whose transactions are not sent yet: the key, and its revision once that is known.
+    watching: SortedMap<usize, (&'static str, Option<i64>)>,
     /// The open request that sets the budget of scripts.
     setting: Option<usize>,
 }
 
 type Cx<'a> = WorkloadContext<'a, Node>;
+
+/// How a blocked client ends if it gets nothing.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Ending {
+    Waits,
+    TimesOut,
+    Leaves,
+}
+
+fn blocking_time(cx: &mut Cx<'_>) -> (Duration, Ending) {
+    let most_us = *any(&[3_000, 30_000, 1_000_000], cx);
+    let time = Duration::from_micros(1 + cx.choose(most_us));
+    (time, *any(&[Ending::Waits, Ending::TimesOut, Ending::Leaves, Ending::Waits], cx))
+}
 
 impl Clients {
     pub(super) fn new(case: &Case, features: &Features, model: Rc<RefCell<Model>>) -> Self {
@@ -83,6 +113,10 @@ impl Clients {
             generator: Generator::new(features),
             operator: Operator::new(features, case.nodes),
             messages: Messages::default(),
+            connections: Connections::default(),
+            contest: None,
+            focus: None,
+            expiry_reads_left: EXPIRY_READS_MAX,
             phase: Phase::Faults,
             healed_at: None,
             operations_left: case.operations,
@@ -95,13 +129,22 @@ impl Clients {
         self.model.borrow().asked.len()
     }
 
-    /// Sends calls with their tag to a node, unless it is down. After the faults only members get requests.
+    /// The node for the next request. After the faults only members get requests.
+    fn target(&self, cx: &mut Cx<'_>) -> Option<NodeId> {
+        if cx.is_healed() {
+            let members = &self.model.borrow().members;
+            return members.get(cx.choose(members.len().max(1) as u64) as usize).copied();
+        }
+        match self.focus {
+            Some((node, until)) if cx.now() < until && cx.choose(2) == 1 => Some(node),
+            _ => Some(any_node(cx)),
+        }
+    }
+
+    /// Sends calls with their tag to a node, unless it is down.
     fn send(&self, kind: Kind, mut list: Vec<Call>, cx: &mut Cx<'_>) -> Option<usize> {
+        let node = self.target(cx)?;
         let (request, model) = (self.next(), &mut *self.model.borrow_mut());
-        let node = match cx.is_healed() {
-            true => *model.members.get(cx.choose(model.members.len().max(1) as u64) as usize)?,
-            false => any_node(cx),
-        };
         let (id, now) = (RequestId(request as u64), cx.now());
         if !matches!(kind, Kind::Blocking(_)) {
             list.push(call(&["EXISTS", &tag(request)]));
@@ -128,25 +171,81 @@ impl Clients {
             let is_blocked = |it: &&usize| matches!(model.asked[**it].kind, Kind::Blocking(_));
             (machine.rules().0, model.open.iter().filter(is_blocked).count())
         };
+        if version == 0 && self.model.borrow().machine.keys_len() == 0 {
+            // The snapshot of an empty store would end the run.
+            self.send(Kind::Write, vec![call(&["SET", "ballast", ""])], cx);
+        }
         if self.features.scripts && version >= 5 && !self.generator.has_budget {
             let setting = call(&["SETTINGS", "script-max-steps", &SCRIPT_STEPS.to_string()]);
             self.setting = self.send(Kind::Write, vec![setting], cx);
         }
-        match cx.choose(if self.features.drains { 20 } else { 12 }) {
+
+        let kind = cx.choose(if self.features.drains { 20 } else { 12 });
+        let may_block = self.features.blocking && blocked < BLOCKED_MAX;
+        if self.features.connections && cx.choose(4) > 0 {
+            return self.send_on_connection(kind, may_block, cx);
+        }
+        match kind {
             6 | 7 => drop(self.send(Kind::Read, vec![self.generator.read(cx)], cx)),
             8 if self.features.transactions => self.transact(&[], cx),
             9 if self.features.transactions => {
                 let key = self.generator.key(cx);
                 let request = self.send(Kind::Read, vec![call(&["WATCH", key])], cx);
-                self.watching.extend(request.map(|request| (request, key)));
+                self.watching.extend(request.map(|request| (request, (key, None))));
             }
-            10.. if self.features.blocking && blocked < BLOCKED_MAX => self.block(cx),
+            10.. if may_block => self.block(cx),
             kind => {
                 let len = if kind == 5 || kind >= 16 { 2 + cx.choose(3) } else { 1 };
                 let pipeline = (0..len).map(|_| self.generator.command(cx)).collect();
                 self.send(Kind::Write, pipeline, cx);
             }
         }
+    }
+
+    /// The same kinds of requests as [`send_any`](Self::send_any) sends directly.
+    fn send_on_connection(&mut self, kind: u64, may_block: bool, cx: &mut Cx<'_>) {
+        let node = self.target(cx);
+        let Some(number) = node.and_then(|node| self.connections.get(node, cx)) else { return };
+        let mut inputs = match kind {
+            7 | 8 if self.features.transactions => dialogue::transaction(&self.generator, cx),
+            9 if self.features.transactions => {
+                let watch = dialogue::watch(&self.generator, cx);
+                self.connections.send(number, vec![watch], cx);
+                self.connections.reserve(number);
+                return Timer::Multi(number).set(self.watch_pause(cx), cx);
+            }
+            10.. if may_block => {
+                let (time, ending) = blocking_time(cx);
+                if ending == Ending::Leaves {
+                    Timer::Close(number).set(time, cx);
+                }
+                let timeout = (ending == Ending::TimesOut).then_some(time);
+                vec![dialogue::blocking(&self.generator, timeout, cx)]
+            }
+            _ => dialogue::pipeline(&self.generator, cx),
+        };
+
+        match cx.choose(256) {
+            0..=199 => {}
+            200..=231 => inputs.extend(dialogue::pipeline(&self.generator, cx)),
+            232..=239 => inputs.push(Input::Quit),
+            240..=247 => inputs.push(Input::Malformed),
+            248..=254 => Timer::Close(number).set(Duration::from_micros(cx.choose(2_000)), cx),
+            _ if self.connections.is_fast(number) => inputs = dialogue::long_pipeline(),
+            _ => {}
+        }
+        self.connections.send(number, inputs, cx);
+    }
+
+    /// The time from a `WATCH` to its transaction. A long one spans deadlines, snapshots and restarts.
+    fn watch_pause(&self, cx: &mut Cx<'_>) -> Duration {
+        let longest_ms = match self.features.long_watches {
+            true => *any(&[0, 30, 1_000, 5_000, 15_000 + 1_000 * self.features.quiet_s], cx),
+            false => *any(&[0, 0, 30], cx),
+        };
+        let pause_ms = cx.choose(longest_ms + 1);
+        self.model.borrow_mut().situations.add(coverage::LONG_WATCH, (pause_ms >= 1_000).into());
+        Duration::from_millis(pause_ms)
     }
 
     /// `watched`: a key and its revision, or nothing.
@@ -160,11 +259,11 @@ impl Clients {
 
     fn block(&self, cx: &mut Cx<'_>) {
         let command = self.generator.blocking(&tag(self.next()), cx);
-        let most_us = [3_000, 30_000, 1_000_000][cx.choose(3) as usize];
-        let (time, ending) = (Duration::from_micros(1 + cx.choose(most_us)), cx.choose(4));
-        let kind = Kind::Blocking((ending == 1).then(|| cx.now() + time));
-        if let Some(request) = self.send(kind, vec![command], cx).filter(|_| ending == 2) {
-            cx.set_timer(time, LEAVE + request as u64);
+        let (time, ending) = blocking_time(cx);
+        let kind = Kind::Blocking((ending == Ending::TimesOut).then(|| cx.now() + time));
+        let request = self.send(kind, vec![command], cx);
+        if let Some(request) = request.filter(|_| ending == Ending::Leaves) {
+            Timer::Leave(request).set(time, cx);
         }
     }
 
@@ -180,7 +279,7 @@ impl Clients {
         let count = 1 + cx.choose(self.case.clients.into());
         for _ in 0..count {
             let delay = Duration::from_micros(cx.choose(4_000));
-            cx.set_timer(delay, SEND);
+            Timer::Send.set(delay, cx);
         }
         count
     }
@@ -190,8 +289,14 @@ impl Clients {
         self.operations_left = self.operations_left.saturating_sub(count);
         let chaos_ns = nanos(Redis::CHAOS);
         let pause_ns = cx.choose(2 * count * chaos_ns / self.case.operations + 1);
+        let pause = self.skip_quiet_period(pause_ns, cx);
+        if self.features.expiry && nanos(pause) > pause_ns {
+            // A lease matters most while no write advances log time.
+            let lease_ms = (nanos(pause) / 1_000_000).to_string();
+            self.send(Kind::Write, vec![call(&["SET", LOCKS[0], "0", "PX", &lease_ms])], cx);
+        }
         if self.operations_left > 0 {
-            cx.set_timer(self.skip_quiet_period(pause_ns, cx), BURST);
+            Timer::Burst.set(pause, cx);
         }
     }
 
@@ -199,7 +304,47 @@ impl Clients {
     fn poll(&self, cx: &mut Cx<'_>) {
         self.send(Kind::Read, vec![call(&["OBJECT", "REVISION", self.generator.key(cx)])], cx);
         let pause_ns = 1_000 * (1 + cx.choose(POLL_US_MAX));
-        cx.set_timer(self.skip_quiet_period(pause_ns, cx), POLL);
+        Timer::Poll.set(self.skip_quiet_period(pause_ns, cx), cx);
+    }
+
+    /// Reads the time that a key has left, and the key around its deadline, as a client does that waits for a lock.
+    fn await_expiry(&mut self, cx: &mut Cx<'_>) {
+        let next = {
+            let model = self.model.borrow();
+            let passed_ms = cx.now().since(model.last_commit).as_millis() as i64;
+            let now_ms = model.machine.time_ms() as i64 + passed_ms;
+            let left = Key::all().filter_map(|key| match model.keys[key].expiry {
+                Expiry::At(due_ms) => Some((due_ms - now_ms, key)),
+                Expiry::Absent | Expiry::Never => None,
+            });
+            // A key that is long overdue waits for a leader.
+            left.filter(|&(left_ms, _)| left_ms > -10 * EXPIRY_LEAD_MS as i64).min()
+        };
+
+        let pause_us = match next {
+            Some((left_ms, key)) if left_ms <= EXPIRY_LEAD_MS as i64 => {
+                let name = *any(&["EXISTS", "TYPE", "WATCH", "PEXPIRETIME"], cx);
+                self.send(Kind::Read, vec![call(&[name, key.name()])], cx);
+                self.expiry_reads_left -= 1;
+                let overdue_ms = left_ms.min(0).unsigned_abs();
+                1 + cx.choose(500 * (EXPIRY_LEAD_MS + overdue_ms))
+            }
+            Some((left_ms, key)) => {
+                if cx.choose(8) == 7 {
+                    self.send(Kind::Read, vec![call(&["PTTL", key.name()])], cx);
+                }
+                1_000 * (left_ms as u64 - EXPIRY_LEAD_MS).min(EXPIRY_PAUSE_MS_MAX)
+            }
+            None => 1_000 * EXPIRY_PAUSE_MS_MAX,
+        };
+        if self.expiry_reads_left > 0 {
+            Timer::Expiry.set(self.skip_quiet_period(1_000 * pause_us, cx), cx);
+        }
+    }
+
+    fn is_quiet(&self, now: Time) -> bool {
+        let begin = Time::ZERO + Redis::CHAOS / 2;
+        (begin..begin + Duration::from_secs(self.features.quiet_s)).contains(&now)
     }
 
     /// A pause, extended by the quiet period if that begins within it.
@@ -211,12 +356,18 @@ impl Clients {
     }
 
     fn advance_phase(&mut self, cx: &mut Cx<'_>) -> Result<(), Violation> {
-        let mut pause = WAKE_MAX + Duration::from_millis(100);
-        self.phase = match self.phase {
+        let phase = self.phase;
+        self.phase = match phase {
             Phase::Faults => {
                 Phase::Calm { rounds_left: CALM_ROUNDS * u32::from(self.features.blocking) }
             }
-            Phase::Calm { rounds_left: 0 } => Phase::End(cx.now(), self.model.borrow().index),
+            Phase::Calm { rounds_left: 0 } if self.begin_contest(cx) => {
+                Phase::Contest { bids_left: BIDS }
+            }
+            Phase::Calm { rounds_left: 0 } | Phase::Contest { bids_left: 0 } => {
+                Phase::End(cx.now(), self.model.borrow().index)
+            }
+            Phase::Contest { bids_left } => Phase::Contest { bids_left: bids_left - 1 },
             Phase::Calm { rounds_left } => {
                 let model = self.model.borrow();
                 if model.last_commit + WAKE_MAX <= cx.now() && !model.has_stale_waits() {
@@ -231,13 +382,110 @@ impl Clients {
             },
             Phase::Done => return Ok(()),
         };
-        if matches!(self.phase, Phase::Calm { rounds_left: 1.. }) {
-            self.burst(cx);
-            self.burst(cx);
-        } else {
-            pause = Duration::from_millis(150);
+
+        let pause = match self.phase {
+            Phase::Calm { rounds_left: 1.. } => {
+                self.burst(cx);
+                self.burst(cx);
+                WAKE_MAX + Duration::from_millis(100)
+            }
+            Phase::Contest { .. } => {
+                let request = self.send(Kind::Write, vec![Contest::bid()], cx);
+                self.contest.iter_mut().for_each(|contest| contest.bids.extend(request));
+                BID_PAUSE
+            }
+            _ => Duration::from_millis(150),
+        };
+        Timer::Phase.set(pause, cx);
+        Ok(())
+    }
+
+    fn begin_contest(&mut self, cx: &mut Cx<'_>) -> bool {
+        // An evicted lock is free early.
+        if self.features.contest && !self.features.evicts() {
+            self.contest = Contest::begin(&self.model.borrow(), cx.now());
         }
-        cx.set_timer(pause, PHASE);
+        if self.contest.is_some() {
+            self.model.borrow_mut().situations.add(coverage::CONTEST, 1);
+            Timer::SlowDown.set(Contest::delay(cx), cx);
+        }
+        self.contest.is_some()
+    }
+
+    fn on_reply(&mut self, request: usize, reply: &[u8], cx: &mut Cx<'_>) -> Result<(), Violation> {
+        self.generator.has_budget |= self.setting == Some(request) && reply.starts_with(b"+OK");
+        if let Some((_, revision)) = self.watching.get_mut(&request) {
+            *revision = replies::elements(reply).and_then(|mut it| replies::integer(it.next()?));
+            Timer::Exec(request).set(self.watch_pause(cx), cx);
+        }
+        match &mut self.contest {
+            Some(contest) => contest.on_reply(request, reply, &self.model.borrow(), cx.now()),
+            None => Ok(()),
+        }
+    }
+
+    fn handle_timer(&mut self, timer: Timer, cx: &mut Cx<'_>) -> Result<(), Violation> {
+        let is_over = !matches!(self.phase, Phase::Faults | Phase::Calm { .. });
+        match timer {
+            Timer::Burst | Timer::Poll | Timer::Expiry if cx.is_healed() => {}
+            Timer::Operator if self.healed_at.is_some_and(|at| at + RECOVERY / 2 < cx.now()) => {}
+            Timer::Exec(_) | Timer::Multi(_) if is_over => {}
+            Timer::Phase => self.advance_phase(cx)?,
+            Timer::Burst => self.burst_under_faults(cx),
+            Timer::Send => self.send_any(cx),
+            Timer::Operator => {
+                let target = self.target(cx).unwrap_or(NodeId(0));
+                let mut pause = self.operator.act(target, &self.model.borrow(), cx);
+                if self.is_quiet(cx.now()) {
+                    pause = pause.max(Duration::from_millis(cx.choose(QUIET_ACTION_MS_MAX)));
+                }
+                Timer::Operator.set(pause, cx);
+            }
+            Timer::Poll => self.poll(cx),
+            Timer::Expiry => self.await_expiry(cx),
+            Timer::SlowDown => {
+                self.contest.iter().for_each(|it| it.slow_down(&self.model.borrow(), cx));
+            }
+            Timer::Leave(request) => self.leave(request, cx),
+            Timer::Exec(request) => {
+                if let Some((key, Some(revision))) = self.watching.remove(&request) {
+                    self.transact(&[key, &revision.to_string()], cx);
+                }
+            }
+            Timer::Transfer(number) => {
+                self.connections.transfer(number, &mut self.model.borrow_mut(), cx)?;
+            }
+            Timer::Multi(number) => {
+                let inputs = dialogue::transaction(&self.generator, cx);
+                self.connections.send(number, inputs, cx);
+            }
+            Timer::Close(number) => self.connections.leave(number, cx),
+        }
+        Ok(())
+    }
+
+    fn handle_event(
+        &mut self,
+        node: NodeId,
+        event: Event,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), Violation> {
+        match &event {
+            Event::News(news) => {
+                self.model.borrow_mut().situations.add(coverage::MESSAGE, news.len() as u64);
+                self.messages.on_news(node, news)?;
+            }
+            Event::Missed => self.messages.forget(node),
+            _ => self.operator.on_event(&event, &mut self.model.borrow_mut()),
+        }
+
+        let Some(id) = event.ends().filter(|id| id.0 < FIRST_ID) else {
+            return self.connections.on_event(node, event, &mut self.model.borrow_mut(), cx);
+        };
+        if let Event::Done { replies, .. } = &event {
+            self.on_reply(id.0 as usize, replies, cx)?;
+        }
+        self.model.borrow_mut().on_response(id.0 as usize, event, cx.now());
         Ok(())
     }
 
@@ -253,7 +501,8 @@ impl Clients {
                 return progress(format!("a request at {} has no response", asked.node));
             }
             let members = model.members.iter().filter(|_| self.features.snapshot_entries.is_some());
-            let is_old = |node: &NodeId| model.progress.get(node).is_none_or(|it| it.0 <= index);
+            let is_old =
+                |node: &NodeId| model.progress.get(node).is_none_or(|it| it.snapshot <= index);
             (members.copied().find(is_old), model.index > index)
         };
         if without_snapshot.is_some() || !is_written {
@@ -266,7 +515,7 @@ impl Clients {
         }
         let model = self.model.borrow();
         let is_behind =
-            |node: &&NodeId| model.progress.get(node).is_none_or(|it| it.1 < model.index);
+            |node: &&NodeId| model.progress.get(node).is_none_or(|it| it.applied < model.index);
         match model.members.iter().find(is_behind) {
             Some(node) => progress(format!("{node} does not apply the log")),
             None => model.starved(),
@@ -276,59 +525,38 @@ impl Clients {
 
 impl Workload<Node> for Clients {
     fn start(&mut self, cx: &mut Cx<'_>) {
+        self.generator.favour(cx);
+
         // No client is served before the first election.
-        cx.set_timer(Duration::from_millis(200), BURST);
-        cx.set_timer(Duration::from_millis(400), OPERATOR);
+        let begin = Duration::from_millis(200);
+        Timer::Burst.set(begin, cx);
+        Timer::Operator.set(2 * begin, cx);
         if self.features.polls {
-            cx.set_timer(Duration::from_millis(200), POLL);
+            Timer::Poll.set(begin, cx);
+        }
+        if self.features.expiry && self.features.awaits_expiry {
+            Timer::Expiry.set(begin, cx);
         }
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) {
-        match timer {
-            _ if self.model.borrow().has_lost_time => cx.stop(),
-            BURST | POLL if cx.is_healed() => {}
-            OPERATOR if self.healed_at.is_some_and(|at| at + RECOVERY / 2 < cx.now()) => {}
-            BURST => self.burst_under_faults(cx),
-            OPERATOR => {
-                let pause = self.operator.act(&self.model.borrow(), cx);
-                cx.set_timer(pause, OPERATOR);
-            }
-            POLL => self.poll(cx),
-            SEND => self.send_any(cx),
-            PHASE => self.advance_phase(cx).unwrap_or_else(|violation| cx.violate(violation)),
-            _ => self.leave((timer - LEAVE) as usize, cx),
+        if self.model.borrow().has_lost_time {
+            return cx.stop();
         }
+        self.handle_timer(Timer::of(timer), cx).unwrap_or_else(|violation| cx.violate(violation));
     }
 
     fn on_event(&mut self, node: NodeId, event: Event, cx: &mut Cx<'_>) {
-        match &event {
-            Event::News(news) => {
-                self.model.borrow_mut().situations.add(coverage::MESSAGE, news.len() as u64);
-                self.messages.on_news(node, news).unwrap_or_else(|violation| cx.violate(violation));
-            }
-            Event::Missed => self.messages.forget(node),
-            _ => self.operator.on_event(&event, &mut self.model.borrow_mut()),
-        }
-        let Some(request) = event.ends().filter(|id| id.0 < FIRST_ID).map(|id| id.0 as usize)
-        else {
-            return;
-        };
-        let watched = self.watching.remove(&request);
-        if let Event::Done { replies, .. } = &event {
-            self.generator.has_budget |=
-                self.setting == Some(request) && replies.starts_with(b"+OK");
-            let text = String::from_utf8_lossy(replies);
-            let revision = text.lines().nth(1).and_then(|line| line.strip_prefix(':'));
-            if let Some((key, revision)) = watched.zip(revision) {
-                self.transact(&[key, revision], cx);
-            }
-        }
-        self.model.borrow_mut().on_response(request, event, cx.now());
+        self.handle_event(node, event, cx).unwrap_or_else(|violation| cx.violate(violation));
+    }
+
+    fn on_triggered_fault(&mut self, node: NodeId, _: &'static str, cx: &mut Cx<'_>) {
+        self.focus = Some((node, cx.now() + FOCUS));
     }
 
     fn on_crash(&mut self, node: NodeId, _: &mut Cx<'_>) {
         self.messages.forget(node);
+        self.connections.on_crash(node);
         let model = &mut *self.model.borrow_mut();
         for &request in model.open.clone().iter() {
             if model.asked[request].node == node {
@@ -346,7 +574,7 @@ impl Workload<Node> for Clients {
             self.operator.upgrade(node, cx);
         }
         self.healed_at = Some(cx.now());
-        cx.set_timer(RECOVERY, PHASE);
+        Timer::Phase.set(RECOVERY, cx);
     }
 
     fn is_done(&self) -> bool {

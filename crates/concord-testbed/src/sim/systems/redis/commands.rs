@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 use raft_core::Index;
 use redis_machine::{Access, Calls, Command, CommandSpec, Machine, commands};
+use simulator::Mix;
 use transport::Choose;
 
 use super::features::{COMMAND_BYTES_MAX, Features};
@@ -44,6 +45,7 @@ const SHAPES: &[&str] = &[
     "GEORADIUS_RO K N N 500 km",
     "GEOSEARCH K FROMLONLAT N N BYRADIUS 500 km",
     "GEOSEARCHSTORE K K FROMLONLAT N N BYBOX 900 900 km",
+    "GETEX K PERSIST",
     "GETEX K PX T",
     "KEYS *",
     "LINSERT K BEFORE|AFTER N N",
@@ -52,6 +54,7 @@ const SHAPES: &[&str] = &[
     "MEMORY USAGE K",
     "OBJECT ENCODING|REVISION K",
     "PEXPIRE K T",
+    "PEXPIRE K T NX|XX|GT|LT",
     "PEXPIREAT K W",
     "PSETEX K T V",
     "SET K V NX|XX|GET|KEEPTTL",
@@ -105,11 +108,11 @@ const BLOCKING: [(&str, usize); 9] = [
 pub(super) const SCRIPT_STEPS: u64 = 3_000;
 
 /// Calls a command, and then counts to its first argument.
-const SCRIPT: &str =
+pub(super) const SCRIPT: &str =
     "local r = redis.pcall(unpack(ARGV, 2)) for i = 1, ARGV[1] + 0 do end return r";
 const LIBRARY: &str = "#!lua name=lib\nredis.register_function('f', function(_, a) \
                        local r = redis.pcall(unpack(a, 2)) for i = 1, a[1] + 0 do end return r end)";
-const RELEASE: &str =
+pub(super) const RELEASE: &str =
     "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end";
 
 /// A way to call a command, and a bit for each type of value that it takes.
@@ -117,6 +120,18 @@ struct Form {
     spec: &'static CommandSpec,
     shape: String,
     types: u8,
+}
+
+impl Form {
+    /// Writes decide what happens next, and those that move values between keys interact with most features.
+    fn weight(&self) -> usize {
+        let keys = self.shape.split(' ').filter(|word| *word == "K").count();
+        match self.spec.access() {
+            Access::Write if keys > 1 && self.types.count_ones() > 1 => 6,
+            Access::Write => 2,
+            _ => 1,
+        }
+    }
 }
 
 /// All commands of the machine, but for those that run Lua.
@@ -182,7 +197,10 @@ pub(super) fn call(words: &[&str]) -> Call {
 pub(super) struct Generator {
     features: Features,
     types: Vec<usize>,
+    /// The forms that fit the run's types. Some are listed several times.
     forms: Vec<&'static Form>,
+    /// The mix of `forms` in commands that may write.
+    mix: Mix,
     /// The cluster's wall clock, for deadlines that are Unix times.
     pub(super) wall_ms: u64,
     /// Whether [`SCRIPT_STEPS`] is in force. Under a larger budget a script that exceeds it takes too long for a campaign.
@@ -200,8 +218,15 @@ impl Generator {
             let sets_deadline = ["EXPIRE", "SETEX", " PX"].iter().any(|it| form.shape.contains(it));
             types.iter().any(|at| form.types >> at & 1 == 1) && (features.expiry || !sets_deadline)
         };
-        let forms = FORMS.iter().filter(is_used).collect();
-        Self { features: features.clone(), types, forms, wall_ms: 0, has_budget: false }
+        let forms = FORMS.iter().filter(is_used);
+        let forms = forms.flat_map(|form| std::iter::repeat_n(form, form.weight())).collect();
+        let mix = Mix::default();
+        Self { features: features.clone(), types, forms, mix, wall_ms: 0, has_budget: false }
+    }
+
+    /// Selects the run's favoured commands, so that even a rare one meets a rare state in some runs.
+    pub(super) fn favour(&mut self, choices: &mut impl Choose) {
+        self.mix = Mix::favoured(choices, self.forms.len());
     }
 
     fn fill(&self, shape: &str, kind: usize, choices: &mut impl Choose) -> Call {
@@ -226,15 +251,17 @@ impl Generator {
     /// A command that runs no Lua.
     pub(super) fn plain(&self, choices: &mut impl Choose) -> Call {
         let kind = *any(&self.types, choices);
-        let shape = match choices.choose(12) {
+        let shape = match choices.choose(16) {
             0..=3 => TYPES[kind].1,
             4 | 5 if self.features.expiry => *any(&["PEXPIRE K T", "PERSIST K"], choices),
-            6 if self.features.messages => "PUBLISH N N",
+            6 | 9 if self.features.messages => "PUBLISH N N",
             7 if kind == 3 => "XGROUP CREATE K g 0 MKSTREAM",
             7 => "DEL K",
             8 if kind == 0 => "APPEND K N",
+            8 if kind == 3 => "XREADGROUP GROUP g N COUNT N STREAMS K >",
+            10 if kind == 3 => "XTRIM K MAXLEN N",
             _ => {
-                let form = any(&self.forms, choices);
+                let form = self.forms[self.mix.draw(choices, self.forms.len())];
                 let own = self.types.iter().copied().filter(|at| form.types >> at & 1 == 1);
                 // Now and then the key has the wrong type.
                 let is_wrong = choices.choose(16) == 15;
@@ -248,9 +275,14 @@ impl Generator {
     /// A command that only reads.
     pub(super) fn read(&self, choices: &mut impl Choose) -> Call {
         let kind = *any(&self.types, choices);
-        let form = any(&self.forms, choices);
-        let is_read = form.spec.access() == Access::Read && form.types >> kind & 1 == 1;
-        self.fill(if is_read { &form.shape } else { "OBJECT REVISION K" }, kind, choices)
+        let fits =
+            |form: &&&Form| form.spec.access() == Access::Read && form.types >> kind & 1 == 1;
+        let forms: Vec<_> = self.forms.iter().filter(fits).collect();
+        let shape = match choices.choose(2) {
+            0 => "OBJECT REVISION K",
+            _ => &any(&forms, choices).shape,
+        };
+        self.fill(shape, kind, choices)
     }
 
     /// Any command of a pipeline or a transaction.
@@ -295,6 +327,9 @@ impl Generator {
     }
 
     pub(super) fn key(&self, choices: &mut impl Choose) -> &'static str {
+        if self.features.expiry && choices.choose(6) == 5 {
+            return LOCKS[choices.choose(2) as usize];
+        }
         TYPES[*any(&self.types, choices)].0[choices.choose(2) as usize]
     }
 }
@@ -304,7 +339,7 @@ fn duration_ms(choices: &mut impl Choose) -> u64 {
     1 + choices.choose(most)
 }
 
-fn any<'a, T>(options: &'a [T], choices: &mut impl Choose) -> &'a T {
+pub(super) fn any<'a, T>(options: &'a [T], choices: &mut impl Choose) -> &'a T {
     &options[choices.choose(options.len() as u64) as usize]
 }
 

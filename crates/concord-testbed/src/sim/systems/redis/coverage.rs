@@ -12,6 +12,10 @@ pub(super) const QUIET_LEADER_CHANGE: &str = "leader change during a quiet lease
 pub(super) const SCRIPT_REJECTED: &str = "script rolled back";
 pub(super) const TRANSACTION_REJECTED: &str = "transaction rolled back";
 pub(super) const WATCH_FAILED: &str = "watched key changed";
+pub(super) const LONG_WATCH: &str = "transaction a second or more after its watch";
+pub(super) const CONNECTION_TRANSACTION: &str = "transaction through a connection";
+pub(super) const POSTPONED: &str = "rest of a pipeline postponed";
+pub(super) const CONTEST: &str = "lock contested behind a slow step";
 pub(super) const WOKEN: &str = "blocked client woken";
 pub(super) const TIMED_OUT: &str = "blocked client timed out";
 pub(super) const BLOCKED_OVER_SNAPSHOT: &str = "snapshot installed under a blocked client";
@@ -42,6 +46,10 @@ pub(super) const ALL: &[&str] = &[
     SCRIPT_REJECTED,
     TRANSACTION_REJECTED,
     WATCH_FAILED,
+    LONG_WATCH,
+    CONNECTION_TRANSACTION,
+    POSTPONED,
+    CONTEST,
     WOKEN,
     TIMED_OUT,
     BLOCKED_OVER_SNAPSHOT,

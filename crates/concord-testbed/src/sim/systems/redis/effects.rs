@@ -4,16 +4,21 @@
 //! |---|---|---|
 //! | `eviction` | 5 | a key without a deadline goes only by a command that names it, or under an `allkeys` policy |
 //! | `return` | 5 | a returned element changes no score, and revives no key that was deleted since its pop |
-//! | `revision` | 5 | a key whose value changes gets another revision, so that `WATCH` notices |
 //! | `atomicity` | 5 | a script or a transaction that our limits reject changes nothing, and no transaction continues after one |
+//!
+//! `deadlines`, `watches` and `wakeups` have further rules, which this module also runs.
 
-use redis_machine::{Calls, CallsBuilder, Command, Machine};
+use redis_machine::{CallsBuilder, Command, Machine};
 use simulator::Violation;
-use transport::sorted::{SortedMap, SortedSet};
+use transport::sorted::SortedSet;
 
-use super::commands::{LOCKS, TYPES};
-use super::coverage;
+use super::deadlines::Deadlines;
+use super::entry::{Entry, is_preamble};
 use super::features::Features;
+use super::keys::{Expiry, Key, KeySet, read};
+use super::wakeups::{Client, Wakeups};
+use super::watches::Watches;
+use super::{coverage, replies};
 use crate::sim::situations::Situations;
 
 const REJECTED: &[u8] = b"-ERR script refused";
@@ -21,160 +26,148 @@ const REJECTED: &[u8] = b"-ERR script refused";
 pub(super) struct Effects {
     has_limit: bool,
     evicts_any_key: bool,
-    /// The keys, and the time that each had left. `None`: it has no deadline.
-    keys: SortedMap<&'static str, Option<u64>>,
-    /// The revision and the `DUMP` of each key, as of the last entry that named it.
-    values: SortedMap<&'static str, (String, String)>,
-    time_ms: u64,
+    deadlines: Deadlines,
+    watches: Watches,
+    wakeups: Wakeups,
     /// The keys that the last entry named.
-    named: SortedSet<&'static str>,
+    named: KeySet,
     /// The keys that a client has deleted since their last blocking pop.
-    deleted: SortedSet<&'static str>,
+    deleted: SortedSet<Key>,
     /// The keys that had a blocking pop without a receipt, whose elements may return unconditionally.
-    unchecked: SortedSet<&'static str>,
-}
-
-fn all_keys() -> impl Iterator<Item = &'static str> {
-    TYPES.iter().flat_map(|(keys, _)| *keys).chain(LOCKS)
-}
-
-fn read(machine: &Machine, call: &[&str]) -> String {
-    let mut reply = Vec::new();
-    machine.read(&Calls::new([call]), &mut reply);
-    String::from_utf8_lossy(&reply).into_owned()
+    unchecked: KeySet,
 }
 
 fn contains(text: &[u8], part: &[u8]) -> bool {
     text.windows(part.len()).any(|window| window == part)
 }
 
-/// Whether the leader has put a call before those of a client.
-fn is_preamble(call: &[&[u8]]) -> bool {
-    matches!(call[0], b"CANDIDATES" | b"EVICT" | b"FULL" | b"LIMIT")
-}
-
 impl Effects {
     pub(super) fn new(features: &Features) -> Self {
-        let (keys, named, deleted, unchecked) = Default::default();
         Self {
             has_limit: features.memory.is_some(),
             evicts_any_key: features.evicts_any_key(),
-            keys,
-            values: SortedMap::new(),
-            time_ms: 0,
-            named,
-            deleted,
-            unchecked,
+            deadlines: Deadlines::new(features),
+            watches: Watches::default(),
+            wakeups: Wakeups::default(),
+            named: KeySet::default(),
+            deleted: SortedSet::new(),
+            unchecked: KeySet::default(),
         }
     }
 
-    /// Checks the entry that `after` has just applied.
+    /// Checks the entry that `after` has just applied, and that has woken these clients.
     pub(super) fn check(
         &mut self,
+        entry: &Entry<'_>,
+        woken: &[Client],
         after: &Machine,
-        command: &Command,
-        reply: &[u8],
         before: impl FnOnce() -> Machine,
         situations: &mut Situations,
     ) -> Result<(), Violation> {
-        let calls: Vec<Vec<&[u8]>> =
-            command.calls.iter().skip_while(|it| is_preamble(it)).collect();
-        let names = |word: &str| calls.iter().flatten().any(|own| *own == word.as_bytes());
-        let flushes = names("FLUSHALL") || names("FLUSHDB");
-        let named: SortedSet<&str> = all_keys().filter(|key| flushes || names(key)).collect();
-        let left = |key| match read(after, &["PTTL", key]).trim_start_matches(':').trim_end() {
-            "-2" => None,
-            left_ms => Some((key, left_ms.parse().ok())),
-        };
-        let old = std::mem::replace(&mut self.keys, all_keys().filter_map(left).collect());
-        let passed_ms = after.time_ms() - std::mem::replace(&mut self.time_ms, after.time_ms());
-        let named_before = std::mem::replace(&mut self.named, named);
-        let is_exact = after.rules().0 >= 5;
-        let violation = |rule, what: String| {
-            let entry = format!("entry {} `{:.40}`", after.applied(), command.calls);
-            if is_exact { Err(Violation::new(rule, format!("{entry} {what}"))) } else { Ok(()) }
-        };
-        for (key, left_ms) in &old {
-            if self.keys.contains_key(key) || self.named.contains(key) {
+        self.wakeups.check(entry, woken, after)?;
+
+        // Older cluster versions break these rules, and their entries count only for coverage.
+        let removals = self.check_removals(entry, situations);
+        let outcome = self.check_outcome(entry, after, before, situations);
+        if !entry.is_exact {
+            self.deadlines.adopt(entry, after);
+            return Ok(());
+        }
+        removals.and(outcome)?;
+
+        let executed = entry.executed()?;
+        let written = self.deadlines.check(entry, &executed)?;
+        self.watches.check(entry, &executed, written, after)
+    }
+
+    /// Checks the keys that have gone although the entry does not name them.
+    fn check_removals(
+        &mut self,
+        entry: &Entry<'_>,
+        situations: &mut Situations,
+    ) -> Result<(), Violation> {
+        let named_before = std::mem::replace(&mut self.named, entry.named);
+        for key in Key::all().filter(|&key| !entry.named.contains(key)) {
+            let old = entry.before[key];
+            if !old.exists() || entry.after[key].exists() {
                 continue;
             }
-            if left_ms.is_some_and(|left_ms| left_ms <= passed_ms)
-                || calls.is_empty() && left_ms.is_some()
-            {
+            if old.expires_by(entry.time_ms) {
                 situations.add(coverage::EXPIRY, 1);
                 continue;
             }
             // A leader plans `EVICT` only before it has applied the entry that begins version 5.
-            let is_old_plan = command.calls.iter().any(|call| call[0] == b"EVICT");
-            if left_ms.is_none() && !self.evicts_any_key && !is_old_plan {
-                violation("eviction", format!("removes {key}, which has no deadline"))?;
+            let is_old_plan = entry.command.calls.first_name() == Some(b"EVICT");
+            if old.expiry == Expiry::Never && !self.evicts_any_key && !is_old_plan {
+                let what = format!("removes {key}, which has no deadline");
+                return Err(entry.violation("eviction", &what));
             }
-            situations.add(coverage::EVICTION, 1);
-            situations.add(coverage::EVICTION_BESIDE_WRITE, named_before.contains(key).into());
-        }
-        // As in Redis, reading for a group changes a stream without touching it.
-        for &key in self.named.iter().filter(|key| {
-            self.keys.contains_key(*key) && !read(after, &["TYPE", key]).contains("stream")
-        }) {
-            let new = (read(after, &["OBJECT", "REVISION", key]), read(after, &["DUMP", key]));
-            if self.values.get(key).is_some_and(|old| old.0 == new.0 && old.1 != new.1) {
-                violation("revision", format!("changes {key}, which keeps its revision"))?;
-            }
-            if is_exact {
-                self.values.insert(key, new);
+            if self.has_limit {
+                situations.add(coverage::EVICTION, 1);
+                situations.add(coverage::EVICTION_BESIDE_WRITE, named_before.contains(key).into());
             }
         }
+        Ok(())
+    }
+
+    /// Checks returns and rejections.
+    fn check_outcome(
+        &mut self,
+        entry: &Entry<'_>,
+        after: &Machine,
+        before: impl FnOnce() -> Machine,
+        situations: &mut Situations,
+    ) -> Result<(), Violation> {
+        let Entry { calls, reply, .. } = *entry;
         situations.add(coverage::OUT_OF_MEMORY, reply.starts_with(b"-OOM").into());
-        let outcome = match calls.first().map_or(&b""[..], |call| call[0]) {
+        match calls.first().map_or(&b""[..], |call| call[0]) {
             b"AWAIT" if reply.starts_with(b"*") => {
-                self.unchecked.extend(self.named.iter().copied().filter(|_| !is_exact));
-                self.deleted.retain(|key| !contains(reply, key.as_bytes()));
+                if !entry.is_exact {
+                    self.unchecked = self.unchecked.union(entry.named);
+                }
+                self.deleted.retain(|key| !contains(reply, key.name().as_bytes()));
                 Ok(())
             }
-            b"DEL" | b"UNLINK" | b"FLUSHALL" | b"FLUSHDB" if reply.starts_with(b":") || flushes => {
-                let is_deleted =
-                    |key: &&str| calls[0][0][0] == b'F' || calls[0].contains(&key.as_bytes());
-                self.deleted.extend(all_keys().filter(is_deleted));
+            b"DEL" | b"UNLINK" | b"FLUSHALL" | b"FLUSHDB" if !replies::is_error(reply) => {
+                self.deleted.extend(KeySet::of(&calls[0]).iter());
                 Ok(())
             }
             // No client sends a push without a tag.
-            b"RETURN" | b"LPUSH" | b"RPUSH" | b"ZADD" if calls.len() == 1 => {
-                self.check_return(&before(), after, situations).map_err(|what| ("return", what))
-            }
+            b"RETURN" | b"LPUSH" | b"RPUSH" | b"ZADD" if calls.len() == 1 => self
+                .check_return(entry, &before(), after, situations)
+                .map_err(|what| entry.violation("return", &what)),
             b"EXEC" | b"EVAL" | b"FCALL" => {
                 let is_alone = calls[0][0] == b"EXEC" || calls.len() == 2;
-                check_rejection(
-                    before,
-                    after,
-                    command,
-                    (reply, is_alone, self.has_limit),
-                    situations,
-                )
-                .map_err(|what| ("atomicity", what))
+                let facts = (reply, is_alone, self.has_limit);
+                check_rejection(before, after, entry.command, facts, situations)
+                    .map_err(|what| entry.violation("atomicity", &what))
             }
             _ => Ok(()),
-        };
-        outcome.or_else(|(rule, what)| violation(rule, what))
+        }
     }
 
     fn check_return(
         &self,
+        entry: &Entry<'_>,
         before: &Machine,
         after: &Machine,
         situations: &mut Situations,
     ) -> Result<(), String> {
-        for &key in self.named.iter() {
-            let revision = |machine| read(machine, &["OBJECT", "REVISION", key]);
-            let is_changed = self.keys.contains_key(key) && revision(before) != revision(after);
+        for key in entry.named.iter() {
+            let (old, new) = (entry.before[key], entry.after[key]);
+            let is_changed = new.exists() && old.revision != new.revision;
             situations.add(if is_changed { coverage::RETURNED } else { coverage::RETURN_VOID }, 1);
-            if is_changed && self.deleted.contains(key) && !self.unchecked.contains(key) {
+            if is_changed && self.deleted.contains(&key) && !self.unchecked.contains(key) {
                 return Err(format!("revives {key}, which was deleted after the pop"));
             }
             for member in ["0", "1", "2", "3", "4"] {
-                let [old, new] = [before, after].map(|it| read(it, &["ZSCORE", key, member]));
-                let is_score = |reply: &str| reply.starts_with('$') && !reply.starts_with("$-1");
-                let has_expired = || before.expires_by(after.time_ms());
-                if is_score(&old) && is_score(&new) && old != new && !has_expired() {
+                let scores = [before, after].map(|it| read(it, &["ZSCORE", key.name(), member]));
+                let is_score =
+                    |reply: &Vec<u8>| reply.starts_with(b"$") && !replies::is_null(reply);
+                if scores.iter().all(is_score)
+                    && scores[0] != scores[1]
+                    && !old.expires_by(entry.time_ms)
+                {
                     return Err(format!("changes the score of {member} in {key}"));
                 }
             }

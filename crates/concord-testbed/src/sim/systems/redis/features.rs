@@ -3,13 +3,17 @@
 use std::time::Duration;
 
 use raft_core::ConfigError;
-use redis_machine::{Eviction, Node, NodeConfig};
+use redis_machine::{Command, Eviction, Message, Node, NodeConfig};
 use serde::{Deserialize, Serialize};
-use simulator::{Environment, Settings, SlowSteps};
-use transport::{Choose, NodeId};
+use simulator::{Environment, OperatorPlan, Settings, SlowSteps};
+use transport::{Choose, NodeId, Process};
 
+use super::Redis;
+use super::operator::Action;
 use crate::sim::case::nanos;
 use crate::sim::limits::pick;
+use crate::sim::raft_events::{RaftEvents, sent};
+use crate::sim::system::System;
 
 /// The most bytes of a command where limits are small.
 pub(super) const COMMAND_BYTES_MAX: usize = 4_096;
@@ -66,17 +70,28 @@ pub(crate) struct Features {
     pub(super) membership: bool,
     /// The initial members know only this cluster version, until each is upgraded.
     pub(super) old_version: Option<u32>,
-    pub(super) slow_steps: bool,
+    /// The operator's pace, and its mix of the actions that the other features allow.
+    pub(super) operator: OperatorPlan,
+    /// Most clients send RESP through the server's connection code.
+    pub(super) connections: bool,
+    /// Some clients wait long between `WATCH` and `EXEC`.
+    pub(super) long_watches: bool,
+    /// Clients read the keys that are about to expire.
+    pub(super) awaits_expiry: bool,
+    /// After the faults, clients compete for a lock behind slow steps.
+    pub(super) contest: bool,
     /// Pauses, if the fault plan has them, usually outlast an election.
     pub(super) long_pauses: bool,
     /// Each step applies at most one entry.
     pub(super) always_yields: bool,
-    pub(super) late_duplicates: bool,
-    pub(super) link_bytes_per_s: Option<u64>,
-    /// Messages and records pass through the runtime's codec.
+    /// Messages and records pass through the runtime's codec, whatever environment the seed draws.
     pub(super) codec: bool,
     /// Nodes compare their digests on request, and at this interval unless it is zero.
     pub(super) comparison_ms: Option<u64>,
+    /// Options of the environment that only the replay files of earlier releases have here.
+    pub(super) slow_steps: bool,
+    pub(super) late_duplicates: bool,
+    pub(super) link_bytes_per_s: Option<u64>,
 }
 
 impl Features {
@@ -84,10 +99,10 @@ impl Features {
         let mut one_in = |count| choices.choose(count) == count - 1;
         let [scripts, transactions, blocking, messages, expiry, transfers] =
             [2, 2, 2, 4, 2, 2].map(&mut one_in);
-        let [large_values, membership, slow_steps, codec, is_quiet, is_old, is_narrow] =
-            [6, 4, 4, 4, 6, 5, 4].map(&mut one_in);
-        let [polls, always_yields, late_duplicates, long_pauses] = [4, 6, 2, 2].map(&mut one_in);
-        let codec = codec || large_values && one_in(2);
+        let [large_values, membership, is_quiet, is_old] = [6, 4, 6, 4].map(&mut one_in);
+        let [polls, always_yields, long_pauses] = [4, 6, 2].map(&mut one_in);
+        let [connections, long_watches, awaits_expiry, contest] = [2, 2, 2, 4].map(&mut one_in);
+        let codec = large_values && one_in(2);
         let drains = blocking && one_in(2);
         // Under LRU the leader takes part in the choice, so more can go wrong.
         let policy = one_in(3)
@@ -111,21 +126,28 @@ impl Features {
             large_values,
             transfers,
             membership,
-            old_version: is_old.then(|| pick(choices, [4, 4, 3])),
-            slow_steps,
+            old_version: is_old.then(|| old_version(choices)),
+            operator: OperatorPlan::swarm(choices, Action::ALL.len(), nanos(Redis::CHAOS)),
+            connections,
+            long_watches,
+            awaits_expiry,
+            contest,
             long_pauses,
             always_yields,
-            late_duplicates,
-            link_bytes_per_s: is_narrow.then(|| pick(choices, [100_000, 30_000, 10_000])),
             codec,
             // Their entries advance log time, which would hide a late lease in every run.
             comparison_ms: (choices.choose(3) == 2).then(|| pick(choices, [200, 1_000, 0])),
+            ..Self::default()
         }
     }
 
     /// How many of the nodes found the cluster.
     pub(super) const fn initial_members(&self, nodes: u32) -> u32 {
         if self.membership && nodes > 1 { nodes - 1 } else { nodes }
+    }
+
+    pub(super) fn evicts(&self) -> bool {
+        self.memory.as_ref().is_some_and(|(_, policy)| policy != "noeviction")
     }
 
     pub(super) fn evicts_any_key(&self) -> bool {
@@ -181,7 +203,11 @@ impl Features {
         if self.slow_steps {
             steps = steps.random(Duration::from_secs(6), STEP_LIMIT * 5 / 4);
         }
+        let mut events = RaftEvents::default();
         let mut environment = Environment::new().slow_steps(steps).unordered_resume();
+        environment = environment.triggers(move |node: &Node, effects| {
+            events.detect(node.raft(), sent(effects).filter_map(raft_message))
+        });
         if self.always_yields {
             environment = environment.always_yield();
         }
@@ -195,5 +221,18 @@ impl Features {
             environment = environment.bandwidth(bytes);
         }
         if self.codec { environment.codec() } else { environment }
+    }
+}
+
+/// Any cluster version before the newest. The later ones have more commands, and are more frequent.
+fn old_version(choices: &mut impl Choose) -> u32 {
+    let mut age = || choices.choose(Node::RULES.into()) as u32;
+    Node::RULES - 1 - age().min(age())
+}
+
+pub(super) const fn raft_message(message: &Message) -> Option<&raft_core::Message<Command>> {
+    match message {
+        Message::Raft(message) => Some(message),
+        _ => None,
     }
 }

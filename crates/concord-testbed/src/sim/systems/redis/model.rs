@@ -18,7 +18,12 @@ use transport::{Bytes, NodeId, Time};
 
 use super::coverage;
 use super::effects::Effects;
+use super::entry::{EXACT, Entry, is_preamble};
+use super::expired_reads::{ExpiredReads, Read};
 use super::features::{COMMAND_BYTES_MAX, Features};
+use super::keys::{KeySet, Keys};
+use super::replies::is_nothing;
+use super::wakeups::{can_be_served, next_attempt};
 use crate::sim::situations::Situations;
 use crate::sim::tally::Tally;
 
@@ -40,8 +45,10 @@ pub(super) struct Asked {
     calls: Calls,
     /// The read whose replies it may have.
     read: Option<Calls>,
+    /// What the rule `expired-read` knows of it.
+    timed: Option<Read>,
     /// The replies that are right so far. `None`: any.
-    replies: Option<Vec<Bytes>>,
+    replies: Option<Vec<Allowed>>,
     is_executed: bool,
     /// Whether its client was told that it has no effect.
     is_void: bool,
@@ -53,8 +60,26 @@ pub(super) struct Asked {
     is_requeued: bool,
 }
 
+/// A reply that the log allows.
+struct Allowed {
+    reply: Bytes,
+    /// The log time from which a read must not have it.
+    until_ms: i64,
+}
+
+/// How far a node is.
+#[derive(Clone, Copy)]
+pub(super) struct Progress {
+    pub(super) snapshot: Index,
+    pub(super) applied: Index,
+}
+
 pub(super) struct Model {
     pub(super) machine: Machine,
+    /// Its keys, and the greatest timestamp so far.
+    pub(super) keys: Keys,
+    time_ms: i64,
+    pub(super) reads: ExpiredReads,
     /// The last committed index, which may hold no command.
     pub(super) index: Index,
     pub(super) members: Vec<NodeId>,
@@ -66,9 +91,10 @@ pub(super) struct Model {
     queued: SortedMap<Bytes, usize>,
     effects: Effects,
     has_small_limit: bool,
-    /// For each member the index of its snapshot, and its applied index.
-    pub(super) progress: SortedMap<NodeId, (Index, Index)>,
+    pub(super) progress: SortedMap<NodeId, Progress>,
     pub(super) last_commit: Time,
+    /// When an entry last named all keys.
+    pub(super) last_flush: Time,
     /// Whether a node has loaded a snapshot without any command.
     pub(super) has_lost_time: bool,
     pub(super) tally: Tally,
@@ -85,30 +111,23 @@ fn tagged(call: &[&[u8]]) -> Option<usize> {
     std::str::from_utf8(&word[1..]).ok()?.parse().ok()
 }
 
-fn is_nil(reply: &[u8]) -> bool {
-    matches!(reply, b"*-1\r\n" | b"$-1\r\n") || reply.starts_with(b"-READFROM ")
-}
-
 /// Whether a leader may give this error without a log entry, and so from an outdated state: memory
 /// is full, or the cluster version lacks an internal command. The request must have no effect.
 fn is_leaders_rejection(reply: &[u8]) -> bool {
     reply.starts_with(b"-OOM") || reply == b"-ERR not a command of the log\r\n"
 }
 
-fn one_call(call: Vec<&[u8]>) -> Calls {
-    let mut builder = CallsBuilder::default();
-    builder.push(call);
-    builder.finish(2)
-}
-
 impl Asked {
-    fn allow_read(&mut self, machine: &Machine) {
-        if let (Some(read), Some(replies)) = (&self.read, &mut self.replies) {
-            let mut reply = Vec::new();
-            machine.read(read, &mut reply);
-            if replies.last().is_none_or(|last| **last != *reply) {
-                replies.push(reply.into());
-            }
+    fn allow_read(&mut self, machine: &Machine, keys: &Keys) {
+        let (Some(read), Some(replies)) = (&self.read, &mut self.replies) else { return };
+        let mut reply = Vec::new();
+        machine.read(read, &mut reply);
+
+        let time_ms = machine.time_ms() as i64;
+        let until_ms = self.timed.map_or(i64::MAX, |read| read.valid_until_ms(keys, time_ms));
+        match replies.last_mut() {
+            Some(last) if *last.reply == *reply => last.until_ms = last.until_ms.max(until_ms),
+            _ => replies.push(Allowed { reply: reply.into(), until_ms }),
         }
     }
 
@@ -121,6 +140,9 @@ impl Model {
     pub(super) fn new(features: &Features) -> Self {
         Self {
             machine: Machine::default(),
+            keys: Keys::default(),
+            time_ms: 0,
+            reads: ExpiredReads::default(),
             index: Index(0),
             members: Vec::new(),
             asked: Vec::new(),
@@ -131,6 +153,7 @@ impl Model {
             has_small_limit: features.large_values,
             progress: SortedMap::new(),
             last_commit: Time::ZERO,
+            last_flush: Time::ZERO,
             has_lost_time: false,
             tally: Tally::default(),
             situations: Situations::default(),
@@ -139,12 +162,13 @@ impl Model {
 
     /// Records a request, whose number is the length of `asked`.
     pub(super) fn on_request(&mut self, node: NodeId, kind: Kind, calls: Calls, sent: Time) {
-        let is_random = calls.iter().any(|call| RANDOM.contains(&call[0]));
+        let is_random = calls.names().any(|name| RANDOM.contains(&name));
         let mut asked = Asked {
             node,
             sent,
             kind,
             read: (kind == Kind::Read).then(|| calls.clone()),
+            timed: (kind == Kind::Read).then(|| self.reads.on_read(&calls)).flatten(),
             calls,
             replies: (kind != Kind::Read || !is_random).then(Vec::new),
             is_executed: false,
@@ -153,7 +177,7 @@ impl Model {
             has_lost_queue: false,
             is_requeued: false,
         };
-        asked.allow_read(&self.machine);
+        asked.allow_read(&self.machine, &self.keys);
         self.open.insert(self.asked.len());
         self.asked.push(asked);
     }
@@ -184,18 +208,20 @@ impl Model {
         mut before: impl FnMut() -> Machine,
     ) -> Result<Option<usize>, Violation> {
         let mut reply = Vec::new();
+        let is_exact = self.machine.rules().0 >= EXACT;
         self.machine.apply(index, command, Some(&mut reply));
-        self.effects.check(&self.machine, command, &reply, &mut before, &mut self.situations)?;
         let calls: Vec<Vec<&[u8]>> = command.calls.iter().collect();
+        self.check_effects(command, &calls, &reply, is_exact, &mut before)?;
+
         let name = |call: &[&[u8]]| Bytes::from(call[1..3].join(&b' '));
         let request = match &calls[..] {
             [.., order, call] if order[0] == b"AWAIT" => {
                 let request = tagged(call);
-                match request.filter(|_| is_nil(&reply)) {
+                match request.filter(|_| is_nothing(&reply)) {
                     Some(request) => self.on_wait(request, name(order), call, &reply),
                     None => drop(self.queued.remove(&name(order))),
                 }
-                request.filter(|_| !is_nil(&reply))
+                request.filter(|_| !is_nothing(&reply))
             }
             [.., call] if call[0] == b"LEAVE" => self.queued.remove(&name(call)).and(None),
             [.., call] if call[0] == b"EXISTS" => tagged(call),
@@ -203,12 +229,14 @@ impl Model {
         };
         self.allow_reads_within(index, command, &calls, before);
         for &open in self.open.iter() {
-            self.asked[open].allow_read(&self.machine);
+            self.asked[open].allow_read(&self.machine, &self.keys);
         }
         let Some(asked) = request.map(|request| &mut self.asked[request]) else {
             return Ok(None);
         };
-        asked.replies.iter_mut().for_each(|replies| replies.push(reply[..].into()));
+        if let Some(replies) = &mut asked.replies {
+            replies.push(Allowed { reply: reply.into(), until_ms: i64::MAX });
+        }
         if asked.read.is_none() {
             if asked.is_void {
                 return Err(
@@ -221,6 +249,39 @@ impl Model {
             }
         }
         Ok(request)
+    }
+
+    /// Runs the rules that do not trust the machine on the entry that it has just applied.
+    fn check_effects(
+        &mut self,
+        command: &Command,
+        calls: &[Vec<&[u8]>],
+        reply: &[u8],
+        is_exact: bool,
+        before: impl FnOnce() -> Machine,
+    ) -> Result<(), Violation> {
+        let after = self.keys.next(&self.machine);
+        let keys = std::mem::replace(&mut self.keys, after);
+        self.time_ms = self.time_ms.max(command.time_ms as i64);
+        let calls = &calls[calls.iter().take_while(|call| is_preamble(call)).count()..];
+        let entry = Entry {
+            index: self.machine.applied(),
+            command,
+            calls,
+            reply,
+            time_ms: self.time_ms,
+            is_exact,
+            named: calls.iter().fold(KeySet::default(), |keys, it| keys.union(KeySet::of(it))),
+            before: &keys,
+            after: &after,
+        };
+        if entry.named == KeySet::ALL {
+            self.last_flush = self.last_commit;
+        }
+
+        let (_, ready) = self.machine.take_news();
+        let woken: Vec<_> = ready.into_iter().flat_map(|(_, clients)| clients).collect();
+        self.effects.check(&entry, &woken, &self.machine, before, &mut self.situations)
     }
 
     /// Allows blocked readers the states between the commands of a pipeline, where they are served.
@@ -248,7 +309,7 @@ impl Model {
             );
             for &open in self.open.iter() {
                 if is_blocked_reader(&self.asked[open]) {
-                    self.asked[open].allow_read(&state);
+                    self.asked[open].allow_read(&state, &self.keys);
                 }
             }
         }
@@ -260,9 +321,8 @@ impl Model {
         self.queued.insert(name.clone(), request);
         asked.waits_as = Some(name);
         asked.is_requeued |= asked.has_lost_queue;
-        if let Some(id) = reply.strip_prefix(b"-READFROM ") {
-            let call = [&call[..call.len() - 1], &[id.trim_ascii_end()]].concat();
-            asked.read = Some(one_call(call));
+        if reply.starts_with(b"-READFROM ") {
+            asked.read = Some(next_attempt(call, reply, asked.calls.protocol()));
         }
     }
 
@@ -278,7 +338,7 @@ impl Model {
     fn check_response(&mut self, request: usize, event: Event, now: Time) -> Result<(), Violation> {
         let asked = &mut self.asked[request];
         match event {
-            Event::Done { replies, .. } if is_nil(&replies) && asked.kind != Kind::Write => {
+            Event::Done { replies, .. } if is_nothing(&replies) && asked.kind != Kind::Write => {
                 if !matches!(asked.kind, Kind::Blocking(Some(timeout)) if timeout <= now) {
                     return Err(asked.violation("reply", "ends with nil before its timeout"));
                 }
@@ -291,11 +351,17 @@ impl Model {
             Event::Done { replies, .. } => {
                 self.situations.add(coverage::WOKEN, u64::from(asked.waits_as.is_some()));
                 self.tally.ok += 1;
-                let Some(right) = asked.replies.as_ref().filter(|it| !it.contains(&replies)) else {
-                    return Ok(());
+                let Some(allowed) = asked.replies.take() else { return Ok(()) };
+                let same = allowed.iter().filter(|it| it.reply == replies);
+                let Some(until_ms) = same.map(|it| it.until_ms).max() else {
+                    let right: Vec<&Bytes> = allowed.iter().map(|it| &it.reply).collect();
+                    let what = format!("has the reply {replies:?}, but the log allows {right:?}");
+                    return Err(asked.violation("reply", &what));
                 };
-                let what = format!("has the reply {replies:?}, but the log allows {right:?}");
-                return Err(asked.violation("reply", &what));
+                if let Some(read) = asked.timed {
+                    self.reads.on_reply(read, asked.sent, until_ms, &asked.calls);
+                }
+                return Ok(());
             }
             Event::Refused { refusal, .. } => {
                 if refusal == Refusal::TooLarge {
@@ -326,15 +392,9 @@ impl Model {
     pub(super) fn starved(&self) -> Option<Violation> {
         let open = self.open.iter().map(|&request| &self.asked[request]);
         let is_blocked = |it: &&Asked| it.waits_as.is_some() && self.members.contains(&it.node);
-        let asked = open.filter(is_blocked).find(|asked| {
-            let mut calls = CallsBuilder::default();
-            calls.push(["AWAIT", "0", "0", "0", "1"].map(str::as_bytes));
-            asked.read.as_ref().unwrap_or(&asked.calls).iter().for_each(|call| calls.push(call));
-            let command = Command { time_ms: 0, calls: calls.finish(2) };
-            let mut reply = Vec::new();
-            self.machine.clone().apply(self.index.next(), &command, Some(&mut reply));
-            !is_nil(&reply) && !reply.starts_with(b"-")
-        })?;
+        let mut blocked = open.filter(is_blocked);
+        let asked = blocked
+            .find(|it| can_be_served(it.read.as_ref().unwrap_or(&it.calls), &self.machine))?;
         Some(asked.violation("progress", "stays blocked while its element is there"))
     }
 

@@ -16,10 +16,28 @@ use crate::sim::clients::any_node;
 /// The ID of the operator's first request. Those of clients are smaller.
 pub(super) const FIRST_ID: u64 = 1 << 40;
 
+/// A comparison reads the whole state of each node, so a fast operator would spend the run's time on them.
+const COMPARISONS_MAX: u32 = 12;
+
+#[derive(Clone, Copy)]
+pub(super) enum Action {
+    Transfer,
+    Join,
+    Remove,
+    Upgrade,
+    Compare,
+}
+
+impl Action {
+    pub(super) const ALL: [Self; 5] =
+        [Self::Transfer, Self::Join, Self::Remove, Self::Upgrade, Self::Compare];
+}
+
 pub(super) struct Operator {
     features: Features,
     nodes: u32,
     requests: u64,
+    comparisons_left: u32,
     last_transfer: Option<RequestId>,
     /// The one node that is removed.
     removed: Option<NodeId>,
@@ -28,38 +46,58 @@ pub(super) struct Operator {
 
 impl Operator {
     pub(super) fn new(features: &Features, nodes: u32) -> Self {
-        let (features, upgraded) = (features.clone(), SortedSet::new());
-        Self { features, nodes, requests: 0, last_transfer: None, removed: None, upgraded }
+        Self {
+            features: features.clone(),
+            nodes,
+            requests: 0,
+            comparisons_left: COMPARISONS_MAX,
+            last_transfer: None,
+            removed: None,
+            upgraded: SortedSet::new(),
+        }
     }
 
-    /// Acts once, and returns the time until the next action.
-    pub(super) fn act(&mut self, model: &Model, cx: &mut WorkloadContext<'_, Node>) -> Duration {
+    /// Acts once, with an order to `target` if it needs one. Returns the time until the next action.
+    pub(super) fn act(
+        &mut self,
+        target: NodeId,
+        model: &Model,
+        cx: &mut WorkloadContext<'_, Node>,
+    ) -> Duration {
         let (node, joiner) = (any_node(cx), NodeId(self.nodes - 1));
         let changes = self.features.initial_members(self.nodes) < self.nodes;
-        match cx.choose(6) {
-            1 | 2 if self.features.transfers => {
-                self.last_transfer = Some(self.order(&["FAILOVER"], cx))
+        match Action::ALL[self.features.operator.action(cx, Action::ALL.len())] {
+            Action::Transfer if self.features.transfers => {
+                self.last_transfer = Some(self.order(target, &["FAILOVER"], cx));
             }
-            3 if changes && self.removed != Some(joiner) => {
+            Action::Join if changes && self.removed != Some(joiner) => {
                 let order = if model.members.contains(&joiner) { "VOTE" } else { "LEARN" };
-                self.order(&[order, &joiner.0.to_string()], cx);
+                self.order(target, &[order, &joiner.0.to_string()], cx);
             }
-            4 if changes && model.members.len() > 2 => {
+            Action::Remove if changes && model.members.len() > 2 => {
                 let node = *self.removed.get_or_insert(node);
-                self.order(&["FORGET", &node.0.to_string()], cx);
+                self.order(target, &["FORGET", &node.0.to_string()], cx);
             }
-            5 | 0 => self.upgrade(node, cx),
-            _ if self.features.comparison_ms.is_some() => {
-                self.order(&["COMPARE"], cx);
+            Action::Upgrade => self.upgrade(node, cx),
+            Action::Compare
+                if self.features.comparison_ms.is_some() && self.comparisons_left > 0 =>
+            {
+                self.comparisons_left -= 1;
+                self.order(target, &["COMPARE"], cx);
             }
             _ => {}
         }
-        Duration::from_millis(1 + cx.choose(600))
+        self.features.operator.pause(cx)
     }
 
-    fn order(&mut self, call: &[&str], cx: &mut WorkloadContext<'_, Node>) -> RequestId {
+    fn order(
+        &mut self,
+        node: NodeId,
+        call: &[&str],
+        cx: &mut WorkloadContext<'_, Node>,
+    ) -> RequestId {
         self.requests += 1;
-        let (id, node) = (RequestId(FIRST_ID + self.requests), any_node(cx));
+        let id = RequestId(FIRST_ID + self.requests);
         cx.request(node, Request { id, calls: Calls::new([call]), is_read: false });
         id
     }

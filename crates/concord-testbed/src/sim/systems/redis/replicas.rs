@@ -4,7 +4,7 @@
 //! | rule | holds if | checked |
 //! |---|---|---|
 //! | those of Raft | one leader a term, one command an index | after every step |
-//! | `divergence` | a node's state equals the model's at its index | every eighth change, after each snapshot it takes or loads, and at the end |
+//! | `divergence` | a node's state equals the model's at its index | every eighth change (each while shrinking), after each snapshot it takes or loads, and at the end |
 //! | `snapshot` | a snapshot, loaded into an empty machine, equals the model at its index | for each snapshot |
 //! | `digest` | such states have the model's digest, and so has the scan of a node at its entry | with the two rules above, and for each scan |
 //! | `false-alarm` | no node has a verdict against any node | after every step |
@@ -22,7 +22,7 @@ use transport::sorted::SortedMap;
 use super::coverage;
 use super::features::Features;
 use super::leases::Leases;
-use super::model::{Kind, Model};
+use super::model::{Kind, Model, Progress};
 use crate::sim::situations::Situations;
 use crate::sim::tally::Tally;
 
@@ -59,14 +59,35 @@ struct Seen {
 
 /// Earlier states of the model.
 #[derive(Default)]
-struct Past(Vec<Machine>);
+struct Past {
+    states: Vec<Machine>,
+    digests: SortedMap<Index, Digest>,
+}
 
 impl Past {
+    fn check_digest(
+        &mut self,
+        what: &str,
+        digest: Digest,
+        index: Index,
+        log: &Log<Command>,
+    ) -> Result<(), Violation> {
+        let known = self.digests.get(&index).copied();
+        let right = known.unwrap_or_else(|| self.at(index, log).digest());
+        self.digests.insert(index, right);
+        if digest == right {
+            return Ok(());
+        }
+        let detail =
+            format!("{what} has the digest {digest} after entry {index}, the model {right}");
+        Err(Violation::new("digest", detail))
+    }
+
     /// The state after an index, from the nearest one before it.
     fn at(&mut self, index: Index, log: &Log<Command>) -> &Machine {
-        let earlier = self.0.iter().enumerate().filter(|(_, state)| state.applied() <= index);
+        let earlier = self.states.iter().enumerate().filter(|(_, state)| state.applied() <= index);
         let nearest = earlier.max_by_key(|(_, state)| state.applied()).map(|(at, _)| at);
-        let mut state = nearest.map_or_else(Machine::default, |at| self.0.remove(at));
+        let mut state = nearest.map_or_else(Machine::default, |at| self.states.remove(at));
         for at in (state.applied().0 + 1..=index.0).map(Index) {
             if let Some(Some(command)) = log.command(at) {
                 state.apply(at, command, None);
@@ -74,36 +95,10 @@ impl Past {
         }
         // As a machine that has loaded a snapshot of an entry without a command.
         state.loaded(index);
-        self.0.truncate(STATES_MAX - 1);
-        self.0.insert(0, state);
-        &self.0[0]
+        self.states.truncate(STATES_MAX - 1);
+        self.states.insert(0, state);
+        &self.states[0]
     }
-}
-
-/// The first difference of two states, as the commands of their snapshots show it.
-fn difference(state: &Machine, expected: &Machine) -> String {
-    let lines = |machine: &Machine| -> Vec<String> {
-        let commands = machine.snapshot().map(|command| format!("{:.40}", command.calls));
-        let totals =
-            [format!("time {}", machine.time_ms()), format!("weight {}", machine.weight_bytes())];
-        let lines =
-            commands.flat_map(|text| text.split("; ").map(str::to_owned).collect::<Vec<_>>());
-        lines.chain(totals).collect()
-    };
-    let (own, right) = (lines(state), lines(expected));
-    let only = |one: &[String], other: &[String]| {
-        one.iter().find(|line| !other.contains(line)).cloned().unwrap_or_else(|| "nothing".into())
-    };
-    format!("it has `{}`, the model `{}`", only(&own, &right), only(&right, &own))
-}
-
-fn check_digest(what: &str, digest: Digest, expected: &Machine) -> Result<(), Violation> {
-    let (index, right) = (expected.applied(), expected.digest());
-    if digest == right {
-        return Ok(());
-    }
-    let detail = format!("{what} has the digest {digest} after entry {index}, the model {right}");
-    Err(Violation::new("digest", detail))
 }
 
 fn broken(broken: InvariantViolation) -> Violation {
@@ -143,8 +138,8 @@ impl Replicas {
                 let sent = asked.filter(|it| it.kind == Kind::Write).map(|it| it.sent);
                 let is_last = node.raft().log().last().index == index;
                 self.leases.on_entry(&model.machine, sent, is_last, cluster.now())?;
-                let is_upgrade = self.is_old && version > 0 && model.machine.rules().0 >= 5;
-                model.situations.add(coverage::UPGRADE, (is_upgrade && version < 5).into());
+                let is_upgrade = self.is_old && (1..model.machine.rules().0).contains(&version);
+                model.situations.add(coverage::UPGRADE, is_upgrade.into());
             }
             let members = node.raft().members_at(index).map(Members::ids);
             if let Some(members) = members.filter(|members| *members != model.members) {
@@ -170,13 +165,17 @@ impl Replicas {
             return Ok(());
         }
         if state == expected && state.weight_bytes() == expected.weight_bytes() {
-            return check_digest(what, state.digest(), expected);
+            let log = self.ledger.committed();
+            return self.past.check_digest(what, state.digest(), state.applied(), log);
         }
-        let (index, difference) = (state.applied(), difference(state, expected));
-        Err(Violation::new(rule, format!("{what} differs after entry {index}: {difference}")))
+        let (index, difference) = (state.applied(), state.differences(expected).join("; "));
+        Err(Violation::new(
+            rule,
+            format!("{what} differs from the model after entry {index}: {difference}"),
+        ))
     }
 
-    fn check_node(&mut self, id: NodeId, node: &Node) -> Result<(), Violation> {
+    fn check_node(&mut self, id: NodeId, node: &Node, is_thorough: bool) -> Result<(), Violation> {
         let (raft, old) = (node.raft(), self.nodes.get(&id).copied().unwrap_or_default());
         let applied = node.machine().applied();
         let snapshot = raft.snapshot().map(raft_core::Snapshot::position);
@@ -204,7 +203,7 @@ impl Replicas {
         {
             let model = &mut *self.model.borrow_mut();
             let snapshot = snapshot.map_or(Index(0), |position| position.index);
-            model.progress.insert(id, (snapshot, raft.applied()));
+            model.progress.insert(id, Progress { snapshot, applied: raft.applied() });
             if has_load {
                 self.leases.on_reset(id, model.index);
                 model.on_load(id);
@@ -231,7 +230,8 @@ impl Replicas {
             state.loaded(snapshot.position().index);
             self.compare("snapshot", &format!("the snapshot of {id}"), &state)?;
         }
-        let is_due = new.changes > old.changes && new.changes.is_multiple_of(CHANGES_PER_CHECK);
+        let is_turn = is_thorough || new.changes.is_multiple_of(CHANGES_PER_CHECK);
+        let is_due = new.changes > old.changes && is_turn;
         // A machine that is being loaded has no index yet.
         if (is_due || has_load && !new.is_loading) && applied > Index(0) {
             self.compare("divergence", &id.to_string(), node.machine())?;
@@ -254,8 +254,8 @@ impl Replicas {
                 continue;
             }
             if std::mem::replace(&mut seen.scanned, row.index) != row.index {
-                let expected = self.past.at(row.index, self.ledger.committed());
-                check_digest(&format!("the scan of {id}"), row.digest, expected)?;
+                let (what, log) = (format!("the scan of {id}"), self.ledger.committed());
+                self.past.check_digest(&what, row.digest, row.index, log)?;
             }
             if std::mem::replace(&mut seen.agreed, index) != index {
                 let situations = &mut self.model.borrow_mut().situations;
@@ -273,10 +273,11 @@ impl Observer<Node> for Replicas {
         let Some(node) = node else { return Ok(()) };
         self.ledger.observe(node.raft()).map_err(broken)?;
         self.advance(node, cluster)?;
-        self.check_node(id, node)?;
+        self.check_node(id, node, cluster.is_thorough())?;
         self.check_comparisons(id, node)?;
         let model = &mut *self.model.borrow_mut();
         self.leases.after_step(model, cluster);
+        model.reads.after_step(node, cluster.now())?;
         model.check_responses()
     }
 

@@ -1,0 +1,89 @@
+//! The rule `expired-grant`: a lease has not run out when its client learns of it behind a slow step.
+//!
+//! In a healthy cluster, clients at all members compete for a new lock, and some members begin a slow
+//! step that outlasts the lease. Log time must pause, so the second grant comes well after the first.
+//! Lost keepalives void that guarantee, so the contest takes place after the faults.
+
+use std::time::Duration;
+
+use raft_core::Term;
+use redis_machine::Node;
+use simulator::{Violation, WorkloadContext};
+use transport::Time;
+
+use super::commands::{Call, call};
+use super::model::Model;
+
+const LEASE_MS: u64 = 1_200;
+
+/// The slow steps last up to a fifth longer, which is within the limit of a step.
+const STEP_MS: u64 = 1_600;
+
+/// What must be left of the lease. The documented allowances, the drift of a clock and the spread of
+/// the slow steps together take less than the rest.
+const LEFT_MIN: Duration = Duration::from_millis(350);
+
+/// The interval between two bids, and their number.
+pub(super) const BID_PAUSE: Duration = Duration::from_millis(200);
+pub(super) const BIDS: u32 = 12;
+
+pub(super) struct Contest {
+    begin: Time,
+    term: Term,
+    pub(super) bids: Vec<usize>,
+    grants: Vec<Time>,
+}
+
+impl Contest {
+    /// `None`: a member is behind, so that replies may be late for other reasons.
+    pub(super) fn begin(model: &Model, now: Time) -> Option<Self> {
+        let is_current =
+            |node| model.progress.get(node).is_some_and(|it| it.applied == model.index);
+        let contest = Self { begin: now, term: model.reads.term(), bids: vec![], grants: vec![] };
+        model.members.iter().all(is_current).then_some(contest)
+    }
+
+    pub(super) fn bid() -> Call {
+        call(&["SET", "contested", "1", "NX", "PX", &LEASE_MS.to_string()])
+    }
+
+    /// The time from the first bid to the slow steps, so that they meet it anywhere on its way.
+    pub(super) fn delay(cx: &mut WorkloadContext<'_, Node>) -> Duration {
+        Duration::from_micros(10 << cx.choose(10))
+    }
+
+    /// Begins a slow step at the node of the first bid, or at random members.
+    pub(super) fn slow_down(&self, model: &Model, cx: &mut WorkloadContext<'_, Node>) {
+        let first = self.bids.first().filter(|_| cx.choose(2) == 0);
+        let only = first.map(|&request| model.asked[request].node);
+        for &node in &model.members {
+            if only.map_or_else(|| cx.choose(3) > 0, |only| only == node) {
+                let length = Duration::from_millis(STEP_MS + cx.choose(STEP_MS / 5));
+                cx.slow_step(node, length);
+            }
+        }
+    }
+
+    pub(super) fn on_reply(
+        &mut self,
+        request: usize,
+        reply: &[u8],
+        model: &Model,
+        now: Time,
+    ) -> Result<(), Violation> {
+        if !self.bids.contains(&request) || !reply.starts_with(b"+OK") {
+            return Ok(());
+        }
+        self.grants.push(now);
+
+        // Later grants may wait for a member that the slow steps have left behind.
+        let [first, second] = self.grants[..] else { return Ok(()) };
+        let is_undisturbed = model.reads.term() == self.term && model.last_flush < self.begin;
+        if is_undisturbed && second.since(first) < LEFT_MIN {
+            let what =
+                format!("two clients get a lock of {LEASE_MS} ms, at {first} and at {second}");
+            return Err(Violation::new("expired-grant", what));
+        }
+        Ok(())
+    }
+}

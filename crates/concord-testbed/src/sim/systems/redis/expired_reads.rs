@@ -1,0 +1,130 @@
+//! The rule `expired-read`: a read does not see a key whose deadline had passed when it was sent.
+//!
+//! No entry records the log time of a read, but the leader's timestamps bound it from below: its
+//! clock never falls below a timestamp, and never runs faster than true time, apart from its drift.
+//! Another leader has another clock, so the rule covers the reads that begin and end in one term.
+//!
+//! It also covers only deadlines that the leader had applied when the read was sent. A read may be
+//! ordered directly after a concurrent write, however short the lifetime that this gives.
+
+use raft_core::{Index, Role, Term};
+use redis_machine::{Calls, Node};
+use simulator::Violation;
+use transport::Time;
+
+use super::entry::EXACT;
+use super::keys::{Expiry, KeySet, Keys};
+
+/// By how much the reply to `TTL` may be too long.
+const TTL_ERROR_MS: i64 = 50;
+
+#[derive(Default)]
+pub(super) struct ExpiredReads {
+    /// The newest term that has had a leader.
+    term: Term,
+    /// The end of that leader's log when it was first seen to count log time. Entries up to there
+    /// may have its wall clock.
+    counts_from: Option<Index>,
+    /// Its applied index, once that has reached `counts_from`.
+    applied: Option<Index>,
+    /// Its timestamps, each with a true time at which it had been issued.
+    stamps: Vec<(Time, i64)>,
+    /// Reads that wait for the first timestamp after them.
+    undecided: Vec<Sighting>,
+}
+
+/// The circumstances of a read, when it is sent.
+#[derive(Clone, Copy)]
+pub(super) struct Read {
+    term: Term,
+    applied: Index,
+    keys: KeySet,
+    has_ttl: bool,
+}
+
+/// A reply that is right only before a log time.
+struct Sighting {
+    sent: Time,
+    valid_until_ms: i64,
+    calls: Calls,
+}
+
+impl ExpiredReads {
+    pub(super) const fn term(&self) -> Term {
+        self.term
+    }
+
+    /// `None`: the rule does not cover a read that is sent now.
+    pub(super) fn on_read(&self, calls: &Calls) -> Option<Read> {
+        let keys = calls.iter().fold(KeySet::default(), |keys, it| keys.union(KeySet::of(&it)));
+        let has_ttl = calls.names().any(|name| matches!(name, b"TTL" | b"PTTL"));
+        Some(Read { term: self.term, applied: self.applied?, keys, has_ttl })
+    }
+
+    /// Notes that a read has a reply which is right only before `valid_until_ms`.
+    pub(super) fn on_reply(&mut self, read: Read, sent: Time, valid_until_ms: i64, calls: &Calls) {
+        if read.term == self.term && valid_until_ms < i64::MAX {
+            self.undecided.push(Sighting { sent, valid_until_ms, calls: calls.clone() });
+        }
+    }
+
+    pub(super) fn after_step(&mut self, node: &Node, now: Time) -> Result<(), Violation> {
+        let raft = node.raft();
+        if raft.role() != Role::Leader || raft.term() < self.term {
+            return Ok(());
+        }
+        if raft.term() > self.term {
+            *self = Self { term: raft.term(), ..Self::default() };
+        }
+        if node.machine().rules().0 < EXACT {
+            return Ok(());
+        }
+
+        let (last, applied) = (raft.log().last().index, node.machine().applied());
+        if applied < *self.counts_from.get_or_insert(last) {
+            return Ok(());
+        }
+        self.applied = Some(applied);
+        if let Some(Some(command)) = raft.log().command(last)
+            && Some(last) > self.counts_from
+            && self.stamps.last().is_none_or(|&(_, old_ms)| old_ms < command.time_ms as i64)
+        {
+            self.stamps.push((now, command.time_ms as i64));
+        }
+        self.decide()
+    }
+
+    fn decide(&mut self) -> Result<(), Violation> {
+        let Some(&(last, _)) = self.stamps.last() else { return Ok(()) };
+        for sighting in self.undecided.extract_if(.., |it| it.sent < last) {
+            let next = self.stamps.partition_point(|&(at, _)| at <= sighting.sent);
+            let (at, stamp_ms) = self.stamps[next];
+            let fastest_ms = (at.since(sighting.sent).as_nanos() * 10 / 9).div_ceil(1_000_000);
+            let earlier_ms = self.stamps[..next].last().map_or(0, |&(_, stamp_ms)| stamp_ms);
+
+            let late_ms = earlier_ms.max(stamp_ms - fastest_ms as i64) - sighting.valid_until_ms;
+            if late_ms >= 0 {
+                let Sighting { calls, sent, .. } = sighting;
+                let what = format!("a reply that had been out of date for at least {late_ms} ms");
+                return Err(Violation::new(
+                    "expired-read",
+                    format!("`{calls:.40}`, sent at {sent}, has {what}"),
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Read {
+    /// The log time from which a state, whose own time is `time_ms`, is too old for this read.
+    pub(super) fn valid_until_ms(self, keys: &Keys, time_ms: i64) -> i64 {
+        let known = self.keys.iter().map(|key| keys[key]).filter(|it| it.since <= self.applied);
+        let limits = known.filter_map(|state| match state.expiry {
+            Expiry::At(due_ms) if self.has_ttl => Some(due_ms.min(time_ms + TTL_ERROR_MS)),
+            Expiry::At(due_ms) => Some(due_ms),
+            Expiry::Absent | Expiry::Never => None,
+        });
+        limits.min().unwrap_or(i64::MAX)
+    }
+}

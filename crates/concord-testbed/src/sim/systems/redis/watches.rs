@@ -1,0 +1,124 @@
+//! Rules for transactions that do not trust the machine.
+//!
+//! `WATCH` records a revision, and `EXEC` compares it. So the first rule holds for every client that
+//! could have watched a key, however long it waits.
+//!
+//! | rule | holds if |
+//! |---|---|
+//! | `revision` | a key that is written, deleted, evicted or expires never again has a revision from before; any other keeps its revision while it exists |
+//! | `watch` | a transaction runs only if each watched key has its revision and has not expired, and is aborted only if one has another |
+//! | `atomicity` | a key changes only by a command that succeeds |
+
+use redis_machine::{Access, Machine, find_command};
+use simulator::Violation;
+use transport::sorted::SortedSet;
+
+use super::entry::{Entry, Executed};
+use super::keys::{KEYS_LEN, Key, KeySet, read};
+use super::replies;
+
+#[derive(Default)]
+pub(super) struct Watches([History; KEYS_LEN]);
+
+#[derive(Default)]
+struct History {
+    /// The revisions of a key since its last change, and before it.
+    current: SortedSet<i64>,
+    former: SortedSet<i64>,
+    /// Its `DUMP`, as of the last entry that named it.
+    value: Option<Vec<u8>>,
+}
+
+impl Watches {
+    /// `written`: the keys that the entry has certainly written, perhaps with the same value.
+    pub(super) fn check(
+        &mut self,
+        entry: &Entry<'_>,
+        executed: &[Executed<'_>],
+        written: KeySet,
+        machine: &Machine,
+    ) -> Result<(), Violation> {
+        check_transaction(entry)?;
+        if entry.command.calls.first_name() == Some(b"CLOCK") {
+            // The dump of a stream has Unix times.
+            self.0.iter_mut().for_each(|history| history.value = None);
+        }
+
+        let writes = executed.iter().filter(|it| {
+            find_command(it.call[0]).is_none_or(|spec| spec.access() == Access::Write)
+        });
+        let writable = writes.fold(KeySet::default(), |keys, it| keys.union(KeySet::of(&it.call)));
+        for key in Key::all() {
+            let (before, after) = (entry.before[key], entry.after[key]);
+            let history = &mut self.0[key.0];
+            let has_new_value = history.has_new_value(key, entry, machine);
+            if after.exists() && !writable.contains(key) {
+                if has_new_value {
+                    let what = format!("changes {key}, although no write of it succeeds");
+                    return Err(entry.violation("atomicity", &what));
+                }
+                if before.revision != after.revision {
+                    let what = format!("gives {key} a new revision, although it does not write it");
+                    return Err(entry.violation("revision", &what));
+                }
+            }
+
+            // As in Redis, reading for a group changes a stream without touching it.
+            let is_changed = written.contains(key)
+                || before.exists() != after.exists()
+                || before.expires_by(entry.time_ms)
+                || has_new_value && read(machine, &["TYPE", key.name()]) != b"+stream\r\n";
+            history.current.insert(before.revision);
+            if is_changed {
+                history.former.extend(std::mem::take(&mut history.current).iter().copied());
+            }
+            if history.former.contains(&after.revision) {
+                let revision = after.revision;
+                let what =
+                    format!("leaves {key} with the revision {revision} from before a change");
+                return Err(entry.violation("revision", &what));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl History {
+    fn has_new_value(&mut self, key: Key, entry: &Entry<'_>, machine: &Machine) -> bool {
+        if !entry.after[key].exists() {
+            self.value = None;
+        } else if entry.named.contains(key) {
+            let old = self.value.replace(read(machine, &["DUMP", key.name()]));
+            return old.is_some() && old != self.value;
+        }
+        false
+    }
+}
+
+fn check_transaction(entry: &Entry<'_>) -> Result<(), Violation> {
+    let (Some([b"EXEC", _, pairs @ ..]), Some((reply, _))) =
+        (entry.calls.first().map(Vec::as_slice), replies::split(entry.reply))
+    else {
+        return Ok(());
+    };
+    let mut watched = pairs.chunks(2).map(|pair| {
+        let key = Key::named(pair[0]).expect("clients watch only their keys");
+        (key, replies::number(pair[1]))
+    });
+
+    if replies::is_null(reply) {
+        // Nothing was executed, so the revisions are still those that it has compared.
+        if watched.all(|(key, revision)| revision == Some(entry.after[key].revision)) {
+            return Err(entry.violation("watch", "is aborted, although no watched key has changed"));
+        }
+    } else if !replies::is_error(reply) {
+        let has_changed = |&(key, revision): &(Key, Option<i64>)| {
+            let state = entry.before[key];
+            revision != Some(state.revision) || state.expires_by(entry.time_ms)
+        };
+        if let Some((key, _)) = watched.find(has_changed) {
+            return Err(entry.violation("watch", &format!("runs, although {key} has changed")));
+        }
+    }
+    Ok(())
+}
