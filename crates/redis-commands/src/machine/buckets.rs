@@ -295,6 +295,7 @@ impl Bucket {
         Some(removed)
     }
 
+    #[inline]
     pub(super) const fn is_empty(&self) -> bool {
         self.0.is_none()
     }

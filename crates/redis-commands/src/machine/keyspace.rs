@@ -144,9 +144,9 @@ impl Keyspace {
         self.remove_expired();
     }
 
-    /// All buckets as they are now.
+    /// The buckets that have keys, as they are now.
     pub(super) fn buckets(&self) -> Vec<Bucket> {
-        self.buckets.clone()
+        self.buckets.iter().filter(|bucket| !bucket.is_empty()).cloned().collect()
     }
 
     /// The hash table. It includes keys that have expired.

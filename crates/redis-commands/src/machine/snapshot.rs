@@ -27,7 +27,7 @@ use std::sync::Arc;
 use raft_core::Index;
 
 use super::buckets::{Bucket, Entry, Value};
-use super::keyspace::{BUCKETS, Deadline, WALL};
+use super::keyspace::{Deadline, WALL};
 use super::removals::Removals;
 use super::stream::{Requests, Stream};
 use super::values::{Elements, Kind};
@@ -60,6 +60,7 @@ pub const LIMIT_NOTE: &str = "concord:maxmemory=";
 /// ```
 #[derive(Clone, Debug)]
 pub struct Snapshot {
+    /// The buckets that have keys.
     buckets: Vec<Bucket>,
     /// The first bucket that is not written, or not whole.
     next: usize,
@@ -97,7 +98,7 @@ pub struct Layout {
     /// A command of more than nine quarters of this is cut into pieces. A key, a field and a value can each have 8 MiB, and Raft accepts
     /// less than 16 MiB.
     pub piece_bytes: usize,
-    /// The bucket that is written first.
+    /// The bucket that is written first, counted among those that have keys.
     pub first_bucket: usize,
 }
 
@@ -219,7 +220,8 @@ impl Snapshot {
     /// Sets the layout, before the first command is taken.
     #[doc(hidden)]
     pub fn with_layout(mut self, layout: Layout) -> Self {
-        self.buckets.rotate_left(layout.first_bucket % BUCKETS);
+        let first = layout.first_bucket.checked_rem(self.buckets.len());
+        self.buckets.rotate_left(first.unwrap_or(0));
         Self { layout, ..self }
     }
 
@@ -284,9 +286,7 @@ impl Snapshot {
             let words = words.iter().map(|word| &**word);
             builder.push([&b"LIBRARY"[..]].into_iter().chain(words).collect::<Vec<_>>());
         }
-        while builder.bytes_len() < self.layout.command_bytes && self.next < BUCKETS {
-            self.next +=
-                self.buckets[self.next..BUCKETS - 1].iter().take_while(|it| it.is_empty()).count();
+        while builder.bytes_len() < self.layout.command_bytes && self.next < self.buckets.len() {
             let place = std::mem::take(&mut self.place);
             if let Some(place) =
                 write(&self.buckets[self.next], place, self.layout.command_bytes, &mut builder)
