@@ -103,6 +103,7 @@ type Node = Routed<Lock>;
 #[derive(Clone, Copy)]
 enum Act {
     Slow(u32, Duration),
+    Restart(u32, Duration),
     Ask(u32, Ask),
 }
 
@@ -130,6 +131,7 @@ impl Workload<Node> for Script {
         let node = |rank| NodeId((leader.0 + rank) % count);
         assert!(match self.acts[timer as usize].1 {
             Act::Slow(rank, length) => cx.slow_step(node(rank), length),
+            Act::Restart(rank, downtime) => cx.restart(node(rank), downtime),
             Act::Ask(rank, ask) => cx.request(node(rank), Request { id: RequestId(timer), ask }),
         });
     }
@@ -268,6 +270,17 @@ fn a_busy_follower_that_holds_no_reply_does_not_prolong_a_lease() {
     let acts = [(0, Act::Ask(1, Ask::Acquire)), (500, Act::Slow(1, STEP))];
     let gaps = Run::new(3).play(acts.into_iter().chain(contender(0, 100))).gaps();
     assert!(gaps.len() > 9 && gaps.iter().all(|&gap| gap < LEASE * 11 / 10), "{gaps:?}");
+}
+
+#[test]
+fn the_one_keepalive_of_a_follower_that_returns_does_not_prolong_a_lease() {
+    // The leader still counts the reply as unsent when the follower accepts it again.
+    let acts = [
+        (0, Act::Ask(1, Ask::Acquire)),
+        (40, Act::Restart(1, 2 * LEASE)),
+        (2_400, Act::Ask(0, Ask::Acquire)),
+    ];
+    assert_eq!(Run::new(3).play(acts).grants.len(), 2);
 }
 
 #[test]
