@@ -12,6 +12,7 @@ use simulator::{Violation, WorkloadContext};
 use transport::Time;
 
 use super::commands::{Call, call};
+use super::entry::EXACT;
 use super::model::Model;
 
 const LEASE_MS: u64 = 1_200;
@@ -35,12 +36,13 @@ pub(super) struct Contest {
 }
 
 impl Contest {
-    /// `None`: a member is behind, so that replies may be late for other reasons.
+    /// `None`: the cluster version is old, or a member is behind, so that its replies may be late.
     pub(super) fn begin(model: &Model, now: Time) -> Option<Self> {
         let is_current =
             |node| model.progress.get(node).is_some_and(|it| it.applied == model.index);
         let contest = Self { begin: now, term: model.reads.term(), bids: vec![], grants: vec![] };
-        model.members.iter().all(is_current).then_some(contest)
+        let is_ready = model.machine.rules().0 >= EXACT && model.members.iter().all(is_current);
+        is_ready.then_some(contest)
     }
 
     pub(super) fn bid() -> Call {
