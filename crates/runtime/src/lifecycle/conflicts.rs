@@ -27,7 +27,8 @@
 //! | a removed node, and a member | the removed one: `Removed`. None if it may belong to another cluster |
 //! | one has excluded the other | the one with the weaker [`Evidence`]: `GivenUp`, `OtherSurvivor`. Two rescued nodes that have served clients both exit, although each is its own quorum |
 //!
-//! A node that was met in the same term with the same leader works with the same majority: this says nothing for it.
+//! Two nodes that report the same term and leader share one majority. So that majority does not
+//! protect a peer whose data directory was replaced or rolled back: the peer exits.
 
 use std::cmp::Ordering;
 
