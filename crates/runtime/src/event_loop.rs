@@ -323,7 +323,7 @@ where
             // The watchdog has taken events that the loop has not acted on.
             Some(Duration::ZERO)
         } else {
-            sockets.patience(now).into_iter().chain(timeout).min()
+            sockets.timeout(now).into_iter().chain(timeout).min()
         };
         let polled = sockets.poll(timeout);
         self.alarm.disarm();

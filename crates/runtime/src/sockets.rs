@@ -208,7 +208,7 @@ impl Sockets {
     }
 
     /// How long after `now` there is something to do, if no event comes before.
-    pub(crate) fn patience(&self, now: Instant) -> Option<Duration> {
+    pub(crate) fn timeout(&self, now: Instant) -> Option<Duration> {
         // Messages that have waited for the check of the peers cause no further event.
         let has_unblocked = self.lifecycle.takes_messages() && !self.took_messages;
         if has_unblocked || self.exit.is_some() || self.change.is_some() && self.took_messages {

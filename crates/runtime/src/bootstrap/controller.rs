@@ -53,10 +53,10 @@ pub struct Controller(Arc<Mailbox>);
 
 /// The state that a controller shares with the event loop.
 #[derive(Debug, Default)]
-pub(crate) struct Mailbox(Mutex<Letters>);
+pub(crate) struct Mailbox(Mutex<Shared>);
 
 #[derive(Debug, Default)]
-struct Letters {
+struct Shared {
     members: Vec<(NodeId, String)>,
     has_joined: bool,
     waiting: Option<Waiting>,
@@ -123,10 +123,10 @@ impl Mailbox {
     }
 
     pub(crate) fn publish(&self, lifecycle: &Lifecycle) {
-        let mut letters = lock(&self.0);
-        lifecycle.members().clone_into(&mut letters.members);
-        letters.has_joined = lifecycle.has_joined();
-        letters.waiting = lifecycle.waiting().cloned();
+        let mut shared = lock(&self.0);
+        lifecycle.members().clone_into(&mut shared.members);
+        shared.has_joined = lifecycle.has_joined();
+        shared.waiting = lifecycle.waiting().cloned();
     }
 
     pub(crate) fn request(&self, change: Step) {

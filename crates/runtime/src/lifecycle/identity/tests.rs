@@ -1,7 +1,7 @@
 //! Storage IDs of nodes that meet, and identities that earlier nodes have written.
 
 use super::*;
-use crate::lifecycle::{File, MemoryFiles, cluster_id_in, fork};
+use crate::lifecycle::{File, MemoryFiles, cluster_id_in, files, fork};
 
 const PEER: NodeId = NodeId(2);
 
@@ -103,6 +103,25 @@ fn identities_of_rescued_and_removed_nodes_open_for_ever() {
 
     let removed = open(3, include_bytes!("../../../tests/data/identity-removed.bin"));
     assert_eq!(removed.err(), Some(Error::Removed { node: NodeId(3), peer: NodeId(1) }));
+}
+
+#[test]
+fn the_files_of_a_second_cluster_open_for_ever() {
+    let identity = include_bytes!("../../../tests/data/identity-founded-alone.bin");
+    let mut files = MemoryFiles::from([(File::Identity, identity.to_vec())]);
+    let ids = open(1, &mut files).unwrap().ids;
+    assert_eq!((ids.has_founded_alone, ids.own.storage_id, ids.cluster().random), (true, 7, 5));
+
+    let mut verdict = |line: &str| {
+        files.insert(File::Verdict, line.into());
+        files::Verdict::read(&mut files).map(|verdict| verdict.unwrap().error(NodeId(1)))
+    };
+    assert_eq!(
+        verdict("second-cluster 2: …"),
+        Ok(Error::OtherFolder { node: NodeId(1), peer: PEER })
+    );
+    assert!(matches!(verdict("rolled-back 2 9: …"), Ok(Error::PeerRolledBack { .. })));
+    assert!(matches!(verdict(""), Err(Error::Damaged { .. })), "it is never ignored");
 }
 
 #[test]
