@@ -9,7 +9,7 @@ use redis_machine::{Endpoint, Member, Naming, Node, Server};
 use runtime::{Error, StoppedLog};
 use transport::{NodeId, Warning};
 
-use super::{Serve, member};
+use super::{PAUSE, Serve, member};
 use crate::ctl::client::{Access, Client};
 use crate::ctl::{identity, volume};
 use crate::exit::BadInput;
@@ -60,11 +60,10 @@ Then choose:
 - to continue with this node's data, stop the other nodes for good, and recover this one:
   {program} ctl rescue {data}";
 
-/// The preface of advice that needs a running cluster, if none was found.
-const NO_LEADER: &str = "Keep {data}: no leader of the cluster was found, so its data may still be needed. Start the other members. If no majority of them can run, as after volume snapshots were restored, stop all nodes, and recover the one with the newest data:
+/// For an old copy. Without a leader it may be one of the few that are left.
+const NO_LEADER: &str = "Do not delete {data}: no leader of the cluster was found, so its data may still be needed. Start the other members. If no majority of them can run, as after volume snapshots were restored, stop all nodes, and recover the one with the newest data:
   {program} ctl rescue DIR
-The following applies only once the cluster has a leader.
-";
+Once the cluster has a leader, start this node again for the next steps, and keep {data} until then.";
 const VERDICT: &str = "
 This node does not start again until it is rescued or forked, or {data}/verdict is deleted.";
 
@@ -74,6 +73,7 @@ const NO_MAJORITY: &str = "Start its members. If a majority of them is lost for 
 /// The preface of advice whose cluster is known only by an address.
 const UNVERIFIED: &str = "First check that {server} belongs to your cluster, because this node cannot: if it does not, correct the address instead.\n";
 
+const ELECTION_WAIT_MAX: Duration = Duration::from_secs(2);
 const LEARN_PAUSE: Duration = Duration::from_secs(1);
 /// The connection timeout when probing a member.
 const DIAL_MAX: Duration = Duration::from_millis(300);
@@ -138,18 +138,16 @@ impl Serve {
         };
         let server = contacts.server(own, peer);
 
-        let mut advice = match template {
-            _ if self.initial_members.is_empty() => self.fill(template, own, peer, server.clone()),
-            ROLLED_BACK => ROLLED_BACK_BY_NAME.to_owned(),
-            SURVIVOR => self.fill(template, own, peer, server.clone()),
-            _ => REJOIN.to_owned(),
+        let is_old_copy = matches!(error, Error::OldFolder { .. } | Error::OtherHistory { .. });
+        let mut advice = if is_old_copy && !server.as_ref().is_some_and(|it| self.has_leader(it)) {
+            NO_LEADER.to_owned()
+        } else if self.initial_members.is_empty() || template == SURVIVOR {
+            self.fill(template, own, peer, server)
+        } else if template == ROLLED_BACK {
+            ROLLED_BACK_BY_NAME.to_owned()
+        } else {
+            REJOIN.to_owned()
         };
-
-        // Without a leader, an old copy may be one of the few that are left.
-        let has_data = matches!(error, Error::OldFolder { .. } | Error::OtherHistory { .. });
-        if has_data && !server.is_some_and(|server| self.has_leader(&server)) {
-            advice.insert_str(0, NO_LEADER);
-        }
         if self.data.join("verdict").exists() {
             advice.push_str(VERDICT);
         }
@@ -176,10 +174,21 @@ impl Serve {
         identity::of(&mut self.client(server)?).ok()?
     }
 
+    /// Whether a member knows a leader, at the latest after an election.
     fn has_leader(&self, server: &str) -> bool {
-        let info = self.client(server).and_then(|mut client| client.ask_text(&["INFO"]).ok());
-        let info = info.unwrap_or_default();
-        info.lines().filter_map(|it| it.strip_prefix("raft_leader_id:")).any(|id| id != "none")
+        let Some(mut client) = self.client(server) else { return false };
+        let deadline = Instant::now() + (4 * self.election_timeout).min(ELECTION_WAIT_MAX);
+        while let Ok(info) = client.ask_text(&["INFO"]) {
+            let mut leaders = info.lines().filter_map(|it| it.strip_prefix("raft_leader_id:"));
+            if leaders.any(|id| id != "none") {
+                return true;
+            }
+            if Instant::now() >= deadline {
+                break;
+            }
+            std::thread::sleep(PAUSE);
+        }
+        false
     }
 
     /// Puts the options of this node into the commands.
