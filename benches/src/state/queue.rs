@@ -1,8 +1,9 @@
 //! Snapshots of a large state in memory: three nodes of the example `queue`.
 
-use std::io;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
+use std::{io, mem, thread};
 
 use super::example::{Node, peak_bytes};
 use super::process::free_addresses;
@@ -13,6 +14,9 @@ const JOB_BYTES: u64 = 1_000;
 
 /// How many jobs one log entry writes.
 const FILL_JOBS: u64 = 500;
+
+/// How long a snapshot may still take after the last write.
+const SETTLING: Duration = Duration::from_secs(5);
 
 /// The target for the pause, in seconds for each megabyte: 0.7 s at 230 MB.
 const PAUSE_S_PER_MB_MAX: f64 = 0.7 / 230.0;
@@ -42,22 +46,35 @@ fn run(queue: &Path, place: &Place, size_mb: u64) -> io::Result<Vec<Figure>> {
         let first = firsts.next().unwrap_or(0);
         node.ask(&format!("fill {first} {} {JOB_BYTES}", FILL_JOBS.min(jobs - first))).map(drop)
     };
-    (0..jobs.div_ceil(FILL_JOBS)).try_for_each(|_| write(&mut nodes[0]))?;
-    nodes.iter_mut().try_for_each(|node| node.has(jobs))?;
 
-    // The first of them may have begun before the state was complete.
-    let filled = ask_all(&mut nodes, "snapshots")?;
-    let mut peaks = Vec::new();
-    for more in [1, 3] {
-        let is_behind =
-            |now: Vec<Vec<u64>>| now.iter().zip(&filled).any(|(a, b)| a[0] < b[0] + more);
-        while is_behind(ask_all(&mut nodes, "snapshots")?) {
+    // The last snapshot that ends while the queue grows is the largest one.
+    let (mut taken, mut growing) = (vec![0; nodes.len()], f64::NAN);
+    let mut watch = |nodes: &mut [Node], written: u64| {
+        for (node, before) in nodes.iter_mut().zip(&mut taken) {
+            let now = numbers(node, "snapshots")?[0];
+            if mem::replace(before, now) < now {
+                growing = node.process.peak_bytes()? as f64 / (written * JOB_BYTES) as f64;
+            }
+        }
+        io::Result::Ok(())
+    };
+    for first in (0..jobs).step_by(FILL_JOBS as usize) {
+        write(&mut nodes[0])?;
+        watch(&mut nodes, jobs.min(first + FILL_JOBS))?;
+    }
+    nodes.iter_mut().try_for_each(|node| node.has(jobs))?;
+    thread::sleep(SETTLING);
+    watch(&mut nodes, jobs)?;
+
+    for (at, before) in taken.into_iter().enumerate() {
+        while numbers(&mut nodes[at], "snapshots")?[0] < before + 2 {
             write(&mut nodes[0])?;
         }
-        peaks.push(peak_bytes(&nodes)? as f64 / (size_mb as f64 * 1e6));
     }
+    let replaced = peak_bytes(&nodes)? as f64 / (jobs * JOB_BYTES) as f64;
 
-    let pauses = ask_all(&mut nodes, "pause")?;
+    let pauses = nodes.iter_mut().map(|node| numbers(node, "pause"));
+    let pauses = pauses.collect::<io::Result<Vec<_>>>()?;
     let pause_s = pauses.iter().map(|pause| pause[0]).max().unwrap_or(0) as f64 / 1e9;
     let mut indexes: Vec<u64> = pauses.iter().map(|pause| pause[1]).collect();
     indexes.sort_unstable();
@@ -71,14 +88,12 @@ fn run(queue: &Path, place: &Place, size_mb: u64) -> io::Result<Vec<Figure>> {
             case("least log between those of two nodes"),
             entries * FILL_JOBS * JOB_BYTES,
         ),
-        Figure::new(case("peak memory/state, to the first snapshot"), peaks[0], "x").at_most(3.0),
-        Figure::new(case("peak memory/state, two snapshots later"), peaks[1], "x").at_most(3.0),
+        Figure::new(case("peak memory/state, while it grows"), growing, "x").at_most(3.0),
+        Figure::new(case("peak memory/state, while it is replaced"), replaced, "x").at_most(3.0),
     ])
 }
 
-/// The numbers in the response of each node.
-fn ask_all(nodes: &mut [Node], request: &str) -> io::Result<Vec<Vec<u64>>> {
-    let numbers =
-        |line: String| line.split(' ').map(|it| it.parse().map_err(io::Error::other)).collect();
-    nodes.iter_mut().map(|node| node.ask(request).and_then(numbers)).collect()
+/// The numbers in a node's response.
+fn numbers(node: &mut Node, request: &str) -> io::Result<Vec<u64>> {
+    node.ask(request)?.split(' ').map(|it| it.parse().map_err(io::Error::other)).collect()
 }

@@ -33,6 +33,8 @@ pub(crate) use controller::Mailbox;
 pub use controller::{Change, Cluster, Controller};
 
 pub(crate) mod machine;
+#[doc(hidden)]
+pub use machine::OTHER_ORIGIN;
 pub use machine::{View, Waiting};
 
 pub(crate) mod text;

@@ -292,10 +292,11 @@ impl Config {
         let is_initial = self.initial_voters().contains(&raft.id());
         let location = Location::new(&self.directory, self.imports && is_initial);
         let restore = self.backup().filter(|_| is_initial);
+        let origin = self.origin();
         let mut runtime = runtime::Config::new(self.cluster, raft.id(), self.directory, listener)
             .supported_version(build.version)
             .advertise(&self.address)
-            .origin((self.imports || restore.is_some()).into())
+            .origin(origin)
             .step_limit(self.step_limit)
             // One more, for the leadership transfer of a shutdown.
             .requests_max(self.limits.requests_max + WATCH_READS_MAX + 1);

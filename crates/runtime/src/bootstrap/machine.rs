@@ -100,6 +100,9 @@ pub(crate) struct Report {
 /// The address that was queried, and its report or why there is none.
 pub(crate) type Reply = (String, Result<Report, String>);
 
+/// The reason in [`Waiting::InitialMembers`] for a member that is empty, and has another origin.
+pub const OTHER_ORIGIN: &str = "it restores another backup, or none";
+
 /// Why a node is not a member yet.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
@@ -426,7 +429,7 @@ impl Machine {
             return Err(format!("it has another list: {}", report.state.list.join(",")));
         }
         if report.origin != self.origin {
-            return Err("it restores another backup, or none".to_owned());
+            return Err(OTHER_ORIGIN.to_owned());
         }
         if (listed == self.address) != (report.state.token == self.state.token) {
             return Err("two nodes have this name, or copies of one data directory".to_owned());

@@ -401,7 +401,9 @@ impl fmt::Display for Response {
             Self::OtherRules { needed } => {
                 write!(f, "it needs cluster version {needed}, which this build does not support")
             }
-            Self::Apart => f.write_str("it has other members or another log than this node"),
+            Self::Apart => f.write_str(
+                "it has other members or another log than this node, or restores another backup",
+            ),
             Self::Stranger => f.write_str("it belongs to a cluster without this node"),
             Self::OtherHistory => f.write_str("it has another log"),
             Self::Removed => f.write_str("this node was removed"),

@@ -49,7 +49,6 @@ pub(crate) struct Seed(Vec<Stored<Record<Entry>>>);
 
 impl Restore {
     /// The number that all initial members must agree on. Zero: the file cannot be read.
-    #[expect(dead_code, reason = "the handshake does not carry it yet")]
     pub(crate) fn origin(&self) -> u64 {
         File::open(&self.path).and_then(format::fingerprint).unwrap_or(0)
     }

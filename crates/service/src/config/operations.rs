@@ -1,9 +1,10 @@
 //! The options for comparing replicas and for restoring a backup, and how a node founds a cluster with data.
 
+use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use runtime::bootstrap::{Bootstrap, Waiting};
+use runtime::bootstrap::{Bootstrap, OTHER_ORIGIN, Waiting};
 
 use super::Config;
 use crate::Failure;
@@ -52,9 +53,11 @@ impl Config {
         &self.cluster
     }
 
-    /// Why a node that waits for this reason must give up: it has no cluster to join, and cannot found one.
+    /// Why a node that waits for this reason must give up: another initial member is empty too, so
+    /// there is no cluster to join, and this one cannot found one.
     pub(crate) fn restore_failure(&self, waiting: Option<&Waiting>) -> Option<Failure> {
-        let would_found = matches!(waiting, Some(Waiting::InitialMembers(_)));
+        let Some(Waiting::InitialMembers(missing)) = waiting else { return None };
+        let would_found = missing.iter().any(|(_, why)| why == OTHER_ORIGIN);
         self.backup_error.clone().filter(|_| would_found).map(Failure::Restore)
     }
 
@@ -81,7 +84,23 @@ impl Config {
         }
 
         self.backup_error = self.backup().and_then(|backup| backup.verify(build).err());
-        Ok(bootstrap)
+        // With an origin that no other node has, it can only join.
+        let unique = self.backup_error.as_ref().map(|error| RandomState::new().hash_one(error));
+        Ok(bootstrap.origin(unique.unwrap_or_else(|| self.origin())))
+    }
+
+    /// The number that the initial members must agree on, and that marks an import.
+    pub(super) fn origin(&self) -> u64 {
+        // With an origin, a sole member that has lost its disk would not yield to its cluster.
+        let listed = self.names.as_ref().map_or(self.initial_members.len(), Vec::len);
+        match self.backup() {
+            Some(backup) if listed > 1 => backup.origin(),
+            _ => (self.imports && self.initial_voters().len() == 1).into(),
+        }
+    }
+
+    pub(crate) fn backup_error(&self) -> Option<&str> {
+        self.backup_error.as_deref()
     }
 
     pub(super) fn backup(&self) -> Option<Restore> {

@@ -229,6 +229,10 @@ impl Supervisor {
     fn launch(&mut self, launch: Launch) -> Result<(), Failure> {
         let Launch { mut config, build, listener, mut bootstrap } = launch;
         if let Some(bootstrap) = &mut bootstrap {
+            if let Some(error) = config.backup_error() {
+                let why = format_args!("this node can only join a cluster: cannot restore {error}");
+                self.shared.on_notice(&Notice::Warning(Warning::new("backup-unusable", why)));
+            }
             let mut failure = None;
             let mut proceed = |waiting: Option<&Waiting>, warning: Option<Warning>| {
                 failure = config.restore_failure(waiting);

@@ -1,11 +1,14 @@
 //! Backups, restores and forced recovery, on real sockets and data directories.
 
 use std::collections::BTreeMap;
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
-use service::{Backup, BackupError, Config, Context, Failure, Node, OnDisk, Replicated, Service};
+use service::{
+    Backup, BackupError, Config, Context, Error, Failure, Node, OnDisk, Reason, Replicated, Service,
+};
 
 use crate::by_name::Pods;
 use crate::journal::{File, Journal};
@@ -192,10 +195,55 @@ fn nodes_that_lose_their_disks_do_not_restore_the_backup_as_a_second_cluster() {
 }
 
 #[test]
+fn initial_members_with_different_backups_or_none_found_no_cluster() {
+    let (cluster, pods) = (Cluster::new(3), Pods::new());
+    let (first, second) = (fixture("backup-1-disk.bin"), cluster.data.path().join("backup"));
+    let original = used_database();
+    let original = Node::<Disk>::start(original.config(0)).unwrap();
+    original.backup_blocking(fs::File::create(&second).unwrap()).unwrap();
+
+    let by_id = [0, 1, 2].map(|id| cluster.config(id));
+    for [one, two, three] in [by_id, [0, 1, 2].map(|pod| pods.config(pod))] {
+        let configs = [one.restore(&first), two.restore(&second), three];
+        let nodes = configs.map(|config| Node::<Disk>::start(config).unwrap());
+        for node in &nodes {
+            wait("both objections", || {
+                format!("{:?}", node.status()).matches("another backup").count() > 1
+            });
+        }
+        assert!(nodes.iter().all(|node| node.status().term <= 1 && node.status().leader.is_none()));
+    }
+}
+
+#[test]
+fn a_sole_initial_member_that_has_lost_its_disk_yields_to_its_cluster() {
+    let (cluster, backup) = (Cluster::new(1), fixture("backup-1-memory.bin"));
+    let start = |id| Node::<Sums<2>>::start(cluster.config(id).restore(&backup)).unwrap();
+    let third = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = format!("localhost:{}", third.local_addr().unwrap().port());
+    let config = Config::new("test", 2, &address, cluster.data.path().join("2"));
+    let config = config.initial_members([(0, cluster.address(0))]).listener(third);
+    let [first, second] = [0, 1].map(start);
+    let _third = Node::<Sums<2>>::start(config).unwrap();
+    first.add_blocking(1, cluster.address(1)).unwrap();
+    first.add_blocking(2, address).unwrap();
+
+    drop(first);
+    assert_eq!(sum(&second, 1), 8);
+    fs::remove_dir_all(cluster.data.path().join("0")).unwrap();
+    let first = start(0);
+    let stopped = Err(Error::NotExecuted(Reason::Stopped));
+    wait("its exit", || first.read_stale_blocking(|_| ()) == stopped);
+    assert!(matches!(first.stopped_blocking(), Err(Failure::Runtime(_))));
+}
+
+#[test]
 fn by_name_a_backup_is_restored_once_and_a_lost_volume_is_replaced() {
     let pods = Pods::new();
     let path = pods.0.path().join("backup");
+    let empty = Node::<Disk>::start(pods.config(1)).unwrap();
     assert_rejected::<Disk>(pods.config(0).restore(&path), "backup: ");
+    drop(empty);
     fs::copy(fixture("backup-1-disk.bin"), &path).unwrap();
     let start = |pod| Node::<Disk>::start(pods.config(pod).restore(&path)).unwrap();
     let mut nodes = Vec::from([0, 1, 2].map(start));
