@@ -8,6 +8,7 @@
 //! carries the count, and the checker verifies the history of that counter. And the replicas are
 //! compared after every entry, so each count stands for one state and one reply.
 
+mod backups;
 mod clients;
 mod difference;
 mod disk;

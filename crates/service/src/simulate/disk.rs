@@ -184,6 +184,10 @@ impl<D: Inspect> DiskService for Wrapped<D> {
         Ok(())
     }
 
+    fn digest(&mut self) -> Result<Option<u64>, DiskError> {
+        self.service.digest()
+    }
+
     fn next_timer(&self) -> Option<Duration> {
         self.timers.log_time(self.service.next_timer())
     }

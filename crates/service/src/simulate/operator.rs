@@ -16,12 +16,12 @@ use super::probes::Probes;
 use super::scenario::{Profile, SPARE, Scenario, address};
 use super::timers::Timers;
 use super::{Report, disk, late_view};
-use crate::Failure;
 use crate::application::Build;
 use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::entry::ENTRY_VERSION_FIRST;
 use crate::error::Halt;
 use crate::server::{Event, Operation, Query, Request, Server, Settings};
+use crate::{Failure, Status, Verdict};
 
 const DOWNTIME: Duration = Duration::from_millis(20);
 
@@ -46,6 +46,8 @@ pub(super) struct Operator<'a> {
     /// The newest version that any node has reported in force.
     in_force: u32,
     entry_version: u32,
+    /// The last entry at which a node has reported that the digests agree.
+    compared: u64,
     load: Option<Load<'a>>,
     /// The query of the probes, which returns the `Timers`.
     timers: Query,
@@ -75,6 +77,7 @@ impl<'a> Operator<'a> {
             request_count: 0,
             in_force: 1,
             entry_version: ENTRY_VERSION_FIRST,
+            compared: 0,
             load: has_load.then(|| Load::new(&scenario)),
             timers,
             probes: None,
@@ -163,6 +166,20 @@ impl<'a> Operator<'a> {
             && self.entry_version == current.entry_versions.supported
     }
 
+    /// Checks what the nodes' own comparison has found.
+    fn check_verdict(&mut self, node: NodeId, status: &Status, cx: &mut Cx<'_>) {
+        let Status { verdict, compared, .. } = *status;
+        if verdict.is_difference() {
+            let detail = format!(
+                "the digest of {node} differs from another one after entry {compared}: the states differ, or their digests depend on more than the state"
+            );
+            cx.violate(Violation::new("divergence", detail));
+        } else if verdict == Verdict::Agrees && compared > self.compared {
+            self.compared = compared;
+            self.report.borrow_mut().comparisons += 1;
+        }
+    }
+
     fn on_halt(&mut self, node: NodeId, halt: Halt, cx: &mut Cx<'_>) {
         let was_ready = self.nodes[node.0 as usize].was_ready && self.removed != Some(node);
         let is_cut = self.scenario.volume(node).is_some_and(|volume| volume.is_cut());
@@ -249,6 +266,7 @@ impl Workload<Server> for Operator<'_> {
                 state.was_ready |= status.is_ready;
                 self.in_force = self.in_force.max(status.version);
                 self.entry_version = self.entry_version.max(status.entry_version);
+                self.check_verdict(node, &status, cx);
             }
             Event::Halted(halt) => self.on_halt(node, halt, cx),
             Event::Ended(id, result) => {

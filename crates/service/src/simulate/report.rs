@@ -27,6 +27,10 @@ pub struct Report {
     pub disk_errors: u64,
     /// Starts with a database that was deleted or replaced by an earlier one.
     pub databases_rolled_back: u64,
+    /// Runs that began from a backup.
+    pub restores: u64,
+    /// Comparisons of digests in which a majority agreed. It is zero for a database without a digest.
+    pub comparisons: u64,
     /// Calls of `on_timer`, counted once for all replicas.
     pub timers_fired: u64,
     /// The commands that were answered, by variant. A variant that never ran has the count zero.
@@ -49,6 +53,8 @@ impl Report {
         self.rollbacks += other.rollbacks;
         self.disk_errors += other.disk_errors;
         self.databases_rolled_back += other.databases_rolled_back;
+        self.restores += other.restores;
+        self.comparisons += other.comparisons;
         self.timers_fired += other.timers_fired;
         self.has_set_timer |= other.has_set_timer;
         self.faults.merge(&other.faults);
@@ -76,6 +82,7 @@ impl fmt::Display for Report {
         if self.databases_rolled_back > 0 {
             write!(f, ", {} databases rolled back", self.databases_rolled_back)?;
         }
+        write!(f, ", {} restores, {} comparisons", self.restores, self.comparisons)?;
         if self.has_set_timer {
             write!(f, ", {} timers fired", self.timers_fired)?;
         }

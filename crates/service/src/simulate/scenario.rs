@@ -11,6 +11,9 @@
 //! | 0 | sessions alone prevent duplicates; some writes have keys, which expire and fill the table | all writes have keys, and are repeated at other nodes |
 //! | 1 | three fixed members | in an ordinary run, a fourth node is added, and any node is removed |
 //!
+//! Unless the run has load, the nodes compare their digests in a third of the seeds, and in those that
+//! apply entries in batches. One seed in seven begins from a backup.
+//!
 //! A run with an upgrade begins at the newest entry version, as the guide demands; the others agree
 //! on it first.
 
@@ -23,6 +26,7 @@ use transport::NodeId;
 use super::Random;
 use super::volume::Volume;
 use crate::application::Build;
+use crate::backup::Restore;
 use crate::machine::Location;
 use crate::server::{Limits, Settings};
 
@@ -41,6 +45,8 @@ const LATENCY_MAX: Duration = Duration::from_millis(20);
 
 /// The timeout as a multiple of that latency. A request at a follower takes four latencies.
 const LATENCIES_PER_TIMEOUT: u32 = 6;
+
+const COMPARISON_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The simulator draws from the first streams of a seed.
 const STREAM: u64 = 100;
@@ -88,6 +94,9 @@ pub(super) struct Scenario<'a> {
     pub(super) stores_log: bool,
     /// The data directory of each node, for a state on disk.
     pub(super) volumes: &'a [Arc<Volume>],
+    /// Whether the initial members restore a backup, and that backup once it is written.
+    pub(super) restores: bool,
+    pub(super) backup: Option<&'a Restore>,
 }
 
 impl<'a> Scenario<'a> {
@@ -137,13 +146,19 @@ impl<'a> Scenario<'a> {
         }
         limits.key_bytes_max = options.key_bytes_max.unwrap_or(limits.key_bytes_max);
 
+        let compares = profile == Profile::Load || seed % 5 != 4;
+        if profile != Profile::Load && (seed % 3 == 1 || !compares) {
+            limits.comparison_interval = Some(COMPARISON_INTERVAL);
+            limits.fences_diverged = has_retries;
+        }
+
         Self {
             profile,
             current,
             previous: previous.filter(|_| profile != Profile::Load),
             has_retries,
             changes_members: profile == Profile::Ordinary && seed & 2 == 2,
-            compares: profile == Profile::Load || seed % 5 != 4,
+            compares,
             clients: options.clients.unwrap_or(clients),
             duration,
             faults: if is_calm { FaultSet::none() } else { FaultSet::all() },
@@ -151,6 +166,8 @@ impl<'a> Scenario<'a> {
             waits_for_silent_peers: profile != Profile::Load && random.below(4) == 0,
             stores_log: profile != Profile::Load && random.below(3) == 0,
             volumes,
+            restores: profile != Profile::Load && seed % 7 == 5,
+            backup: None,
         }
     }
 
@@ -200,7 +217,8 @@ impl<'a> Scenario<'a> {
         }
 
         let (address, location) = (address(node), self.location(node));
-        Settings { build, raft, address, limits: self.limits, location, restore: None }
+        let restore = self.backup.filter(|_| node != SPARE).cloned();
+        Settings { build, raft, address, limits: self.limits, location, restore }
     }
 
     pub(super) fn volume(&self, node: NodeId) -> Option<&'a Arc<Volume>> {

@@ -13,7 +13,7 @@ use super::scenario::{NODES_MAX, Profile, Scenario};
 use super::view::{Candidate, View};
 use super::volume::Volume;
 use super::{Generator, Report, Simulated, Simulation, Violation};
-use super::{difference, empty_directory, runtime_log, triggers};
+use super::{backups, difference, empty_directory, runtime_log, triggers};
 use crate::application::Kind;
 use crate::codec;
 use crate::server::{Query, Server};
@@ -48,7 +48,7 @@ impl<S: Simulated> Simulation<S> {
         let roots =
             directory.iter().flat_map(|it| (0..NODES_MAX).map(|n| it.path().join(n.to_string())));
         let volumes: Vec<_> = roots.map(Volume::new).collect();
-        let scenario = Scenario::draw(
+        let mut scenario = Scenario::draw(
             seed,
             self.options,
             current.build,
@@ -56,7 +56,16 @@ impl<S: Simulated> Simulation<S> {
             &volumes,
         );
 
-        let report = RefCell::new(Report::default());
+        let backups = scenario.restores.then(tempfile::tempdir).transpose();
+        let backups =
+            backups.map_err(|it| inconclusive(format!("no temporary directory: {it}")))?;
+        let first_build = scenario.previous.unwrap_or(scenario.current);
+        let backup = backups.as_ref().map(|it| backups::write(first_build, it.path())).transpose();
+        let backup = backup.map_err(|error| Violation::new(seed, "backup", error.to_string()))?;
+        scenario.backup = backup.as_ref();
+
+        let report =
+            RefCell::new(Report { restores: backup.is_some().into(), ..Report::default() });
         let clients = RefCell::new(Clients::<S>::new(generator, &builds, scenario.has_retries));
         let comparison = RefCell::new(Comparison::<S>::new(scenario, &builds));
         let timers = timers_query(&builds);

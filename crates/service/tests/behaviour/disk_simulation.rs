@@ -3,8 +3,8 @@
 use service::{OnDisk, Random, Simulation, Violation, simulate};
 
 use crate::journal::{
-    CORRECT, IGNORES_DURABILITY, Journal, VIEW_BEGINS_LATE, VIEW_CHANGES, VIEW_OMITS_A_KEY,
-    WRITES_OUTSIDE_TRANSACTION,
+    CORRECT, DIGEST_MISSES_TRANSACTION, IGNORES_DURABILITY, Journal, VIEW_BEGINS_LATE,
+    VIEW_CHANGES, VIEW_OMITS_A_KEY, WRITES_OUTSIDE_TRANSACTION,
 };
 
 fn command(random: &mut Random<'_>) -> (u64, u64) {
@@ -19,6 +19,7 @@ fn violation<const BUG: u8>() -> Violation {
 fn a_correct_database_survives_crashes_disk_errors_and_transfers() {
     let report = simulate::<OnDisk<Journal>>(11, command).unwrap();
     assert!(report.disk_errors > 0 && report.snapshots_loaded > 0, "{report}");
+    assert!(report.restores > 0 && report.comparisons > 0, "{report}");
 }
 
 #[test]
@@ -45,6 +46,15 @@ fn a_view_that_sees_later_commits_is_found() {
         assert_eq!((violation.seed, &*violation.rule), (0, "snapshot"), "{violation}");
         assert!(violation.detail.contains("commits that came after it was opened"), "{violation}");
     }
+}
+
+#[test]
+fn a_digest_that_misses_the_open_transaction_is_found() {
+    // Only these seeds apply entries in batches.
+    let simulation = Simulation::<OnDisk<Journal<DIGEST_MISSES_TRANSACTION>>>::new();
+    let mut runs = (4..100).step_by(5).map(|seed| simulation.run(seed..seed + 1, command));
+    let violation = runs.find_map(|run| run.err().filter(|it| it.rule != "inconclusive")).unwrap();
+    assert!(violation.detail.contains("the digest of"), "{violation}");
 }
 
 #[test]

@@ -15,6 +15,7 @@ pub(crate) const VIEW_OMITS_A_KEY: u8 = 2;
 pub(crate) const VIEW_CHANGES: u8 = 3;
 pub(crate) const IGNORES_DURABILITY: u8 = 4;
 pub(crate) const VIEW_BEGINS_LATE: u8 = 5;
+pub(crate) const DIGEST_MISSES_TRANSACTION: u8 = 20;
 
 /// The key that each timer increments.
 const TIMERS: u64 = 100;
@@ -165,6 +166,15 @@ impl<const BUG: u8, const VERSION: u32> DiskService for Journal<BUG, VERSION> {
             Part::Sum(key, sum, _) => _ = self.transaction.sums.insert(key, sum),
         }
         Ok(())
+    }
+
+    fn digest(&mut self) -> Result<Option<u64>, DiskError> {
+        let sums = if BUG == DIGEST_MISSES_TRANSACTION {
+            self.sums()
+        } else {
+            self.transaction.sums.clone()
+        };
+        Ok(Some(sums.iter().map(|(key, sum)| (key + 1) * sum).sum()))
     }
 
     fn next_timer(&self) -> Option<Duration> {

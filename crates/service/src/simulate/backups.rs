@@ -1,0 +1,29 @@
+//! The backup that the initial members of some runs restore.
+//!
+//! Its state is empty, because the history of the clients begins there. The run then shows that a
+//! restore survives crashes, and that a cluster works whose log begins with a snapshot.
+
+use std::fs::File;
+use std::path::Path;
+
+use raft_core::Index;
+use replica::Machine as _;
+
+use crate::application::Build;
+use crate::backup::Restore;
+use crate::machine::{Location, StateMachine};
+use crate::{BackupError, Failure};
+
+const CLUSTER: &str = "simulation";
+const INDEX: Index = Index(1_000);
+
+/// Writes it into `directory`.
+pub(super) fn write(build: Build, directory: &Path) -> Result<Restore, BackupError> {
+    let location = Location::new(&directory.join("original"), false);
+    let mut machine = StateMachine::open(build, &location, false).map_err(Failure::from)?;
+    machine.reached(INDEX);
+
+    let path = directory.join("backup");
+    machine.export()?.write(CLUSTER, &mut File::create(&path)?, &mut |view| view.next())?;
+    Ok(Restore { path, cluster: CLUSTER.to_owned() })
+}
