@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use replica::{Released, StartupPhase, StartupQueue};
 use runtime::bootstrap::{Bootstrap, Controller, Waiting};
 use runtime::{Notice, Refused, Runtime, Unavailable};
-use transport::{Bytes, Time, Warning};
+use transport::{Bytes, NodeId, Time, Warning};
 
 use super::events;
 use super::shared::{Budget, Handler, Response, Shared, lock};
@@ -59,6 +59,8 @@ struct Supervisor {
     timeout: Duration,
     /// For a node that has started by name.
     controller: Option<Controller>,
+    /// Whether the node is configured to restore a backup.
+    restores: bool,
 }
 
 /// What a node needs to start its runtime.
@@ -85,6 +87,7 @@ impl Handle {
             queue: Arc::clone(&queue),
             timeout: limits.timeout,
             controller: None,
+            restores: false,
         };
         let has_id = bootstrap.as_ref().is_none_or(|bootstrap| bootstrap.assignment().is_some());
         let mut pending = Some(Launch { config, build, listener, bootstrap });
@@ -248,6 +251,7 @@ impl Supervisor {
             config.assign(assignment);
         }
         let Parts { mut runtime, settings } = config.open(build, listener)?;
+        self.restores = settings.restore.is_some();
         if let Some(bootstrap) = &mut bootstrap {
             runtime = bootstrap.configure(runtime);
         }
@@ -311,6 +315,18 @@ impl Supervisor {
         let (id, previous) = (view.server.id, mem::replace(&mut view.link_errors, links.clone()));
         drop(view);
         events::links(id, &previous, &links);
+
+        // A status has no members yet, so nothing else shows that one has another backup.
+        if self.restores && previous != links {
+            let reason = |node: &NodeId| {
+                Some(format!("; node {}: {}", node.0, links.get(&node.0)?.as_ref()?))
+            };
+            let reasons: String = status.awaited.iter().filter_map(reason).collect();
+            if !reasons.is_empty() {
+                let why = format_args!("a restore needs all initial members{reasons}");
+                self.shared.on_notice(&Notice::Warning(Warning::new("waiting-for-restore", why)));
+            }
+        }
     }
 
     /// Begins the leadership transfer, and returns the end of the grace period.

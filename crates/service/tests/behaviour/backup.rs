@@ -46,7 +46,7 @@ fn fixture(name: &str) -> PathBuf {
 
 #[track_caller]
 fn assert_rejected<S: Adds>(config: Config, cause: &str) {
-    let failure = Node::<S>::start(config).and_then(|node| node.stopped_blocking()).unwrap_err();
+    let failure = Node::<S>::start(config).unwrap_err();
     assert!(matches!(&failure, Failure::Restore(why) if why.contains(cause)), "{failure}");
 }
 
@@ -206,12 +206,12 @@ fn initial_members_with_different_backups_or_none_found_no_cluster() {
     for [one, two, three] in [by_id, [0, 1, 2].map(|pod| pods.config(pod))] {
         let configs = [one.restore(&first), two.restore(&second), three];
         let nodes = configs.map(|config| Node::<Disk>::start(config).unwrap());
-        for node in &nodes {
-            wait("both objections", || {
-                format!("{:?}", node.status()).matches("another backup").count() > 1
-            });
-        }
-        assert!(nodes.iter().all(|node| node.status().term <= 1 && node.status().leader.is_none()));
+        wait("two objections at each node with a backup", || {
+            let [first, second, third] = nodes.each_ref().map(Node::status);
+            assert!([&first, &second, &third].iter().all(|status| status.leader.is_none()));
+            let warnings = [first, second].map(|status| status.last_warning.unwrap_or_default());
+            warnings.iter().all(|warning| warning.matches("another backup").count() == 2)
+        });
     }
 }
 
@@ -242,7 +242,8 @@ fn by_name_a_backup_is_restored_once_and_a_lost_volume_is_replaced() {
     let pods = Pods::new();
     let path = pods.0.path().join("backup");
     let empty = Node::<Disk>::start(pods.config(1)).unwrap();
-    assert_rejected::<Disk>(pods.config(0).restore(&path), "backup: ");
+    let without_file = Node::<Disk>::start(pods.config(0).restore(&path)).unwrap();
+    assert!(matches!(without_file.stopped_blocking(), Err(Failure::Restore(_))));
     drop(empty);
     fs::copy(fixture("backup-1-disk.bin"), &path).unwrap();
     let start = |pod| Node::<Disk>::start(pods.config(pod).restore(&path)).unwrap();
