@@ -285,10 +285,11 @@ fn by_name_the_first_member_imports_a_database_and_the_others_join() {
 
 fn recovers_from_one_directory<S: Adds>() {
     let old = Cluster::new(3);
-    let start = |id| Node::<S>::start(old.config(id)).unwrap();
+    // One snapshot, and a dozen writes after it.
+    let start = |id| Node::<S>::start(old.config(id).snapshot_entries(35)).unwrap();
     let [first, second, third] = [0, 1, 2].map(start);
     let keyed = first.write_with_key_blocking("key", (1, 1)).unwrap();
-    (0..24).for_each(|_| _ = first.write_blocking((1, 1)).unwrap());
+    (0..39).for_each(|_| _ = first.write_blocking((1, 1)).unwrap());
     first.read_blocking(|_| ()).unwrap();
 
     let new = Cluster::new(1);
@@ -308,8 +309,8 @@ fn recovers_from_one_directory<S: Adds>() {
     assert!(!directory.join("recovery").exists());
 
     let node = Node::<S>::start(new.config(0).restore(&path)).unwrap();
-    assert_eq!((node.write_with_key_blocking("key", (1, 1)), sum(&node, 1)), (Ok(keyed), 25));
-    assert_eq!(sum(&[0, 1].map(start)[0], 1), 25, "the survivor is unharmed");
+    assert_eq!((node.write_with_key_blocking("key", (1, 1)), sum(&node, 1)), (Ok(keyed), 40));
+    assert_eq!(sum(&[0, 1].map(start)[0], 1), 40, "the survivor is unharmed");
 }
 
 // rqlite#1111: the data of a lone survivor cannot be read.
