@@ -60,7 +60,7 @@ impl Location {
     }
 
     /// Completes or undoes an interrupted installation. Returns whether a database exists.
-    pub(super) fn recover(&self) -> io::Result<bool> {
+    pub(crate) fn recover(&self) -> io::Result<bool> {
         if self.is_elsewhere() {
             let why = "it is a symbolic link or a mount point, which a snapshot cannot replace";
             return Err(io::Error::other(format!("{why}: move the whole data directory instead")));

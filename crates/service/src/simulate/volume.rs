@@ -12,6 +12,9 @@
 //! | a commit fails | halts, and is restarted |
 //! | a crash between two file operations of a commit, an installation or a start | the same |
 //! | the database is deleted or rolled back, and the log stays | catches up, or rejects it at the start and gets the right one back |
+//!
+//! Installations are too rare for a crash to meet each of their moments. So every rename and deletion
+//! is followed by a *rehearsal*: copies of the disk lose power, and each must recover a database.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
@@ -21,10 +24,10 @@ use std::{fs, mem};
 
 use runtime::simulated::SimulatedDisk;
 use serde::{Deserialize, Serialize};
-use transport::{Bincode, Bytes, Choose, Codec};
+use transport::{Bincode, Bytes, Choose, Codec, Seeded};
 
 use super::empty_directory;
-use crate::machine::FileSystem;
+use crate::machine::{FileSystem, Location};
 
 const STATE: &str = "state";
 const IMAGE: &str = "image";
@@ -37,6 +40,9 @@ const INSTALLATION_OPERATIONS: u64 = 14;
 const START_OPERATIONS: u64 = 6;
 
 const BACKUPS_MAX: usize = 3;
+
+/// How many copies of the disk crash in one rehearsal.
+const REHEARSAL_CRASHES: u32 = 12;
 
 /// A service is given only its directory, and finds its volume by that.
 static VOLUMES: Mutex<BTreeMap<PathBuf, Weak<Volume>>> = Mutex::new(BTreeMap::new());
@@ -59,6 +65,11 @@ struct State {
     /// The disk as it was before a rollback, until the node has started.
     original: Option<SimulatedDisk>,
     parts_loaded: u64,
+    /// Whether the database has made a durable commit since the last rollback. The log may be
+    /// compacted then.
+    needs_database: bool,
+    /// The source of the rehearsals' choices.
+    dice: Seeded,
 }
 
 /// A real file or directory.
@@ -106,13 +117,15 @@ impl Volume {
         Bincode.encode(&packed, &mut image, usize::MAX).map_err(io::Error::other)?;
 
         let mut state = self.state();
+        state.disk.commit(&self.image_path(directory), image.clone(), is_durable)?;
         if is_durable && self.name(directory) == STATE {
             if state.backups.len() == BACKUPS_MAX {
                 state.backups.pop_front();
             }
-            state.backups.push_back(image.clone());
+            state.backups.push_back(image);
+            state.needs_database = true;
         }
-        state.disk.commit(&self.image_path(directory), image, is_durable)
+        Ok(())
     }
 
     pub(super) fn note_part_loaded(&self) {
@@ -175,6 +188,7 @@ impl Volume {
             disk.sync_directory(STATE)?;
             disk.sync_directory("")?;
         }
+        state.needs_database = false;
         state.original = Some(mem::replace(&mut state.disk, disk));
         Ok(())
     }
@@ -187,6 +201,25 @@ impl Volume {
 
     pub(super) fn accept_rollback(&self) {
         self.state().original = None;
+    }
+
+    /// Fails if a crash at this moment could lose the database.
+    fn rehearse(&self) -> io::Result<()> {
+        let mut state = self.state();
+        if !state.needs_database {
+            return Ok(());
+        }
+
+        let copy = Self::new(self.root.join("rehearsal"));
+        let location = Location::new(&copy.root, false).on(copy.clone());
+        for _ in 0..REHEARSAL_CRASHES {
+            copy.state().disk = state.disk.copy();
+            copy.restart(&mut state.dice);
+            if !location.recover()? {
+                return Err(io::Error::other("a crash at this moment could leave no database"));
+            }
+        }
+        Ok(())
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -231,11 +264,13 @@ impl FileSystem for Volume {
     }
 
     fn remove(&self, directory: &Path) -> io::Result<()> {
-        self.disk().remove_all(self.name(directory))
+        self.disk().remove_all(self.name(directory))?;
+        self.rehearse()
     }
 
     fn rename(&self, source: &Path, target: &Path) -> io::Result<()> {
-        self.disk().rename(self.name(source), self.name(target))
+        self.disk().rename(self.name(source), self.name(target))?;
+        self.rehearse()
     }
 
     fn sync(&self, directory: &Path) -> io::Result<()> {
@@ -252,6 +287,8 @@ impl State {
             backups: VecDeque::new(),
             original: None,
             parts_loaded: 0,
+            needs_database: false,
+            dice: Seeded::new(0),
         }
     }
 }

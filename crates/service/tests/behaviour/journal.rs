@@ -1,4 +1,4 @@
-//! The state on disk of these tests: one file, which only a durable commit writes.
+//! The state on disk of these tests: one file, which a durable commit writes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -134,7 +134,9 @@ impl<const BUG: u8, const VERSION: u32> DiskService for Journal<BUG, VERSION> {
         }
         self.committed.lock().unwrap().clone_from(&self.transaction);
         let is_ignored = BUG == IGNORES_DURABILITY && self.calls.1 > 1 && self.calls.0 > 0;
-        if commit.is_durable && !is_ignored {
+        // Like most databases, version 2 also writes some commits that need not be durable.
+        let is_early = VERSION >= 2 && self.calls.1.is_multiple_of(6);
+        if is_early || commit.is_durable && !is_ignored {
             self.transaction.write(&self.directory)
         } else {
             Ok(())
