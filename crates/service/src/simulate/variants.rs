@@ -18,8 +18,8 @@ const TAGS_MAX: usize = 64;
 
 /// The variants of a type.
 pub(super) enum Variants {
-    Enum(Vec<(&'static str, Variants)>),
-    Option(Box<Variants>),
+    Enum(Vec<(&'static str, Self)>),
+    Option(Box<Self>),
     Boolean,
     /// Perhaps an enum with `#[serde(tag)]`, whose first field names the variant.
     Tagged,
@@ -219,7 +219,7 @@ mod tests {
     #[derive(Deserialize, Serialize)]
     enum Tree {
         Leaf { weight: u8 },
-        Branch(Box<Tree>),
+        Branch(Box<Self>),
     }
 
     #[derive(Deserialize, Serialize)]

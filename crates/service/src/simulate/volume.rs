@@ -76,7 +76,7 @@ struct State {
 #[derive(Deserialize, Serialize)]
 enum Packed {
     File(Bytes),
-    Directory(Vec<(PathBuf, Packed)>),
+    Directory(Vec<(PathBuf, Self)>),
 }
 
 impl Volume {
