@@ -292,8 +292,15 @@ impl SpaceTime {
     /// assert_eq!(run.text(), "");
     /// ```
     pub fn begin(&mut self, node: usize, state: NodeState) {
-        let nodes = [self.nodes.get_mut(node), self.start.get_mut(node)];
-        nodes.into_iter().flatten().for_each(|it| it.state = state.clone());
+        self.begin_with_rows(node, state, &[]);
+    }
+
+    /// Like [`begin`](Self::begin), with [rows of boxes](Self::state_with_rows).
+    pub fn begin_with_rows(&mut self, node: usize, state: NodeState, rows: &[Row]) {
+        for node in [self.nodes.get_mut(node), self.start.get_mut(node)].into_iter().flatten() {
+            node.state = state.clone();
+            node.rows = rows.to_vec();
+        }
     }
 
     /// Returns the current point, for a message that is sent now.
@@ -431,6 +438,26 @@ impl SpaceTime {
         for moment in self.first.iter_mut().chain(&mut self.last) {
             if matches!(moment.what, What::Asked { .. } | What::Told { .. }) {
                 moment.text = reword(&moment.text);
+            }
+        }
+    }
+
+    /// Moves the notifications among the events of [`told`](Self::told), such as `commits 3`, from
+    /// the clients' lane to their node's. The [`outline`](Self::outline) then omits them.
+    ///
+    /// ```
+    /// let mut run = diagram::space_time::SpaceTime::new("a write", ["n0"]);
+    /// run.told(1_000, 0, "commits 3");
+    /// run.told(2_000, 0, "answers 7");
+    /// run.separate_responses(|text| text.starts_with("answers"));
+    /// assert!(run.text().contains("commits 3") && !run.outline().contains("commits 3"));
+    /// ```
+    pub fn separate_responses(&mut self, is_response: impl Fn(&str) -> bool) {
+        for moment in self.first.iter_mut().chain(&mut self.last) {
+            if let What::Told { node } = moment.what
+                && !is_response(&moment.text)
+            {
+                moment.what = What::News { node };
             }
         }
     }

@@ -3,7 +3,7 @@
 use core::fmt::Debug;
 
 use diagram::Finding;
-use diagram::space_time::{Condition, NodeState, Point, SpaceTime};
+use diagram::space_time::{Condition, NodeState, Point, Row, SpaceTime};
 use transport::{Describe, Envelope, NodeId, Summary};
 
 use crate::{Cause, Ended, Explorable, Explored, Happening};
@@ -66,6 +66,17 @@ where
     /// ```
     #[must_use]
     pub fn diagram(&self, title: impl Into<String>) -> SpaceTime {
+        self.diagram_with_rows(title, |_| Vec::new())
+    }
+
+    /// Like [`diagram`](Self::diagram). The HTML form shows each node's state as the rows of boxes
+    /// that `rows` returns.
+    #[must_use]
+    pub fn diagram_with_rows(
+        &self,
+        title: impl Into<String>,
+        rows: fn(&P) -> Vec<Row>,
+    ) -> SpaceTime {
         let names = self.start.iter().map(|(node, _)| node.to_string());
         let mut drawing = Drawing {
             run: SpaceTime::new(title, names).untimed(),
@@ -73,11 +84,12 @@ where
             headlines: Vec::new(),
             sent: Vec::new(),
             step: 0,
+            rows,
         };
         for (place, (_, process)) in self.start.iter().enumerate() {
             let summary = process.summary();
             drawing.headlines.push(summary.headline());
-            drawing.run.begin(place, state(summary));
+            drawing.run.begin_with_rows(place, state(summary), &rows(process));
         }
         let way = self.violation.as_ref().map_or(&self.longest, |violation| &violation.way);
         way.iter().for_each(|happening| drawing.add(happening));
@@ -129,6 +141,7 @@ struct Drawing<P: Explorable> {
     sent: Vec<Sent<P::Message>>,
     /// The number of the present step, from 1.
     step: u64,
+    rows: fn(&P) -> Vec<Row>,
 }
 
 impl<P> Drawing<P>
@@ -196,7 +209,7 @@ where
         if let Some(process) = &happening.process {
             let summary = process.summary();
             self.headlines[node] = summary.headline();
-            self.run.state(step, node, state(summary));
+            self.run.state_with_rows(step, node, state(summary), (self.rows)(process));
         }
         let from = self.run.point(step);
         let sent = happening.sent.iter().cloned();
