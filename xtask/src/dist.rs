@@ -23,7 +23,7 @@ use crate::workspace::{Workspace, write};
 const SERVER: &str = "concord-server";
 
 /// The default members that enable `weaken`.
-const WEAKENING: [&str; 3] = ["concord", "concord-testbed", "explorer"];
+const WEAKENING: [&str; 4] = ["concord", "concord-models", "concord-testbed", "explorer"];
 
 /// `cargo xtask dist`.
 #[derive(Debug, clap::Args)]

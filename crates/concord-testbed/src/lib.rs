@@ -1,10 +1,7 @@
 #![doc = include_str!("../README.md")]
 #![cfg_attr(not(test), warn(clippy::print_stderr, clippy::print_stdout))]
 
-pub mod cap;
-pub mod explore;
-pub mod plan;
 pub mod sim;
 
-mod error;
+use concord_models::error;
 pub use error::TestbedError;

@@ -1,14 +1,18 @@
 //! Systems behind `concord sim`: each protocol with its workload and invariants, run from a seed.
 
+use concord_models::rows;
+
 mod answers;
 mod clients;
+mod commands;
 mod disks;
 mod life_cycle;
 mod limits;
 mod linearizable;
+mod nested;
 mod quorums;
+mod raft_checks;
 mod raft_events;
-mod rows;
 mod runtime_log;
 mod simplify;
 
@@ -32,7 +36,6 @@ pub use system::{About, Entry, SeedRun, WriteHistory};
 
 mod systems;
 pub use systems::Protocol;
-pub(crate) use systems::{KvConfig, KvNode};
 
 mod tally;
 pub use tally::Tally;

@@ -4,7 +4,7 @@ mod report;
 mod table;
 
 use clap::ValueEnum;
-use concord_testbed::cap::{self, Protocol};
+use concord_models::cap::{self, Protocol};
 use indicatif::ProgressBar;
 
 use crate::exit::{BadInput, Ending};

@@ -9,7 +9,7 @@ mod weaken;
 
 use std::path::PathBuf;
 
-use concord_testbed::explore::System;
+use concord_models::explore::System;
 
 use crate::exit::{BadInput, Ending};
 use crate::say::log;

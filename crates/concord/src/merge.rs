@@ -10,7 +10,7 @@ use serde::de::IgnoredAny;
 use crate::check;
 use crate::exit::{BadInput, Ending};
 use crate::say::say;
-use crate::sim::{Report, Shard, Shards, print_header};
+use crate::sim::{Report, Shard, Shards, Table};
 
 /// A shard of a campaign has at most 2,000 seeds with their reasons, and one of a history a line number for each operation.
 const LINE_BYTES_MAX: u64 = 4 << 30;
@@ -37,6 +37,9 @@ pub(crate) struct Merge {
     /// Print one JSON object per protocol, or one for the history.
     #[arg(long)]
     json: bool,
+    /// For a campaign, also print the client operations, the injected faults and the counters.
+    #[arg(long)]
+    verbose: bool,
 }
 
 /// The fields of the output of `concord sim` that merging needs.
@@ -156,8 +159,9 @@ impl Merge {
     fn print(&self, found: Vec<Found>) -> Ending {
         let mut worst = Ending::Holds;
         let mut reports = Vec::new();
+        let table = Table::new(self.verbose);
         if !self.json {
-            print_header();
+            table.print_header();
         }
         for Found { shards, mut artefacts } in found {
             let report = Report::merged(&shards);
@@ -171,7 +175,7 @@ impl Merge {
                 object["artefacts"] = artefacts.into();
                 say!("{object}");
             } else {
-                report.print_row();
+                table.print_row(&report);
                 reports.push((report, missing, artefacts));
             }
         }
@@ -180,7 +184,7 @@ impl Merge {
             say!("{}: missing shards: {}", report.scenario().protocol.name(), missing.join(", "));
         }
         for (report, _, artefacts) in &reports {
-            report.print_details();
+            table.print_details(report);
             for file in artefacts {
                 say!("Run it again: concord replay {file}");
             }

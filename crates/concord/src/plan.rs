@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use crate::check::positive_seconds;
 use crate::exit::{BadInput, Ending};
 use crate::say::say;
-use concord_testbed::plan::{Simulated, simulate};
+use concord_models::plan::{Simulated, simulate};
 use object::Object;
 use page::Page;
 use planner::Plan;

@@ -18,6 +18,7 @@ use crate::sim::Shown;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
+  concord sim --weaken votes-twice-in-a-term  writes a file to try this with
   concord replay concord-raft-7.json
   concord replay concord-raft-7.json --trace | grep n2
   concord replay concord-raft-7.json --report run.html
@@ -62,6 +63,9 @@ impl Replay {
                 })
             );
         } else {
+            if let Some(name) = &artefact.case.weaken {
+                say!("Injected bug: {name}");
+            }
             say!("Timeline of the cluster:");
             match run.diagram.as_ref().filter(|_| self.trace) {
                 Some(diagram) => diagram.text().lines().for_each(|line| say!("  {line}")),
@@ -87,7 +91,9 @@ impl Replay {
                 say!("  now:      hash {hash}");
             }
         }
-        shown.write(&format!("replay of {}", self.file.display()), &run)?;
+        let bug = artefact.case.weaken.as_ref().map(|name| format!(", with the bug {name}"));
+        let title = format!("replay of {}{}", self.file.display(), bug.unwrap_or_default());
+        shown.write(&title, &run)?;
         Ok(if reproduced { Ending::Violated } else { Ending::Unknown })
     }
 }

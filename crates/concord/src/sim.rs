@@ -5,13 +5,17 @@
 //! | `list` | the protocols with their guarantees and checks |
 //! | `campaign`, `report` | runs of many seeds; their table and JSON |
 //! | `shard` | sharding and merging of campaigns |
+//! | `summary` | the short table that a campaign prints by default |
+//! | `weaken` | injected bugs |
 //! | `trace` | one run as a text trace and as an HTML report |
 
 mod campaign;
 mod list;
 mod report;
 mod shard;
+mod summary;
 mod trace;
+mod weaken;
 
 use std::path::PathBuf;
 
@@ -19,14 +23,19 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use concord_testbed::sim::{Faults, Lesson, Protocol, Scenario};
 use simulator::FaultSet;
 
-pub(crate) use report::{Report, print_header};
+pub(crate) use report::Report;
 pub(crate) use shard::{Shard, Shards};
+pub(crate) use summary::Table;
 pub(crate) use trace::Shown;
 
 use crate::exit::{BadInput, Ending};
 use crate::report_file::ReportFile;
-use crate::say::say;
+use crate::say::{log, say};
 use crate::share::Share;
+
+const NODES: u32 = 5;
+const CLIENTS: u32 = 5;
+const OPERATIONS: u64 = 200;
 
 /// Tests protocols by deterministic simulation with fault injection.
 ///
@@ -38,6 +47,9 @@ use crate::share::Share;
 #[command(after_help = "\
 Examples:
   concord sim                   all protocols, 5 nodes, all faults
+  concord sim --weaken votes-twice-in-a-term
+                                inject a bug, then find and minimize a failure
+  concord sim --verbose         also operations, fault counters and hashes
   concord sim --seeds 10000     a longer campaign, which finds rarer bugs
   concord sim --protocol redis  the node of `concord serve`
   concord sim --protocol core   the five core protocols
@@ -58,13 +70,13 @@ Faults: loss, duplicate, reorder, delay, partition, one-way, partial, crash,
 torn, slow-disk, disk-failure, pause, clock-offset, clock-drift, clock-jump,
 and lost-disk for paxos and strong. With `all`, each seed enables a random
 subset (swarm testing). A list enables exactly those faults in every seed.
-Faults that a protocol does not tolerate are excluded, and named in the output.
+Faults that a protocol does not tolerate are excluded.
 
 The verdict is unknown if an enabled fault was never injected (with `all`, from
 40 seeds on), or if 500 seeds of redis with all faults miss a rare situation.
 
-Operations are ok (completed), failed (certainly not executed) or unknown
-(possibly executed). All three are legal outcomes.
+With --verbose, client operations are counted as ok (completed), failed
+(certainly not executed) or unknown (possibly executed). All three are legal.
 
 A campaign uses all cores. RAYON_NUM_THREADS=1 limits it to one, with the same
 results.
@@ -75,18 +87,18 @@ pub(crate) struct Sim {
     #[arg(long, value_name = "NAME", default_value = "default", value_parser = protocols_named())]
     protocol: Protocols,
     /// Cluster size.
-    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=64))]
+    #[arg(long, value_name = "N", default_value_t = NODES, value_parser = clap::value_parser!(u32).range(1..=64))]
     nodes: u32,
     /// Number of concurrent clients. They share four keys, so with 100 or more a history can exceed
     /// the checker's budget, and its verdict is unknown.
-    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(long, value_name = "N", default_value_t = CLIENTS, value_parser = clap::value_parser!(u32).range(1..=1000))]
     clients: u32,
     /// Maximum number of operations per seed while faults are injected. A client waits for each
     /// response.
-    #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    #[arg(long, value_name = "N", default_value_t = OPERATIONS, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     ops: u64,
-    /// Number of seeds per protocol, starting at 0. Default: 3000 for the core protocols, 500 for
-    /// redis, and 1000 for the others.
+    /// Number of seeds per protocol, starting at 0. The default depends on the protocol; --list
+    /// shows it.
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..=1_000_000_000_000))]
     seeds: Option<u64>,
     /// Run only shard I of N of the seeds; `concord merge` combines the results. Requires --json.
@@ -98,10 +110,12 @@ pub(crate) struct Sim {
     /// Faults to inject: `all`, `none`, or a comma-separated list.
     #[arg(long, value_name = "LIST", default_value = "all", value_parser = faults_named)]
     faults: FaultSet,
-    /// Make some steps of each node slow, and repeat its heartbeats meanwhile, as `concord serve`
-    /// does. Only for raft.
+    /// Make some steps of each node slow in every seed, instead of in some. Only for raft.
     #[arg(long, conflicts_with = "scenario")]
     slow_steps: bool,
+    /// Inject the bug with this name, and stop once it is found. Without a name, list the bugs.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["scenario", "list"])]
+    weaken: Option<Option<String>>,
     /// Write the clients' history of the seed as JSON lines, for `concord check`: raft and strong with
     /// `--model kv`, paxos with `--model cas-register`, causal with `--model register --consistency
     /// causal-convergence`. The other protocols have none.
@@ -131,6 +145,9 @@ pub(crate) struct Sim {
     #[arg(long, value_name = "NAME", group = "one-run", conflicts_with_all = ["seeds", "json", "history", "artefact"])]
     #[arg(value_parser = lessons_named())]
     scenario: Option<Lesson>,
+    /// Also print the client operations, the injected faults, coverage counters and trace hashes.
+    #[arg(long)]
+    verbose: bool,
     /// Print one JSON object per protocol, as soon as it is done.
     #[arg(long)]
     json: bool,
@@ -193,22 +210,40 @@ impl Sim {
             list::print();
             return Ok(Ending::Holds);
         }
-        let protocols = self.protocol.chosen();
+        let protocols = match &self.weaken {
+            None => self.protocol.chosen(),
+            Some(Some(name)) => vec![weaken::protocol(name, &self.protocol.chosen())?],
+            Some(None) => {
+                weaken::list(&self.protocol.chosen());
+                return Ok(Ending::Holds);
+            }
+        };
         if self.scenario.is_none() {
             self.check_flags(protocols.len())?;
         }
+
         let is_printed = self.trace || (self.scenario.is_some() && self.report.is_none());
         let page = self.report.as_ref().map(|path| ReportFile::prepare(path, None)).transpose()?;
         let shown = Shown { is_printed, page, from_ms: self.from_ms };
-        if let Some(lesson) = self.scenario {
-            return shown.lesson(lesson);
+        let ending = match (self.scenario, self.seed) {
+            (Some(lesson), _) => {
+                self.warn_of_ignored_flags();
+                shown.lesson(lesson)?
+            }
+            (None, Some(seed)) if self.trace => shown.seed(&self.setting(protocols[0]), seed)?,
+            (None, _) => self.run_campaigns(&protocols, &shown)?,
+        };
+
+        if let Some(path) = self.report.as_ref().filter(|_| !self.json && !self.trace) {
+            say!("Wrote {}: open it in a browser.", path.display());
         }
-        if let (true, Some(seed)) = (self.trace, self.seed) {
-            return shown.seed(&self.setting(protocols[0]), seed);
-        }
-        let mut worst = Ending::Holds;
+        Ok(ending)
+    }
+
+    fn run_campaigns(&self, protocols: &[Protocol], shown: &Shown) -> Result<Ending, BadInput> {
+        let table = Table::new(self.verbose);
         let mut reports = Vec::new();
-        for &protocol in &protocols {
+        for &protocol in protocols {
             let scenario = self.setting(protocol);
             let count = self.seeds.unwrap_or(protocol.entry().seeds);
             let seeds = match (self.seed, self.shard) {
@@ -216,18 +251,27 @@ impl Sim {
                 (None, Some(share)) => share.seeds(count),
                 (None, None) => 0..count,
             };
-            let campaign = campaign::run(&scenario, seeds)?;
+
+            // An invalid list of faults is reported before anything is printed.
+            scenario.setup(seeds.start)?;
+            if !self.json && reports.is_empty() {
+                summary::print_opening(protocols, &scenario, self.faults);
+                table.print_header();
+            }
+
+            let stops_early = self.weaken.is_some() && self.seeds.is_none() && self.shard.is_none();
+            let campaign = match stops_early {
+                true => campaign::run_until_violation(&scenario, seeds)?,
+                false => campaign::run(&scenario, seeds)?,
+            };
             let mut report = Report::new(scenario, self.faults, campaign);
             if let Some(share) = self.shard {
                 report.mark_as_shard(share, count)?;
             }
-            worst = worst.max(report.ending());
             if !self.json {
-                if reports.is_empty() {
-                    print_header();
-                }
-                report.print_row();
+                table.print_row(&report);
             }
+
             // Minimizing a failing run is slow, so the verdict is printed first.
             report.write_artefact(self.artefact.as_deref())?;
             if self.json {
@@ -236,8 +280,10 @@ impl Sim {
             reports.push(report);
         }
         if !self.json {
-            reports.iter().for_each(Report::print_details);
+            reports.iter().for_each(|report| table.print_details(report));
+            summary::print_closing(&reports);
         }
+
         // After the verdict: a file that cannot be written must not hide it.
         if let (true, Some(report)) = (self.report.is_some(), reports.first()) {
             shown.seed(report.scenario(), self.seed.unwrap_or(0))?;
@@ -245,12 +291,27 @@ impl Sim {
         if let (Some(file), Some(report)) = (&self.history, reports.first()) {
             campaign::write_history(report.scenario(), self.seed.unwrap_or(0), file)?;
         }
-        Ok(worst)
+        Ok(reports.iter().map(Report::ending).fold(Ending::Holds, Ending::max))
+    }
+
+    /// Names the options that a scripted run does not use.
+    fn warn_of_ignored_flags(&self) {
+        for (flag, is_given) in [
+            ("--protocol", !matches!(self.protocol, Protocols::Default)),
+            ("--nodes", self.nodes != NODES),
+            ("--clients", self.clients != CLIENTS),
+            ("--ops", self.ops != OPERATIONS),
+            ("--faults", self.faults != FaultSet::all()),
+            ("--from-ms", self.from_ms > 0),
+        ] {
+            if is_given {
+                log!("warning: {flag} has no effect: a scenario is a fixed, scripted run");
+            }
+        }
     }
 
     /// Rejects options that need a single protocol.
     fn check_flags(&self, protocols: usize) -> Result<(), BadInput> {
-        // The other protocols mark no keepalives, and their clients count a late answer as a violation.
         if self.slow_steps && !matches!(self.protocol, Protocols::One(Protocol::Raft)) {
             return Err(BadInput::at("--slow-steps", "needs --protocol raft"));
         }
@@ -269,7 +330,10 @@ impl Sim {
 
     fn setting(&self, protocol: Protocol) -> Scenario {
         let mut faults = self.faults;
-        if !matches!(self.protocol, Protocols::One(_)) && faults != FaultSet::all() {
+        if !matches!(self.protocol, Protocols::One(_))
+            && self.weaken.is_none()
+            && faults != FaultSet::all()
+        {
             // In a group, each protocol gets only the listed faults that it tolerates. The report
             // names the others.
             let admitted = (protocol.entry().faults)();
@@ -284,6 +348,7 @@ impl Sim {
             operations: self.ops,
             faults: Faults::from_set(faults),
             slow_steps: self.slow_steps,
+            weaken: self.weaken.clone().flatten(),
             fixed: None,
         }
     }

@@ -69,14 +69,18 @@ impl<V: Value + Debug> Describe for Paxos<V> {
         let promised = self.acceptor().promised();
         let promised = promised.map_or_else(String::new, |ballot| format!("promised {ballot}  "));
         let accepted = accepted_text(self.acceptor().accepted());
-        let decided = self.decided().map(|value| format!("  decided {value:?}"));
 
+        // A node that knows the decision has discarded its acceptor's state.
+        let rest = match self.decided() {
+            Some(value) => format!("decided {value:?}"),
+            None => format!("{promised}accepted {accepted}"),
+        };
         Summary {
             role: role.into(),
             rank,
             round: self.ballot().map_or_else(String::new, |ballot| ballot.to_string()),
             news: String::new(),
-            rest: format!("{promised}accepted {accepted}{}", decided.unwrap_or_default()),
+            rest,
         }
     }
 }

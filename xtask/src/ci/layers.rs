@@ -32,6 +32,7 @@ const LAYERS: &[(u8, &str, Role)] = &[
     (6, "concord-server", Role::Other),
     (6, "concord-testbed", Role::Other),
     (6, "service-examples", Role::Other),
+    (5, "concord-models", Role::Other),
     (5, "redis-machine", Role::Other),
     (5, "service", Role::Other),
     (4, "checker", Role::Other),

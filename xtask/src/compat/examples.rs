@@ -23,7 +23,7 @@ const IMPORTED: [&str; 8] =
     ["axum", "bincode", "ciborium", "redb", "serde", "serde_json", "tempfile", "tokio"];
 
 /// The packages whose libraries have no stable API.
-const BINARIES: [&str; 3] = ["concord", "concord-server", "concord-testbed"];
+const BINARIES: [&str; 4] = ["concord", "concord-models", "concord-server", "concord-testbed"];
 
 pub(crate) fn step(workspace: &Workspace) -> Findings {
     let mut exists = Command::new("git");

@@ -101,10 +101,13 @@ impl Artefact {
         let Some(violation) = &first.outcome.violation else {
             return Ok(None);
         };
-        let rule = violation.rule.as_str();
         let found = Failure { scenario: scenario.clone(), setup: setup.clone(), seed };
-        let simple = simplify(found, rule)?;
+        let mut simple = simplify(found, &violation.rule)?;
+
+        // With every check after every step, the run ends at the cause. That may be another rule.
+        simple.setup.is_thorough = true;
         let whole = simple.run(Tape::seeded(simple.seed))?;
+        let rule = whole.outcome.violation.as_ref().unwrap_or(violation).rule.as_str();
         let runs_max = SHRINK_RUNS_MAX.min(SHRINK_EVENTS_MAX / whole.outcome.events.max(1));
         let runs_max = usize::try_from(runs_max).unwrap_or(usize::MAX);
         let small = shrink(&whole.outcome.choices, runs_max, |tape| {
@@ -231,6 +234,29 @@ mod tests {
     use crate::sim::systems::Protocol;
     use crate::sim::systems::planted::forbid_commits_above;
 
+    #[test]
+    fn a_thorough_run_ends_at_the_step_that_breaks_durability() {
+        let scenario = Scenario {
+            protocol: Protocol::Strong,
+            nodes: 3,
+            clients: 2,
+            operations: 40,
+            faults: Faults::Listed("slow-disk".to_owned()),
+            slow_steps: false,
+            weaken: Some("abd-replica-answers-before-durable".to_owned()),
+            fixed: None,
+        };
+        let run = |seed, is_thorough| {
+            let setup = Setup { is_thorough, ..scenario.setup(seed).expect("a setup") };
+            scenario.run(&setup, Tape::seeded(seed)).expect("a run").outcome
+        };
+
+        // Without a crash the disks catch up, so the periodic check finds it late or never.
+        let seed = (0..20).find(|&seed| breaks(&run(seed, true), "acknowledged-is-durable"));
+        let seed = seed.expect("a response precedes its fsync");
+        assert!(run(seed, true).events < run(seed, false).events);
+    }
+
     /// One test for all: to make a run simple takes most of the time.
     #[test]
     fn a_failing_seed_is_made_simple_written_down_and_replayed_to_the_same_hash() {
@@ -242,11 +268,13 @@ mod tests {
             operations: 200,
             faults: Faults::Swarm,
             slow_steps: false,
+            weaken: None,
             fixed: None,
         };
         let artefact = Artefact::of_seed(&scenario, 3).expect("a case that can run");
         let mut artefact = artefact.expect("more than 6 commits");
         assert_eq!(artefact.violation.rule, "planted");
+        assert!(artefact.case.fixed.as_ref().is_some_and(|setup| setup.is_thorough));
         // Fewer choices make a run simpler, although it may take more steps.
         let (found, shown) = (&artefact.found, &artefact.shown);
         assert!(shown.choices < found.choices / 2, "{found:?}, {shown:?}");

@@ -42,8 +42,6 @@ pub(crate) trait Dialogue {
     const TIMEOUT: Option<Duration> = Some(Duration::from_millis(400));
     /// How long the run goes on after the last operation. `None`: until [`is_settled`](Self::is_settled).
     const SETTLING: Option<Duration>;
-    /// Whether a client asks the node of its last operation first, instead of a random one.
-    const KEEPS_NODE: bool = false;
 
     /// How many operations a client begins after the last fault; at least one.
     fn operations_after_heal(client: usize) -> u64;
@@ -55,6 +53,12 @@ pub(crate) trait Dialogue {
         left: u64,
         cx: &mut WorkloadContext<'_, Self::Process>,
     ) -> Result<Self::Operation, Violation>;
+
+    /// The node to which a client sends a new operation, given the one that it used last.
+    fn first_node(&self, last: NodeId, cx: &mut WorkloadContext<'_, Self::Process>) -> NodeId {
+        let _ = last;
+        any_node(cx)
+    }
 
     /// The next attempt as a request.
     fn request(
@@ -125,9 +129,7 @@ pub(crate) trait Dialogue {
     ) -> Option<Duration> {
         // A client that never gives up would leave no operation unknown or failed.
         let gives_up = !cx.is_healed() && cx.choose(12) == 11;
-        if !gives_up || Self::KEEPS_NODE {
-            *node = leader.unwrap_or_else(|| any_node(cx));
-        }
+        *node = leader.unwrap_or_else(|| any_node(cx));
         (!gives_up).then(|| backoff(cx))
     }
 
@@ -271,9 +273,7 @@ impl<D: Dialogue> Clients<D> {
             return;
         };
         client.left = left;
-        if !D::KEEPS_NODE {
-            client.node = any_node(cx);
-        }
+        client.node = self.dialogue.first_node(client.node, cx);
         match self.dialogue.begin(number, left, cx) {
             Err(violation) => cx.violate(violation),
             Ok(operation) => {

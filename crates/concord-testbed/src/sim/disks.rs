@@ -2,29 +2,65 @@
 //! disk.
 
 use simulator::{Cluster, Simulated, Violation};
-use transport::{NodeId, Recover};
+use transport::{NodeId, Recover, Stored, Token};
 
 /// Steps between two checks of all disks. Every crash adds one.
-pub(crate) const STEPS_PER_CHECK: u64 = 512;
+const STEPS_PER_CHECK: u64 = 512;
 
-/// The processes that would start if every node crashed now. O(records).
-pub(crate) fn recovered<P: Simulated>(cluster: &Cluster<'_, P>) -> Result<Vec<P>, Violation> {
-    cluster
-        .nodes()
-        .filter_map(|node| recover(node, cluster))
-        .map(|(node, process)| {
-            process.map_err(|error| Violation::new("recovery", format!("{node}: {error}")))
-        })
-        .collect()
+/// The processes that would start if every node crashed now, for the checks of durability.
+pub(crate) struct DiskChecks<P> {
+    steps: u64,
+    processes: Vec<P>,
+    /// The contents of each disk when its process was recovered.
+    versions: Vec<Version>,
+}
+
+/// The number of durable records, and the token of the first and the last one.
+type Version = (usize, Option<Token>, Option<Token>);
+
+impl<P: Simulated> DiskChecks<P> {
+    pub(crate) const fn new() -> Self {
+        Self { steps: 0, processes: Vec::new(), versions: Vec::new() }
+    }
+
+    /// Counts a step. While a run is minimized, a check is due after each one, so that the run ends
+    /// at the cause.
+    pub(crate) fn is_due(&mut self, cluster: &Cluster<'_, P>) -> bool {
+        self.steps += 1;
+        cluster.is_thorough() || self.steps.is_multiple_of(STEPS_PER_CHECK)
+    }
+
+    /// Recovers the nodes whose disks have changed, and returns all. O(their records).
+    pub(crate) fn recovered(&mut self, cluster: &Cluster<'_, P>) -> Result<&[P], Violation> {
+        for (index, node) in cluster.nodes().enumerate() {
+            let records = cluster.durable(node);
+            let token = |stored: &Stored<_>| stored.token;
+            let version = (records.len(), records.first().map(token), records.last().map(token));
+            if self.versions.get(index) == Some(&version) {
+                continue;
+            }
+
+            let process = recover(node, cluster)?;
+            if index < self.versions.len() {
+                self.versions[index] = version;
+                self.processes[index] = process;
+            } else {
+                self.versions.push(version);
+                self.processes.push(process);
+            }
+        }
+        Ok(&self.processes)
+    }
 }
 
 /// The node as it would start if it crashed now.
-fn recover<P: Simulated>(
+pub(crate) fn recover<P: Simulated>(
     node: NodeId,
     cluster: &Cluster<'_, P>,
-) -> Option<(NodeId, Result<P, P::Error>)> {
-    let records = cluster.durable(node).to_vec();
-    Some((node, P::recover(cluster.config(node)?, records)))
+) -> Result<P, Violation> {
+    let config = cluster.config(node).expect("every node of the cluster has a configuration");
+    P::recover(config, cluster.durable(node).to_vec())
+        .map_err(|error| Violation::new("recovery", format!("{node}: {error}")))
 }
 
 /// Disk loss, for protocols in which a node rebuilds its state from all others.
@@ -49,9 +85,6 @@ impl LostDisks {
             return false;
         }
         let mut others = cluster.nodes().filter(|&other| other != node);
-        others.all(|other| match recover(other, cluster) {
-            Some((_, Ok(process))) => !is_returning(&process),
-            _ => false,
-        })
+        others.all(|other| recover(other, cluster).is_ok_and(|process| !is_returning(&process)))
     }
 }

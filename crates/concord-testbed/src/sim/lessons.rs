@@ -180,6 +180,7 @@ fn record<P: Simulated + Describe + 'static>(
     if let Some(violation) = outcome.violation {
         return Err(TestbedError::at(title, violation));
     }
+    diagram.separate_responses(super::rows::is_response);
     diagram.end(Finding::Holds, "");
     Ok(diagram)
 }

@@ -92,15 +92,7 @@ impl System for LifeCycle {
         for (name, count) in coverage.situations {
             situations.add(name, count);
         }
-        SeedRun {
-            outcome,
-            tally,
-            situations,
-            evidence: Vec::new(),
-            history: None,
-            given_up: None,
-            diagram: None,
-        }
+        SeedRun::new(outcome, tally, situations)
     }
 }
 

@@ -1,9 +1,10 @@
 //! Scenarios: the options that, together with a seed, determine a simulated run.
 
+use concord_models::explore::weaknesses;
 use serde::{Deserialize, Serialize};
 use simulator::{EnvironmentPlan, Fault, FaultPlan, FaultSet, SlowSteps, Tape};
 use simulator_lifecycle::Plan;
-use transport::Choose;
+use transport::{Choose, with_weakness};
 
 use super::case::{Case, Setup, nanos};
 use super::life_cycle;
@@ -11,8 +12,8 @@ use super::system::SeedRun;
 use super::systems::Protocol;
 use crate::error::TestbedError;
 
-/// One seed in this many passes its messages and records through the codec, which is slow.
-const SEEDS_PER_CODEC: u64 = 10;
+/// The random stream of a seed from which its environment options are drawn.
+const ENVIRONMENT_STREAM: u64 = 3;
 
 /// The random stream of a seed from which its life cycle is drawn.
 const LIFE_CYCLE_STREAM: u64 = 101;
@@ -38,6 +39,9 @@ pub struct Scenario {
     /// Whether some steps take long.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub slow_steps: bool,
+    /// The name of a bug that is injected into every node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub weaken: Option<String>,
     /// Faults and limits for every seed, in place of random ones.
     pub fixed: Option<Box<Setup>>,
 }
@@ -84,11 +88,8 @@ impl Scenario {
             (system.limits)(&mut Tape::seeded_stream(seed, 2)).map_err(TestbedError::new)?;
         // Some steps exceed the limit.
         let slow = SlowSteps::new(system.chaos / 5).random(system.chaos / 2, system.chaos / 4);
-        let codec = seed % SEEDS_PER_CODEC == SEEDS_PER_CODEC - 1;
-        let environment = match system.draws_environment {
-            true => EnvironmentPlan::swarm(&mut Tape::seeded_stream(seed, 3), enabled, chaos_ns),
-            false => EnvironmentPlan::default(),
-        };
+        let mut choices = Tape::seeded_stream(seed, ENVIRONMENT_STREAM);
+        let environment = EnvironmentPlan::swarm(&mut choices, enabled, chaos_ns);
         let life_cycle = (self.has_life_cycles() && Plan::is_due(seed))
             .then(|| Plan::draw(&mut Tape::seeded_stream(seed, LIFE_CYCLE_STREAM)));
         Ok(Setup {
@@ -96,7 +97,7 @@ impl Scenario {
             plan,
             limits,
             slow_steps: self.slow_steps.then_some(slow),
-            codec: codec && !system.draws_environment,
+            codec: false,
             environment,
             is_thorough: false,
             stores_log: matches!(self.protocol, Protocol::Raft | Protocol::Redis)
@@ -108,10 +109,17 @@ impl Scenario {
     /// Runs one seed with these faults and limits, its choices taken from `tape`.
     pub fn run(&self, setup: &Setup, tape: Tape) -> Result<SeedRun, TestbedError> {
         let case = Case { nodes: self.nodes, clients: self.clients, operations: self.operations };
-        match &setup.life_cycle {
+        let run = || match &setup.life_cycle {
             Some(plan) => life_cycle::run(plan, &case, setup, tape),
             None => (self.protocol.entry().run)(&case, setup, tape),
-        }
+        };
+
+        let Some(name) = &self.weaken else {
+            return run();
+        };
+        let (_, weakness) = weaknesses::find(name)
+            .ok_or_else(|| TestbedError::new(format!("no injected bug is called `{name}`")))?;
+        with_weakness(weakness.name, run).0
     }
 
     /// The situations that a campaign of the default size must cover.

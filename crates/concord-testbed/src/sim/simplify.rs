@@ -10,6 +10,8 @@ use crate::error::TestbedError;
 
 /// Seeds tried for each simpler scenario.
 const SEEDS_PER_CASE: u64 = 40;
+/// Seeds of the simplest scenario among which the shortest failure is selected.
+const SEEDS_COMPARED: u64 = 120;
 /// Runs in all.
 const RUNS_MAX: u64 = 2_000;
 /// Steps of processes in all these runs: some ten seconds of work.
@@ -75,6 +77,7 @@ pub(crate) fn simplify(failure: Failure, rule: &str) -> Result<Failure, TestbedE
         scenario.clients /= 2;
         scenario.clients > 0
     })?;
+    search.take_shortest_seed()?;
     Ok(search.best)
 }
 
@@ -111,20 +114,41 @@ impl Search<'_> {
 
     /// Keeps the scenario if some seed from the present one on still breaks the rule.
     fn attempt(&mut self, scenario: Scenario, setup: Setup) -> Result<bool, TestbedError> {
-        let first = self.best.seed;
-        for seed in (first..).take(usize::try_from(SEEDS_PER_CASE).unwrap_or(1)) {
-            if self.runs >= RUNS_MAX || self.events >= EVENTS_MAX {
-                return Ok(false);
-            }
-            self.runs += 1;
-            let tape = Tape::seeded(seed).unrecorded();
-            let run = scenario.run(&setup, tape)?;
-            self.events = self.events.saturating_add(run.outcome.events);
-            if breaks(&run.outcome, self.rule) {
-                self.best = Failure { scenario, setup, seed };
+        let mut candidate = Failure { scenario, setup, seed: self.best.seed };
+        for _ in 0..SEEDS_PER_CASE {
+            if self.events_until_violation(&candidate)?.is_some() {
+                self.best = candidate;
                 return Ok(true);
             }
+            candidate.seed = candidate.seed.wrapping_add(1);
         }
         Ok(false)
+    }
+
+    /// Selects the seed that fails soonest. Shrinking a tape rarely removes whole elections.
+    fn take_shortest_seed(&mut self) -> Result<(), TestbedError> {
+        let mut candidate = self.best.clone();
+        let mut events_min = u64::MAX;
+        for _ in 0..SEEDS_COMPARED {
+            let events = self.events_until_violation(&candidate)?;
+            if let Some(events) = events.filter(|&events| events < events_min) {
+                events_min = events;
+                self.best.seed = candidate.seed;
+            }
+            candidate.seed = candidate.seed.wrapping_add(1);
+        }
+        Ok(())
+    }
+
+    /// Runs a candidate. Returns `None` if it keeps the rule, or if the budget is used up.
+    fn events_until_violation(&mut self, candidate: &Failure) -> Result<Option<u64>, TestbedError> {
+        if self.runs >= RUNS_MAX || self.events >= EVENTS_MAX {
+            return Ok(None);
+        }
+
+        let outcome = candidate.run(Tape::seeded(candidate.seed).unrecorded())?.outcome;
+        self.runs += 1;
+        self.events = self.events.saturating_add(outcome.events);
+        Ok(breaks(&outcome, self.rule).then_some(outcome.events))
     }
 }

@@ -12,15 +12,16 @@ use serde::{Deserialize, Serialize};
 use simulator::{
     Environment, Fault, FaultSet, Inspector, Observer, Outcome, Settings, Simulated, Tape, Workload,
 };
-use transport::{Choose, Describe, NodeId, Process, Recover};
+use transport::{Choose, Describe, Effect, NodeId, Process, Recover};
 
 use super::case::{Case, Setup, nanos};
 use super::clients::short_names;
+use super::rows::is_response;
 use super::situations::Situations;
 use super::tally::Tally;
 use crate::error::TestbedError;
 
-/// The core protocols together end within half a minute on two slow cores.
+/// The seeds of a campaign, unless far fewer find all the bugs that were planted in its protocol.
 const SEEDS_DEFAULT: u64 = 3_000;
 /// How long the cluster may take to complete all requests after the last fault, per 25 clients. A
 /// node that admits three requests at a time rejects most requests of many clients.
@@ -55,12 +56,13 @@ pub(crate) trait System {
     /// The situations that a campaign of that size must cover.
     const SITUATIONS: &[&str] = &[];
 
-    /// Whether each seed draws its environment options.
-    const DRAWS_ENVIRONMENT: bool = false;
-
-    /// Adapts a run to its limits.
+    /// Adapts a run to its limits, and names the events that trigger faults. Each seed adds its
+    /// own options.
     fn environment(_: &Self::Limits, _: &mut Settings) -> Environment<Self::Process> {
-        Environment::new()
+        Environment::new().triggers(|_, effects| {
+            let is_checkpoint = |effect: &_| matches!(effect, Effect::Checkpoint { .. });
+            effects.iter().any(is_checkpoint).then_some("writes a checkpoint")
+        })
     }
 
     /// The faults that the protocol tolerates. [`About::assumes`] must explain any that are
@@ -149,6 +151,21 @@ pub struct SeedRun {
     pub diagram: Option<SpaceTime>,
 }
 
+impl SeedRun {
+    /// The result of a run that has no client history.
+    pub(crate) const fn new(outcome: Outcome, tally: Tally, situations: Situations) -> Self {
+        Self {
+            outcome,
+            tally,
+            situations,
+            evidence: Vec::new(),
+            history: None,
+            given_up: None,
+            diagram: None,
+        }
+    }
+}
+
 impl fmt::Debug for SeedRun {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SeedRun").field("outcome", &self.outcome).finish_non_exhaustive()
@@ -164,7 +181,6 @@ pub struct Entry {
     /// The description for users.
     pub about: About,
     pub(crate) chaos: Duration,
-    pub(crate) draws_environment: bool,
     /// The default number of seeds.
     pub seeds: u64,
     /// The situations that a campaign of the default size must cover.
@@ -180,7 +196,6 @@ impl Entry {
         Self {
             about: S::ABOUT,
             chaos: S::CHAOS,
-            draws_environment: S::DRAWS_ENVIRONMENT,
             seeds: S::SEEDS,
             situations: S::SITUATIONS,
             faults: S::faults,
@@ -228,7 +243,11 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
         .record_with(&settings, &configs, &mut clients, &mut invariants, tape, (diagram, inspector))
         .map_err(TestbedError::new)?;
     diagram.reword(short_names);
+    if drawn.is_report {
+        diagram.separate_responses(is_response);
+    }
     if drawn.is_report && outcome.holds() {
+        open_at_first_activity(&mut diagram);
         S::annotate(&clients, &mut diagram);
     }
     let run = S::verdict(outcome, clients, invariants);
@@ -239,6 +258,16 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
         diagram.end(Finding::Unknown, reason);
     }
     Ok(SeedRun { diagram: Some(diagram), ..run })
+}
+
+/// Skips the idle start of a run: opens its report at the first election, or else at the first
+/// message.
+fn open_at_first_activity(diagram: &mut SpaceTime) {
+    let election = diagram.find(None, &|event| event.text().starts_with("is the leader"));
+    if let Some(event) = election.or_else(|| diagram.find(None, &|event| event.sender().is_some()))
+    {
+        diagram.open_at(event);
+    }
 }
 
 fn settings(case: &Case, setup: &Setup, chaos: Duration) -> Settings {

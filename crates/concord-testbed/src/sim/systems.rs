@@ -1,6 +1,8 @@
 //! Registry of the simulated protocols, with one module for each.
 
+mod clocks;
 mod eventual;
+mod groups;
 mod paxos;
 mod raft;
 mod redis;
@@ -12,7 +14,6 @@ use serde::{Deserialize, Serialize};
 
 use super::system::Entry;
 
-pub(crate) use self::raft::{KvConfig, KvNode};
 pub(crate) use self::snapshot::Node as SnapshotNode;
 #[cfg(test)]
 pub(crate) use raft::planted;
@@ -43,6 +44,10 @@ pub enum Protocol {
     MvRegister,
     /// Observed-remove maps in the eventual store.
     Map,
+    /// Logical clocks and causal broadcast.
+    Clocks,
+    /// Process groups with a shared log.
+    Groups,
 }
 
 /// One entry for each variant of [`Protocol`], in order. As a `static`, it makes this crate compile
@@ -59,11 +64,13 @@ static ENTRIES: [Entry; Protocol::ALL.len()] = [
     Entry::of::<typed::Sets>(),
     Entry::of::<typed::Registers>(),
     Entry::of::<typed::Maps>(),
+    Entry::of::<clocks::Clocks>(),
+    Entry::of::<groups::ProcessGroups>(),
 ];
 
 impl Protocol {
     /// All protocols, in the order of a campaign.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 13] = [
         Self::Raft,
         Self::Paxos,
         Self::Strong,
@@ -75,6 +82,8 @@ impl Protocol {
         Self::Set,
         Self::MvRegister,
         Self::Map,
+        Self::Clocks,
+        Self::Groups,
     ];
 
     /// The protocols of `--protocol core`.
@@ -82,11 +91,29 @@ impl Protocol {
         [Self::Raft, Self::Paxos, Self::Strong, Self::Eventual, Self::Snapshot];
 
     /// The protocols of a default campaign.
-    pub const DEFAULT: [Self; 11] = Self::ALL;
+    pub const DEFAULT: [Self; 13] = Self::ALL;
 
     /// The protocol's description and campaign defaults.
     pub fn entry(self) -> &'static Entry {
         &ENTRIES[self as usize]
+    }
+
+    /// The main property that its campaign checks, in a few words.
+    pub const fn property(self) -> &'static str {
+        match self {
+            Self::Raft => "linearizable; committed entries survive crashes",
+            Self::Paxos => "all nodes decide one proposed value",
+            Self::Strong => "linearizable without consensus",
+            Self::Eventual => "replicas converge; no write is lost",
+            Self::Snapshot => "every snapshot is a consistent cut",
+            Self::Redis => "replies as from one server; no lease ends early",
+            Self::Counter => "every update counts exactly once",
+            Self::Causal => "causal consistency across nodes",
+            Self::Set | Self::Map => "a removal cancels only what it has seen",
+            Self::MvRegister => "concurrent writes are all kept",
+            Self::Clocks => "timestamps agree with happened-before",
+            Self::Groups => "each process recovers its own records",
+        }
     }
 
     /// The name on the command line.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cap_model::{Availability, Consistency, ControlKind, Latency, Operation, Settings, Side};
-use concord_testbed::cap::{CaseRow, CellRow, ControlRow, Family, Found, Results};
+use concord_models::cap::{CaseRow, CellRow, ControlRow, Family, Found, Results};
 use serde_json::{Value, json};
 
 use crate::exit::{Ending, name_of};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cap_model::{Consistency, Latency, Operation};
-use concord_testbed::cap::Family;
+use concord_models::cap::Family;
 
 use super::report::{Report, availability_name};
 use crate::say::say;

@@ -1,6 +1,6 @@
 //! The flags that bound a search: cluster size and fault budget.
 
-use concord_testbed::explore::{Bounds, Run, System};
+use concord_models::explore::{Bounds, Run, System};
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, clap::ValueEnum)]
 enum Disks {

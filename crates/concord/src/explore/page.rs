@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use concord_testbed::explore::{Found, Run, System};
+use concord_models::explore::{Found, Run, System};
 use consistency::space_time::SpaceTime;
 
 use super::report::ending_of;

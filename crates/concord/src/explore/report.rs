@@ -1,6 +1,6 @@
 //! Text and JSON output of `concord explore`.
 
-use concord_testbed::explore::{Found, Run, System, Verdict, wrap};
+use concord_models::explore::{Found, Run, System, Verdict, wrap};
 use serde_json::{Value, json};
 
 use crate::exit::{Ending, name_of};

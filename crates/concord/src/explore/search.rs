@@ -1,6 +1,6 @@
 //! The searches that the command line selects, and their progress display.
 
-use concord_testbed::explore::{Found, Run, System};
+use concord_models::explore::{Found, Run, System};
 use explorer::{Counts, ExploreError};
 use indicatif::ProgressBar;
 

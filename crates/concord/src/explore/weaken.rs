@@ -1,7 +1,7 @@
 //! Bug injection (`--weaken`): disables a safety check, and searches for the resulting violation.
 
-use concord_testbed::explore::weaknesses::{self, Weakness};
-use concord_testbed::explore::{Found, Run, System, wrap};
+use concord_models::explore::weaknesses::{self, Weakness};
+use concord_models::explore::{Found, Run, System, wrap};
 use serde_json::json;
 use transport::with_weakness;
 

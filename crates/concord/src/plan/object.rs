@@ -1,6 +1,6 @@
 //! JSON object of a candidate, for `--json` and the HTML report.
 
-use concord_testbed::plan::Simulated;
+use concord_models::plan::Simulated;
 use planner::Outcome;
 use serde::Serialize;
 

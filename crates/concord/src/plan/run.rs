@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use concord_testbed::plan::gather;
+use concord_models::plan::gather;
 use indicatif::{ProgressBar, ProgressStyle};
 use planner::{Outcome, Plan};
 use rayon::prelude::*;

@@ -1,6 +1,6 @@
 //! Text output of `concord plan --simulate`: the model compared with the simulated state machines.
 
-use concord_testbed::plan::{Simulated, timers};
+use concord_models::plan::{Simulated, timers};
 use planner::Outcome;
 
 use super::table::wrapped;
@@ -114,7 +114,7 @@ fn lines(simulated: &Simulated, nodes: &[String]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use concord_testbed::plan::Difference;
+    use concord_models::plan::Difference;
 
     use super::*;
 

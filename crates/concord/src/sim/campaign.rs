@@ -21,6 +21,9 @@ const SEEDS_OF_A_SWARM: u64 = 40;
 /// Seeds whose results are in memory at once.
 const SEEDS_AT_ONCE: u64 = 4_096;
 
+/// The same for a campaign that stops at its first violation.
+const SEEDS_AT_ONCE_TO_STOP: u64 = 32;
+
 /// The maximum number of failing or unknown seeds that are listed. The rest are counted.
 const LISTED_MAX: usize = 1_000;
 
@@ -72,12 +75,27 @@ pub(crate) struct Campaign {
 
 /// Runs every seed of the range.
 pub(crate) fn run(scenario: &Scenario, seeds: Range<u64>) -> Result<Campaign, BadInput> {
+    run_seeds(scenario, seeds, false)
+}
+
+/// Runs the seeds up to and including the first one with a violation.
+pub(crate) fn run_until_violation(
+    scenario: &Scenario,
+    seeds: Range<u64>,
+) -> Result<Campaign, BadInput> {
+    run_seeds(scenario, seeds, true)
+}
+
+fn run_seeds(scenario: &Scenario, seeds: Range<u64>, stops: bool) -> Result<Campaign, BadInput> {
+    let is_over = |campaign: &Campaign| stops && !campaign.violations.is_empty();
+    let at_once = if stops { SEEDS_AT_ONCE_TO_STOP } else { SEEDS_AT_ONCE };
+
     let start = Instant::now();
     let bar = progress_bar(scenario, seeds.end - seeds.start);
     let mut campaign = Campaign { hash: Some(0), ..Campaign::default() };
     let mut next = seeds.start;
-    while next < seeds.end {
-        let end = seeds.end.min(next.saturating_add(SEEDS_AT_ONCE));
+    while next < seeds.end && !is_over(&campaign) {
+        let end = seeds.end.min(next.saturating_add(at_once));
         let results: Vec<Result<Seed, BadInput>> = (next..end)
             .into_par_iter()
             .map(|seed| {
@@ -87,7 +105,9 @@ pub(crate) fn run(scenario: &Scenario, seeds: Range<u64>) -> Result<Campaign, Ba
             })
             .collect();
         for result in results {
-            campaign.add(result?);
+            if !is_over(&campaign) {
+                campaign.add(result?);
+            }
         }
         next = end;
     }

@@ -14,6 +14,7 @@ pub(super) fn print() {
         if !about.assumes.is_empty() {
             say!("  assumes:    {}", about.assumes);
         }
+        say!("  seeds:      {}", protocol.entry().seeds);
         say!("  crates:     {}", about.crates.join(", "));
     }
 }

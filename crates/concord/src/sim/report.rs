@@ -70,6 +70,15 @@ impl Report {
         &self.scenario
     }
 
+    pub(super) const fn seeds(&self) -> u64 {
+        self.campaign.seeds
+    }
+
+    /// The replay file of the first failing seed.
+    pub(super) fn replay_file(&self) -> Option<&Path> {
+        self.artefact.as_ref().map(|(file, _)| file.as_path())
+    }
+
     pub(crate) fn ending(&self) -> Ending {
         let campaign = &self.campaign;
         // A fault that was enabled but never injected was not tested.
@@ -169,7 +178,7 @@ impl Report {
         self.scenario.protocol.entry().about.gives_up
     }
 
-    fn verdict(&self) -> String {
+    pub(super) fn verdict(&self) -> String {
         match self.ending() {
             Ending::Holds => paint(Tone::Good, "holds"),
             Ending::Unknown => paint(Tone::Doubtful, "unknown"),
@@ -177,8 +186,8 @@ impl Report {
         }
     }
 
-    /// Prints the row of the table; see [`print_header`].
-    pub(crate) fn print_row(&self) {
+    /// Prints the row of the verbose table; see [`print_verbose_header`].
+    pub(super) fn print_verbose_row(&self) {
         let campaign = &self.campaign;
 
         // A long name takes its room from the next column, so that the table fits 80 columns.
@@ -198,30 +207,39 @@ impl Report {
         );
     }
 
-    /// Prints the faults delivered, and everything that went wrong.
-    pub(crate) fn print_details(&self) {
+    /// Prints the faults delivered, the coverage counters and the hash.
+    pub(super) fn print_counters(&self) {
         let campaign = &self.campaign;
         let name = self.scenario.protocol.name();
         say!("\n{name}: faults delivered");
         self.print_faults();
-        self.print_given_up();
         let hash = match campaign.hash {
             Some(hash) => format!("{name}: trace hash {}", hash_text(hash)),
             None => format!("{name}: hash of all seeds {}", hash_text(campaign.sum)),
         };
         say!("{}", paint(Tone::Quiet, &hash));
+    }
+
+    /// Prints everything that went wrong, or that the campaign has not tested.
+    pub(super) fn print_findings(&self, is_verbose: bool) {
+        let campaign = &self.campaign;
+        let name = self.scenario.protocol.name();
+        self.print_gaps(is_verbose);
+        self.print_given_up();
+
+        if !campaign.violations.is_empty() || !campaign.unknowns.is_empty() {
+            say!("\n{name}:");
+        }
         let violations = campaign.violations.iter();
         let violations = violations.map(|(seed, violation)| (seed, violation.to_string()));
         print_seeds(Tone::Bad, "violated", violations, campaign.violations_more);
         let unknowns = campaign.unknowns.iter();
         let unknowns = unknowns.map(|(seed, reason)| (seed, reason.clone()));
         print_seeds(Tone::Doubtful, "unknown", unknowns, campaign.unknowns_more);
+
         if let Some((file, artefact)) = &self.artefact {
-            say!(
-                "\nA simpler run that violates the same rule as seed {}, {}",
-                artefact.seed,
-                artefact.shrinking()
-            );
+            say!("\nMinimized seed {} {}", artefact.seed, artefact.shrinking());
+            say!("That run violates {}", artefact.violation);
             say!("Run it again: concord replay {}", file.display());
         }
     }
@@ -247,22 +265,29 @@ impl Report {
             }
             say!("{line}");
         }
-        for fault in self.left_out() {
+    }
+
+    /// Prints what the campaign has not tested. Faults that a swarm leaves out are no surprise,
+    /// and are named only if `is_verbose`.
+    fn print_gaps(&self, is_verbose: bool) {
+        let (campaign, name) = (&self.campaign, self.scenario.protocol.name());
+        let is_listed = |fault| self.asked != FaultSet::all() && self.asked.contains(fault);
+        for fault in self.left_out().into_iter().filter(|&fault| is_verbose || is_listed(fault)) {
             let why = self.scenario.protocol.entry().about.why_without(fault);
-            say!("  left out: {fault}: {why}");
+            say!("{name}: left out: {fault}: {why}");
         }
         if self.is_idle() {
             let text = "the protocol excludes all requested faults: this campaign tested nothing";
-            say!("  {}", paint(Tone::Doubtful, text));
+            say!("{name}: {}", paint(Tone::Doubtful, text));
         }
         for fault in campaign.silent_faults(&self.scenario) {
             let text =
                 format!("{fault} was enabled but never happened: this campaign did not test it");
-            say!("  {}", paint(Tone::Doubtful, &text));
+            say!("{name}: {}", paint(Tone::Doubtful, &text));
         }
         for situation in campaign.missed_situations(&self.scenario) {
             let text = format!("never happened, so this campaign did not test it: {situation}");
-            say!("  {}", paint(Tone::Doubtful, &text));
+            say!("{name}: {}", paint(Tone::Doubtful, &text));
         }
     }
 
@@ -277,17 +302,18 @@ impl Report {
                 let count = campaign.seeds_given_up;
                 let seeds = if count == 1 { "seed" } else { "seeds" };
                 say!(
-                    "{name}: not {model}, by design, in {count} {seeds}; for example in seed {seed}:"
+                    "\n{name}: not {model}, by design, in {count} {seeds}; for example in seed {seed}:"
                 );
                 operations.iter().for_each(|line| say!("  {line}"));
             }
-            None => say!("{name}: not {model}, by design; none of these seeds shows it"),
+            None => say!("\n{name}: not {model}, by design; none of these seeds shows it"),
         }
     }
 }
 
-/// Prints the header of the table, whose rows follow one by one.
-pub(crate) fn print_header() {
+/// Prints the header of the verbose table, whose rows follow one by one.
+pub(super) fn print_verbose_header() {
+    say!("{:21}- client operations --", "");
     say!(
         "{:<8} {:>5} {:>5} {:>7} {:>6} {:>7} {:>8} {:>8} {:>8}  verdict",
         "protocol",

@@ -139,6 +139,7 @@ mod tests {
             operations: 20,
             faults: Faults::Swarm,
             slow_steps: false,
+            weaken: None,
             fixed: None,
         }
     }

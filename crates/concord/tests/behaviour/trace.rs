@@ -132,6 +132,8 @@ fn the_second_paxos_proposer_adopts_the_value_of_the_first() {
     assert_eq!(count(&text, "accept    7 in ballot 2.n0"), 2);
     assert_eq!(count(&text, "accept    9"), 0);
     assert_eq!(count(&text, ": decided 7"), 2);
+    let (_, end) = text.split_once("At the end").expect("the final states");
+    assert_eq!(count(end, "accepted nothing"), 0);
 }
 
 #[test]
@@ -155,6 +157,14 @@ fn a_trace_and_a_page_are_of_one_protocol() {
         assert_eq!(ran.code, 2);
         assert!(ran.err.contains("needs --protocol"), "{ran:?}");
     }
+}
+
+#[test]
+fn a_scenario_names_its_report_and_the_options_that_it_ignores() {
+    let arguments = ["sim", "--scenario", "election", "--report", "run.html", "--nodes", "7"];
+    let ran = concord(&folder("scenario-report"), &arguments);
+    assert_eq!(ran.code, 0, "{ran:?}");
+    assert!(ran.out.contains("run.html") && ran.err.contains("--nodes has no effect"), "{ran:?}");
 }
 
 #[test]

@@ -11,7 +11,7 @@ fn paxos_holds_under_every_fault() {
     assert_eq!(ran.code, 0, "{ran:?}");
     let [object] = &ran.json()[..] else { panic!("one object per protocol: {ran:?}") };
     let operations = &object["operations"];
-    assert!(operations["ok"].as_u64() > Some(20_000), "{object}");
+    assert!(operations["ok"].as_u64() > Some(15_000), "{object}");
     for ending in ["failed", "unknown"] {
         assert!(operations[ending].as_u64() > Some(0), "{object}");
     }

@@ -113,7 +113,7 @@ fn the_page_fits_a_telephone_and_is_dark_where_that_is_wished() {
 #[test]
 fn a_long_run_is_cut_to_a_window_and_says_so() {
     let here = folder("run-long");
-    let flags = ["--protocol", "raft", "--seed", "1", "--nodes", "7", "--ops", "2000"];
+    let flags = ["--protocol", "raft", "--seed", "5", "--nodes", "7", "--ops", "6000"];
     let page = page(&here, &flags);
     assert!(page.len() < 6 << 20, "{} bytes", page.len());
     let Some(browser) = browser() else { return };
@@ -227,21 +227,39 @@ fn the_eventual_scenario_shows_siblings_and_vector_clocks() {
 }
 
 #[test]
+fn the_report_of_a_seed_opens_at_the_first_election() {
+    let here = folder("run-opens");
+    let page = page(&here, &SMALL);
+    let Some(browser) = browser() else { return };
+    let opened = &look(browser, &here, &page, OPENED, &[])["opened"];
+    assert!(opened["event"].as_str().is_some_and(|it| it.contains("is the leader")), "{opened}");
+}
+
+#[test]
+fn only_requests_and_responses_are_in_the_lane_of_the_clients() {
+    let here = folder("run-responses");
+    let page = page(&here, &["--scenario", "election"]);
+    let Some(browser) = browser() else { return };
+    let hands = "found.responses = run.moments.filter((moment) => moment.kind === 4).length;";
+    assert_eq!(look(browser, &here, &page, hands, &[])["responses"], 2);
+}
+
+#[test]
 fn the_report_of_the_eventual_store_opens_at_the_stale_read_that_the_terminal_names() {
     let here = folder("run-stale");
     let ran =
         concord(&here, &["sim", "--protocol", "eventual", "--seed", "7", "--report", "r.html"]);
     let page = std::fs::read_to_string(here.join("r.html")).expect("a page");
-    let read = "at 135 ms process 2 read \"k3\" -> ok null";
+    let read = "at 92 ms process 3 read \"k2\" -> ok null";
     assert!(
         ran.out.contains(read) && page.contains(&read.replace('"', "&quot;").replace('>', "&gt;"))
     );
     let Some(browser) = browser() else { return };
     let opened = &look(browser, &here, &page, OPENED, &[])["opened"];
     assert_eq!(opened["title"], "2. The stale read");
-    assert_eq!(opened["event"], "n2  answers r2: nothing");
-    assert_eq!(
-        (&opened["boxes"][2], &opened["boxes"][3]),
-        (&json!(""), &json!("[0, 0, 0, 1, 0] v1"))
-    );
+    let event = opened["event"].as_str().expect("text");
+    assert!(event.starts_with("n3  answers") && event.ends_with(": nothing"), "{event}");
+
+    let has_write = |node: usize| opened["boxes"][node].as_str().expect("text").contains("v5");
+    assert!(has_write(0) && !has_write(3), "{opened}");
 }

@@ -86,8 +86,8 @@ fn a_client_that_asks_for_the_decision_in_a_loop_is_counted() {
 fn the_list_tells_what_each_protocol_promises_and_how_that_is_checked() {
     let ran = concord(&folder("list"), &["sim", "--list"]);
     assert_eq!(ran.code, 0, "{ran:?}");
-    let protocols =
-        [&PROTOCOLS[..], &["redis", "counter", "causal", "set", "mv-register", "map"]].concat();
+    let others = ["redis", "counter", "causal", "set", "mv-register", "map", "clocks", "groups"];
+    let protocols = [&PROTOCOLS[..], &others].concat();
     for protocol in &protocols {
         assert!(ran.out.contains(&format!("{protocol}: ")), "{}", ran.out);
     }
@@ -140,11 +140,11 @@ fn golden_hashes_of_one_seed() {
 }
 
 const GOLDEN_SEED_7: [&str; 5] = [
-    "47346fd04ba8dd7a",
-    "7741aa782f655405",
-    "840c503ac7db0964",
-    "e2b3348fb816e35d",
-    "9d85fd87371e1e8b",
+    "75d89ec970b2aee3",
+    "ce48632c3fcbbe9e",
+    "3f35133342ce7bd0",
+    "ccd529978fe98a1e",
+    "b5e86f8f224f515c",
 ];
 
 #[test]
@@ -220,18 +220,66 @@ fn a_reader_that_has_seen_enough_is_no_error() {
 }
 
 #[test]
-fn the_table_names_the_verdict_and_the_faults() {
+fn the_default_output_fits_one_screen_and_counters_need_a_flag() {
     let here = folder("table");
     let ran = concord(&here, &["sim", "--seeds", "20"]);
-    assert!(ran.out.contains("holds"), "{}", ran.out);
-    assert!(ran.out.contains("faults delivered"), "{}", ran.out);
+    let lines: Vec<&str> = ran.out.lines().collect();
+    assert!(
+        lines.len() <= 24 && lines.iter().all(|line| line.chars().count() <= 80),
+        "{}",
+        ran.out
+    );
+    assert!(lines[0].starts_with("Simulating 13 protocols on 5 nodes"), "{}", ran.out);
+    assert_eq!(lines.iter().filter(|line| line.ends_with(" holds")).count(), 13, "{}", ran.out);
+    for part in
+        ["linearizable", "not linearizable, by design", "260 runs, no violation", "--weaken"]
+    {
+        assert!(ran.out.contains(part), "{part}: {}", ran.out);
+    }
     assert!(!ran.out.contains('\u{1b}'), "colours without a terminal");
     assert_eq!(ran.err, "", "progress without a terminal");
+
+    let verbose = concord(&here, &["sim", "--protocol", "paxos", "--seeds", "20", "--verbose"]);
+    for part in ["client operations", "faults delivered", "trace hash"] {
+        assert!(verbose.out.contains(part) && !ran.out.contains(part), "{part}: {}", verbose.out);
+    }
+}
+
+#[test]
+fn an_injected_bug_is_found_minimized_and_replayed() {
+    let here = folder("weaken");
+    let names = concord(&here, &["sim", "--weaken"]);
+    assert!(names.code == 0 && names.out.contains("votes-twice-in-a-term"), "{names:?}");
+
+    let ran =
+        concord(&here, &["sim", "--weaken", "votes-twice-in-a-term", "--artefact", "bug.json"]);
+    assert_eq!(ran.code, 1, "{ran:?}");
+    for part in ["Disabled safety check", "Minimized seed", "concord replay bug.json"] {
+        assert!(ran.out.contains(part), "{part}: {}", ran.out);
+    }
+
+    // The file names the bug, so the replay injects it again.
+    let replayed = concord(&here, &["replay", "bug.json"]);
+    assert_eq!(replayed.code, 1, "{replayed:?}");
+    assert!(replayed.out.starts_with("Injected bug: votes-twice-in-a-term"), "{}", replayed.out);
+    assert!(replayed.out.contains("The same run as recorded"), "{}", replayed.out);
+}
+
+#[test]
+fn clocks_and_groups_hold_on_clusters_of_every_small_size() {
+    let here = folder("clocks-groups");
+    for protocol in ["clocks", "groups"] {
+        for nodes in ["1", "2", "3", "9"] {
+            let ran =
+                concord(&here, &["sim", "--protocol", protocol, "--seeds", "8", "--nodes", nodes]);
+            assert_eq!(ran.code, 0, "{protocol}, {nodes} nodes: {ran:?}");
+        }
+    }
 }
 
 #[test]
 fn each_result_is_printed_as_soon_as_its_protocol_is_done() {
-    for (lines, arguments) in [(2, &["--seeds", "100"][..]), (1, &["--seeds", "100", "--json"])] {
+    for (lines, arguments) in [(4, &["--seeds", "100"][..]), (1, &["--seeds", "100", "--json"])] {
         let mut child = std::process::Command::new(crate::common::CONCORD)
             .arg("sim")
             .args(arguments)
@@ -290,6 +338,8 @@ fn usage_errors_exit_with_2_and_say_what_is_wrong() {
             &["sim", "--protocol", "raft", "--seed", "1", "--history", "no/such/folder"],
             "no/such/folder",
         ),
+        (&["sim", "--weaken", "dance"], "concord sim --weaken"),
+        (&["sim", "--weaken", "votes-twice-in-a-term", "--protocol", "paxos"], "belongs to raft"),
         (&["dance"], "dance"),
         (&[], "Usage"),
     ] {

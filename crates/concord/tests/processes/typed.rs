@@ -43,7 +43,7 @@ fn the_default_runs_them_after_the_other_protocols() {
         let arguments = [&["sim", "--seed", "7", "--json"], selection].concat();
         let ran = concord(&folder("typed-all"), &arguments);
         let names: Vec<_> = ran.json().iter().map(|object| object["protocol"].clone()).collect();
-        assert_eq!(names[6..], PROTOCOLS, "{ran:?}");
+        assert_eq!(names[6..11], PROTOCOLS, "{ran:?}");
     }
 }
 

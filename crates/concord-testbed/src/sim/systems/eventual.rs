@@ -58,11 +58,13 @@ impl System for Eventual {
         name: "eventual",
         what: "a key-value store that keeps concurrent values as siblings",
         promise: "responds locally; loses no acknowledged write, resurrects no deleted value; per-key causal consistency at each node; converges",
-        checked: "the store's invariants after every step and crash, each response and its latency, equal replicas at the end, and each key's history",
+        checked: "monotonic clocks, one value per dot; some disk holds every acknowledged or returned value; each response and its latency, equal replicas at the end, and each key's history",
         crates: &["stores"],
         assumes: "",
         gives_up: Some(Consistency::Linearizable),
     };
+
+    const SEEDS: u64 = 1_000;
 
     fn limits(choices: &mut impl Choose) -> Limits {
         Limits {
@@ -125,9 +127,9 @@ impl System for Eventual {
         invariants: Invariants,
     ) -> SeedRun {
         let (tally, questions) = clients.finish();
-        // A paused node, or one with a stalled disk, may respond late.
-        let stood_still =
-            [Fault::Pause, Fault::SlowDisk].iter().any(|&fault| outcome.faults.get(fault) > 0);
+        // A paused or busy node, or one with a stalled disk, may respond late.
+        let stood_still = invariants.has_slow_step
+            || [Fault::Pause, Fault::SlowDisk].iter().any(|&fault| outcome.faults.get(fault) > 0);
         if outcome.violation.is_none() && !stood_still {
             outcome.violation = questions.late_answer();
         }

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use consistency::space_time::Row;
 use paxos_core::invariants::InvariantChecker;
-use paxos_core::{Config, Paxos as Node};
+use paxos_core::{Config, Paxos as Node, Phase};
 use serde::{Deserialize, Serialize};
-use simulator::{FaultSet, Outcome};
+use simulator::{Environment, FaultSet, Outcome, Settings};
 use transport::{Choose, NodeId};
 
 use self::clients::Proposals;
@@ -55,7 +55,7 @@ impl System for Paxos {
         name: "paxos",
         what: "single-decree Paxos: a cluster that agrees on one value",
         promise: "linearizable; all nodes decide the same proposed value, permanently",
-        checked: "its invariants after every step, disks, and the clients' history",
+        checked: "agreement, monotonic promises, one value per ballot; a write quorum of disks holds the decision; the clients' history",
         crates: &["paxos-core"],
         assumes: "",
         gives_up: None,
@@ -99,6 +99,20 @@ impl System for Paxos {
             .and_then(|config| config.records_max(limits.records_max))
             .map_err(TestbedError::new)?;
         Ok(config.patience(millis(limits.patience_ms)))
+    }
+
+    fn environment(_: &Limits, _: &mut Settings) -> Environment<Node<u64>> {
+        let mut before = None;
+        Environment::new().triggers(move |node: &Node<u64>, _| {
+            let accepted = node.acceptor().accepted().map(|proposal| proposal.ballot);
+            let (old_phase, old_accepted) = before.replace((node.phase(), accepted))?;
+            match node.phase() {
+                Phase::Preparing if old_phase != Phase::Preparing => Some("starts a ballot"),
+                Phase::Accepting if old_phase != Phase::Accepting => Some("proposes a value"),
+                Phase::Decided if old_phase != Phase::Decided => Some("learns the decision"),
+                _ => (accepted > old_accepted).then_some("accepts a value"),
+            }
+        })
     }
 
     /// Nodes may accept and decide only the values that clients have proposed.

@@ -1,25 +1,34 @@
 //! Simulated system for the linearizable key-value store on Raft.
 
 mod clients;
+mod contacts;
 mod database;
 mod invariants;
 mod node;
 mod operator;
+mod reader;
 mod transfers;
+mod workload;
 
+use std::cell::RefCell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use consistency::space_time::Row;
 use raft_core::Members;
 use serde::{Deserialize, Serialize};
-use simulator::{Environment, Outcome, Settings};
+use simulator::{Environment, OperatorPlan, Outcome, Settings};
 use transport::{Choose, NodeId};
 
 use self::clients::Sessions;
+use self::contacts::Contacts;
 use self::invariants::Invariants;
-use self::operator::Operated;
+use self::node::{KvConfig, KvNode};
+use self::operator::{ACTION_COUNT, Operator};
+use self::reader::Reader;
+use self::workload::RaftWorkload;
 use crate::error::TestbedError;
-use crate::sim::case::Case;
+use crate::sim::case::{Case, nanos};
 use crate::sim::clients::Clients;
 use crate::sim::limits::pick;
 use crate::sim::quorums::Quorums;
@@ -29,7 +38,6 @@ use crate::sim::system::{About, SeedRun, System};
 
 #[cfg(test)]
 pub(crate) use self::invariants::planted;
-pub(crate) use self::node::{KvConfig, KvNode};
 
 /// A key-value store on Raft.
 pub(crate) struct Raft;
@@ -49,7 +57,19 @@ pub(crate) struct Limits {
     /// Whether an operator changes the membership and transfers leadership.
     #[serde(default)]
     is_operated: bool,
-    /// The bound on the drift of the clocks, if leaders serve reads by lease. Followers serve reads too then.
+    /// The operator's pace, and the mix of its actions.
+    #[serde(default)]
+    operator: OperatorPlan,
+    /// Whether the operator only transfers leadership.
+    #[serde(default)]
+    has_fixed_members: bool,
+    /// Whether followers serve reads. In older replay files they do if there are leases.
+    #[serde(default)]
+    has_follower_reads: Option<bool>,
+    /// How rarely the client that looks for wrong reads sends an optional one. Zero: there is none.
+    #[serde(default)]
+    events_per_read: u64,
+    /// The bound on the drift of the clocks, if leaders serve reads by lease.
     #[serde(default)]
     lease_drift_per_mille: Option<u32>,
     /// The log that a transfer may retain, if the nodes have databases and external snapshots.
@@ -68,14 +88,14 @@ const DRIFT_PER_MILLE: u32 = 100;
 impl System for Raft {
     type Process = KvNode;
     type Limits = Limits;
-    type Clients = Operated;
+    type Clients = RaftWorkload;
     type Invariants = Invariants;
 
     const ABOUT: About = About {
         name: "raft",
         what: "a replicated key-value store on Raft",
         promise: "linearizable; a retried request applies once",
-        checked: "Raft's invariants after every step, disks, and the clients' history",
+        checked: "Raft's invariants, its rules for quorums, acknowledgements, reads and leases; a quorum of disks holds every committed entry; a bounded log; the clients' history",
         crates: &["raft-core", "kv"],
         assumes: "",
         gives_up: None,
@@ -90,8 +110,12 @@ impl System for Raft {
             fate_patience_ms: pick(choices, [10_000, 1_000, 100]),
             quorums: Quorums::drawn(choices),
             snapshot_entries: pick(choices, [40, 7, ordinary_snapshots()]),
-            is_operated: pick(choices, [true, true, false]),
-            lease_drift_per_mille: pick(choices, [None, Some(DRIFT_PER_MILLE), None]),
+            is_operated: choices.choose(5) < 4,
+            operator: OperatorPlan::swarm(choices, ACTION_COUNT, nanos(Self::CHAOS)),
+            has_fixed_members: choices.choose(4) == 3,
+            has_follower_reads: Some(choices.choose(2) == 1),
+            events_per_read: [0, 32, 8, 3][choices.choose(4) as usize],
+            lease_drift_per_mille: (choices.choose(2) == 1).then_some(DRIFT_PER_MILLE),
             transfer_log_bytes_max: None,
         };
         if limits.snapshot_entries < ordinary_snapshots() && pick(choices, [false, true, false]) {
@@ -113,11 +137,13 @@ impl System for Raft {
             .fate_patience(Duration::from_millis(limits.fate_patience_ms))
             .kept_bytes_max(if limits.snapshot_entries < 10 { 0 } else { 1_000 });
         let mut raft = raft;
-        if limits.is_operated {
+        if limits.is_operated && !limits.has_fixed_members {
             raft = raft.members_change();
         }
-        if let Some(drift) = limits.lease_drift_per_mille {
+        if limits.has_follower_reads.unwrap_or(limits.lease_drift_per_mille.is_some()) {
             raft = raft.follower_reads();
+        }
+        if let Some(drift) = limits.lease_drift_per_mille {
             raft = raft.lease_reads(drift).map_err(TestbedError::new)?;
         }
         if let Some(bytes_max) = limits.transfer_log_bytes_max {
@@ -139,20 +165,26 @@ impl System for Raft {
             .triggers(move |node: &KvNode, effects| events.detect(node.raft(), sent(effects)))
     }
 
-    fn players(case: &Case, limits: &Limits) -> (Operated, Invariants) {
-        let clients = Clients::new(case, Self::CHAOS, Sessions::new(case));
+    fn players(case: &Case, limits: &Limits) -> (RaftWorkload, Invariants) {
         let members = Members::majority((0..case.nodes).map(NodeId)).ok();
         let members = members.filter(|_| limits.is_operated && case.nodes > 1);
-        let operated = Operated::new(clients, members, Self::CHAOS);
-        (operated, Invariants::new())
+        let contacts = Rc::new(RefCell::new(Contacts::new(limits.lease_drift_per_mille.is_some())));
+        let workload = RaftWorkload {
+            clients: Clients::new(case, Self::CHAOS, Sessions::new(case)),
+            reader: Reader::new(case.clients, limits.events_per_read, Rc::clone(&contacts)),
+            operator: members
+                .map(|it| Operator::new(limits.operator.clone(), it, limits.has_fixed_members)),
+        };
+        (workload, Invariants::new(limits.snapshot_entries, contacts))
     }
 
     fn rows(kv: &KvNode) -> Vec<Row> {
         rows::raft(kv.raft(), |_| String::new())
     }
 
-    fn verdict(outcome: Outcome, operated: Operated, invariants: Invariants) -> SeedRun {
-        let (clients, mut situations) = operated.finish();
+    fn verdict(outcome: Outcome, workload: RaftWorkload, invariants: Invariants) -> SeedRun {
+        let RaftWorkload { clients, operator, .. } = workload;
+        let mut situations = operator.map(|operator| operator.situations).unwrap_or_default();
         situations.merge(invariants.situations());
         let (tally, sessions) = clients.finish();
         SeedRun { situations, ..sessions.history.check(outcome, tally) }

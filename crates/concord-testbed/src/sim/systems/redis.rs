@@ -74,8 +74,6 @@ impl System for Redis {
 
     const SEEDS: u64 = 500;
 
-    const DRAWS_ENVIRONMENT: bool = true;
-
     const SITUATIONS: &[&str] = coverage::ALL;
 
     fn limits(choices: &mut impl Choose) -> Features {
@@ -105,14 +103,6 @@ impl System for Redis {
 
     fn verdict(outcome: Outcome, _: Clients, replicas: Replicas) -> SeedRun {
         let (tally, situations) = replicas.finish();
-        SeedRun {
-            outcome,
-            tally,
-            situations,
-            evidence: Vec::new(),
-            history: None,
-            given_up: None,
-            diagram: None,
-        }
+        SeedRun::new(outcome, tally, situations)
     }
 }

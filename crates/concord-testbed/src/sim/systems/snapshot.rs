@@ -7,7 +7,7 @@ mod node;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use simulator::{Fault, FaultSet, Outcome, Violation};
+use simulator::{Environment, Fault, FaultSet, Outcome, Settings, Violation};
 use snapshot::{FifoConfig, SnapshotConfig, TracedConfig};
 use transport::{Choose, NodeId, Recover};
 
@@ -57,6 +57,8 @@ impl System for Snapshot {
         gives_up: None,
     };
 
+    const SEEDS: u64 = 1_000;
+
     fn faults() -> FaultSet {
         let mut faults = FaultSet::all();
         faults.remove(Fault::Torn);
@@ -98,6 +100,14 @@ impl System for Snapshot {
         })
     }
 
+    fn environment(_: &Limits, _: &mut Settings) -> Environment<Node> {
+        let mut before = 0;
+        Environment::new().triggers(move |node: &Node, _| {
+            let markers = node.process().counts().markers_sent;
+            (markers > std::mem::replace(&mut before, markers)).then_some("sends its markers")
+        })
+    }
+
     fn players(case: &Case, _: &Limits) -> (Clients, Invariants) {
         (Clients::new(case, Self::CHAOS), Invariants::default())
     }
@@ -116,14 +126,6 @@ impl System for Snapshot {
                 outcome.violation = invariants.markers(&clients);
             }
         }
-        SeedRun {
-            outcome,
-            tally: clients.tally(),
-            situations: Situations::default(),
-            evidence,
-            history: None,
-            given_up: None,
-            diagram: None,
-        }
+        SeedRun { evidence, ..SeedRun::new(outcome, clients.tally(), Situations::default()) }
     }
 }

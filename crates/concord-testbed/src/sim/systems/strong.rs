@@ -51,11 +51,13 @@ impl System for Strong {
         name: "strong",
         what: "a register store on quorums (Attiya, Bar-Noy, Dolev), without consensus",
         promise: "linearizable; available at every node that reaches a quorum",
-        checked: "its invariants after every step, disks, and the clients' history",
+        checked: "monotonic versions, one value per timestamp; a write quorum of disks holds every acknowledged version; the clients' history",
         crates: &["stores"],
         assumes: "",
         gives_up: None,
     };
+
+    const SEEDS: u64 = 2_000;
 
     fn faults() -> FaultSet {
         faults_and_lost_disks()

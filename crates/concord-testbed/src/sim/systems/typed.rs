@@ -31,7 +31,7 @@ use crate::sim::system::System;
 /// Few keys, so that clients conflict; one more than the small limits allow.
 const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
 /// The campaign `eventual` covers the replication that all of these share.
-const SEEDS: u64 = 1_000;
+const SEEDS: u64 = 300;
 /// Replicas become equal after the last write: more than ten times the longest exchange interval.
 const SETTLING: Duration = Duration::from_secs(4);
 

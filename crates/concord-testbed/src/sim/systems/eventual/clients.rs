@@ -25,6 +25,7 @@ use super::history::{Checked, Log};
 use super::replies::{check_refusal, check_reply};
 use super::stale_read::StaleRead;
 use crate::sim::clients::{Answer, Dialogue, Repetition};
+use crate::sim::commands::{Commands, Drawn};
 use crate::sim::limits::lengthen;
 
 /// Few keys, so that clients conflict; one more than a small limit lets a node write.
@@ -42,6 +43,7 @@ pub(crate) struct Questions {
     contexts: Vec<Vec<CausalContext>>,
     /// The last context that each node showed of each key.
     shown: SortedMap<(NodeId, Bytes), VectorClock>,
+    commands: Commands,
     next_value: u64,
     /// How many values were as long as the store allows.
     pub(super) full_values: u64,
@@ -89,6 +91,7 @@ impl Questions {
             ledger,
             contexts: (0..KEYS).map(|_| Vec::new()).collect(),
             shown: SortedMap::new(),
+            commands: Commands::default(),
             next_value: 0,
             full_values: 0,
             log: Vec::new(),
@@ -98,7 +101,7 @@ impl Questions {
     }
 
     /// Checks by latency that the store responds locally: within two fsyncs, even in a partition.
-    /// Applies only to a run without pauses or slow disks.
+    /// Applies only to a run without pauses, slow steps or slow disks.
     pub(super) fn late_answer(&self) -> Option<Violation> {
         let (took, place) = self.slowest?;
         let request = self.log.get(place)?;
@@ -195,10 +198,10 @@ impl Dialogue for Questions {
         _: u64,
         cx: &mut WorkloadContext<'_, EventualStore>,
     ) -> Result<Open, Violation> {
-        let number = cx.choose(KEYS);
+        let Drawn { kind, key: number } = self.commands.draw(10, KEYS, cx);
         let key = Bytes::from(format!("k{number}").as_str());
         let id = RequestId::default();
-        let request = match cx.choose(10) {
+        let request = match kind {
             0..=3 => Request::Get { id, key },
             4..=7 => {
                 self.next_value += 1;

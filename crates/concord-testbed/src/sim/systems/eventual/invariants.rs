@@ -14,17 +14,19 @@ use consistency::eventual::invariants::{InvariantChecker, InvariantViolation, co
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
-use crate::sim::disks::{STEPS_PER_CHECK, recovered};
+use crate::sim::disks::DiskChecks;
 
 /// Updates the invariant checker, to which the clients add requests and responses.
 pub(crate) struct Invariants {
     ledger: Rc<RefCell<InvariantChecker>>,
-    steps: u64,
+    disk_checks: DiskChecks<EventualStore>,
+    /// Whether a node has finished a slow step, during which its clients had to wait.
+    pub(super) has_slow_step: bool,
 }
 
 impl Invariants {
     pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker>>) -> Self {
-        Self { ledger, steps: 0 }
+        Self { ledger, disk_checks: DiskChecks::new(), has_slow_step: false }
     }
 
     pub(super) fn keys_dropped(&self) -> u64 {
@@ -32,10 +34,10 @@ impl Invariants {
     }
 
     /// If every node crashed now, the disks would still hold every acknowledged version.
-    fn check_disks(&self, cluster: &Cluster<'_, EventualStore>) -> Result<(), Violation> {
-        let recovered = recovered(cluster)?;
+    fn check_disks(&mut self, cluster: &Cluster<'_, EventualStore>) -> Result<(), Violation> {
+        let recovered = self.disk_checks.recovered(cluster)?;
         let mut ledger = self.ledger.borrow_mut();
-        ledger.acknowledged_is_durable(&recovered).map_err(broken)
+        ledger.acknowledged_is_durable(recovered).map_err(broken)
     }
 }
 
@@ -56,8 +58,8 @@ impl Observer<EventualStore> for Invariants {
                 return Err(Violation::new("members-agree", detail));
             }
         }
-        self.steps += 1;
-        if self.steps.is_multiple_of(STEPS_PER_CHECK) {
+        self.has_slow_step |= !cluster.busy_time(node).is_zero();
+        if self.disk_checks.is_due(cluster) {
             self.check_disks(cluster)?;
         }
         Ok(())

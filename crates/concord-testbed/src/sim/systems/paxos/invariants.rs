@@ -20,28 +20,29 @@ use paxos_core::invariants::{
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
-use crate::sim::disks::recovered;
+use crate::sim::disks::DiskChecks;
 
 /// Fills a ledger with the accepted and decided values, and checks the disks.
 pub(crate) struct Invariants {
     /// The clients add their proposals.
     ledger: Rc<RefCell<InvariantChecker<u64>>>,
     is_decided: bool,
+    disk_checks: DiskChecks<Paxos<u64>>,
 }
 
 impl Invariants {
     pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker<u64>>>) -> Self {
-        Self { ledger, is_decided: false }
+        Self { ledger, is_decided: false, disk_checks: DiskChecks::new() }
     }
 
     /// If every node crashed now, a write quorum would recover the decision.
-    fn check_disks(&self, cluster: &Cluster<'_, Paxos<u64>>) -> Result<(), Violation> {
+    fn check_disks(&mut self, cluster: &Cluster<'_, Paxos<u64>>) -> Result<(), Violation> {
         let ledger = self.ledger.borrow();
         let Some(decided) = ledger.decided() else {
             return Ok(());
         };
-        let recovered = recovered(cluster)?;
-        decided_is_durable(decided, &recovered).map_err(broken)
+        let recovered = self.disk_checks.recovered(cluster)?;
+        decided_is_durable(decided, recovered).map_err(broken)
     }
 }
 
@@ -58,7 +59,7 @@ impl Observer<Paxos<u64>> for Invariants {
         if let Some(paxos) = cluster.process(node) {
             self.ledger.borrow_mut().observe(paxos).map_err(broken)?;
         }
-        if !self.is_decided && self.ledger.borrow().decided().is_some() {
+        if (!self.is_decided || cluster.is_thorough()) && self.ledger.borrow().decided().is_some() {
             self.is_decided = true;
             self.check_disks(cluster)?;
         }

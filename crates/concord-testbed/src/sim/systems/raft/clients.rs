@@ -9,11 +9,13 @@ use std::time::Duration;
 use consistency::{KvInput, KvOutput, OperationId, Value};
 use kv::{Ask, Event, Operation, Rejection, Reply, Request, SessionId};
 use simulator::{Violation, WorkloadContext};
-use transport::{Bytes, RequestId, Time};
+use transport::{Bytes, NodeId, RequestId, Time};
 
 use super::KvNode;
+use super::workload::any_leader;
 use crate::sim::case::Case;
-use crate::sim::clients::{Answer, Dialogue, Repetition};
+use crate::sim::clients::{Answer, Dialogue, Repetition, any_node};
+use crate::sim::commands::{Commands, Drawn};
 use crate::sim::linearizable::KvHistory;
 
 /// Few keys, so that clients conflict.
@@ -23,6 +25,7 @@ const KEYS: usize = 4;
 pub(crate) struct Sessions {
     pub(super) history: KvHistory,
     clients: Vec<Session>,
+    commands: Commands,
     next_value: u64,
 }
 
@@ -52,7 +55,12 @@ enum Call {
 
 impl Sessions {
     pub(super) fn new(case: &Case) -> Self {
-        Self { history: KvHistory::new(case), clients: Vec::new(), next_value: 0 }
+        Self {
+            history: KvHistory::new(case),
+            clients: Vec::new(),
+            commands: Commands::default(),
+            next_value: 0,
+        }
     }
 
     fn session(&mut self, client: usize) -> &mut Session {
@@ -62,12 +70,12 @@ impl Sessions {
         &mut self.clients[client]
     }
 
-    fn draw(&mut self, client: usize, key: usize, cx: &mut WorkloadContext<'_, KvNode>) -> Call {
+    fn call(&mut self, client: usize, key: usize, kind: u64) -> Call {
         let name = name_of(key);
         self.next_value += 1;
         // Every value is written once, so that a read tells which write it saw.
         let value = Bytes::from(format!("{} ", self.next_value).as_str());
-        Call::Change(match cx.choose(10) {
+        Call::Change(match kind {
             0..=3 => return Call::Get,
             4 | 5 => Operation::Put { key: name, value },
             6 | 7 => Operation::Append { key: name, value },
@@ -123,8 +131,6 @@ impl Dialogue for Sessions {
 
     /// Followers hear of the last commit before the stores are compared.
     const SETTLING: Option<Duration> = Some(Duration::from_secs(1));
-    /// It leads, as a rule.
-    const KEEPS_NODE: bool = true;
 
     fn operations_after_heal(client: usize) -> u64 {
         if client == 0 { KEYS as u64 } else { 3 }
@@ -140,8 +146,8 @@ impl Dialogue for Sessions {
         let (key, call) = if cx.is_healed() && client == 0 {
             (left as usize % KEYS, Call::Get)
         } else {
-            let key = cx.choose(KEYS as u64) as usize;
-            (key, self.draw(client, key, cx))
+            let Drawn { kind, key } = self.commands.draw(10, KEYS as u64, cx);
+            (key as usize, self.call(client, key as usize, kind))
         };
         Ok(Busy {
             id: self.history.begin(client, input_of(key, &call), cx.now())?,
@@ -149,6 +155,15 @@ impl Dialogue for Sessions {
             call,
             is_opening: false,
         })
+    }
+
+    /// The last node usually leads. Some operations go to another node that believes that it does.
+    fn first_node(&self, last: NodeId, cx: &mut WorkloadContext<'_, KvNode>) -> NodeId {
+        match cx.choose(8) {
+            0..=4 => last,
+            5 | 6 => any_leader(cx),
+            _ => any_node(cx),
+        }
     }
 
     fn request(&mut self, client: usize, id: RequestId, busy: &mut Busy) -> Request {

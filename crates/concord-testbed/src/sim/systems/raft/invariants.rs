@@ -4,22 +4,25 @@
 //! |---|---|
 //! | election safety, leader completeness, state-machine safety, equal members and snapshots, monotone state | after every step |
 //! | log matching | whenever a log grows, and of all pairs at the end |
-//! | a quorum of disks holds every committed entry | at every crash, every 512 steps, and at the end |
+//! | the rules of `raft_checks` about disks, acknowledgements and quorums | see there |
+//! | a voter honours a lease: see `contacts` | after every step |
 //! | a database holds the state of its position | after its start, and after an installation |
 //! | equal stores | at the end |
 
+use std::cell::RefCell;
+use std::rc::Rc;
+
 use kv::{Command, Kv};
-use raft_core::Position;
-use raft_core::invariants::{
-    InvariantChecker, InvariantViolation, last_batch_matches, log_matching,
-};
+use raft_core::invariants::{InvariantChecker, last_batch_matches, log_matching};
+use raft_core::{Message, Position};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 use transport::sorted::SortedMap;
 
+use super::contacts::Contacts;
 use super::transfers::Transfers;
 use super::{KvConfig, KvNode};
-use crate::sim::disks::{STEPS_PER_CHECK, recovered};
+use crate::sim::raft_checks::{RaftChecks, broken};
 use crate::sim::situations::Situations;
 
 /// Feeds leaders and committed entries to the invariant checker, and compares disks and stores.
@@ -31,18 +34,24 @@ pub(crate) struct Invariants {
     snapshots: SortedMap<NodeId, (u64, u64)>,
     transfers: Transfers,
     situations: Situations,
-    steps: u64,
+    checks: RaftChecks<KvNode, Command>,
+    /// The number of entries after which a node takes a snapshot.
+    snapshot_entries: u64,
+    /// The reader consults them too.
+    contacts: Rc<RefCell<Contacts>>,
 }
 
 impl Invariants {
-    pub(crate) fn new() -> Self {
+    pub(super) fn new(snapshot_entries: u64, contacts: Rc<RefCell<Contacts>>) -> Self {
         Self {
             ledger: InvariantChecker::new(),
             ends: SortedMap::new(),
             snapshots: SortedMap::new(),
             transfers: Transfers::default(),
             situations: Situations::default(),
-            steps: 0,
+            checks: RaftChecks::new(KvNode::raft),
+            snapshot_entries,
+            contacts,
         }
     }
 
@@ -85,16 +94,6 @@ impl Invariants {
         }
         Ok(())
     }
-
-    /// If every node crashed now, a quorum would recover every committed entry.
-    fn check_disks(&self, cluster: &Cluster<'_, KvNode>) -> Result<(), Violation> {
-        let recovered = recovered(cluster)?;
-        self.ledger.committed_is_durable(recovered.iter().map(KvNode::raft)).map_err(broken)
-    }
-}
-
-fn broken(broken: InvariantViolation) -> Violation {
-    Violation::new(broken.rule(), broken.to_string())
 }
 
 impl Observer<KvNode> for Invariants {
@@ -102,6 +101,7 @@ impl Observer<KvNode> for Invariants {
         if let Some(kv) = cluster.process(node) {
             self.ledger.observe(kv.raft()).map_err(broken)?;
             self.check_growth(node, kv, cluster)?;
+            self.contacts.borrow_mut().after_step(kv.raft(), cluster.now())?;
             match kv {
                 KvNode::InMemory(kv, _) => self.count_snapshots(node, kv),
                 KvNode::OnDisk(database) => {
@@ -113,11 +113,18 @@ impl Observer<KvNode> for Invariants {
             #[cfg(test)]
             planted::check(kv)?;
         }
-        self.steps += 1;
-        if self.steps.is_multiple_of(STEPS_PER_CHECK) {
-            self.check_disks(cluster)?;
-        }
-        Ok(())
+        self.checks.after_step(node, &self.ledger, cluster)
+    }
+
+    fn on_message(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &Message<Command>,
+        cluster: &Cluster<'_, KvNode>,
+    ) -> Result<(), Violation> {
+        self.contacts.borrow_mut().on_message(from, to, message, cluster);
+        self.checks.on_message(from, to, message, cluster)
     }
 
     fn after_crash(
@@ -128,14 +135,20 @@ impl Observer<KvNode> for Invariants {
         self.ledger.forget(node);
         self.snapshots.remove(&node);
         self.ends.remove(&node);
+        self.contacts.borrow_mut().crashed(node);
         self.transfers.crashed(node, &mut self.situations);
-        self.check_disks(cluster)
+        self.checks.after_crash(node, &self.ledger, cluster)
     }
 
     fn at_end(&mut self, cluster: &Cluster<'_, KvNode>) -> Result<(), Violation> {
-        self.check_disks(cluster)?;
         let nodes: Vec<&KvNode> =
             cluster.nodes().filter_map(|node| cluster.process(node)).collect();
+
+        // A snapshot is due only after as many entries as the state has items.
+        let items = nodes.iter().map(|kv| kv.machine().keys_len() + kv.machine().sessions_len());
+        let interval = self.snapshot_entries.max(items.max().unwrap_or(0) as u64);
+        self.checks.at_end(interval, &self.ledger, cluster)?;
+
         for pair in nodes.windows(2) {
             let [one, two] = pair else { continue };
             log_matching(one.raft().log(), two.raft().log()).map_err(broken)?;

@@ -13,6 +13,7 @@ use transport::{
 };
 
 use super::database::{Database, Disk, State};
+use crate::sim::nested;
 
 pub(crate) enum KvNode {
     /// The crate `kv` as it ships, and its outbox.
@@ -69,19 +70,10 @@ impl Process for KvNode {
     const RULES: u32 = Kv::RULES;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let (kv, effects) = match self {
-            Self::InMemory(kv, effects) => (kv, effects),
-            Self::OnDisk(database) => return database.step(input, cx),
-        };
-        let input = match input {
-            Input::Start => Input::Start,
-            Input::Message { from, message } => Input::Message { from, message },
-            Input::Request(request) => Input::Request(request),
-            Input::Durable(token) => Input::Durable(token),
-            Input::Wake => Input::Wake,
-        };
-        cx.nested(effects, |cx| kv.step(input, cx));
-        effects.drain().for_each(|effect| cx.forward(effect));
+        match self {
+            Self::InMemory(kv, effects) => nested::step(&mut **kv, effects, input, cx),
+            Self::OnDisk(database) => database.step(input, cx),
+        }
     }
 
     fn deadline(&self) -> Option<Time> {

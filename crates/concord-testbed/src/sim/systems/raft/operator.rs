@@ -3,81 +3,251 @@
 //!
 //! | phase | action | ends when |
 //! |---|---|---|
-//! | faults | occasional transfers, and changes to random memberships | faults end |
+//! | faults | acts at the seed's pace, and often right after an election, a triggered fault or its previous action | faults end |
 //! | healed | every node becomes a learner, then a voter | all nodes are voters |
 //!
-//! All nodes must be members at the end, because their states are compared.
+//! It addresses any node that considers itself the leader. All nodes must be members at the end,
+//! because their states are compared.
 
 use std::time::Duration;
 
 use kv::{Ask, Event, Reply, Request};
-use raft_core::{Index, Members, Refusal};
-use simulator::{Workload, WorkloadContext};
+use raft_core::{Index, Members, Removals};
+use simulator::{OperatorPlan, Violation};
+use transport::sorted::SortedMap;
 use transport::{Ends, NodeId, RequestId};
 
-use super::KvNode;
-use super::clients::Sessions;
+use super::workload::{Cx, any_leader};
 use crate::sim::answers::Answers;
-use crate::sim::case::nanos;
-use crate::sim::clients::{Clients, SETTLED, any_node};
+use crate::sim::clients::{SETTLED, any_node};
+use crate::sim::raft_checks::halves;
 use crate::sim::situations::Situations;
 
-/// The operator's timer and the first of its requests: clients name theirs below.
+/// The timer of its regular turns, and the ID below its first request. Those of clients are lower.
 const TURN: u64 = 1 << 63;
-/// How long an action may take before the next one.
+/// The timer of an additional action.
+const REACTION: u64 = TURN + 1;
+/// The timer of the final check of the membership.
+const REUNITED: u64 = TURN + 2;
+
+/// The longest delay of an additional action: a few round trips.
+const REACTION_NS: u64 = 8_000_000;
+/// How long a change may take before the next one, after the last fault.
 const PATIENCE: Duration = Duration::from_millis(400);
 /// How long the run continues after the last change.
 const SETTLING: Duration = Duration::from_secs(1);
 
-/// The clients, and the operator beside them.
-pub(crate) struct Operated {
-    pub(super) clients: Clients<Sessions>,
-    /// `None`: the members are fixed, or the cluster is a single node.
-    operator: Option<Operator>,
+#[derive(Clone, Copy)]
+enum Action {
+    /// Transfers leadership to a successor that the leader chooses.
+    StepDown,
+    TransferToAnyNode,
+    /// Gives every node a random status.
+    ChangeAll,
+    /// Moves a node towards being a voter.
+    Promote,
+    /// Makes a node a learner, or removes it.
+    Demote,
+    /// The same for the leader itself.
+    DemoteLeader,
 }
 
-struct Operator {
-    nodes: Vec<NodeId>,
-    pause_ns: u64,
+/// The transfers come first, because only they are possible with fixed members.
+const ACTIONS: [Action; 6] = [
+    Action::StepDown,
+    Action::TransferToAnyNode,
+    Action::ChangeAll,
+    Action::Promote,
+    Action::Demote,
+    Action::DemoteLeader,
+];
+pub(super) const ACTION_COUNT: usize = ACTIONS.len();
+const TRANSFER_COUNT: usize = 2;
+
+/// The part of a node in a membership.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Status {
+    Voter,
+    Learner,
+    Absent,
+}
+
+impl Status {
+    fn of(node: NodeId, members: &Members) -> Self {
+        if members.voters().contains(&node) {
+            Self::Voter
+        } else if members.learners().contains(&node) {
+            Self::Learner
+        } else {
+            Self::Absent
+        }
+    }
+
+    /// A new voter must be a learner first.
+    const fn promoted(self) -> Self {
+        match self {
+            Self::Absent => Self::Learner,
+            Self::Learner | Self::Voter => Self::Voter,
+        }
+    }
+}
+
+pub(super) struct Operator {
+    plan: OperatorPlan,
+    /// How many of the actions it may take.
+    actions: usize,
     answers: Answers,
     requests: u64,
-    /// The node to ask, by the last hint.
-    leader: Option<NodeId>,
     /// The newest members known to be committed.
     members: (Index, Members),
-    situations: Situations,
+    /// For each running node: its detector of removals, and the members that it has last reported.
+    removals: SortedMap<NodeId, (Removals, Vec<NodeId>)>,
+    pub(super) situations: Situations,
     is_settled: bool,
 }
 
-impl Operated {
-    /// `members` are those with which the cluster begins, if it may change them.
-    pub(super) fn new(
-        clients: Clients<Sessions>,
-        members: Option<Members>,
-        chaos: Duration,
-    ) -> Self {
-        let operator = members.map(|members| Operator {
-            nodes: members.voters().members().copied().collect(),
-            pause_ns: nanos(chaos) / 6,
+impl Operator {
+    /// `members` are the initial ones.
+    pub(super) fn new(plan: OperatorPlan, members: Members, has_fixed_members: bool) -> Self {
+        Self {
+            plan,
+            actions: if has_fixed_members { TRANSFER_COUNT } else { ACTION_COUNT },
             answers: Answers::default(),
             requests: 0,
-            leader: None,
             members: (Index(0), members),
+            removals: SortedMap::new(),
             situations: Situations::default(),
             is_settled: false,
-        });
-        Self { clients, operator }
+        }
     }
 
-    pub(super) fn finish(self) -> (Clients<Sessions>, Situations) {
-        let situations = self.operator.map(|operator| operator.situations);
-        (self.clients, situations.unwrap_or_default())
+    /// Schedules its next regular turn.
+    pub(super) fn rest(&self, cx: &mut Cx<'_>) {
+        let pause = self.plan.pause(cx);
+        cx.set_timer(pause, TURN);
     }
-}
 
-impl Operator {
-    fn ask(&mut self, ask: Ask, cx: &mut WorkloadContext<'_, KvNode>) {
-        let node = self.leader.take().unwrap_or_else(|| any_node(cx));
+    /// Sometimes schedules an additional action, to overlap with what has just begun.
+    pub(super) fn react(&self, cx: &mut Cx<'_>) {
+        if !cx.is_healed() && cx.choose(3) == 2 {
+            // Half of the reactions precede the first response of a peer.
+            let longest_ns = if cx.choose(2) == 0 { 0 } else { REACTION_NS };
+            let delay = Duration::from_nanos(cx.choose(longest_ns));
+            cx.set_timer(delay, REACTION);
+        }
+    }
+
+    /// Handles any event. Returns `true` if it is the response to one of its requests.
+    pub(super) fn on_event(&mut self, node: NodeId, event: &Event, cx: &mut Cx<'_>) -> bool {
+        if let Event::Members { members, .. } = event
+            && let Err(violation) = self.check_removals(node, members)
+        {
+            cx.violate(violation);
+        }
+        match event {
+            Event::Members { index, members } if *index > self.members.0 => {
+                self.members = (*index, (**members).clone());
+                self.situations.add("members", 1);
+            }
+            Event::Done { reply: Reply::HandedOver, .. } => self.situations.add("transfer", 1),
+            Event::Leader { leader, .. } if *leader == Some(node) => self.react(cx),
+            _ => {}
+        }
+
+        let ended = event.ends().filter(|id| id.0 > TURN);
+        if let Err(violation) = self.answers.heard(node, ended, event) {
+            cx.violate(violation);
+        }
+        ended.is_some()
+    }
+
+    /// Handles any timer. Returns `true` if the clients must not see it.
+    pub(super) fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) -> bool {
+        match timer {
+            TURN if cx.is_healed() => self.reunite(cx),
+            TURN => {
+                self.act(cx);
+                self.rest(cx);
+            }
+            REACTION if cx.is_healed() => {}
+            REACTION => self.act(cx),
+            // A change that was requested during the faults may have committed late.
+            REUNITED if self.next_step(cx).is_some() => self.reunite(cx),
+            REUNITED => self.is_settled = true,
+            // A node that is no member cannot learn how its requests ended.
+            SETTLED if !self.is_settled => cx.set_timer(PATIENCE, SETTLED),
+            _ => return false,
+        }
+        true
+    }
+
+    pub(super) fn on_crash(&mut self, node: NodeId) {
+        self.answers.crashed(node);
+        self.removals.remove(&node);
+    }
+
+    pub(super) const fn is_done(&self) -> bool {
+        self.is_settled
+    }
+
+    /// An operator shuts a node down when [`Removals`] reports it. That must happen exactly when a
+    /// committed membership first omits the node from both halves and from the learners.
+    fn check_removals(&mut self, node: NodeId, members: &Members) -> Result<(), Violation> {
+        let voters = halves(members).flat_map(|voters| voters.members());
+        let now: Vec<NodeId> = voters.chain(members.learners()).copied().collect();
+        let (removals, before) = self.removals.entry(node).or_default();
+        let mut expected = std::mem::replace(before, now.clone());
+        expected.retain(|member| !now.contains(member));
+        expected.sort_unstable();
+        expected.dedup();
+
+        let reported = removals.observe(members);
+        if reported == expected {
+            return Ok(());
+        }
+        let detail =
+            format!("{node} reports the removal of {reported:?} at {members}, not {expected:?}");
+        Err(Violation::new("removals", detail))
+    }
+
+    fn act(&mut self, cx: &mut Cx<'_>) {
+        let leader = any_leader(cx);
+        let ask = match ACTIONS[self.plan.action(cx, self.actions)] {
+            Action::StepDown => Some(Ask::Transfer { to: None }),
+            Action::TransferToAnyNode => Some(Ask::Transfer { to: Some(any_node(cx)) }),
+            change => self.draw_change(change, leader, cx),
+        };
+        if let Some(ask) = ask {
+            self.ask(leader, ask, cx);
+            self.react(cx);
+        }
+    }
+
+    /// Draws a change of the membership that `leader` has. `None` if no voter would remain.
+    fn draw_change(&self, action: Action, leader: NodeId, cx: &mut Cx<'_>) -> Option<Ask> {
+        let present = cx.process(leader)?.raft().members()?;
+        let mut statuses: Vec<Status> = cx.nodes().map(|node| Status::of(node, present)).collect();
+
+        let demoted = |cx: &mut Cx<'_>| [Status::Learner, Status::Absent][cx.choose(2) as usize];
+        match action {
+            Action::ChangeAll => {
+                for status in &mut statuses {
+                    *status = if cx.choose(3) < 2 { status.promoted() } else { demoted(cx) };
+                }
+            }
+            Action::Promote => {
+                let first = any_node(cx).0 as usize;
+                let mut nodes = (first..statuses.len()).chain(0..first);
+                let node = nodes.find(|&node| statuses[node] != Status::Voter)?;
+                statuses[node] = statuses[node].promoted();
+            }
+            Action::Demote => statuses[any_node(cx).0 as usize] = demoted(cx),
+            _ => statuses[leader.0 as usize] = demoted(cx),
+        }
+        change_to(&statuses)
+    }
+
+    fn ask(&mut self, node: NodeId, ask: Ask, cx: &mut Cx<'_>) {
         self.requests += 1;
         let id = RequestId(TURN + self.requests);
         if cx.request(node, Request { id, ask }) {
@@ -85,136 +255,32 @@ impl Operator {
         }
     }
 
-    fn take_turn(&mut self, cx: &mut WorkloadContext<'_, KvNode>) {
-        if cx.is_healed() {
-            return self.reunite(cx);
-        }
-        match cx.choose(5) {
-            0 | 1 => {}
-            2 => {
-                let to = (cx.choose(2) == 1).then(|| any_node(cx));
-                self.ask(Ask::Transfer { to }, cx);
-            }
-            _ => {
-                if let Some(members) = self.drawn(cx) {
-                    let members = members.into();
-                    self.ask(Ask::Change { members }, cx);
-                }
-            }
-        }
-        let pause = self.pause_ns / 2 + cx.choose(self.pause_ns.max(1));
-        cx.set_timer(Duration::from_nanos(pause), TURN);
-    }
-
-    /// Draws a membership in which each node is a voter, a learner or absent. A new voter must be a
-    /// learner first.
-    fn drawn(&self, cx: &mut WorkloadContext<'_, KvNode>) -> Option<Members> {
-        let (mut voters, mut learners) = (Vec::new(), Vec::new());
-        for &node in &self.nodes {
-            let (_, present) = &self.members;
-            let knows = present.is_voter(node) || present.learners().contains(&node);
-            match cx.choose(4) {
-                0 | 1 if knows => voters.push(node),
-                3 if knows => {}
-                _ => learners.push(node),
-            }
-        }
-        Members::majority(voters).ok()?.with_learners(learners).ok()
-    }
-
-    fn reunite(&mut self, cx: &mut WorkloadContext<'_, KvNode>) {
-        let Some(members) = self.next_step() else {
-            return cx.set_timer(SETTLING, TURN + 1);
+    fn reunite(&mut self, cx: &mut Cx<'_>) {
+        let Some(ask) = self.next_step(cx) else {
+            return cx.set_timer(SETTLING, REUNITED);
         };
-        let members = members.into();
-        self.ask(Ask::Change { members }, cx);
+        self.ask(any_leader(cx), ask, cx);
         cx.set_timer(PATIENCE, TURN);
     }
 
-    /// The next members on the way to a cluster of all nodes; `None`: it is one.
-    fn next_step(&self) -> Option<Members> {
+    /// The next change on the way to a cluster of all nodes; `None` if it is one.
+    fn next_step(&self, cx: &Cx<'_>) -> Option<Ask> {
         let (_, present) = &self.members;
-        let nodes = self.nodes.iter().copied();
-        let (voters, others): (Vec<NodeId>, Vec<NodeId>) =
-            nodes.clone().partition(|&node| present.is_voter(node));
-        if others.is_empty() && !present.is_joint() {
+        let statuses = cx.nodes().map(|node| Status::of(node, present));
+        let statuses: Vec<Status> = statuses.collect();
+        if statuses.iter().all(|&status| status == Status::Voter) && !present.is_joint() {
             return None;
         }
-        if others.iter().all(|node| present.learners().contains(node)) {
-            return Members::majority(nodes).ok();
-        }
-        Members::majority(voters).ok()?.with_learners(others).ok()
-    }
-
-    fn hear(&mut self, event: &Event) {
-        match event {
-            Event::Members { index, members } if *index > self.members.0 => {
-                self.members = (*index, (**members).clone());
-                self.situations.add("members", 1);
-            }
-            Event::Done { reply: Reply::HandedOver, .. } => self.situations.add("transfer", 1),
-            Event::Refused { leader, refusal, .. }
-                if *refusal == kv::Refusal::Raft(Refusal::NotLeader) =>
-            {
-                self.leader = *leader
-            }
-            _ => {}
-        }
+        change_to(&statuses.into_iter().map(Status::promoted).collect::<Vec<_>>())
     }
 }
 
-impl Workload<KvNode> for Operated {
-    fn start(&mut self, cx: &mut WorkloadContext<'_, KvNode>) {
-        self.clients.start(cx);
-        if let Some(operator) = &mut self.operator {
-            let pause = cx.choose(operator.pause_ns.max(1));
-            cx.set_timer(Duration::from_nanos(pause), TURN);
-        }
-    }
-
-    fn on_event(&mut self, node: NodeId, event: Event, cx: &mut WorkloadContext<'_, KvNode>) {
-        if let Some(operator) = &mut self.operator {
-            operator.hear(&event);
-            let ended = event.ends().filter(|id| id.0 > TURN);
-            if ended.is_some() {
-                if let Err(violation) = operator.answers.heard(node, ended, &event) {
-                    cx.violate(violation);
-                }
-                return;
-            }
-        }
-        self.clients.on_event(node, event, cx);
-    }
-
-    fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, KvNode>) {
-        match &mut self.operator {
-            Some(operator) if timer == TURN => operator.take_turn(cx),
-            // A change asked for while faults happened may have come late.
-            Some(operator) if timer == TURN + 1 => match operator.next_step() {
-                Some(_) => operator.reunite(cx),
-                None => operator.is_settled = true,
-            },
-            // A node that is no member cannot learn how its requests ended.
-            Some(operator) if timer == SETTLED && !operator.is_settled => {
-                cx.set_timer(PATIENCE, SETTLED);
-            }
-            _ => self.clients.on_timer(timer, cx),
-        }
-    }
-
-    fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, KvNode>) {
-        if let Some(operator) = &mut self.operator {
-            operator.answers.crashed(node);
-        }
-        self.clients.on_crash(node, cx);
-    }
-
-    fn on_heal(&mut self, cx: &mut WorkloadContext<'_, KvNode>) {
-        self.clients.on_heal(cx);
-    }
-
-    fn is_done(&self) -> bool {
-        let is_settled = self.operator.as_ref().is_none_or(|it| it.is_settled);
-        is_settled && self.clients.is_done()
-    }
+/// The request for a membership with a status for each node. `None` if it has no voter.
+fn change_to(statuses: &[Status]) -> Option<Ask> {
+    let with = |wanted| {
+        let nodes = (0..).map(NodeId).zip(statuses);
+        nodes.filter(move |(_, status)| **status == wanted).map(|(node, _)| node)
+    };
+    let members = Members::majority(with(Status::Voter)).ok()?;
+    Some(Ask::Change { members: members.with_learners(with(Status::Learner)).ok()?.into() })
 }

@@ -101,6 +101,7 @@ mod tests {
                 operations: 200,
                 faults: Faults::Swarm,
                 slow_steps: seed % 7 == 6,
+                weaken: None,
                 fixed: None,
             };
             let setup = scenario.setup(seed).expect("a setup");

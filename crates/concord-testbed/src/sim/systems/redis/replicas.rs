@@ -4,6 +4,7 @@
 //! | rule | holds if | checked |
 //! |---|---|---|
 //! | those of Raft | one leader a term, one command an index | after every step |
+//! | those of `raft_checks` | disks hold what is acknowledged and committed; quorums; a bounded log | see there |
 //! | `divergence` | a node's state equals the model's at its index | every eighth change (each while shrinking), after each snapshot it takes or loads, and at the end |
 //! | `snapshot` | a snapshot, loaded into an empty machine, equals the model at its index | for each snapshot |
 //! | `digest` | such states have the model's digest, and so has the scan of a node at its entry | with the two rules above, and for each scan |
@@ -12,19 +13,22 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use raft_core::invariants::{InvariantChecker, InvariantViolation};
+use raft_core::invariants::InvariantChecker;
 use raft_core::{Index, Log, Members, Position, Term};
 use redis_machine::{Command, Digest, Machine, Node, Verdict};
 use simulator::{Cluster, Observer, Violation};
-use transport::NodeId;
 use transport::sorted::SortedMap;
+use transport::{NodeId, Process};
 
 use super::coverage;
 use super::features::Features;
 use super::leases::Leases;
 use super::model::{Kind, Model, Progress};
+use crate::sim::raft_checks::{RaftChecks, broken};
 use crate::sim::situations::Situations;
 use crate::sim::tally::Tally;
+
+type Message = <Node as Process>::Message;
 
 const CHANGES_PER_CHECK: u64 = 8;
 
@@ -33,11 +37,14 @@ const STATES_MAX: usize = 8;
 
 pub(crate) struct Replicas {
     ledger: InvariantChecker<Command>,
+    checks: RaftChecks<Node, Command>,
     model: Rc<RefCell<Model>>,
     past: Past,
     leases: Leases,
     nodes: SortedMap<NodeId, Seen>,
     is_old: bool,
+    /// The number of entries after which a node takes a snapshot.
+    snapshot_entries: u64,
 }
 
 /// A node as of its last step.
@@ -101,20 +108,18 @@ impl Past {
     }
 }
 
-fn broken(broken: InvariantViolation) -> Violation {
-    Violation::new(broken.rule(), broken.to_string())
-}
-
 impl Replicas {
     pub(super) fn new(features: &Features, model: Rc<RefCell<Model>>) -> Self {
         let (past, leases, nodes) = Default::default();
         Self {
             ledger: InvariantChecker::new().any_snapshot_layout(),
+            checks: RaftChecks::new(Node::raft),
             model,
             past,
             leases,
             nodes,
             is_old: features.old_version.is_some(),
+            snapshot_entries: features.snapshot_entries.unwrap_or(u64::MAX),
         }
     }
 
@@ -272,6 +277,7 @@ impl Observer<Node> for Replicas {
         let node = cluster.process(id).filter(|_| !self.model.borrow().has_lost_time);
         let Some(node) = node else { return Ok(()) };
         self.ledger.observe(node.raft()).map_err(broken)?;
+        self.checks.after_step(id, &self.ledger, cluster)?;
         self.advance(node, cluster)?;
         self.check_node(id, node, cluster.is_thorough())?;
         self.check_comparisons(id, node)?;
@@ -281,11 +287,29 @@ impl Observer<Node> for Replicas {
         model.check_responses()
     }
 
+    fn on_message(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &Message,
+        cluster: &Cluster<'_, Node>,
+    ) -> Result<(), Violation> {
+        match message {
+            Message::Raft(message) if !self.model.borrow().has_lost_time => {
+                self.checks.on_message(from, to, message, cluster)
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn after_crash(&mut self, id: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
         self.ledger.forget(id);
         self.nodes.remove(&id);
         self.leases.after_step(&mut self.model.borrow_mut(), cluster);
-        Ok(())
+        if self.model.borrow().has_lost_time {
+            return Ok(());
+        }
+        self.checks.after_crash(id, &self.ledger, cluster)
     }
 
     fn after_restart(&mut self, id: NodeId, _: &Cluster<'_, Node>) -> Result<(), Violation> {
@@ -297,6 +321,12 @@ impl Observer<Node> for Replicas {
         if self.model.borrow().has_lost_time {
             return Ok(());
         }
+
+        // A snapshot is due only after as many entries as the state has keys.
+        let nodes = cluster.nodes().filter_map(|id| cluster.process(id));
+        let keys = nodes.map(|node| node.machine().keys_len() as u64);
+        self.checks.at_end(keys.fold(self.snapshot_entries, u64::max), &self.ledger, cluster)?;
+
         let members = self.model.borrow().members.clone();
         for (id, node) in members.into_iter().filter_map(|id| Some((id, cluster.process(id)?))) {
             self.compare("divergence", &id.to_string(), node.machine())?;

@@ -21,6 +21,8 @@ use transport::{Ends, NodeId, Process, RequestId, Time};
 use super::node::{BALANCE, Cut, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW};
 use crate::sim::answers::Answers;
 use crate::sim::case::Case;
+use crate::sim::clients::any_node;
+use crate::sim::commands::{Commands, Drawn};
 use crate::sim::tally::Tally;
 
 /// One operation in so many is a snapshot.
@@ -35,6 +37,7 @@ pub(crate) struct Clients {
     /// Operations still to begin, by client.
     left: Vec<u64>,
     pause_ns: u64,
+    commands: Commands,
     next_id: u64,
     answers: Answers,
     tally: Tally,
@@ -56,6 +59,7 @@ impl Clients {
         Self {
             left: case.shares().collect(),
             pause_ns: case.pause_ns(chaos),
+            commands: Commands::default(),
             next_id: 0,
             answers: Answers::default(),
             tally: Tally::default(),
@@ -112,18 +116,17 @@ impl Clients {
         }
     }
 
-    fn transfer(&mut self, cx: &mut WorkloadContext<'_, Node>) {
+    fn transfer(&mut self, from: NodeId, cx: &mut WorkloadContext<'_, Node>) {
         let id = self.id();
         let nodes = cx.nodes().count() as u64;
-        let from = cx.choose(nodes) as u32;
         let Some(others) = nodes.checked_sub(1).filter(|&others| others > 0) else {
             return;
         };
-        let to = (u64::from(from) + 1 + cx.choose(others)) % nodes;
+        let to = (u64::from(from.0) + 1 + cx.choose(others)) % nodes;
         let amount = 1 + cx.choose(BALANCE / 4);
         let to = NodeId(to as u32);
         let request = SnapshotRequest::Process(Transfer { id, to, amount });
-        self.ask(id, NodeId(from), request, cx);
+        self.ask(id, from, request, cx);
     }
 
     fn take(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, Node>) -> RequestId {
@@ -142,7 +145,7 @@ impl Clients {
             return;
         }
         for _ in 0..LAST_TRANSFERS {
-            self.transfer(cx);
+            self.transfer(any_node(cx), cx);
         }
         let id = self.take(NodeId(node), cx);
         self.last = Some((id, node));
@@ -267,12 +270,13 @@ impl Workload<Node> for Clients {
             return;
         }
         *left -= 1;
-        if cx.choose(SNAPSHOT_EVERY) == SNAPSHOT_EVERY - 1 {
-            let nodes = cx.nodes().count() as u64;
-            let node = NodeId(cx.choose(nodes) as u32);
+        let nodes = cx.nodes().count() as u64;
+        let Drawn { kind, key: node } = self.commands.draw(SNAPSHOT_EVERY, nodes, cx);
+        let node = NodeId(node as u32);
+        if kind == SNAPSHOT_EVERY - 1 {
             self.take(node, cx);
         } else {
-            self.transfer(cx);
+            self.transfer(node, cx);
         }
         let pause_ns = cx.choose(self.pause_ns.saturating_mul(2));
         cx.set_timer(Duration::from_nanos(pause_ns), timer);

@@ -16,6 +16,7 @@ use transport::{Bytes, NodeId, RequestId, Time};
 use super::invariants::broken;
 use crate::sim::case::Case;
 use crate::sim::clients::{Answer, Dialogue, Repetition};
+use crate::sim::commands::{Commands, Drawn};
 use crate::sim::disks::LostDisks;
 use crate::sim::limits::lengthen;
 use crate::sim::linearizable::KvHistory;
@@ -28,6 +29,7 @@ pub(crate) struct Registers {
     pub(super) history: KvHistory,
     /// The disks are compared with it.
     ledger: Rc<RefCell<InvariantChecker>>,
+    commands: Commands,
     next_value: u64,
     /// How many values were as long as the store allows.
     pub(super) full_values: u64,
@@ -52,15 +54,16 @@ impl Registers {
         Self {
             history: KvHistory::new(case),
             ledger,
+            commands: Commands::default(),
             next_value: 0,
             full_values: 0,
             disks: LostDisks::default(),
         }
     }
 
-    fn draw(&mut self, cx: &mut WorkloadContext<'_, Store>) -> Call {
+    fn call(&mut self, kind: u64) -> Call {
         self.next_value += 1;
-        match cx.choose(10) {
+        match kind {
             0..=4 => Call::Read,
             // Every value is written once, so that a read tells which write it saw.
             5..=8 => {
@@ -95,7 +98,8 @@ impl Dialogue for Registers {
         let (key, call) = if cx.is_healed() && client == 0 {
             (left, Call::Read)
         } else {
-            (cx.choose(KEYS), self.draw(cx))
+            let Drawn { kind, key } = self.commands.draw(10, KEYS, cx);
+            (key, self.call(kind))
         };
         let name = format!("k{key}");
         let input = match &call {

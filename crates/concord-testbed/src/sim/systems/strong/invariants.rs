@@ -16,18 +16,18 @@ use consistency::strong::invariants::{
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
-use crate::sim::disks::{STEPS_PER_CHECK, recovered};
+use crate::sim::disks::DiskChecks;
 
 /// Fills a ledger with the states of the nodes, and compares the disks with the acknowledged writes.
 pub(crate) struct Invariants {
     /// The clients add the answers.
     ledger: Rc<RefCell<InvariantChecker>>,
-    steps: u64,
+    disk_checks: DiskChecks<Store>,
 }
 
 impl Invariants {
     pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker>>) -> Self {
-        Self { ledger, steps: 0 }
+        Self { ledger, disk_checks: DiskChecks::new() }
     }
 
     pub(super) fn keys_dropped(&self) -> u64 {
@@ -35,11 +35,11 @@ impl Invariants {
     }
 
     /// If every node crashed now, a write quorum would recover every acknowledged write.
-    fn check_disks(&self, cluster: &Cluster<'_, Store>) -> Result<(), Violation> {
-        let recovered = recovered(cluster)?;
-        one_value_per_timestamp(&recovered).map_err(broken)?;
+    fn check_disks(&mut self, cluster: &Cluster<'_, Store>) -> Result<(), Violation> {
+        let recovered = self.disk_checks.recovered(cluster)?;
+        one_value_per_timestamp(recovered).map_err(broken)?;
         let ledger = self.ledger.borrow();
-        ledger.acknowledged_is_durable(&recovered).map_err(broken)
+        ledger.acknowledged_is_durable(recovered).map_err(broken)
     }
 }
 
@@ -52,8 +52,7 @@ impl Observer<Store> for Invariants {
         if let Some(store) = cluster.process(node) {
             self.ledger.borrow_mut().observe(store).map_err(broken)?;
         }
-        self.steps += 1;
-        if self.steps.is_multiple_of(STEPS_PER_CHECK) {
+        if self.disk_checks.is_due(cluster) {
             self.check_disks(cluster)?;
         }
         Ok(())

@@ -21,6 +21,7 @@ use super::{Convergence, Eventual, KEYS, SEEDS, SETTLING, check_refusal, store};
 use crate::error::TestbedError;
 use crate::sim::case::Case;
 use crate::sim::clients::{Answer, Clients, Dialogue, Repetition};
+use crate::sim::commands::{Commands, Drawn};
 use crate::sim::limits::pick;
 use crate::sim::situations::Situations;
 use crate::sim::system::{About, SeedRun, System};
@@ -134,6 +135,7 @@ pub(crate) struct Sessions {
     clients: Vec<(ProcessId, Session)>,
     recorder: Recorder<ObjectInput, ObjectOutput>,
     next_process: u64,
+    commands: Commands,
     next_value: i64,
     situations: Situations,
 }
@@ -153,6 +155,7 @@ impl Sessions {
             clients: (0..next_process).map(|id| (ProcessId(id), Session::new())).collect(),
             recorder: Recorder::new(),
             next_process,
+            commands: Commands::default(),
             next_value: 0,
             situations: Situations::default(),
         }
@@ -186,8 +189,9 @@ impl Dialogue for Sessions {
         _: u64,
         cx: &mut WorkloadContext<'_, Store>,
     ) -> Result<Access, Violation> {
-        let key = KEYS[cx.choose(KEYS.len() as u64) as usize];
-        let value = (cx.choose(5) >= 3).then(|| {
+        let Drawn { kind, key } = self.commands.draw(5, KEYS.len() as u64, cx);
+        let key = KEYS[key as usize];
+        let value = (kind >= 3).then(|| {
             self.next_value += 1;
             self.next_value
         });

@@ -15,6 +15,7 @@ use super::{Convergence, Eventual, KEYS, Limits, SEEDS, SETTLING, check_refusal,
 use crate::error::TestbedError;
 use crate::sim::case::Case;
 use crate::sim::clients::{Answer, Clients, Dialogue, Repetition};
+use crate::sim::commands::{Commands, Drawn};
 use crate::sim::situations::Situations;
 use crate::sim::system::{About, SeedRun, System};
 
@@ -59,7 +60,8 @@ impl System for Counters {
         let (tally, updates) = clients.finish();
         let mut situations = Situations::default();
         for (key, counter) in end.values.into_iter().flatten() {
-            let Ledger { acknowledged, unknown } = updates.0.get(key).cloned().unwrap_or_default();
+            let Ledger { acknowledged, unknown } =
+                updates.ledgers.get(key).cloned().unwrap_or_default();
             let rest = counter.value() - acknowledged;
             if !is_subset_sum(rest, &unknown) {
                 let detail = format!(
@@ -98,7 +100,10 @@ fn is_subset_sum(sum: i128, amounts: &[i64]) -> bool {
 
 /// The updates of all clients, by key.
 #[derive(Default)]
-pub(crate) struct Updates(BTreeMap<&'static str, Ledger>);
+pub(crate) struct Updates {
+    ledgers: BTreeMap<&'static str, Ledger>,
+    commands: Commands,
+}
 
 #[derive(Clone, Default)]
 struct Ledger {
@@ -129,9 +134,9 @@ impl Dialogue for Updates {
         _: u64,
         cx: &mut WorkloadContext<'_, Store>,
     ) -> Result<Add, Violation> {
-        let key = KEYS[cx.choose(KEYS.len() as u64) as usize];
+        let Drawn { kind, key } = self.commands.draw(3, KEYS.len() as u64, cx);
         let magnitude = 1 + cx.choose(AMOUNT_MAX) as i64;
-        Ok(Add { key, amount: if cx.choose(3) == 2 { -magnitude } else { magnitude } })
+        Ok(Add { key: KEYS[key as usize], amount: if kind == 2 { -magnitude } else { magnitude } })
     }
 
     fn request(&mut self, _: usize, id: RequestId, add: &mut Add) -> Request<i64> {
@@ -148,7 +153,7 @@ impl Dialogue for Updates {
         if let Event::Refused { refusal, .. } = event {
             return check_refusal(refusal).map(|()| Answer::Hopeless);
         }
-        self.0.entry(add.key).or_default().acknowledged += i128::from(add.amount);
+        self.ledgers.entry(add.key).or_default().acknowledged += i128::from(add.amount);
         Ok(Answer::Done)
     }
 
@@ -158,7 +163,7 @@ impl Dialogue for Updates {
 
     fn give_up(&mut self, _: usize, add: Add, is_in_doubt: bool, _: Time) -> Result<(), Violation> {
         if is_in_doubt {
-            self.0.entry(add.key).or_default().unknown.push(add.amount);
+            self.ledgers.entry(add.key).or_default().unknown.push(add.amount);
         }
         Ok(())
     }

@@ -18,6 +18,7 @@ use super::{Causal, Convergence, KEYS, SEEDS, SETTLING, causal, check_refusal};
 use crate::error::TestbedError;
 use crate::sim::case::Case;
 use crate::sim::clients::{Answer, Clients, Dialogue, Repetition};
+use crate::sim::commands::{Commands, Drawn};
 use crate::sim::limits::pick;
 use crate::sim::situations::Situations;
 use crate::sim::system::{About, SeedRun, System};
@@ -88,6 +89,7 @@ impl<const INDEX: usize> System for Observed<INDEX> {
         let editors = Editors {
             part: CAMPAIGNS[INDEX].0,
             clients: (0..case.clients).map(|_| Editor::default()).collect(),
+            commands: Commands::default(),
             ledgers: BTreeMap::new(),
             situations: Situations::default(),
         };
@@ -124,6 +126,7 @@ fn numbers(document: &Document) -> Result<Numbers, String> {
 pub(crate) struct Editors {
     part: Part,
     clients: Vec<Editor>,
+    commands: Commands,
     ledgers: BTreeMap<&'static str, Ledger>,
     situations: Situations,
 }
@@ -158,7 +161,8 @@ impl Dialogue for Editors {
         _: u64,
         cx: &mut WorkloadContext<'_, Store>,
     ) -> Result<Edit, Violation> {
-        let key = KEYS[cx.choose(KEYS.len() as u64) as usize];
+        let Drawn { kind, key } = self.commands.draw(10, KEYS.len() as u64, cx);
+        let key = KEYS[key as usize];
         let (part, editor) = (self.part, &mut self.clients[client]);
         let ledger = self.ledgers.entry(key).or_default();
         let has_context = editor.session.has_context(key.as_bytes());
@@ -168,7 +172,7 @@ impl Dialogue for Editors {
         let target = ledger.next.saturating_sub(1 + cx.choose(6));
         let cancelling = |cancels| Effect { adds: None, cancels, is_blind: !has_context };
         // A blind operation weakens the check, so a client without a context mostly reads.
-        let kind = if has_context || cx.choose(8) == 7 { cx.choose(10) } else { 0 };
+        let kind = if has_context || cx.choose(8) == 7 { kind } else { 0 };
         let (action, effect) = match (kind, part.remove(target), part.clear()) {
             (0 | 1, ..) => (Action::Get, Effect::default()),
             (2 | 3, Some(remove), _) => {

@@ -7,6 +7,7 @@ use transport::{NodeId, RequestId};
 
 use super::cluster::{configs, names};
 use super::run::{Bounds, FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
+use crate::rows;
 
 pub(super) const PROMISE: &str = "election safety, log matching, leader completeness and state machine safety (figure 3 of the Raft \
      paper); acknowledged writes are never lost, and later reads see them";
@@ -155,7 +156,7 @@ pub(super) fn explore(
             !view.clients().has_read_old
         });
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &reason, keep_going)
+    search(explorer, bounds, &reached, &reason, |raft| rows::raft(raft, u64::to_string), keep_going)
 }
 
 fn notes() -> Reached {

@@ -6,13 +6,12 @@ use std::time::Duration;
 use consistency::Value;
 use consistency::strong::{Event, Request};
 use consistency::{partial, strong};
-use kv::{Ask, Reply, SessionId};
+use kv::{Ask, Kv, Reply, SessionId};
 use quorum::QuorumSystem;
 use simulator::Simulated;
 use transport::{Bytes, Ends, NodeId, Process, Recover, RequestId};
 
 use crate::error::TestbedError;
-use crate::sim::{KvConfig, KvNode};
 
 /// The timeout of a quorum store, so that clients learn why an operation failed.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -139,13 +138,13 @@ where
 }
 
 /// The key-value store on Raft, in which only the leader responds.
-pub(super) struct Raft(Vec<KvConfig>);
+pub(super) struct Raft(Vec<kv::Config>);
 
 /// Raft with these quorums: read quorums elect, write quorums commit.
 pub(super) fn raft(quorums: &QuorumSystem<NodeId>) -> Result<Raft, TestbedError> {
     let config = |&id| {
         let config = raft_core::Config::new(id, quorums.members().copied())?;
-        Ok(KvConfig::in_memory(kv::Config::new(config.quorums(quorums.clone())?)))
+        Ok(kv::Config::new(config.quorums(quorums.clone())?))
     };
     let configs = quorums.members().map(config);
     let configs = configs.collect::<Result<_, raft_core::ConfigError>>();
@@ -153,10 +152,10 @@ pub(super) fn raft(quorums: &QuorumSystem<NodeId>) -> Result<Raft, TestbedError>
 }
 
 impl Probe for Raft {
-    type Process = KvNode;
+    type Process = Kv;
     type Prepared = SessionId;
 
-    fn configs(&self) -> &[KvConfig] {
+    fn configs(&self) -> &[kv::Config] {
         &self.0
     }
 

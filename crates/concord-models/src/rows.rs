@@ -14,8 +14,13 @@ const SIBLINGS_MAX: usize = 6;
 /// The number of bytes of a key or value that are shown.
 const BYTES_MAX: usize = 12;
 
+/// Whether the description of an event is that of a response, which belongs in the clients' lane.
+pub fn is_response(text: &str) -> bool {
+    ["answers ", "refuses ", "rejects "].iter().any(|verb| text.starts_with(verb))
+}
+
 /// The log, with a box for each entry in the colour of its term. `name` labels a command.
-pub(crate) fn raft<T: Command>(raft: &Raft<T>, name: fn(&T) -> String) -> Vec<Row> {
+pub fn raft<T: Command>(raft: &Raft<T>, name: fn(&T) -> String) -> Vec<Row> {
     let log = raft.log();
     let (base, last) = (log.base().index.0, log.last().index.0);
     let first = base.max(last.saturating_sub(ENTRIES_MAX)) + 1;
@@ -44,7 +49,7 @@ pub(crate) fn raft<T: Command>(raft: &Raft<T>, name: fn(&T) -> String) -> Vec<Ro
 }
 
 /// The acceptor's promise and accepted value, each in the colour of its ballot, or the decision.
-pub(crate) fn paxos(paxos: &Paxos<u64>) -> Vec<Row> {
+pub fn paxos(paxos: &Paxos<u64>) -> Vec<Row> {
     // A node that knows the decision discards its acceptor's state.
     if let Some(value) = paxos.decided() {
         return vec![Row::new("", vec![Cell::new(value.to_string()).caption("decided")])];
@@ -64,7 +69,7 @@ pub(crate) fn paxos(paxos: &Paxos<u64>) -> Vec<Row> {
 }
 
 /// A row for each key: its vector clock, and its siblings in the colours of their writers.
-pub(crate) fn eventual(store: &EventualStore) -> Vec<Row> {
+pub fn eventual(store: &EventualStore) -> Vec<Row> {
     let sibling = |Sibling { dot, value }: &Sibling| {
         // In the simulator, the position of a member is its ID.
         let writer = format!("n{}", dot.actor);

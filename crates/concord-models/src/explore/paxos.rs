@@ -7,6 +7,7 @@ use transport::{NodeId, RequestId};
 
 use super::cluster::{configs, majority, names};
 use super::run::{Bounds, FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
+use crate::rows;
 
 pub(super) const PROMISE: &str = "one value is decided, for ever and at all nodes; a ballot has one value (Paxos Made Simple, §2)";
 
@@ -84,7 +85,7 @@ pub(super) fn explore(
         })
         .always("clients hear of one decision", |view| !view.clients().has_heard_another);
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &reason, keep_going)
+    search(explorer, bounds, &reached, &reason, rows::paxos, keep_going)
 }
 
 /// Node 0 proposed in round 1, and only it accepted. Then a majority accepted node 1's value, and

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cap_model::partition::{LeaderChange, LeaderTiming, Succession};
-use kv::Event;
+use kv::{Event, Kv};
 use quorum::QuorumSystem;
 use raft_core::{Role, Term};
 use serde::Serialize;
@@ -20,7 +20,6 @@ use transport::{NodeId, RequestId};
 
 use super::probe::{Heard, Probe, Raft, raft};
 use crate::error::TestbedError;
-use crate::sim::KvNode;
 
 /// The timers of the state machine, and the delay of every link.
 const ELECTION_MS: [f64; 2] = [150.0, 300.0];
@@ -127,9 +126,9 @@ struct Commits {
     first_ns: BTreeMap<Term, u64>,
 }
 
-impl Observer<KvNode> for Commits {
-    fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, KvNode>) -> Result<(), Violation> {
-        let Some(raft) = cluster.process(node).map(KvNode::raft) else {
+impl Observer<Kv> for Commits {
+    fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, Kv>) -> Result<(), Violation> {
+        let Some(raft) = cluster.process(node).map(Kv::raft) else {
             return Ok(());
         };
         let term = raft.term();
@@ -144,15 +143,15 @@ impl Observer<KvNode> for Commits {
 const PREPARE: RequestId = RequestId(0);
 const WRITE: RequestId = RequestId(10);
 
-impl Workload<KvNode> for Lost<'_> {
-    fn start(&mut self, cx: &mut WorkloadContext<'_, KvNode>) {
+impl Workload<Kv> for Lost<'_> {
+    fn start(&mut self, cx: &mut WorkloadContext<'_, Kv>) {
         cx.set_timer(Duration::from_secs(1), 0);
         let into_the_interval = cx.choose((HEARTBEAT_MS * 1e6) as u64);
         let cut = Duration::from_secs(2) + Duration::from_nanos(into_the_interval);
         cx.set_timer(cut, 1);
     }
 
-    fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, KvNode>) {
+    fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, Kv>) {
         if timer == 0 {
             for node in cx.nodes() {
                 if let Some(request) = self.system.prepare(PREPARE) {
@@ -170,7 +169,7 @@ impl Workload<KvNode> for Lost<'_> {
         self.cut_ns = Some(cx.now().as_nanos());
     }
 
-    fn on_event(&mut self, node: NodeId, event: Event, cx: &mut WorkloadContext<'_, KvNode>) {
+    fn on_event(&mut self, node: NodeId, event: Event, cx: &mut WorkloadContext<'_, Kv>) {
         match (&event, self.cut_ns) {
             (Event::Leader { leader, .. }, Some(_)) if *leader == Some(node) => {
                 let session = self.session.as_ref();

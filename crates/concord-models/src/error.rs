@@ -1,4 +1,4 @@
-//! The error type of this crate.
+//! The error type of this crate and of `concord-testbed`.
 
 use std::fmt::Display;
 
@@ -8,12 +8,13 @@ use std::fmt::Display;
 pub struct TestbedError(String);
 
 impl TestbedError {
-    pub(crate) fn new(message: impl Display) -> Self {
+    /// Creates an error with this message.
+    pub fn new(message: impl Display) -> Self {
         Self(message.to_string())
     }
 
     /// An error caused by `input`, such as an option or a file.
-    pub(crate) fn at(input: impl Display, message: impl Display) -> Self {
+    pub fn at(input: impl Display, message: impl Display) -> Self {
         Self(format!("{input}: {message}"))
     }
 }

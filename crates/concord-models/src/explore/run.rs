@@ -4,11 +4,12 @@ use core::fmt::Debug;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use consistency::space_time::SpaceTime;
+use consistency::space_time::{Row, SpaceTime};
 use explorer::{Clients, Counts, Ended, Explorable, ExploreError, Explorer};
 use transport::{Describe, NodeId};
 
 use super::text::wrap;
+use crate::rows::is_response;
 
 /// The cluster size, and the maximum number of each fault in one trace.
 #[derive(Clone, Copy, Debug)]
@@ -185,6 +186,7 @@ pub(super) fn search<P, C>(
     bounds: &Bounds,
     reached: &Reached,
     reason: &Reason,
+    rows: fn(&P) -> Vec<Row>,
     keep_going: KeepGoing<'_>,
 ) -> Result<Found, ExploreError>
 where
@@ -207,7 +209,8 @@ where
     if let (Some(violation), Some(reason)) = (&mut explored.violation, reason.0.take()) {
         violation.rule = reason;
     }
-    let diagram = explored.diagram("");
+    let mut diagram = explored.diagram_with_rows("", rows);
+    diagram.separate_responses(is_response);
     Ok(Found {
         counts: explored.counts,
         ended: explored.ended,

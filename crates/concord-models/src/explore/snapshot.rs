@@ -63,5 +63,5 @@ pub(super) fn explore(
             _ => true,
         });
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &Reason::default(), keep_going)
+    search(explorer, bounds, &reached, &Reason::default(), |_| Vec::new(), keep_going)
 }

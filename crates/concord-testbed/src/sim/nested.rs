@@ -1,0 +1,24 @@
+//! Delegation from a wrapper to the process inside it.
+
+use transport::{Context, Effects, Input, Process};
+
+/// Lets `inner` take the wrapper's step, and forwards its effects. `effects` is its outbox.
+pub(crate) fn step<W, P>(
+    inner: &mut P,
+    effects: &mut Effects<P>,
+    input: Input<W>,
+    cx: &mut Context<'_, W>,
+) where
+    W: Process,
+    P: Process<Message = W::Message, Request = W::Request, Event = W::Event, Record = W::Record>,
+{
+    let input = match input {
+        Input::Start => Input::Start,
+        Input::Message { from, message } => Input::Message { from, message },
+        Input::Request(request) => Input::Request(request),
+        Input::Durable(token) => Input::Durable(token),
+        Input::Wake => Input::Wake,
+    };
+    cx.nested(effects, |cx| inner.step(input, cx));
+    effects.drain().for_each(|effect| cx.forward(effect));
+}

@@ -1,0 +1,158 @@
+//! Raft's rules about disks and quorums, for every system that runs on Raft.
+//!
+//! The invariants of `raft_core::invariants` fail once a bug has done harm, which may need several
+//! further faults. These rules fail at the step that makes the mistake.
+//!
+//! | rule | holds if | checked |
+//! |---|---|---|
+//! | `committed-is-durable` | a write quorum of disks holds every committed entry | at every crash, every 512 steps, and at the end |
+//! | `acknowledged-is-durable`, `acknowledged-is-kept` | see `acknowledgements` | after every step |
+//! | `pre-vote`, `election-quorum`, `commit-quorum`, `match-index`, `membership-change`, `check-quorum` | see `leaders` | after every step |
+//! | `bounded-log` | every node has compacted its log, in memory and on disk | at the end |
+
+mod acknowledgements;
+mod leaders;
+
+use raft_core::invariants::{InvariantChecker, InvariantViolation};
+use raft_core::{Command, Index, Members, Message, QuorumSystem, Raft, Record};
+use simulator::{Cluster, Simulated, Violation};
+use transport::NodeId;
+use transport::sorted::SortedMap;
+
+use self::acknowledgements::Acknowledgements;
+use self::leaders::Leaders;
+use super::disks::DiskChecks;
+
+/// The entries that a log may keep behind its snapshot, for followers that lag.
+const TRAILING_ENTRIES_MAX: u64 = 64;
+
+/// The number of records of compacted entries that a disk may keep. Raft finds the first record
+/// that it still needs in a sparse index.
+const OBSOLETE_RECORDS_MAX: usize = 64;
+
+/// The checks for a process `P` that contains a Raft node with commands `T`. An observer calls
+/// each method from its method of the same name.
+pub(crate) struct RaftChecks<P, T> {
+    raft: fn(&P) -> &Raft<T>,
+    acknowledgements: Acknowledgements,
+    leaders: Leaders,
+    disk_checks: DiskChecks<P>,
+    /// The index that each node had applied when it last sent a part of a snapshot.
+    sent_snapshots: SortedMap<NodeId, Index>,
+}
+
+impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> {
+    pub(crate) fn new(raft: fn(&P) -> &Raft<T>) -> Self {
+        Self {
+            raft,
+            acknowledgements: Acknowledgements::default(),
+            leaders: Leaders::default(),
+            disk_checks: DiskChecks::new(),
+            sent_snapshots: SortedMap::new(),
+        }
+    }
+
+    pub(crate) fn on_message(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &Message<T>,
+        cluster: &Cluster<'_, P>,
+    ) -> Result<(), Violation> {
+        if let (Message::InstallSnapshot { .. }, Some(sender)) = (message, cluster.process(from)) {
+            self.sent_snapshots.insert(from, (self.raft)(sender).applied());
+        }
+
+        self.leaders.on_message(from, to, message, cluster.now());
+        self.acknowledgements.on_message(from, to, message, self.raft, cluster)
+    }
+
+    /// `ledger` must have observed this step.
+    pub(crate) fn after_step(
+        &mut self,
+        node: NodeId,
+        ledger: &InvariantChecker<T>,
+        cluster: &Cluster<'_, P>,
+    ) -> Result<(), Violation> {
+        if let Some(raft) = cluster.process(node).map(self.raft) {
+            self.acknowledgements.after_step(raft, self.raft, cluster)?;
+            self.leaders.after_step(raft, cluster.now())?;
+        }
+        if self.disk_checks.is_due(cluster) {
+            self.committed_is_durable(ledger, cluster)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn after_crash(
+        &mut self,
+        node: NodeId,
+        ledger: &InvariantChecker<T>,
+        cluster: &Cluster<'_, P>,
+    ) -> Result<(), Violation> {
+        self.leaders.crashed(node);
+        self.committed_is_durable(ledger, cluster)
+    }
+
+    /// A snapshot is due after at most `snapshot_entries` entries.
+    pub(crate) fn at_end(
+        &mut self,
+        snapshot_entries: u64,
+        ledger: &InvariantChecker<T>,
+        cluster: &Cluster<'_, P>,
+    ) -> Result<(), Violation> {
+        self.committed_is_durable(ledger, cluster)?;
+
+        let entries_max = snapshot_entries.saturating_mul(2).saturating_add(TRAILING_ENTRIES_MAX);
+        cluster.nodes().try_for_each(|node| self.is_bounded(node, entries_max, cluster))
+    }
+
+    /// If every node crashed now, a quorum would recover every committed entry.
+    fn committed_is_durable(
+        &mut self,
+        ledger: &InvariantChecker<T>,
+        cluster: &Cluster<'_, P>,
+    ) -> Result<(), Violation> {
+        let recovered = self.disk_checks.recovered(cluster)?;
+        ledger.committed_is_durable(recovered.iter().map(self.raft)).map_err(broken)
+    }
+
+    fn is_bounded(
+        &self,
+        node: NodeId,
+        entries_max: u64,
+        cluster: &Cluster<'_, P>,
+    ) -> Result<(), Violation> {
+        let Some(raft) = cluster.process(node).map(self.raft) else {
+            return Ok(());
+        };
+        let base = raft.log().base().index;
+
+        // A node keeps the entries after a snapshot that it sends, until its next snapshot.
+        let sent = self.sent_snapshots.get(&node).copied().unwrap_or_default();
+        let entries = raft.applied().0.saturating_sub(base.max(sent).0);
+        let records = cluster.durable(node).iter().map(|stored| &stored.record);
+        let obsolete = records.filter(|it| matches!(it, Record::Append(it) if it.last() <= base));
+
+        let detail = match obsolete.count() {
+            _ if entries > entries_max => {
+                format!("the log of {node} has {entries} applied entries, more than {entries_max}")
+            }
+            count if count > OBSOLETE_RECORDS_MAX => {
+                format!("the disk of {node} keeps {count} records of compacted entries")
+            }
+            _ => return Ok(()),
+        };
+        Err(Violation::new("bounded-log", detail))
+    }
+}
+
+/// The quorum systems that must all agree: two in a joint membership, and otherwise one.
+pub(crate) fn halves(members: &Members) -> impl Iterator<Item = &QuorumSystem<NodeId>> {
+    members.outgoing().into_iter().chain([members.voters()])
+}
+
+/// Converts a violation of Raft's invariants.
+pub(crate) fn broken(broken: InvariantViolation) -> Violation {
+    Violation::new(broken.rule(), broken.to_string())
+}

@@ -1,0 +1,219 @@
+//! Simulated system for `transport::groups`: several journals on each node, in one shared log.
+//!
+//! | rule | holds if |
+//! |---|---|
+//! | `group-recovery` | a group recovers every value that it has reported, in order |
+//! | `group-isolation` | a group stores only its own values, and a copy only after its origin has reported the value |
+//! | `group-closed` | a closed group never runs or opens again |
+//! | `bounded-log` | in the end, the size of the shared log is proportional to that of its live records |
+
+mod journal;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use simulator::{Cluster, Observer, Outcome, Violation, Workload, WorkloadContext};
+use transport::groups::{Config, Event, GroupId, Request};
+use transport::{Choose, NodeId, Process};
+
+use self::journal::{Journal, JournalConfig, Node, Report};
+use crate::error::TestbedError;
+use crate::sim::case::Case;
+use crate::sim::commands::{Commands, Drawn};
+use crate::sim::limits::pick;
+use crate::sim::situations::Situations;
+use crate::sim::system::{About, SeedRun, System};
+use crate::sim::tally::Tally;
+
+/// The number of groups on each node. A value belongs to the group of its remainder.
+const GROUPS: u64 = 4;
+/// The size for which `Groups` counts a record.
+const RECORD_BYTES: usize = 32;
+/// A compaction pass also counts records that become obsolete before it ends. In a tiny log, those
+/// outnumber the live ones.
+const RECORDS_SPARE: usize = 64;
+
+type Cx<'a> = WorkloadContext<'a, Node>;
+
+/// Process groups with a shared log.
+pub(crate) struct ProcessGroups;
+
+/// The limits of its nodes, which also bound the log at the end.
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Limits {
+    /// The number of records at which the shared log is compacted.
+    log_records: usize,
+    /// The number of values between two checkpoints of a journal.
+    checkpoint_values: usize,
+}
+
+impl System for ProcessGroups {
+    type Process = Node;
+    type Limits = Limits;
+    type Clients = Clients;
+    type Invariants = Limits;
+
+    const ABOUT: About = About {
+        name: "groups",
+        what: "several processes on each node, with one shared log",
+        promise: "each group recovers as from a log of its own; a closed group stays closed; the log is bounded",
+        checked: "each recovery against the values reported before; the size of the log at the end",
+        crates: &["transport"],
+        assumes: "",
+        gives_up: None,
+    };
+
+    const SEEDS: u64 = 300;
+
+    fn limits(choices: &mut impl Choose) -> Limits {
+        Limits {
+            log_records: pick(choices, [32, 8, 1]),
+            checkpoint_values: pick(choices, [8, 3, 1]),
+        }
+    }
+
+    fn config(
+        limits: &Limits,
+        id: NodeId,
+        nodes: &[NodeId],
+    ) -> Result<Config<Journal>, TestbedError> {
+        let journal = JournalConfig {
+            peer: NodeId((id.0 + 1) % nodes.len() as u32),
+            checkpoint_values: limits.checkpoint_values,
+        };
+        let groups = (0..GROUPS).map(|group| (GroupId(group), journal));
+        Ok(Config::new(groups).log_bytes(limits.log_records.saturating_mul(RECORD_BYTES)))
+    }
+
+    fn players(case: &Case, limits: &Limits) -> (Clients, Limits) {
+        let pause_ns = Case { clients: 1, ..*case }.pause_ns(Self::CHAOS);
+        (Clients { left: case.operations, pause_ns, ..Clients::default() }, *limits)
+    }
+
+    fn verdict(outcome: Outcome, clients: Clients, _: Limits) -> SeedRun {
+        let situations = Situations::of("group closed", clients.closed.len() as u64);
+        SeedRun::new(outcome, clients.tally, situations)
+    }
+}
+
+impl Observer<Node> for Limits {
+    fn after_step(&mut self, _: NodeId, _: &Cluster<'_, Node>) -> Result<(), Violation> {
+        Ok(())
+    }
+
+    fn at_end(&mut self, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
+        // A journal needs its checkpoint, the value before it, and those after it.
+        let live = self.checkpoint_values.saturating_add(2).saturating_mul(GROUPS as usize);
+        let records_max =
+            live.max(self.log_records).saturating_mul(4).saturating_add(RECORDS_SPARE);
+        let Some(node) = cluster.nodes().find(|&node| cluster.durable(node).len() > records_max)
+        else {
+            return Ok(());
+        };
+        let records = cluster.durable(node).len();
+        let detail = format!("the log of {node} has {records} records, more than {records_max}");
+        Err(Violation::new("bounded-log", detail))
+    }
+}
+
+/// An open-loop workload, and the reports of all journals.
+#[derive(Default)]
+pub(crate) struct Clients {
+    /// The operations that have yet to begin.
+    left: u64,
+    /// The mean time between two operations.
+    pause_ns: u64,
+    commands: Commands,
+    journals: BTreeMap<(NodeId, GroupId), Vec<u64>>,
+    /// The values that their first node has reported.
+    reported: BTreeSet<u64>,
+    closed: BTreeSet<(NodeId, GroupId)>,
+    tally: Tally,
+    is_done: bool,
+}
+
+impl Clients {
+    fn check(&mut self, node: NodeId, group: GroupId, report: Report) -> Result<(), Violation> {
+        let journal = self.journals.entry((node, group)).or_default();
+        match report {
+            Report::Recovered(values) if values.starts_with(journal) => *journal = values,
+            Report::Recovered(values) => {
+                let detail =
+                    format!("{group} of {node} reported {journal:?}, and recovers {values:?}");
+                return Err(Violation::new("group-recovery", detail));
+            }
+            Report::Appended(value) => {
+                self.tally.ok += 1;
+                self.reported.insert(value);
+                journal.push(value);
+            }
+            Report::Copied(value) if self.reported.contains(&value) => journal.push(value),
+            Report::Copied(value) => {
+                let detail = format!("{node} has a copy of {value} before it is durable");
+                return Err(Violation::new("group-isolation", detail));
+            }
+        }
+
+        if journal.iter().any(|value| value % GROUPS != group.0) {
+            let detail = format!("{group} of {node} has values of another group: {journal:?}");
+            return Err(Violation::new("group-isolation", detail));
+        }
+        Ok(())
+    }
+}
+
+impl Workload<Node> for Clients {
+    fn start(&mut self, cx: &mut Cx<'_>) {
+        cx.set_timer(Duration::ZERO, 0);
+    }
+
+    fn on_timer(&mut self, _: u64, cx: &mut Cx<'_>) {
+        self.is_done = cx.is_healed();
+        if self.is_done {
+            return;
+        }
+        let pause = Duration::from_nanos(self.pause_ns.saturating_mul(2).max(1));
+        let pause = pause.saturating_sub(Duration::from_nanos(cx.choose(self.pause_ns * 2)));
+        cx.set_timer(pause, 0);
+        let Some(left) = self.left.checked_sub(1) else {
+            return;
+        };
+        self.left = left;
+
+        // The favoured groups are busy, so that compaction has to move the records of idle ones.
+        let Drawn { kind, key: node } = self.commands.draw(GROUPS, cx.nodes().count() as u64, cx);
+        let (node, group) = (NodeId(node as u32), GroupId(kind));
+        let request = match cx.choose(50) {
+            49 => Request::Close { group },
+            48 => {
+                Request::Open { group, config: JournalConfig { peer: node, checkpoint_values: 1 } }
+            }
+            _ => Request::Ask { group, request: left * GROUPS + group.0 },
+        };
+        self.tally.failed += u64::from(!cx.request(node, request));
+    }
+
+    fn on_event(&mut self, node: NodeId, event: <Node as Process>::Event, cx: &mut Cx<'_>) {
+        match event {
+            Event::Told { group, .. } | Event::Opened { group }
+                if self.closed.contains(&(node, group)) =>
+            {
+                cx.violate(Violation::new("group-closed", format!("{node} runs {group} again")));
+            }
+            Event::Told { group, event } => {
+                if let Err(violation) = self.check(node, group, event) {
+                    cx.violate(violation);
+                }
+            }
+            Event::Closed { group } => drop(self.closed.insert((node, group))),
+            Event::Absent { .. } => self.tally.failed += 1,
+            _ => {}
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        self.is_done
+    }
+}

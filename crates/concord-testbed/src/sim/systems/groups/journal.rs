@@ -1,0 +1,152 @@
+//! The processes of the `groups` campaign: a durable list of values, and a node with several.
+//!
+//! A journal uses everything that `Groups` multiplexes: records, checkpoints that keep an older
+//! record, a timer, and messages that wait for its records.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use transport::groups::{self, Groups, Request};
+use transport::{
+    Context, Describe, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored,
+    Summary, Time,
+};
+
+use crate::sim::nested;
+
+/// The time for which a journal collects values before it copies them to its peer.
+const COPY_DELAY: Duration = Duration::from_millis(1);
+
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct JournalConfig {
+    pub(super) peer: NodeId,
+    pub(super) checkpoint_values: usize,
+}
+
+pub(crate) struct Journal {
+    config: JournalConfig,
+    values: Vec<u64>,
+    uncopied: Vec<u64>,
+    copy_due: Option<Time>,
+}
+
+#[derive(Clone, Debug, Hash)]
+pub(crate) enum Report {
+    Recovered(Vec<u64>),
+    Appended(u64),
+    Copied(u64),
+}
+
+/// Values to append. A checkpoint has all but the latest one.
+#[derive(Clone, Debug, Deserialize, Hash, Serialize)]
+pub(crate) struct Values(Vec<u64>);
+
+impl Journal {
+    fn append(&mut self, value: u64, report: Report, cx: &mut Context<'_, Self>) {
+        let token = cx.persist(Values(vec![value]));
+        cx.emit(report);
+        if self.values.len().is_multiple_of(self.config.checkpoint_values) {
+            cx.checkpoint(Values(self.values.clone()), token);
+        }
+        self.values.push(value);
+    }
+}
+
+impl Process for Journal {
+    type Message = u64;
+    type Request = u64;
+    type Event = Report;
+    type Record = Values;
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        match input {
+            Input::Start => cx.emit(Report::Recovered(self.values.clone())),
+            Input::Request(value) => {
+                self.append(value, Report::Appended(value), cx);
+                self.uncopied.push(value);
+                self.copy_due.get_or_insert(cx.now() + COPY_DELAY);
+            }
+            Input::Message { message: value, .. } => self.append(value, Report::Copied(value), cx),
+            Input::Wake => {
+                self.copy_due = None;
+                self.uncopied.drain(..).for_each(|value| cx.send(self.config.peer, value));
+            }
+            Input::Durable(_) => {}
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.copy_due
+    }
+}
+
+impl Recover for Journal {
+    type Config = JournalConfig;
+    type Error = Infallible;
+
+    fn recover(config: &JournalConfig, records: Vec<Stored<Values>>) -> Result<Self, Infallible> {
+        let values = records.into_iter().flat_map(|stored| stored.record.0).collect();
+        Ok(Self { config: *config, values, uncopied: Vec::new(), copy_due: None })
+    }
+}
+
+type Journals = Groups<Journal>;
+
+/// The journals of a node, with their outbox. The wrapper describes them for traces.
+pub(crate) struct Node(Journals, Effects<Journals>);
+
+impl Process for Node {
+    type Message = groups::Message<u64>;
+    type Request = Request<u64, JournalConfig>;
+    type Event = groups::Event<Report, u64>;
+    type Record = groups::Record<Values>;
+    const RULES: u32 = Journals::RULES;
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        nested::step(&mut self.0, &mut self.1, input, cx);
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.0.deadline()
+    }
+
+    fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
+        self.0.fit(limits)
+    }
+
+    fn rules(&self) -> Rules {
+        self.0.rules()
+    }
+}
+
+impl Recover for Node {
+    type Config = groups::Config<Journal>;
+    type Error = groups::RecoverError<Infallible>;
+
+    fn recover(
+        config: &Self::Config,
+        records: Vec<Stored<Self::Record>>,
+    ) -> Result<Self, Self::Error> {
+        Ok(Self(Journals::recover(config, records)?, Effects::new()))
+    }
+}
+
+impl Describe for Node {
+    fn message(message: &Self::Message) -> String {
+        format!("{}: a copy of {}", message.group, message.message)
+    }
+
+    fn request(request: &Self::Request) -> String {
+        match request {
+            Request::Ask { group, request } => format!("{group}: append {request}"),
+            Request::Open { group, .. } => format!("open {group}"),
+            Request::Close { group } => format!("close {group}"),
+        }
+    }
+
+    fn summary(&self) -> Summary {
+        let sizes = self.0.iter().map(|(group, it)| format!("{group} has {}", it.values.len()));
+        Summary { rest: sizes.collect::<Vec<_>>().join("  "), ..Summary::default() }
+    }
+}

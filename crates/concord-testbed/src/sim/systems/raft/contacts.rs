@@ -1,0 +1,138 @@
+//! The times at which followers have heard from leaders, on which reads and leases rely.
+//!
+//! A follower that hears from its leader has not elected another one yet. With leases, it also
+//! promises not to vote for an election timeout (dissertation §6.4.1), except in a transfer. The
+//! rule `lease-promise` checks that it keeps this promise, also across a restart.
+
+use std::time::Duration;
+
+use kv::Command;
+use raft_core::{Members, Message, Raft, Term};
+use simulator::{Cluster, Violation};
+use transport::sorted::SortedMap;
+use transport::{NodeId, Time};
+
+use super::KvNode;
+use crate::sim::raft_checks::halves;
+
+/// The shortest promise in true time: the election timeout of 150 ms, on a clock that is a tenth
+/// too fast. A lease must not be longer.
+const PROMISE: Duration = Duration::from_nanos(150_000_000 * 10 / 11);
+
+pub(super) struct Contacts {
+    has_leases: bool,
+    /// By follower and leader.
+    latest: SortedMap<(NodeId, NodeId), Contact>,
+    /// The follower and the leader of each contact that may still wait for the end of a pause or a
+    /// slow step.
+    queued: Vec<(NodeId, NodeId)>,
+    /// The latest time at which each node has certainly made a promise.
+    promises: SortedMap<NodeId, Time>,
+    /// The receiver, the candidate and the term of a vote request that arrives during a promise.
+    forbidden: Option<(NodeId, NodeId, Term)>,
+}
+
+/// The latest message of a leader to a follower.
+struct Contact {
+    term: Term,
+    /// The latest time at which the follower may have handled it.
+    at: Time,
+}
+
+impl Contacts {
+    pub(super) const fn new(has_leases: bool) -> Self {
+        Self {
+            has_leases,
+            latest: SortedMap::new(),
+            queued: Vec::new(),
+            promises: SortedMap::new(),
+            forbidden: None,
+        }
+    }
+
+    pub(super) fn on_message(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &Message<Command>,
+        cluster: &Cluster<'_, KvNode>,
+    ) {
+        let Some(raft) = cluster.process(to).map(KvNode::raft) else {
+            return;
+        };
+        let (term, now, is_idle) = (message.term(), cluster.now(), cluster.is_idle(to));
+        if is_idle {
+            self.queued.retain(|(follower, _)| *follower != to);
+        }
+
+        match message {
+            Message::Append { .. }
+            | Message::AppendMembers { .. }
+            | Message::InstallSnapshot { .. }
+                if term >= raft.term() && !message.is_loan() =>
+            {
+                self.latest.insert((to, from), Contact { term, at: now });
+                if !is_idle && !self.queued.contains(&(to, from)) {
+                    self.queued.push((to, from));
+                }
+
+                // A node without any record has acknowledged nothing.
+                let follows = term == raft.term() && raft.leader() == Some(from);
+                if is_idle && follows && !cluster.durable(to).is_empty() {
+                    self.promises.insert(to, now);
+                }
+            }
+            Message::Vote { .. } if self.has_leases && is_idle => {
+                let is_bound = self.promises.get(&to).is_some_and(|&at| now.since(at) < PROMISE);
+                let has_granted = raft.term() == term && raft.vote() == Some(from);
+                self.forbidden = (is_bound && !has_granted).then_some((to, from, term));
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn after_step(&mut self, raft: &Raft<Command>, now: Time) -> Result<(), Violation> {
+        let node = raft.config().id();
+        for link in self.queued.iter().filter(|(follower, _)| *follower == node) {
+            if let Some(contact) = self.latest.get_mut(link) {
+                contact.at = now;
+            }
+        }
+
+        match self.forbidden.take_if(|(voter, ..)| *voter == node) {
+            Some((_, candidate, term)) if raft.term() == term && raft.vote() == Some(candidate) => {
+                let detail = format!(
+                    "{node} votes for {candidate} in {term}, while a leader's lease may rely on it"
+                );
+                Err(Violation::new("lease-promise", detail))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn crashed(&mut self, node: NodeId) {
+        self.queued.retain(|(follower, _)| *follower != node);
+        self.forbidden.take_if(|(voter, ..)| *voter == node);
+    }
+
+    /// The earliest contact that may confirm a read which is sent at `sent`.
+    pub(super) fn earliest(&self, sent: Time) -> Time {
+        if self.has_leases { lease_before(sent) } else { sent }
+    }
+
+    /// Whether a write quorum of `members` has heard from this leader in its term, at `since` or
+    /// later.
+    pub(super) fn confirm(&self, leader: &Raft<Command>, members: &Members, since: Time) -> bool {
+        let node = leader.config().id();
+        let has_heard = |peer: &NodeId| {
+            let contact = self.latest.get(&(*peer, node));
+            *peer == node || contact.is_some_and(|it| it.term == leader.term() && it.at >= since)
+        };
+        halves(members).all(|voters| voters.is_write_quorum(has_heard))
+    }
+}
+
+/// The start of the longest lease that is still valid at `time`.
+pub(super) fn lease_before(time: Time) -> Time {
+    Time::from_nanos(time.as_nanos().saturating_sub(PROMISE.as_nanos() as u64))
+}

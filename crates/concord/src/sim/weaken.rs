@@ -1,0 +1,33 @@
+//! Bug injection (`--weaken`): the bugs of `concord explore`, in a simulation campaign.
+
+use concord_models::explore::{System, weaknesses, wrap};
+use concord_testbed::sim::Protocol;
+
+use crate::exit::BadInput;
+use crate::say::say;
+
+/// The protocol that has the bug `name`. It must be among the `chosen` ones.
+pub(super) fn protocol(name: &str, chosen: &[Protocol]) -> Result<Protocol, BadInput> {
+    let Some((system, _)) = weaknesses::find(name) else {
+        let message = format!("no injected bug is called `{name}`: see `concord sim --weaken`");
+        return Err(BadInput::at("--weaken", message));
+    };
+    let protocol = chosen.iter().find(|protocol| protocol.name() == system.name());
+    let misplaced = || BadInput::at("--weaken", format!("`{name}` belongs to {}", system.name()));
+    protocol.copied().ok_or_else(misplaced)
+}
+
+/// Prints the bugs of the `chosen` protocols, each with the safety check that it disables.
+pub(super) fn list(chosen: &[Protocol]) {
+    for system in System::ALL {
+        if !chosen.iter().any(|protocol| protocol.name() == system.name()) {
+            continue;
+        }
+        say!("{}:", system.name());
+        for weakness in weaknesses::of(system) {
+            say!("  {}", weakness.name);
+            wrap(weakness.guard, 74).iter().for_each(|line| say!("      {line}"));
+        }
+    }
+    say!("Inject one of raft, paxos, strong or snapshot: concord sim --weaken NAME");
+}
