@@ -248,9 +248,9 @@ fn only_requests_and_responses_are_in_the_lane_of_the_clients() {
 fn the_report_of_the_eventual_store_opens_at_the_stale_read_that_the_terminal_names() {
     let here = folder("run-stale");
     let ran =
-        concord(&here, &["sim", "--protocol", "eventual", "--seed", "7", "--report", "r.html"]);
+        concord(&here, &["sim", "--protocol", "eventual", "--seed", "0", "--report", "r.html"]);
     let page = std::fs::read_to_string(here.join("r.html")).expect("a page");
-    let read = "at 92 ms process 3 read \"k2\" -> ok null";
+    let read = "at 364 ms process 4 read \"k3\" -> ok null";
     assert!(
         ran.out.contains(read) && page.contains(&read.replace('"', "&quot;").replace('>', "&gt;"))
     );
@@ -258,8 +258,8 @@ fn the_report_of_the_eventual_store_opens_at_the_stale_read_that_the_terminal_na
     let opened = &look(browser, &here, &page, OPENED, &[])["opened"];
     assert_eq!(opened["title"], "2. The stale read");
     let event = opened["event"].as_str().expect("text");
-    assert!(event.starts_with("n3  answers") && event.ends_with(": nothing"), "{event}");
+    assert!(event.starts_with("n4  answers") && event.ends_with(": nothing"), "{event}");
 
-    let has_write = |node: usize| opened["boxes"][node].as_str().expect("text").contains("v5");
-    assert!(has_write(0) && !has_write(3), "{opened}");
+    let has_write = |node: usize| opened["boxes"][node].as_str().expect("text").contains("v1");
+    assert!(has_write(1) && !has_write(4), "{opened}");
 }
