@@ -3,7 +3,8 @@
 //!
 //! | phase | the node | next |
 //! |---|---|---|
-//! | confirming | reads through its quorum, which may still be applying a slow command | transferring |
+//! | confirming | reads through its quorum, which may still be applying a slow command | confirmed |
+//! | confirmed | waits for the followers that are still in a long step: they would forward requests to it after its stop | transferring |
 //! | transferring | transfers the leadership to its successor | draining; confirming if that fails |
 //! | draining | responds to what its peers have forwarded, until they know the next leader | over |
 //!
@@ -31,7 +32,7 @@ pub(super) const PAUSE: Duration = Duration::from_millis(10);
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Handover {
     phase: Phase,
-    /// Set in its first step.
+    /// Set in its first step, and again after a wait for busy followers.
     timer: Option<Timer>,
 }
 
@@ -40,7 +41,8 @@ enum Phase {
     /// The next read begins at this time.
     Paused(Time),
     Confirming,
-    Confirmed,
+    /// The quorum has responded at this time.
+    Confirmed(Time),
     Transferring,
     /// Since this time a leader is known, and no peer waits for a response.
     Draining(Time),
@@ -49,7 +51,7 @@ enum Phase {
 impl<M: Machine> Routed<M> {
     /// Begins to hand the leadership over, if this node has it and another voter exists. Call it
     /// before a stop, and keep stepping the node while [`is_handing_over`](Self::is_handing_over).
-    /// Requests are served meanwhile. It takes at most 2 s, besides long steps.
+    /// Requests are served meanwhile. It takes at most 2 s, besides long steps at any member.
     pub fn hand_over(&mut self) {
         if self.handover.is_none() && self.successor().is_some() {
             self.handover = Some(Handover { phase: Phase::Paused(Time::ZERO), timer: None });
@@ -69,7 +71,7 @@ impl<M: Machine, W> Replica<M, W> {
     pub(super) fn on_handover_response(&mut self, is_confirmed: bool, now: Time) {
         if let Some(Handover { phase, .. }) = &mut self.handover {
             *phase = match *phase {
-                Phase::Confirming if is_confirmed => Phase::Confirmed,
+                Phase::Confirming if is_confirmed => Phase::Confirmed(now),
                 Phase::Confirming | Phase::Transferring if !is_confirmed => {
                     Phase::Paused(now + PAUSE)
                 }
@@ -86,6 +88,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let Some(Handover { phase, timer }) = self.handover.take() else {
             return;
         };
+        if let Phase::Confirmed(since) = phase
+            && cx.now() < since + cx.step_limit()
+            && self.has_busy_follower(cx.now())
+        {
+            self.handover = Some(Handover { phase, timer: None });
+            return;
+        }
+
         let timer = timer.unwrap_or_else(|| self.start_timer(cx));
         if self.has_expired(timer, HANDOVER_MAX, cx) {
             return;
@@ -101,7 +111,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Phase::Paused(until) if until <= now => {
                 (Phase::Confirming, Some(Request::Read { id: HANDOVER }))
             }
-            Phase::Confirmed => {
+            Phase::Confirmed(_) => {
                 let to = self.successor();
                 (Phase::Transferring, Some(Request::Transfer { id: HANDOVER, to }))
             }
@@ -112,6 +122,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if let Some(request) = request {
             self.step_raft(Input::Request(request), cx);
         }
+    }
+
+    fn has_busy_follower(&self, now: Time) -> bool {
+        self.raft.status().peers.iter().any(|peer| self.raft.is_peer_busy(peer.id, now))
     }
 
     fn has_waiting_peers(&self) -> bool {

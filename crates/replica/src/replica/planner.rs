@@ -9,7 +9,7 @@
 //! | a learner is added or removed; nothing changes | at once | |
 //! | a voter is removed or replaced | a majority of the remaining voters is live | `NoLiveMajority` |
 //! | a learner is promoted | it is live, and so is a majority of the new voters | `NotCaughtUp`, `NoLiveMajority` |
-//! | the leadership is transferred | at once, unless the successor is silent | |
+//! | the leadership is transferred | the successor is not silent | `CannotLead` |
 //! | the version is raised | all members are live, and support it | `HeldBack` |
 //!
 //! # Invariants
@@ -229,9 +229,13 @@ impl<M: Machine, W> Replica<M, W> {
             return Ok(Decision::Done);
         }
 
-        // The leader accepts no writes during a transfer, so it does not begin a hopeless one.
-        if !roles.voters.contains(&node) || self.silent(self.silence_max(), now).contains(&node) {
+        if !roles.voters.contains(&node) {
             return Err(Rejection::CannotLead(node));
+        }
+
+        // The leader accepts no writes during a transfer, so it does not begin a hopeless one.
+        if self.silent(self.silence_max(), now).contains(&node) {
+            return Ok(Decision::Probing(Rejection::CannotLead(node)));
         }
         Ok(Decision::Transfer(to))
     }
