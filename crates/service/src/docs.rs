@@ -20,7 +20,13 @@ pub mod disk {}
 #[doc = include_str!("../docs/divergence.md")]
 pub mod divergence {}
 
+/// [divergence]: divergence
+///
+#[doc = include_str!("../docs/monitoring.md")]
+pub mod monitoring {}
+
 /// [backup]: backup
+/// [monitoring]: monitoring
 ///
 #[doc = include_str!("../docs/operations.md")]
 pub mod operations {}

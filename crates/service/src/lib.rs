@@ -2,6 +2,7 @@
 //! [design]: crate::docs::design
 //! [disk]: crate::docs::disk
 //! [divergence]: crate::docs::divergence
+//! [monitoring]: crate::docs::monitoring
 //! [operations]: crate::docs::operations
 //! [testing]: crate::docs::testing
 //! [upgrades]: crate::docs::upgrades

@@ -132,6 +132,12 @@ impl StateMachine {
         self.applied
     }
 
+    /// The position of the state, for a query.
+    pub(crate) fn context(&self) -> Context {
+        let time = self.tables.time().since(Time::ZERO);
+        Context { index: self.applied, time, version: self.tables.version() }
+    }
+
     pub(crate) const fn revision(&self) -> u64 {
         self.revision
     }

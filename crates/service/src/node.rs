@@ -8,6 +8,8 @@ mod blocking;
 mod controls;
 mod events;
 
+mod reads;
+
 mod shared;
 pub(crate) use shared::WATCH_READS_MAX;
 
@@ -122,7 +124,8 @@ impl<S: Replicated> Node<S> {
 
     /// As [`read`](Self::read), without contacting another node. It works without a majority.
     ///
-    /// The state can be arbitrarily old. It may lack a write that this node has just acknowledged,
+    /// The state can be arbitrarily old. It may lack a write that this node has just acknowledged
+    /// (see [`read_stale_after`](Self::read_stale_after)),
     /// and after a restart it begins at the initial state, or at the last commit of a database,
     /// until the log is replayed.
     ///

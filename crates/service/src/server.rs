@@ -28,6 +28,8 @@ pub(crate) use interface::{Event, Limits, Operation, Query, Request, Settings};
 
 mod report;
 
+mod stale_reads;
+
 mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -50,6 +52,7 @@ use crate::machine::{Digest, StateMachine};
 use crate::{Reason, Status};
 use entry_version::Agreement;
 use report::Reported;
+use stale_reads::StaleReads;
 use tasks::{INTERNAL_RESEND_INTERVAL, INTERNAL_TIMEOUT, Task};
 
 const SNAPSHOT_LOG_BYTES: usize = 64 << 20;
@@ -88,6 +91,7 @@ pub(crate) struct Server {
     open_writes: BTreeSet<u64>,
     /// The requests that end with the handover.
     handovers: Vec<RequestId>,
+    stale_reads: StaleReads,
     reported: Reported,
     is_halted: bool,
 }
@@ -225,6 +229,7 @@ impl Process for Server {
         self.agree_on_entry_version(cx);
         self.advance_comparisons(cx);
         self.end_handovers(cx);
+        self.serve_stale_reads(cx);
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -234,6 +239,7 @@ impl Process for Server {
             let deadlines = [
                 self.replica.deadline(),
                 self.resume_at,
+                self.stale_reads.wake_at,
                 self.agreement.deadline(),
                 self.comparisons.deadline(),
             ];
@@ -358,6 +364,7 @@ impl Recover for Server {
             write_count: 0,
             open_writes: BTreeSet::new(),
             handovers: Vec::new(),
+            stale_reads: StaleReads::default(),
             reported: Reported::default(),
             is_halted: false,
         })

@@ -10,6 +10,7 @@
 
 mod backups;
 mod clients;
+mod controls;
 mod difference;
 mod disk;
 pub use disk::Inspect;

@@ -56,7 +56,7 @@ pub struct Status {
     pub verdict: Verdict,
     /// The log index of the comparison that gave this verdict, or zero.
     pub compared: u64,
-    /// The [warnings](crate::docs::operations#warnings) that have not cleared, newest last.
+    /// The [warnings](crate::docs::monitoring#warnings) that have not cleared, newest last.
     pub warnings: Vec<Warning>,
     /// The message of the newest of them.
     pub last_warning: Option<String>,
@@ -106,7 +106,7 @@ pub struct Warning {
 
 impl Status {
     /// Renders the status in the text format of Prometheus. Serve it with the content type
-    /// `text/plain; version=0.0.4`. The [guide](crate::docs::operations#metrics) lists the metrics.
+    /// `text/plain; version=0.0.4`. The [guide](crate::docs::monitoring#metrics) lists the metrics.
     ///
     /// ```
     /// assert!(service::Status::default().to_prometheus().contains("\nconcord_ready 0\n"));

@@ -311,3 +311,24 @@ impl runtime::Handler<Event> for Handler {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use replica::Readiness;
+
+    use super::*;
+
+    #[test]
+    fn a_node_with_a_full_disk_is_not_ready_and_warns_until_it_has_room() {
+        let shared = Shared::default();
+        shared.set_status(&Status { readiness: Readiness::Ready, ..Status::default() });
+        shared.set_disk_full(true);
+        let status = shared.status();
+        assert_eq!((status.is_ready, status.unready_reason), (false, Some("the disk is full")));
+        assert_eq!(status.warnings[0].kind, "disk-full");
+
+        shared.set_disk_full(false);
+        let status = shared.status();
+        assert_eq!((status.is_ready, status.last_warning), (true, None));
+    }
+}

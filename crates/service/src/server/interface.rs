@@ -75,6 +75,8 @@ pub(crate) enum Operation {
     },
     Read(Query),
     ReadStale(Query),
+    /// A stale read, once this entry is applied.
+    ReadStaleAfter(u64, Query),
     Add(NodeId, String),
     Remove(NodeId),
     /// A step of the bootstrap by name.

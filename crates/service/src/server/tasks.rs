@@ -102,6 +102,10 @@ impl Server {
             Operation::ReadStale(query) => {
                 return cx.emit_early(Event::Ended(id, Ok(query.0(self.machine()))));
             }
+            Operation::ReadStaleAfter(index, query) => {
+                let deadline = cx.now() + self.settings.limits.timeout;
+                return self.stale_reads.insert(id, index, query, deadline);
+            }
             Operation::StepDown => {
                 self.replica.hand_over();
                 return self.handovers.push(id);
@@ -373,6 +377,7 @@ impl Server {
         for number in self.tasks.keys().copied().collect::<Vec<_>>() {
             self.give_up(number, Reason::Stopped, cx);
         }
+        self.stale_reads.reject_all(&Reason::Stopped, cx);
         for id in self.handovers.drain(..) {
             cx.emit_early(Event::Ended(id, Err(Error::Unknown(Reason::Stopped))));
         }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use simulator::{OPERATOR_TIMER, Violation, Workload, WorkloadContext};
 use transport::{NodeId, RequestId};
 
+use super::controls::Controls;
 use super::load::Load;
 use super::probes::Probes;
 use super::scenario::{Profile, SPARE, Scenario, address};
@@ -49,6 +50,7 @@ pub(super) struct Operator<'a> {
     /// The last entry at which a node has reported that the digests agree.
     compared: u64,
     load: Option<Load<'a>>,
+    controls: Option<Controls>,
     /// The query of the probes, which returns the `Timers`.
     timers: Query,
     probes: Option<Probes>,
@@ -79,6 +81,7 @@ impl<'a> Operator<'a> {
             entry_version: ENTRY_VERSION_FIRST,
             compared: 0,
             load: has_load.then(|| Load::new(&scenario)),
+            controls: scenario.uses_controls.then(|| Controls::new(&scenario)),
             timers,
             probes: None,
         }
@@ -122,6 +125,16 @@ impl<'a> Operator<'a> {
             && cx.choose(3) == 1
         {
             volume.inject_fault(cx);
+        }
+    }
+
+    fn use_controls(&mut self, cx: &mut Cx<'_>) {
+        let is_over = cx.is_healed() && self.has_finished_changes();
+        if let Some(controls) = self.controls.as_mut().filter(|_| !is_over) {
+            let id = next_id(&mut self.request_count);
+            let [node, target] = [(); 2].map(|()| cx.choose(self.nodes.len() as u64) as u32);
+            let operation = controls.draw(id, NodeId(target), cx);
+            cx.request(NodeId(node), Request { id, operation });
         }
     }
 
@@ -236,6 +249,7 @@ impl Workload<Server> for Operator<'_> {
         if let Some(previous) = self.scenario.previous {
             self.change_build(previous, cx);
         }
+        self.use_controls(cx);
 
         if cx.is_healed() {
             if self.has_finished_changes() {
@@ -251,6 +265,12 @@ impl Workload<Server> for Operator<'_> {
 
     fn on_event(&mut self, node: NodeId, event: Event, cx: &mut Cx<'_>) {
         let state = &mut self.nodes[node.0 as usize];
+        if let Some(controls) = &mut self.controls
+            && let Err(violation) = controls.check(node, !state.is_old, &event)
+        {
+            cx.violate(violation);
+        }
+
         match event {
             Event::Ended(id, result) if self.open == Some((id, node)) => {
                 self.open = None;

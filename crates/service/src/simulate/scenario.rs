@@ -13,6 +13,7 @@
 //!
 //! Unless the run has load, the nodes compare their digests in a third of the seeds, and in those that
 //! apply entries in batches. One seed in seven begins from a backup.
+//! One ordinary run in seven also uses the operator's `controls`.
 //!
 //! A run with an upgrade begins at the newest entry version, as the guide demands; the others agree
 //! on it first.
@@ -77,6 +78,7 @@ pub(super) struct Scenario<'a> {
     pub(super) previous: Option<Build>,
     pub(super) has_retries: bool,
     pub(super) changes_members: bool,
+    pub(super) uses_controls: bool,
     /// Whether replicas are compared. That limits a step to one entry, so some runs apply entries
     /// in batches instead, as in production.
     pub(super) compares: bool,
@@ -159,6 +161,7 @@ impl<'a> Scenario<'a> {
             has_retries,
             changes_members: profile == Profile::Ordinary && seed & 2 == 2,
             compares,
+            uses_controls: profile == Profile::Ordinary && seed % 7 == 3,
             clients: options.clients.unwrap_or(clients),
             duration,
             faults: if is_calm { FaultSet::none() } else { FaultSet::all() },
@@ -173,6 +176,11 @@ impl<'a> Scenario<'a> {
 
     pub(super) fn nodes(&self) -> u32 {
         3 + u32::from(self.changes_members)
+    }
+
+    /// Whether the fourth node stays a learner. An earlier build may lack the option.
+    pub(super) const fn has_learner(&self) -> bool {
+        self.uses_controls && self.previous.is_none()
     }
 
     pub(super) fn trial(&self) -> Trial {
@@ -216,9 +224,14 @@ impl<'a> Scenario<'a> {
             raft = raft.transfer_patience(Duration::ZERO);
         }
 
+        let limits = Limits {
+            stays_learner: self.has_learner() && node == SPARE,
+            raises_version_on_request: self.uses_controls && self.previous.is_some(),
+            ..self.limits
+        };
         let (address, location) = (address(node), self.location(node));
         let restore = self.backup.filter(|_| node != SPARE).cloned();
-        Settings { build, raft, address, limits: self.limits, location, restore }
+        Settings { build, raft, address, limits, location, restore }
     }
 
     pub(super) fn volume(&self, node: NodeId) -> Option<&'a Arc<Volume>> {

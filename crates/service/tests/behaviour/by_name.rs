@@ -102,6 +102,27 @@ fn one_configuration_founds_joins_and_replaces() {
 }
 
 #[test]
+fn a_read_replica_joins_by_name_and_reads_at_the_index_of_a_write() {
+    let pods = Pods::new();
+    let replica = Node::<Counter>::start(pods.config(3).learner()).unwrap();
+    wait(&replica, |it| it.warnings.iter().any(|warning| warning.kind == "starting"));
+    let [first, second, _third] = [0, 1, 2].map(|pod| pods.start(pod));
+    wait(&replica, |it| it.is_ready && it.warnings.iter().all(|it| it.kind != "starting"));
+
+    assert_eq!(first.write_blocking(()), Ok(1));
+    let written = first.read_with_context_blocking(|_, context| context).unwrap();
+    let read = replica.read_stale_after_blocking(written.index, |it, context| (it.0, context));
+    let (count, seen) = read.unwrap();
+    assert!(count == 1 && seen.index >= written.index && seen.time >= written.time, "{seen:?}");
+
+    let refused = first.transfer_leadership_blocking(replica.status().id).unwrap_err();
+    assert!(refused.to_string().ends_with("it is not a running voter"), "{refused}");
+    replica.transfer_leadership_blocking(second.status().id).unwrap();
+    wait(&second, |it| it.members.iter().filter(|member| member.lag == Some(0)).count() == 3);
+    assert_eq!(second.status().members.iter().filter(|member| member.is_voter).count(), 3);
+}
+
+#[test]
 fn empty_nodes_wait_for_a_silent_member_and_for_a_majority() {
     let pods = Pods::new();
     let says = |text| {

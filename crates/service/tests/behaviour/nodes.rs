@@ -96,6 +96,34 @@ fn count<const VERSION: u32>(node: &Node<Store<VERSION>>) -> u64 {
     node.read_blocking(|store| store.count).unwrap()
 }
 
+/// The rules are those of "Exposition formats" in the documentation of Prometheus.
+#[test]
+fn the_metrics_of_an_idle_node_are_current_and_in_the_text_format() {
+    let cluster = Cluster::new(1);
+    let node = Node::<Store>::start(cluster.config(0).key_bytes_max(100)).unwrap();
+    node.write_with_key_blocking("key", Command::Increment).unwrap();
+    let has_warning = |text: String| text.contains("_timestamp_seconds{kind=\"key-table\"} 1");
+    wait("the warning", || has_warning(node.status().to_prometheus()));
+
+    let text = node.status().to_prometheus();
+    assert!(text.ends_with('\n') && text.contains("\nconcord_idempotency_keys 1\n"), "{text}");
+    let guide = include_str!("../../docs/monitoring.md");
+    let mut names = std::collections::BTreeSet::new();
+    for group in text.split("# HELP ").skip(1) {
+        let mut lines = group.lines();
+        let name = lines.next().unwrap().split(' ').next().unwrap();
+        assert!(names.insert(name) && name.bytes().all(|it| it.is_ascii_lowercase() || it == b'_'));
+        assert!(guide.contains(&name.replace("concord_", "`")), "the guide lacks {name}");
+
+        let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
+        assert_eq!(lines.next().unwrap(), format!("# TYPE {name} {kind}"));
+        for (series, value) in lines.map(|sample| sample.rsplit_once(' ').unwrap()) {
+            assert_eq!(series.split('{').next(), Some(name));
+            assert!(value.parse::<f64>().unwrap().is_finite());
+        }
+    }
+}
+
 #[test]
 fn a_key_returns_the_first_reply_at_another_node_and_after_a_restart() {
     let cluster = Cluster::new(3);

@@ -1,4 +1,4 @@
-//! Joins by name, learners, transfers, versions on request, and the figures of a status.
+//! Joins by name, learners, transfers, versions on request, waiting reads, and the figures of a status.
 
 use super::*;
 use crate::server::changes::ADMISSION;
@@ -55,6 +55,24 @@ fn a_node_that_is_added_inherits_no_session_of_its_id() {
 }
 
 #[test]
+fn a_learner_that_has_caught_up_is_not_promoted_before_its_session_is_open() {
+    let mut test = Test::new();
+    let add = test.begin(IDS[0], Operation::Add(SPARE, "n4:1".into()));
+    let end = test.cluster.now() + SECOND;
+    while test.cluster.now() < end {
+        test.cluster.tick().unwrap();
+        while test.cluster.flush().unwrap() || !test.cluster.wire.is_empty() {
+            test.cluster.wire.retain(|it| !matches!(it.message, replica::Message::Forward(_)));
+            if !test.cluster.wire.is_empty() {
+                test.cluster.deliver(0).unwrap();
+            }
+        }
+    }
+    assert_eq!((test.roles()[3], test.status(IDS[0]).members[3].lag), ((4, false), Some(0)));
+    assert_eq!(test.finish(add), Ok(0));
+}
+
+#[test]
 fn a_learner_by_choice_serves_and_is_promoted_only_after_a_start_without_the_option() {
     let mut test = Test::configured(|id| {
         let mut settings = settings::<Old>(id);
@@ -103,6 +121,22 @@ fn a_new_build_runs_everywhere_and_is_rolled_back_until_the_version_is_requested
     assert_eq!(test.status(IDS[0]).version, 1, "the rejected request has no later effect");
     assert_eq!(test.call(IDS[1], Operation::RaiseVersion), Ok(0));
     assert_eq!((test.status(IDS[1]).version, test.call(IDS[2], increment(true))), (2, Ok(3)));
+}
+
+#[test]
+fn a_stale_read_waits_for_its_entry_until_its_timeout() {
+    let mut test = Test::new();
+    test.cluster.partition(&[IDS[2]]);
+    test.call(IDS[0], increment(false)).unwrap();
+    let index = test.status(IDS[0]).commit;
+    assert_eq!(test.call(IDS[2], Operation::ReadStaleAfter(0, count())), Ok(0));
+
+    let never = test.begin(IDS[2], Operation::ReadStaleAfter(u64::MAX, count()));
+    let read = test.begin(IDS[2], Operation::ReadStaleAfter(index, count()));
+    test.run(SECOND);
+    test.cluster.heal();
+    assert_eq!(test.finish(read), Ok(1));
+    assert_eq!(test.finish(never), Err(Error::NotExecuted(Reason::Timeout)));
 }
 
 #[test]

@@ -1,0 +1,86 @@
+//! The controls of the simulated operator: transfers to a named node, a version that waits for its
+//! request, a node that stays a learner, and stale reads that wait for an entry.
+
+use std::sync::Arc;
+
+use simulator::Violation;
+use transport::{Bytes, NodeId, RequestId};
+
+use super::operator::Cx;
+use super::scenario::{SPARE, Scenario};
+use crate::machine::StateMachine;
+use crate::server::{Event, Operation, Query};
+
+pub(super) struct Controls {
+    has_learner: bool,
+    /// The version that must stay in force, until the next one is requested.
+    held_version: Option<u32>,
+    /// The last entry that any node has applied.
+    applied: u64,
+    /// The latest stale read.
+    read: Option<RequestId>,
+}
+
+impl Controls {
+    pub(super) fn new(scenario: &Scenario<'_>) -> Self {
+        let held_version = scenario.previous.map(|previous| previous.version);
+        Self { has_learner: scenario.has_learner(), held_version, applied: 0, read: None }
+    }
+
+    /// Draws a request, to be submitted with this ID.
+    pub(super) fn draw(&mut self, id: RequestId, node: NodeId, cx: &mut Cx<'_>) -> Operation {
+        match cx.choose(8) {
+            _ if cx.is_healed() => self.raise_version(),
+            0 => self.raise_version(),
+            1..=3 => Operation::Transfer(node),
+            _ => {
+                self.read = Some(id);
+                let index = self.applied;
+                let objection = move |machine: &StateMachine| {
+                    let is_early = machine.applied_index() < index;
+                    if is_early { Bytes::from("early") } else { Bytes::default() }
+                };
+                Operation::ReadStaleAfter(index, Query(Arc::new(objection)))
+            }
+        }
+    }
+
+    fn raise_version(&mut self) -> Operation {
+        self.held_version = None;
+        Operation::RaiseVersion
+    }
+
+    /// Checks an event of a node. `is_upgraded`: it runs the new build.
+    pub(super) fn check(
+        &mut self,
+        node: NodeId,
+        is_upgraded: bool,
+        event: &Event,
+    ) -> Result<(), Violation> {
+        match event {
+            Event::Applied(index) => self.applied = self.applied.max(*index),
+            Event::Ended(id, Ok(objection)) if self.read == Some(*id) && !objection.is_empty() => {
+                let detail = format!("{node} has served a stale read before its entry");
+                return Err(Violation::new("stale read", detail));
+            }
+            Event::Status(status) => {
+                // An initial member without a log founds the cluster, which needs no request.
+                if is_upgraded && node != SPARE && status.commit + status.log_entries == 0 {
+                    self.held_version = None;
+                }
+                if self.held_version.is_some_and(|held| status.version > held) {
+                    let detail = format!("version {} has begun without a request", status.version);
+                    return Err(Violation::new("upgrade", detail));
+                }
+
+                let spare = status.members.iter().find(|member| member.id == SPARE.0);
+                if self.has_learner && spare.is_some_and(|spare| spare.is_voter) {
+                    let detail = format!("{SPARE} votes, although it is configured as a learner");
+                    return Err(Violation::new("learner", detail));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
