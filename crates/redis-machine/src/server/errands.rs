@@ -1,4 +1,4 @@
-//! Requests that the server makes for itself: readiness probes, its own address, and its handover.
+//! Requests that the server makes for itself: its own address, and its handover.
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -8,17 +8,13 @@
 //! then, so that a new cluster never responds with the limits and results of an earlier version.
 //! Other stores hold only commands that need a later version. During a rolling upgrade it may be far
 //! off; the leader then responds with an error.
-//!
-//! # Invariant
-//!
-//! A request overtakes a held one only if that one needs a later cluster version. For this, new
-//! requests are judged by the same [`Progress`] as the held ones, until those are judged again.
 
 use std::time::{Duration, Instant};
 
 use redis_commands::internal::{SETTINGS, V5};
+use replica::{Released, StartupPhase};
 use runtime::Runtime;
-use transport::{NodeId, Process, RequestId};
+use transport::{NodeId, Process, RequestId, Time};
 
 use crate::{CommandSpec, Node, Request, find_command};
 
@@ -64,13 +60,12 @@ impl Progress {
 pub(super) struct StartupQueue {
     begin: Instant,
     /// One at most of each connection.
-    requests: Vec<Request>,
-    progress: Progress,
+    requests: replica::StartupQueue<Request>,
 }
 
 impl StartupQueue {
     pub(super) fn new() -> Self {
-        Self { begin: Instant::now(), requests: Vec::new(), progress: Progress::Meeting }
+        Self { begin: Instant::now(), requests: replica::StartupQueue::default() }
     }
 
     pub(super) const fn is_empty(&self) -> bool {
@@ -83,10 +78,16 @@ impl StartupQueue {
         request: Request,
         observe: impl FnOnce(Instant) -> Progress,
     ) -> Option<Result<Request, String>> {
-        if self.requests.is_empty() && self.progress != Progress::Ready {
-            self.progress = observe(self.begin);
+        if self.requests.phase() == StartupPhase::Running {
+            return Some(Ok(request));
         }
-        self.judge(request)
+
+        let is_first = self.requests.is_empty();
+        let version = needed_version(&request);
+        match self.requests.push(request, version, Time::ZERO + PATIENCE) {
+            None if is_first => self.release(observe).pop().map(|(_, outcome)| outcome),
+            passed => passed.map(Ok),
+        }
     }
 
     /// Removes the requests whose wait has ended, oldest first. An error is the reply to its request.
@@ -94,35 +95,37 @@ impl StartupQueue {
         &mut self,
         observe: impl FnOnce(Instant) -> Progress,
     ) -> Vec<(RequestId, Result<Request, String>)> {
-        if !self.requests.is_empty() {
-            self.progress = observe(self.begin);
+        if self.requests.is_empty() {
+            return Vec::new();
         }
-        let held = std::mem::take(&mut self.requests).into_iter();
-        held.filter_map(|request| Some((request.id, self.judge(request)?))).collect()
-    }
 
-    fn judge(&mut self, request: Request) -> Option<Result<Request, String>> {
-        let is_held = match &self.progress {
-            Progress::Missing(awaited) => return Some(Err(waiting_for(awaited))),
-            Progress::Meeting | Progress::Upgrading { is_empty: true, .. } => true,
-            Progress::Upgrading { version, .. } => needed_version(&request) > *version,
-            Progress::Ready => false,
+        let progress = observe(self.begin);
+        let phase = match progress {
+            Progress::Upgrading { version, is_empty: false } => StartupPhase::Upgrading(version),
+            Progress::Ready => StartupPhase::Running,
+            _ => StartupPhase::Forming,
         };
-        if is_held {
-            self.requests.push(request);
-            return None;
-        }
-        Some(Ok(request))
+
+        // All requests have one deadline, and the observation tells whether it has passed.
+        let (now, awaited) = match &progress {
+            Progress::Missing(awaited) => (Time::MAX, &awaited[..]),
+            _ => (Time::ZERO, &[][..]),
+        };
+        let outcome = |released: Released<Request>| match released {
+            Released::Submit(request) => (request.id, Ok(request)),
+            Released::TimedOut(request) => (request.id, Err(waiting_for(awaited))),
+        };
+        self.requests.advance(phase, now).into_iter().map(outcome).collect()
     }
 
     /// Drops all requests, and returns their IDs.
     pub(super) fn clear(&mut self) -> Vec<RequestId> {
-        self.requests.drain(..).map(|request| request.id).collect()
+        self.requests.cancel(|_| true).iter().map(|request| request.id).collect()
     }
 
     /// Drops a request. Returns whether it was held.
     pub(super) fn forget(&mut self, id: RequestId) -> bool {
-        self.requests.extract_if(.., |request| request.id == id).count() > 0
+        !self.requests.cancel(|request| request.id == id).is_empty()
     }
 }
 
