@@ -141,7 +141,7 @@ fn chosen<'a>(
     let mut mutants: Vec<_> = all.iter().collect();
     if let Some(package) = package {
         let folder = format!("crates/{package}/");
-        mutants.retain(|mutant| mutant.file.starts_with(&folder));
+        mutants.retain(|mutant| mutant.edits[0].file.starts_with(&folder));
         if mutants.is_empty() {
             return Err(format!("no crate {package:?} has mutants"));
         }

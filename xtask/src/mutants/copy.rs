@@ -52,11 +52,20 @@ impl Copy {
         mutant: &Mutant,
         body: impl FnOnce() -> Result<T, String>,
     ) -> Result<T, String> {
-        let path = self.root.join(&mutant.file);
-        let original = read(&path)?;
-        write(&path, apply::apply(mutant, &original)?.as_bytes())?;
-        let answer = body();
-        write(&path, original.as_bytes())?;
+        let mut originals = Vec::new();
+        let applied = mutant.edits.iter().try_for_each(|edit| {
+            let path = self.root.join(&edit.file);
+            let original = read(&path)?;
+            write(&path, apply::apply(edit, &original)?.as_bytes())?;
+            originals.push((path, original));
+            Ok(())
+        });
+        let answer = applied.and_then(|()| body());
+
+        // Two edits may be in one file.
+        for (path, original) in originals.iter().rev() {
+            write(path, original.as_bytes())?;
+        }
         answer
     }
 }

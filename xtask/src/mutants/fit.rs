@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::apply;
-use super::table::{Mutant, Place, Test};
+use super::table::{Edit, Mutant, Place, Test};
 use crate::workspace::{Workspace, read};
 
 /// The invalid mutants, each with its position and the reason.
@@ -45,14 +45,18 @@ impl Sources {
             let misfit = match (places.insert(name, place), missing_test) {
                 (Some(first), _) => Some(format!("its name is taken by {first}")),
                 (None, Some(test)) => Some(format!("there is no test {test}")),
-                (None, None) => match self.files.get(&self.root.join(&mutant.file)) {
-                    Some(text) => apply::apply(mutant, text).err(),
-                    None => Some(format!("there is no file {}", mutant.file)),
-                },
+                (None, None) => mutant.edits.iter().find_map(|edit| self.misfit(edit)),
             };
             misfits.extend(misfit.map(|reason| format!("{place}: {name}: {reason}")));
         }
         misfits
+    }
+
+    fn misfit(&self, edit: &Edit) -> Option<String> {
+        match self.files.get(&self.root.join(&edit.file)) {
+            Some(text) => apply::apply(edit, text).err(),
+            None => Some(format!("there is no file {}", edit.file)),
+        }
     }
 
     /// Whether the test exists at its path.
@@ -127,9 +131,11 @@ mod tests {
             place: format!("mutants.toml:{line}"),
             name: name.to_owned(),
             guard: "a guard".to_owned(),
-            file: file.to_owned(),
-            find: find.to_owned(),
-            replace: String::new(),
+            edits: vec![Edit {
+                file: file.to_owned(),
+                find: find.to_owned(),
+                replace: String::new(),
+            }],
             killed_by: Some(Test::of(&package, test).unwrap()),
             simulator: None,
         };

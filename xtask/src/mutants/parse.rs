@@ -7,7 +7,7 @@ use std::path::{Component, Path};
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::table::{Expected, Mutant, Test};
+use super::table::{Edit, Expected, Mutant, Test};
 use crate::workspace::Package;
 
 /// A mutant as it is written. `xtask/README.md` explains the keys.
@@ -18,6 +18,8 @@ struct Entry {
     file: Spanned<String>,
     find: Spanned<String>,
     replace: String,
+    #[serde(default)]
+    also: Vec<Edit>,
     test: Option<Spanned<String>>,
     package: Option<Spanned<String>>,
     simulator: Option<Simulation>,
@@ -106,13 +108,13 @@ impl Source<'_> {
             return Err(wrong("test", name, "expected a `test`, a `simulator`, or both"));
         }
 
+        let file = format!("{}/{}", self.folder, entry.file.get_ref());
+        let first = Edit { file, find: entry.find.into_inner(), replace: entry.replace };
         Ok(Mutant {
             place: self.place(name.span().start),
             name: name.get_ref().clone(),
             guard: entry.guard.into_inner(),
-            file: format!("{}/{}", self.folder, entry.file.get_ref()),
-            find: entry.find.into_inner(),
-            replace: entry.replace,
+            edits: [first].into_iter().chain(entry.also).collect(),
             killed_by,
             simulator: entry.simulator.map(|simulation| Expected {
                 protocol: simulation.protocol,
@@ -183,6 +185,14 @@ package = "other"
     }
 
     #[test]
+    fn further_edits_follow_the_first() {
+        let also = r#"also = [{ file = "crates/b/src/lib.rs", find = "a", replace = "b" }]"#;
+        let (mutants, _) = read(&format!("{GOOD}{also}"));
+        let files: Vec<&str> = mutants[1].edits.iter().map(|edit| edit.file.as_str()).collect();
+        assert_eq!(files, ["crates/a/src/vote.rs", "crates/b/src/lib.rs"]);
+    }
+
+    #[test]
     fn mutants_keep_the_order_of_the_file_and_their_texts() {
         let (mutants, errors) = read(GOOD);
         assert_eq!(errors, Vec::<String>::new());
@@ -191,9 +201,9 @@ package = "other"
         };
         assert_eq!(first.name, "votes-twice");
         assert_eq!(first.place, "crates/a/tests/mutants.toml:2");
-        assert_eq!(first.file, "crates/a/src/vote.rs");
-        assert_eq!(first.find, "    if self.has_voted() {\n");
-        assert_eq!(first.replace, "");
+        assert_eq!(first.edits[0].file, "crates/a/src/vote.rs");
+        assert_eq!(first.edits[0].find, "    if self.has_voted() {\n");
+        assert_eq!(first.edits[0].replace, "");
         assert_eq!(first.killed_by.as_ref().unwrap().place, Place::File("main".to_owned()));
         let expected = first.simulator.as_ref().unwrap().to_string();
         assert_eq!(expected, "raft, 5 nodes, 2000 seeds");

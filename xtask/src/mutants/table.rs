@@ -3,6 +3,8 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use serde::Deserialize;
+
 use crate::ci::PROGRAMS;
 use crate::workspace::Package;
 
@@ -15,14 +17,22 @@ pub(super) struct Mutant {
     pub(super) name: String,
     /// The rule that no longer holds, with its source.
     pub(super) guard: String,
-    /// From the root of the workspace.
-    pub(super) file: String,
-    pub(super) find: String,
-    pub(super) replace: String,
+    /// At least one. The first is in the mutant's own crate.
+    pub(super) edits: Vec<Edit>,
     /// Absent where only the campaign finds it.
     pub(super) killed_by: Option<Test>,
     /// Absent where no campaign finds it.
     pub(super) simulator: Option<Expected>,
+}
+
+/// A replacement of text that occurs once in its file.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table")]
+pub(super) struct Edit {
+    /// From the root of the workspace.
+    pub(super) file: String,
+    pub(super) find: String,
+    pub(super) replace: String,
 }
 
 /// A campaign reports a violation within this many seeds.
