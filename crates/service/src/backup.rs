@@ -7,6 +7,8 @@ pub(crate) mod format;
 
 mod recovery;
 pub use recovery::Recovery;
+#[cfg(feature = "simulate")]
+pub(crate) use recovery::copy_directory;
 pub(crate) use recovery::recover;
 
 mod restore;

@@ -15,6 +15,7 @@ mod difference;
 mod disk;
 pub use disk::Inspect;
 mod late_view;
+mod life_cycle;
 mod load;
 mod operator;
 mod probes;
@@ -79,7 +80,7 @@ impl<D: Inspect<Reply: Debug + PartialEq>> Simulated for OnDisk<D> {
 /// commands of the clients.
 ///
 /// The runs have crashes, partitions, lost and repeated messages, slow disks, clock faults, retries,
-/// snapshots, leadership transfers, membership changes and sustained load. It checks
+/// snapshots, leadership transfers, membership changes, lost disks and sustained load. It checks
 /// linearizability, and for most seeds it compares the replicas and restores a snapshot after every
 /// entry. [`Simulation`] adds upgrades and commands that quote a reply, and the
 /// [guide](crate::docs::testing) has an example.
@@ -211,7 +212,7 @@ impl<S: Simulated> Simulation<S> {
 
         let Run { mut report, views } = self.run_seed(first_seed, &command)?;
         let rerun_at = Instant::now() + RERUN_DELAY;
-        for seed in seeds.skip(1) {
+        for seed in seeds.clone().skip(1) {
             report.add(&self.run_seed(seed, &command)?.report);
         }
 
@@ -232,6 +233,11 @@ impl<S: Simulated> Simulation<S> {
         if report.has_set_timer && report.timers_fired == 0 {
             let why = "`next_timer` has returned a time, and `on_timer` has run in no seed";
             return Err(Violation::new(first_seed, "inconclusive", why));
+        }
+
+        // These come last, because the other runs describe a bug of the service better.
+        for seed in seeds {
+            report.add(&life_cycle::run::<S>(seed, &command)?);
         }
         Ok(report)
     }

@@ -116,6 +116,15 @@ impl World {
         process.watch.on_message(from, sender);
     }
 
+    /// A leader dials an address.
+    pub(crate) fn on_dial(&mut self, host: NodeId, address: &str) {
+        let former_domain = self.clusters[self.cluster_of(host)].former_domain;
+        if former_domain.is_some_and(|domain| address.contains(domain)) {
+            let name = self.name(host);
+            self.violate("copy", format!("{name} dials {address}, in the source of its import"));
+        }
+    }
+
     /// A leader begins a step of an admission by name.
     pub(crate) fn on_change(&mut self, host: NodeId, change: &Change) {
         self.note(format!("{host} admits: {change:?}"));

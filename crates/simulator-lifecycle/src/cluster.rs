@@ -17,6 +17,8 @@ pub(crate) struct Cluster {
     pub(crate) options: Options,
     /// Whether its sole initial member imports a database, until it has a log.
     pub(crate) imports: bool,
+    /// The domain of the cluster that this database comes from.
+    pub(crate) former_domain: Option<&'static str>,
     /// The greatest node ID that the operator has given out.
     pub(crate) last_id: u32,
 

@@ -19,7 +19,7 @@ pub use network::Packet;
 mod node;
 
 mod operator;
-pub use operator::Operator;
+pub use operator::{Operator, WRITES_MAX};
 
 mod plan;
 pub use plan::Plan;

@@ -3,7 +3,7 @@
 //! | phase | at each tick | ends |
 //! |---|---|---|
 //! | chaos | writes, restarts, sometimes an [action](actions), and sometimes the [repairs](repairs) | with the faults |
-//! | recovery | writes, restarts and the repairs | when every node votes, and then a write is acknowledged |
+//! | recovery | restarts and the repairs | when every node votes, and then a write is acknowledged |
 
 mod actions;
 mod copies;
@@ -24,6 +24,9 @@ use crate::{Command, Coverage, Event, Host, Operation, coverage};
 
 const TICK: Duration = Duration::from_millis(100);
 
+/// The most writes of a run. The last quarter is left for the checks after the faults.
+pub const WRITES_MAX: u32 = 200;
+
 /// When a client gives up.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(12);
 
@@ -42,6 +45,7 @@ pub struct Operator {
 #[derive(Default)]
 struct Notebook {
     request_count: u64,
+    writes: u32,
     address_count: u32,
     /// The nodes that are still to be added after the first start.
     growth: u32,
@@ -170,7 +174,11 @@ impl Shift<'_, '_> {
 
     /// The routine work for a cluster.
     fn serve(&mut self, cluster: usize) {
-        if self.notebook.final_counts.is_some() || self.cx.choose(3) == 1 {
+        if !self.cx.is_healed()
+            && self.notebook.writes < WRITES_MAX / 4 * 3
+            && self.cx.choose(3) == 1
+        {
+            self.notebook.writes += 1;
             self.request(cluster, Operation::Write);
         }
         let history = &self.world.clusters[cluster];
@@ -248,6 +256,7 @@ impl Shift<'_, '_> {
                 }
             }
             Some(cluster) if waited > RECOVERY_MAX => self.report_failure(cluster),
+            Some(cluster) if self.is_settled(cluster) => self.order(cluster, Operation::Write),
             Some(_) => {}
         }
     }
@@ -313,7 +322,7 @@ impl Shift<'_, '_> {
         self.world.requests.insert(id, Request { host, cluster, operation, sent, count_before });
     }
 
-    /// Sends a request for a membership change, unless the same one is open.
+    /// Sends a request, unless the same one is open.
     fn order(&mut self, cluster: usize, operation: Operation) {
         let mut open = self.world.requests.values();
         if !open.any(|request| request.cluster == cluster && request.operation == operation) {

@@ -462,13 +462,7 @@ impl Step<'_, '_> {
 
     fn act(&mut self, process: &mut Running, action: Action) -> Result<(), Exit> {
         match action {
-            Action::Dial(connection, address) => match self.world.resolve(&address) {
-                Some(target) => {
-                    let socket = self.world.network.dial(self.host, target, &address);
-                    process.attach(connection, socket);
-                }
-                None => process.lifecycle.closed(connection, "the name does not resolve"),
-            },
+            Action::Dial(connection, address) => self.dial(process, connection, &address),
             Action::Send(connection, bytes) => {
                 if let Some(&socket) = process.sockets.get(&connection) {
                     self.send(socket, Body::Control(bytes));
@@ -494,6 +488,18 @@ impl Step<'_, '_> {
             Action::Exit(error) => return Err(Exit::Runtime(error)),
         }
         Ok(())
+    }
+
+    fn dial(&mut self, process: &mut Running, connection: ConnectionId, address: &str) {
+        if process.watch.leads() {
+            self.world.on_dial(self.host, address);
+        }
+        match self.world.resolve(address) {
+            Some(target) => {
+                process.attach(connection, self.world.network.dial(self.host, target, address));
+            }
+            None => process.lifecycle.closed(connection, "the name does not resolve"),
+        }
     }
 
     fn send(&mut self, socket: Socket, body: Body) {

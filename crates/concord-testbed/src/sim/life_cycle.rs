@@ -29,7 +29,14 @@ pub(super) fn run(
     let limits = serde_json::to_value(plan).map_err(TestbedError::new)?;
     // These options concern a process, and here the simulator steps hosts.
     let environment = EnvironmentPlan::default();
-    let setup = Setup { limits, environment, slow_steps: None, codec: false, ..setup.clone() };
+    let setup = Setup {
+        limits,
+        environment,
+        slow_steps: None,
+        codec: false,
+        stores_log: false,
+        ..setup.clone()
+    };
     (Entry::of::<LifeCycle>().run)(&Case { nodes: plan.hosts(), ..*case }, &setup, tape)
 }
 

@@ -149,7 +149,7 @@ impl Drop for Scratch {
     }
 }
 
-fn copy_directory(source: &Path, target: &Path) -> io::Result<()> {
+pub(crate) fn copy_directory(source: &Path, target: &Path) -> io::Result<()> {
     fs::create_dir(target)?;
     for entry in fs::read_dir(source)? {
         let entry = entry?;

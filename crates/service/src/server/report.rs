@@ -88,7 +88,7 @@ impl Server {
     }
 
     /// A node also needs its session, to write.
-    fn readiness(&self) -> Readiness {
+    pub(crate) fn readiness(&self) -> Readiness {
         match self.replica.readiness() {
             Readiness::Ready if self.session.is_none() => Readiness::CatchingUp,
             readiness => readiness,

@@ -47,12 +47,6 @@ impl<'a, S: Simulated> Clients<'a, S> {
         builds: &[&'a Candidate<S::Contents>],
         has_retries: bool,
     ) -> Self {
-        let counts: Vec<_> = builds.iter().map(|build| build.count).collect();
-        let read = Query(Arc::new(move |machine| {
-            let count = counts.iter().find_map(|count| count(machine.state()));
-            codec::encode(&(count, ())).unwrap_or_default().into()
-        }));
-
         let command_variants = Variants::of::<S::Command>();
         let reply_variants = Variants::of::<S::Reply>();
         let (commands, replies) = (command_variants.zeros(), reply_variants.zeros());
@@ -60,7 +54,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
             generator,
             previous: builds.get(1).copied(),
             has_retries,
-            read,
+            read: count_query(builds),
             open: BTreeMap::new(),
             replies: Vec::new(),
             command_variants,
@@ -141,4 +135,13 @@ impl<'a, S: Simulated> Clients<'a, S> {
         self.open.extend(write.command().map(|command| (id, command.into())));
         Ok(write)
     }
+}
+
+/// The query for the count of commands, at a node with any of these builds.
+pub(super) fn count_query<C>(builds: &[&Candidate<C>]) -> Query {
+    let counts: Vec<_> = builds.iter().map(|build| build.count).collect();
+    Query(Arc::new(move |machine| {
+        let count = counts.iter().find_map(|count| count(machine.state()));
+        codec::encode(&(count, ())).unwrap_or_default().into()
+    }))
 }

@@ -31,6 +31,9 @@ pub struct Report {
     pub restores: u64,
     /// Comparisons of digests in which a majority agreed. It is zero for a database without a digest.
     pub comparisons: u64,
+    /// Runs from empty data directories, in which nodes are added, replaced, moved and copied.
+    /// The other figures do not include them.
+    pub life_cycles: u64,
     /// Calls of `on_timer`, counted once for all replicas.
     pub timers_fired: u64,
     /// The commands that were answered, by variant. A variant that never ran has the count zero.
@@ -55,6 +58,7 @@ impl Report {
         self.databases_rolled_back += other.databases_rolled_back;
         self.restores += other.restores;
         self.comparisons += other.comparisons;
+        self.life_cycles += other.life_cycles;
         self.timers_fired += other.timers_fired;
         self.has_set_timer |= other.has_set_timer;
         self.faults.merge(&other.faults);
@@ -83,6 +87,9 @@ impl fmt::Display for Report {
             write!(f, ", {} databases rolled back", self.databases_rolled_back)?;
         }
         write!(f, ", {} restores, {} comparisons", self.restores, self.comparisons)?;
+        if self.life_cycles > 0 {
+            write!(f, ", {} life cycles", self.life_cycles)?;
+        }
         if self.has_set_timer {
             write!(f, ", {} timers fired", self.timers_fired)?;
         }

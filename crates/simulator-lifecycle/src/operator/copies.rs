@@ -143,7 +143,8 @@ impl Shift<'_, '_> {
         let cluster = self.world.clusters.len();
         let imported =
             Cluster { domain: "imported", imports: true, last_id: 1, ..Cluster::default() };
-        self.world.clusters.push(Cluster { writes, ..imported });
+        let former_domain = Some(self.world.clusters[ORIGINAL].domain);
+        self.world.clusters.push(Cluster { writes, former_domain, ..imported });
 
         let address = self.new_address(cluster);
         let list = vec![(NodeId(1), address.clone())];
