@@ -469,9 +469,15 @@ impl Machine {
         let Some(own) = self.state.stage.id() else { return };
         self.state.correct_address(own, &self.address);
         for (id, address) in &report.state.peers {
-            if self.state.address_of(*id).is_none() {
-                self.state.set_address(*id, address);
+            if self.state.address_of(*id).is_some() {
+                continue;
             }
+            // A member that has taken the same edit of the list keeps a replaced address only if
+            // its node has stated it since. Two such nodes would otherwise never dial each other.
+            if report.state.list == self.state.list {
+                self.state.replaced.retain(|old| old != address);
+            }
+            self.state.set_address(*id, address);
         }
     }
 }
