@@ -237,6 +237,10 @@ impl World {
                 self.clusters[request.cluster].orders.entry(*node).or_default().additions -= 1;
                 self.check_orders(request.cluster, *node);
             }
+            (Operation::Add(node, _) | Operation::Promote(node, _), Outcome::Done(_)) => {
+                let orders = self.clusters[request.cluster].orders.entry(*node).or_default();
+                orders.completed_additions += 1;
+            }
             (Operation::Remove(node), Outcome::NotExecuted(_)) => {
                 self.clusters[request.cluster].orders.entry(*node).or_default().removals -= 1;
                 self.check_orders(request.cluster, *node);

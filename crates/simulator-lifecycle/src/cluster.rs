@@ -49,6 +49,8 @@ pub(crate) struct Options {
 pub(crate) struct Orders {
     pub(crate) additions: u32,
     pub(crate) removals: u32,
+    /// The additions that are known to be over.
+    pub(crate) completed_additions: u32,
 }
 
 #[derive(Clone, Default)]

@@ -116,7 +116,12 @@ impl World {
         for &node in after.iter().filter(|node| !before.contains(node)) {
             self.coverage.count(coverage::MEMBER_ADDED);
             self.check_orders(cluster, node);
-            if self.clusters[cluster].removed.contains(&node) {
+
+            // An operator who chooses the IDs may add one again, also by a request that is late.
+            let orders = self.clusters[cluster].orders(node);
+            let is_requested =
+                !self.program.assigns_ids() && orders.additions > orders.completed_additions;
+            if self.clusters[cluster].removed.contains(&node) && !is_requested {
                 let detail = format!("entry {index} adds node {}, which was removed", node.0);
                 self.violate("removed-node", detail);
             }

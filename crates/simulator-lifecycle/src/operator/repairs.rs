@@ -8,6 +8,7 @@
 //! | a node that was removed | retires its host; a listed one, by name, gets an empty directory |
 //! | a node that has exited because of a conflict, or waits without its data | gives it an empty directory, and with IDs a new ID |
 //! | a member without a host | removes it; by name only if no new node has its address, or that node asks for it |
+//! | a removed node that a late request has added again | removes it again |
 //! | a list without a member, by name | appends one |
 
 use std::time::Duration;
@@ -82,6 +83,9 @@ impl Shift<'_, '_> {
 
         let is_removed =
             !is_rival && machine.node().is_some_and(|it| history.removed.contains(&it));
+        if is_removed && machine.node().is_some_and(|node| history.has_member(node)) {
+            return;
+        }
         let waited = self.notebook.healed_at.map(|at| self.cx.now().since(at));
         let is_due = if is_removed {
             waited.is_none_or(|waited| waited > REMOVED_RUNS_FOR)
@@ -130,7 +134,8 @@ impl Shift<'_, '_> {
             let is_late = history.options.by_name && !history.homes.contains_key(&node);
             let has_founder = is_late && self.world.has_waiting_founder(cluster, node);
 
-            if self.world.host_of(cluster, node).is_none() && !has_successor && !has_founder {
+            let is_orphan = self.world.host_of(cluster, node).is_none();
+            if is_orphan && !has_successor && !has_founder || history.removed.contains(&node) {
                 self.order(cluster, Operation::Remove(node));
             }
         }
