@@ -10,7 +10,7 @@
 //! | empty | one is of a cluster | empty; it requests an ID |
 //! | empty | all initial members are empty, have never seen a cluster and expect none, with the same list and the tokens of the previous round | member, with its position in the list as ID, if it is listed |
 //! | reserved | the leader has added it, or its log says so | learner |
-//! | learner | the leader has promoted it, or it leads itself | member |
+//! | learner | the leader has promoted it, or it has committed an entry as the leader | member |
 //! | any | otherwise | the same, without a timeout |
 //!
 //! # Invariants

@@ -67,6 +67,9 @@ pub(super) struct Discovery {
     /// The view of the running process, without its links.
     view: Option<View>,
     has_log: bool,
+    /// The commit index when the process last did not lead, and whether it has raised it since.
+    commit_as_follower: u64,
+    has_committed_as_leader: bool,
     /// The peers that have stated their addresses on a link that is still up.
     stated: BTreeSet<NodeId>,
 
@@ -305,6 +308,8 @@ impl Discovery {
             next_round: now,
             view: None,
             has_log: false,
+            commit_as_follower: 0,
+            has_committed_as_leader: false,
             stated: BTreeSet::new(),
             requests: VecDeque::new(),
             admission: Admission::Idle,
@@ -325,10 +330,22 @@ impl Discovery {
         if standing.is_founded && standing.was_member {
             self.machine.confirm_addition();
         }
+
+        let own = self.machine.state.stage.id();
+        if standing.reign.is_none_or(|(_, leader)| Some(leader) != own) {
+            self.commit_as_follower = standing.commit;
+        }
+        self.has_committed_as_leader = standing.commit > self.commit_as_follower;
     }
 
     pub(super) fn observe_view(&mut self, view: View) {
-        self.machine.observe(&view);
+        // A learner can be elected with a promotion that is not committed, and then lose both.
+        let is_tentative = self.has_log && !self.has_committed_as_leader;
+        if is_tentative && view.leader == self.machine.state.stage.id() {
+            self.machine.observe(&View { leader: None, ..view.clone() });
+        } else {
+            self.machine.observe(&view);
+        }
         self.view = Some(view);
     }
 
