@@ -15,7 +15,7 @@ pub(crate) struct Cluster {
     pub(crate) domain: &'static str,
     /// The options that a node reads when it starts.
     pub(crate) options: Options,
-    /// Whether its sole initial member imports a database, until it has a log.
+    /// Whether its sole initial member imports a database, until it is ready.
     pub(crate) imports: bool,
     /// The domain of the cluster that this database comes from.
     pub(crate) former_domain: Option<&'static str>,

@@ -34,6 +34,10 @@ impl World {
         if progress.last > Index(0) && (has_new_members || volume.members.is_none()) {
             volume.members = node.members_at(progress.last).cloned();
         }
+        if watch.is_ready {
+            let cluster = self.cluster_of(host);
+            self.clusters[cluster].imports = false;
+        }
         if founds {
             self.on_founding(host, watch, options);
         }
@@ -90,7 +94,6 @@ impl World {
         while self.clusters[cluster].commit < commit {
             let history = &mut self.clusters[cluster];
             history.commit = history.commit.next();
-            history.imports = false;
 
             let members = node.members_at(history.commit);
             if let Some(members) = members.filter(|&it| history.members.as_ref() != Some(it)) {
