@@ -172,6 +172,10 @@ impl Sockets {
 
     /// Whether the process may start.
     pub(crate) fn begin(&mut self) -> Result<bool, Error> {
+        // The fsyncs of the start must not use up the time for the check of the peers.
+        let now = self.time(Instant::now());
+        self.lifecycle.advance_clock(now);
+
         let has_begun = self.lifecycle.begin(&mut self.directory)?;
         *lock(&self.published.awaited) = self.lifecycle.awaited();
         self.published.has_begun.store(has_begun, Ordering::Release);
