@@ -250,9 +250,12 @@ impl Server {
     /// Hands the leadership over, if this node has it. Clients continue meanwhile, and their
     /// requests go to the next leader.
     fn hand_over(&self) {
-        if !self.has_peers() {
+        // Other nodes may not take the request, for example while they await the initial members.
+        let leads = |node: &Node| node.raft().leader() == Some(node.raft().config().id());
+        if self.runtime.inspect(leads) != Some(true) || !self.has_peers() {
             return;
         }
+
         let Request { calls, is_read, .. } = Request::handover(RequestId(0));
         let timeout = self.runtime.step_limit().saturating_mul(2);
         self.mailbox.errands.run(&self.runtime, (calls, is_read), timeout);
