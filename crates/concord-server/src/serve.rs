@@ -116,7 +116,7 @@ pub struct Serve {
     /// With --join, an older name for --advertise.
     #[arg(long, value_name = "HOST:PORT", requires = "join")]
     address: Option<String>,
-    /// The ID of the existing cluster, as `ctl status` shows it. The node then never founds a
+    /// The ID of the existing cluster, from `redis-cli cluster id`. The node then never founds a
     /// cluster, and joins no other. Set it on every node after the first start.
     #[arg(long, value_name = "ID", value_parser = identity::parse)]
     cluster_id: Option<NonZeroU64>,
