@@ -77,6 +77,8 @@ pub(crate) struct StateMachine {
     /// proposed as an alarm, because a call could be forwarded to a leader that cannot decode it.
     next_entry_version: Cell<Option<u32>>,
     pub(crate) comparison: RefCell<Progress<Scan>>,
+    /// The log time of the entry at which the last scan began.
+    scan_time: Time,
 }
 
 enum State {
@@ -111,6 +113,7 @@ impl StateMachine {
             snapshot_error: None,
             next_entry_version: Cell::new(None),
             comparison: RefCell::default(),
+            scan_time: Time::ZERO,
         })
     }
 

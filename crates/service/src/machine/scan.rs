@@ -18,6 +18,9 @@ use crate::error::Halt;
 /// The pause after a comparison, as a multiple of its duration. It pauses all nodes at once.
 const REST_FACTOR: u32 = 100;
 
+/// A node that is still scanning when it applies a comparison this much later is catching up.
+const BACKLOG_GAP: Duration = Duration::from_secs(10);
+
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct Digest(pub(crate) u64);
 
@@ -68,8 +71,17 @@ impl StateMachine {
         }
     }
 
-    /// Begins the digest of the state after the entry `index`.
+    /// Begins the digest of the state after the entry `index`, unless the node is catching up.
     pub(super) fn begin_scan(&mut self, index: u64) -> Result<(), Halt> {
+        // A backlog can have thousands of comparisons that are long over. Each would encode the
+        // state, and start a thread.
+        let time = self.tables.time();
+        let is_scanning = self.comparison.get_mut().scanning().is_some();
+        if is_scanning && time.since(self.scan_time) >= BACKLOG_GAP {
+            return Ok(());
+        }
+        self.scan_time = time;
+
         let mut failure = None;
         self.comparison.get_mut().begin(Index(index), || match &mut self.state {
             State::Memory(state, _) => match Encoded::of(&**state, self.spool.as_deref()) {

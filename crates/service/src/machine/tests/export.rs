@@ -87,3 +87,17 @@ fn an_error_of_the_digest_halts_the_node() {
     let halt = Halt::Database("cannot compute a digest: bad sector".to_owned());
     assert_eq!(machine.halt(), Some(&halt));
 }
+
+#[test]
+fn a_backlog_of_comparisons_begins_one_scan() {
+    let mut machine = machine(Build::of::<Sum>());
+    let mut compare = |index, seconds| {
+        let time = Time::ZERO + Duration::from_secs(seconds);
+        machine.apply(Index(index), &Entry::Stamped(time, Action::Compare));
+        machine.comparison.get_mut().scanning()
+    };
+    assert_eq!(compare(1, 60), Some(Index(1)));
+    assert_eq!(compare(2, 61), Some(Index(2)), "two nodes have requested one together");
+    assert_eq!(compare(3, 120), Some(Index(2)));
+    assert_eq!(compare(4, 180), Some(Index(2)));
+}
