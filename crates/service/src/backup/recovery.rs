@@ -79,6 +79,8 @@ pub(crate) fn recover(
         copy_directory(&database, &copy.state())?;
     }
     let mut machine = StateMachine::open(build, &copy, true).map_err(Failure::from)?;
+    // Every comparison in the log is over.
+    machine.comparison.get_mut().recovered_to = Index(u64::MAX);
 
     let unusable = |error: &dyn fmt::Display| {
         Failure::Runtime(runtime::Error::Recover { reason: error.to_string() })
