@@ -71,7 +71,7 @@ pub(crate) fn recover(
 ) -> Result<Recovery, BackupError> {
     // The log locks the directory until it is dropped.
     let (log, records) = StoppedLog::open::<Record<Entry>>(directory).map_err(Failure::from)?;
-    let scratch = Scratch(directory.join("recovery"));
+    let scratch = Scratch(directory.join("state.recovering"));
     let copy = Location::new(&scratch.0, false);
     scratch.empty()?;
     if let Some(database) = Location::new(directory, false).database() {

@@ -306,7 +306,7 @@ fn recovers_from_one_directory<S: Adds>() {
     assert_eq!((recovery.node, &recovery.other_voters[..]), (0, &[1, 2][..]));
     assert!(recovery.to_string().contains("the nodes [1, 2] may have acknowledged, are lost"));
     assert_eq!(File::read(&directory.join("state")).unwrap().applied, database);
-    assert!(!directory.join("recovery").exists());
+    assert!(!directory.join("state.recovering").exists());
 
     let node = Node::<S>::start(new.config(0).restore(&path)).unwrap();
     assert_eq!((node.write_with_key_blocking("key", (1, 1)), sum(&node, 1)), (Ok(keyed), 40));
