@@ -199,6 +199,13 @@ impl Shared {
     /// Writes this node's addresses to the log, if they are needed there.
     fn record(&self, own: &Endpoint) {
         let is_unlisted = own.member().is_none() || self.addresses.naming.ignores_log;
+
+        // The inspection can block all clients, so it is skipped while the log is up to date.
+        let logged = find(&self.addresses.logged, own.id());
+        if logged.map_or(!is_unlisted, |logged| logged == own) {
+            return;
+        }
+
         let own = own.clone();
         let entry = move |node: &Node| node.address_entry(&own, is_unlisted);
         if let Ok(Some(calls)) = self.runtime.inspect_within(INSPECTION_MAX, entry)

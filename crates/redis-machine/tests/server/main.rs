@@ -169,7 +169,7 @@ fn a_member_without_an_address_is_dialled_once_it_has_one() {
     assert_eq!(dialled(), []);
     let peer = listen();
     let peer_address = peer.local_addr().unwrap();
-    for (id, expected) in [(3, &[3][..]), (2, &[2, 3])] {
+    for (id, expected) in [(3, &[3][..]), (2, &[3, 2])] {
         served.server.introduce(Member { id: NodeId(id), peer_address, ..absent });
         let begin = Instant::now();
         while dialled().len() < expected.len() {
