@@ -72,12 +72,12 @@ impl Keys {
         &self.expiries
     }
 
-    /// The cost of all keys. It depends on how this build, and the one that wrote its last
-    /// snapshot, encodes replies.
     pub(super) fn len(&self) -> usize {
         self.expiries.len()
     }
 
+    /// The cost of all keys. It depends on how this build, and the one that wrote its last
+    /// snapshot, encodes replies.
     pub(super) const fn bytes(&self) -> u64 {
         self.bytes
     }

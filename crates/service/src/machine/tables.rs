@@ -94,7 +94,13 @@ impl Default for Tables {
 impl Tables {
     /// The tables of a backup, without the nodes of its cluster.
     pub(super) fn for_new_cluster(self) -> Self {
-        Self { addresses: BTreeMap::new(), sessions: BTreeMap::new(), reserved: 0, ..self }
+        Self {
+            addresses: BTreeMap::new(),
+            sessions: BTreeMap::new(),
+            learners: BTreeSet::new(),
+            reserved: 0,
+            ..self
+        }
     }
 
     pub(super) fn advance(&mut self, time: Time) {
