@@ -6,7 +6,7 @@
 //! | its data directory | the other nodes | it |
 //! |---|---|---|
 //! | has a log | | starts as itself. If it was removed, it never rejoins |
-//! | is empty | any reports a cluster | joins under a new ID. The leader first removes a silent member with the same address |
+//! | is empty | any reports a cluster | joins under a new ID. It replaces a silent member with the same address |
 //! | is empty, and it is listed | all initial members are empty, with the same list | founds the cluster with them. The IDs are the positions in the list, from 1 |
 //! | is empty | otherwise | waits, without a timeout |
 //!
