@@ -55,8 +55,7 @@ impl<T: Command> Raft<T> {
             return self.catch_up_entries(from, term, previous, addition, cx);
         }
         if term < self.term {
-            // The response tells a stale leader the current term, and it steps down.
-            return self.answer_at_once(from, round, self.conflict(previous), cx);
+            return self.reject_stale_leader(from, self.conflict(previous), cx);
         }
 
         // A term has one leader (§5.2), so a leader never receives a valid request of its own term.
@@ -105,6 +104,19 @@ impl<T: Command> Raft<T> {
             let index = matched.min(self.durability.index());
             self.answer_at_once(from, round, Verdict::Matched { index }, cx);
         }
+    }
+
+    /// Tells the sender of a request of an older term the current term, so that it steps down.
+    pub(super) fn reject_stale_leader(
+        &mut self,
+        to: NodeId,
+        verdict: Verdict,
+        cx: &mut Context<'_, Self>,
+    ) {
+        // The sender may lead the current term too, and rounds begin anew in each term. If the
+        // response repeated the old round, it could confirm a read or a lease that began later.
+        const NO_ROUND: u64 = 0;
+        self.answer_at_once(to, NO_ROUND, verdict, cx);
     }
 
     /// Accepts `from` as the leader of this term.

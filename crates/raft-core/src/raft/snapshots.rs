@@ -383,9 +383,8 @@ impl<T: Command> Raft<T> {
         let Source { node: from, term, .. } = arriving.source;
         let position = arriving.head.position;
         if term < self.term && round != CATCH_UP {
-            // The response tells a stale leader the current term.
             let verdict = Verdict::Conflict { previous: position.index, hint: Position::default() };
-            return self.answer_at_once(from, round, verdict, cx);
+            return self.reject_stale_leader(from, verdict, cx);
         }
 
         // No correct sender has an entry of a future term, or one that no index can follow.

@@ -55,6 +55,30 @@ fn a_late_answer_to_an_older_round_confirms_no_newer_read() {
 }
 
 #[test]
+fn the_rejection_of_a_request_of_an_older_term_confirms_no_read() {
+    let mut net = Net::new(3);
+    net.elect(1);
+    net.read(1);
+    net.flush();
+    let first_round = net.take(1, 2).remove(0);
+    net.wire.clear();
+
+    // Node 1 leads a later term when node 2 rejects that request.
+    net.elect(3);
+    net.elect(1);
+    let rejection = net.hear(2, 1, first_round).remove(0);
+
+    let read = net.read(1);
+    net.flush();
+    net.wire.clear();
+    net.hear(1, 2, rejection);
+    assert_eq!(net.ending(read), None, "node 2 has not responded since the read began");
+
+    net.heartbeat(1);
+    assert!(matches!(net.ending(read), Some(Ending::Readable(_))));
+}
+
+#[test]
 fn an_answer_to_an_append_sent_before_the_read_was_asked_does_not_confirm_it() {
     let mut net = Net::new(3);
     net.elect(1);
