@@ -36,7 +36,9 @@ impl<P: Simulated> DiskChecks<P> {
             let records = cluster.durable(node);
             let token = |stored: &Stored<_>| stored.token;
             let version = (records.len(), records.first().map(token), records.last().map(token));
-            if self.versions.get(index) == Some(&version) {
+
+            // A node that has lost its disk returns with another configuration.
+            if !records.is_empty() && self.versions.get(index) == Some(&version) {
                 continue;
             }
 
