@@ -185,8 +185,9 @@ impl Dialogue for Questions {
     type Operation = Open;
 
     const TIMEOUT: Option<Duration> = None;
-    /// Replicas become equal after the last write: ten times the longest exchange interval and more.
-    const SETTLING: Option<Duration> = Some(Duration::from_secs(4));
+    /// The time for the replicas to become equal. After a slow response, an exchange can occupy a
+    /// replica for 16 intervals of up to 200 ms, and a replica may need more than one.
+    const SETTLING: Option<Duration> = Some(Duration::from_secs(9));
 
     fn operations_after_heal(_: usize) -> u64 {
         3
