@@ -339,6 +339,25 @@ fn an_edited_list_gives_no_member_the_address_of_another() {
 }
 
 #[test]
+fn after_an_edit_of_the_whole_list_only_a_member_with_that_list_restores_an_address() {
+    let (state, view) = leader();
+    let moved: Vec<String> = (0..3).map(|pod| format!("moved-{pod}:1")).collect();
+    let added = State { token: 5, stage: Stage::Member(NodeId(5)), ..state.clone() };
+    let mut added = Machine::new(name(4), moved.clone(), added);
+    assert!(added.needs_round(Some(&view)));
+
+    let unedited = Machine::new(moved[0].clone(), list(), state.clone());
+    added.step(&replies(&[unedited]));
+    assert_eq!(added.state.address_of(NodeId(4)), None);
+
+    // Node 4 has not moved, and has said so to node 1.
+    let mut edited = Machine::new(moved[0].clone(), moved, state);
+    edited.state.correct_address(NodeId(4), &name(3));
+    added.step(&replies(&[edited]));
+    assert_eq!(added.state.address_of(NodeId(4)), Some(&*name(3)));
+}
+
+#[test]
 fn lines_of_the_first_release_are_read() {
     let line = |text: &str| format!("{text} sum={}\n", crc32fast::hash(text.as_bytes()));
     let stored = line("STATE token=7 stage=learner:4 founders= list=a:1 peers=1=a:1 replaced=");

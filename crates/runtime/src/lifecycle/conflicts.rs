@@ -533,6 +533,13 @@ mod tests {
     }
 
     #[test]
+    fn a_learner_without_a_cluster_id_does_not_exit_for_a_second_cluster() {
+        let learner = Claim { stage: Stage::Silent, ..identified(0, 7, None) };
+        let founder = Claim { is_alone: true, has_peer: false, ..identified(6, 7, Some(TWO)) };
+        assert_eq!(ends(&learner, &founder, Storage::Replaced), Some((None, None)));
+    }
+
+    #[test]
     fn a_majority_that_may_be_foreign_is_not_called_removed() {
         let present = Claim { has_peer: false, ..identified(5, 0, Some(ONE)) };
         let unknown = identified(0, 8, Some(TWO));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use transport::environment::Peer;
 
 use super::*;
+use crate::bootstrap::machine::{Stage, State};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -364,6 +365,42 @@ fn a_stated_cluster_id_prevents_founding_and_other_clusters() {
     assert!(!network.reaches(1, TWO) && !network.reaches(2, ONE));
 }
 
+/// The only node that had stored the ID is gone, and the next leader has never heard of it.
+#[test]
+fn a_leader_draws_no_cluster_id_while_a_member_expects_one() {
+    let stated = Settings { cluster_id: NonZeroU64::new(5), ..dialling(&[1]) };
+    let mut network = Network::default();
+    network.start_member(1, dialling(&[2]), member(&[1, 2], Some(ONE)));
+    network.start_member(2, stated, member(&[1, 2], Some(ONE)));
+    network.run(4);
+
+    assert_eq!([1, 2].map(|it| network.host(it).lifecycle.cluster_id()), [NonZeroU64::new(5); 2]);
+    assert!(network.reaches(1, TWO) && network.reaches(2, ONE));
+}
+
+#[test]
+fn a_node_that_joins_a_copy_is_foreign_to_the_original_once_it_follows_a_leader() {
+    let mut network = Network::default();
+    for (host, cluster_id, peers) in [(1, 6, &[3][..]), (2, 5, &[])] {
+        let (node, mut files) = (NodeId(host), MemoryFiles::new());
+        fork(&mut files, node, NonZeroU64::new(cluster_id).unwrap(), 0).unwrap();
+        let standing = member(&[1, 2], Some(node));
+        network.start((host, node), dialling(peers), (files, 1), standing).unwrap();
+    }
+    network.start_member(3, dialling(&[]), Standing::default());
+    network.run(2);
+    assert!(network.reaches(1, THREE));
+
+    // The log of the copy still places node 2 in the original.
+    network.host(3).standing = Standing { was_member: false, ..member(&[1, 2], Some(ONE)) };
+    network.host(3).peers = logged(&[(1, 1), (2, 2)], Some(ONE));
+    network.run(2);
+
+    assert_eq!(network.host(3).lifecycle.cluster_id(), NonZeroU64::new(6));
+    assert!(network.has_warned(3, "foreign-cluster"));
+    assert!(!network.host(2).lifecycle.identity.as_ref().unwrap().ids.knows(THREE));
+}
+
 #[test]
 fn the_node_dials_the_members_that_its_process_names() {
     let mut network = Network::default();
@@ -498,4 +535,28 @@ fn a_leader_executes_no_request_of_another_cluster() {
     network.run(2);
     assert_eq!(network.host(1).actions, []);
     assert_eq!(network.host(2).lifecycle.waiting(), Some(&Waiting::OtherCluster(address(1))));
+}
+
+/// The next leader may replace the entry that promotes it, and then it has to ask again.
+#[test]
+fn an_elected_learner_has_joined_only_once_it_has_committed_an_entry() {
+    let node = NodeId(4);
+    let learner = State { stage: Stage::Learner(node), ..State::default() };
+    let mut network = Network::default();
+    let mut files = MemoryFiles::from([(File::Member, learner.encode().into_bytes())]);
+    let mut lifecycle = network.lifecycle(Settings::new("test"));
+    let follower = member(&[1, 4], Some(ONE));
+    lifecycle.look_for_cluster(names(4), Some(node), &mut files).unwrap();
+    lifecycle.open(node, Token(1), follower.clone(), Founding::default(), &mut files).unwrap();
+    network.insert(4, lifecycle, files, follower);
+    network.run(1);
+
+    network.host(4).standing = member(&[1, 4], Some(node));
+    network.host(4).peers = logged(&[(1, 1), (4, 4)], Some(node));
+    network.run(2);
+    assert!(!network.host(4).lifecycle.has_joined());
+
+    network.host(4).standing.commit += 1;
+    network.run(2);
+    assert!(network.host(4).lifecycle.has_joined());
 }
