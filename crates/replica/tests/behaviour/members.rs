@@ -9,7 +9,7 @@ use replica::{
     Rejection, Released, Request, Routed, Rule, StartupPhase, StartupQueue,
 };
 use transport::cluster::Cluster;
-use transport::{NodeId, RequestId, Time};
+use transport::{NodeId, Process, RequestId, Time};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -219,6 +219,23 @@ fn a_learner_that_has_caught_up_and_crashed_is_not_promoted() {
     assert_eq!(test.change(Promote(SPARE)), Err(Rejection::NotCaughtUp(SPARE)));
     test.0.restart(SPARE).unwrap();
     assert_eq!(test.change(Promote(SPARE)), Ok(()));
+}
+
+/// Otherwise its peers would take it for a removed node, if the next leader replaces that entry.
+#[test]
+fn a_node_that_restarts_with_its_uncommitted_addition_is_no_member_yet() {
+    let mut test = Test::new();
+    let is_for_a_follower = |to, _: &MessageOf<Counter>| to == TWO || to == THREE;
+    test.begin(ONE, Call::Change(AddLearner(SPARE)));
+    test.run_losing(SECOND / 10, is_for_a_follower);
+
+    test.crash(SPARE);
+    test.0.restart(SPARE).unwrap();
+    assert_eq!(test.node(SPARE).raft().members().unwrap().learners(), [SPARE]);
+    assert!(!test.node(SPARE).standing().was_member);
+
+    test.run(2 * SECOND);
+    assert!(test.node(SPARE).standing().was_member);
 }
 
 #[test]
