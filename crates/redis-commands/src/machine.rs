@@ -28,6 +28,7 @@ mod glob;
 mod hash;
 mod hyperloglog;
 mod key_positions;
+mod key_table;
 mod keys;
 mod keyspace;
 mod lcs;

@@ -1,4 +1,4 @@
-//! The key table: copy-on-write hash buckets, shared with snapshots.
+//! The buckets of the key table: copy-on-write, and shared with snapshots.
 //!
 //! A bucket holds its entries sorted by key, in leaves of at most [`LEAF_MAX`] entries. A full leaf
 //! splits in two, so the table never pauses to rehash. While a snapshot is held, a write copies one
@@ -249,6 +249,8 @@ impl PartialEq for Entry {
 }
 
 impl Bucket {
+    pub(super) const EMPTY: Self = Self(None);
+
     pub(super) fn get(&self, key: &[u8]) -> Option<&Entry> {
         let (leaf, at) = self.find(key).ok()?;
         Some(&self.leaves()[leaf].entries()[at])

@@ -1,7 +1,8 @@
 //! Generic commands, which work on keys of any type.
 
 use super::buckets::Entry;
-use super::keyspace::{BUCKETS, Keyspace};
+use super::key_table::BUCKETS;
+use super::keyspace::Keyspace;
 use super::meter::{SEARCH, VISIT};
 use super::notifications::classes::GENERIC;
 use super::scan::Scan;
@@ -71,8 +72,7 @@ impl Keyspace {
     /// Expired keys are charged too. Entries of the log remove them and snapshots keep them, so all nodes have the same ones.
     fn walk(&self, cursor: usize, count: usize) -> Result<(Vec<&Entry>, usize), Error> {
         let (mut found, mut next) = (Vec::new(), BUCKETS);
-        let buckets = self.table().iter().enumerate().skip(cursor);
-        for (at, bucket) in buckets.filter(|(_, bucket)| !bucket.is_empty()) {
+        for (at, bucket) in self.table().occupied(cursor) {
             self.meter.each(bucket.len(), KEY_STEPS)?;
             found.extend(bucket.iter().filter(|entry| self.is_live(entry)));
             if found.len() >= count {

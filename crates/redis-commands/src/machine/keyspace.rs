@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use transport::Bytes;
 
 use super::buckets::{Bucket, Entry, Value};
+use super::key_table::{BUCKETS, KeyTable};
 use super::meter::Meter;
 use super::notifications::{Listening, Touched};
 use super::receipts::Receipts;
@@ -33,12 +34,9 @@ pub(super) use deadlines::{Deadline, WALL, wall_deadline};
 pub(super) use memory::Evictor;
 use undo::Undo;
 
-/// `SCAN` returns whole buckets, and its cursor is the number of the next one.
-pub(super) const BUCKETS: usize = 1 << 14;
-
 #[derive(Clone, Debug)]
 pub(super) struct Keyspace {
-    buckets: Vec<Bucket>,
+    buckets: KeyTable,
     len: usize,
     deadlines: BTreeSet<(Deadline, Box<[u8]>)>,
     now_ms: u64,
@@ -83,7 +81,7 @@ impl Clone for Draws {
 impl Default for Keyspace {
     fn default() -> Self {
         Self {
-            buckets: vec![Bucket::default(); BUCKETS],
+            buckets: KeyTable::default(),
             len: 0,
             deadlines: BTreeSet::new(),
             now_ms: 0,
@@ -114,9 +112,10 @@ impl PartialEq for Keyspace {
     fn eq(&self, other: &Self) -> bool {
         let rest = |keys: &Self| {
             let times = (keys.now_ms, keys.wall_ahead_ms);
-            (keys.len, times, keys.revision, keys.rules, keys.removals.clone())
+            (keys.len, times, keys.revision, keys.rules)
         };
         rest(self) == rest(other)
+            && self.removals == other.removals
             && self.deadlines == other.deadlines
             && self.buckets == other.buckets
             && self.receipts == other.receipts
@@ -146,11 +145,11 @@ impl Keyspace {
 
     /// The buckets that have keys, as they are now.
     pub(super) fn buckets(&self) -> Vec<Bucket> {
-        self.buckets.iter().filter(|bucket| !bucket.is_empty()).cloned().collect()
+        self.buckets.occupied(0).map(|(_, bucket)| bucket.clone()).collect()
     }
 
     /// The hash table. It includes keys that have expired.
-    pub(super) fn table(&self) -> &[Bucket] {
+    pub(super) const fn table(&self) -> &KeyTable {
         &self.buckets
     }
 
@@ -485,7 +484,7 @@ impl Keyspace {
                 return found;
             }
         }
-        let all = || (0..BUCKETS).flat_map(|place| self.live(place));
+        let all = || self.buckets.occupied(0).flat_map(|(place, _)| self.live(place));
         all().nth(self.draw(all().count()))
     }
 
@@ -497,17 +496,14 @@ impl Keyspace {
     pub(super) fn clear(&mut self) {
         let removals = (!self.undo.is_empty()).then(|| self.removals.clone());
         if self.rules >= V3 {
-            let full = self
-                .buckets
-                .iter()
-                .enumerate()
-                .filter(|(_, bucket)| bucket.iter().next().is_some());
-            full.for_each(|(place, _)| self.removals.note(place, self.revision));
+            for (place, _) in self.buckets.occupied(0) {
+                self.removals.note(place, self.revision);
+            }
         }
         if let Some(removals) = removals {
             self.save_table(removals);
         }
-        self.buckets = vec![Bucket::default(); BUCKETS];
+        self.buckets = KeyTable::default();
         self.deadlines.clear();
         (self.len, self.weight_bytes) = (0, 0);
         self.waits.signal_streams();

@@ -6,7 +6,7 @@
 
 use redis_types::varint::{read_number, write_number};
 
-use super::keyspace::BUCKETS;
+use super::key_table::BUCKETS;
 
 /// The buckets of one page.
 const PAGE: usize = 64;
@@ -17,7 +17,8 @@ pub(super) struct Removals(Vec<Option<Box<[u64; PAGE]>>>);
 
 impl PartialEq for Removals {
     fn eq(&self, other: &Self) -> bool {
-        self.bytes() == other.bytes()
+        // Equal pages are the usual case, and much quicker to compare.
+        self.0 == other.0 || self.bytes() == other.bytes()
     }
 }
 

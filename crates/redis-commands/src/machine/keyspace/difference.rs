@@ -31,7 +31,8 @@ impl Machine {
 
 impl Differences {
     fn keyspace(&mut self, own: &Keyspace, right: &Keyspace) {
-        for (own, right) in own.buckets.iter().zip(&right.buckets).filter(|(a, b)| a != b) {
+        let buckets = (0..BUCKETS).map(|bucket| (&own.buckets[bucket], &right.buckets[bucket]));
+        for (own, right) in buckets.filter(|(own, right)| own != right) {
             let keys: BTreeSet<&[u8]> = own.iter().chain(right.iter()).map(Entry::key).collect();
             for key in keys {
                 self.key(&key.escape_ascii().to_string(), own.get(key), right.get(key));

@@ -99,8 +99,9 @@ impl Keyspace {
             let (start, skipped) = (draw as usize % BUCKETS, (draw >> 32) as usize);
             let skipped = skipped % self.buckets[start].len().max(1);
             // The first bucket comes again at the end, for the entries that were skipped.
-            let places = (start..BUCKETS).chain(0..=start);
-            let entries = places.flat_map(|place| self.buckets[place].iter());
+            let wrapped = self.buckets.occupied(0).take_while(|(place, _)| *place <= start);
+            let buckets = self.buckets.occupied(start).chain(wrapped);
+            let entries = buckets.flat_map(|(_, bucket)| bucket.iter());
             return entries.skip(skipped).take(count).collect();
         }
         let steady = self.deadlines.range(..(WALL, Box::default()));

@@ -19,7 +19,7 @@ use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::{BUCKETS, Bucket, Deadline, Done, Entry, Error, Keyspace, Removals, V5, Value, bucket};
+use super::{Deadline, Done, Entry, Error, KeyTable, Keyspace, Removals, V5, Value, bucket};
 
 /// The cost of a record.
 const RECORD_STEPS: u64 = 10;
@@ -68,7 +68,7 @@ struct Excerpt {
 
 #[derive(Clone, Debug)]
 struct Table {
-    buckets: Vec<Bucket>,
+    buckets: KeyTable,
     deadlines: BTreeSet<(Deadline, Box<[u8]>)>,
     len: usize,
     weight_bytes: usize,
@@ -173,7 +173,7 @@ impl Keyspace {
                 self.restore(std::mem::take(&mut level.keys));
             }
             level.table = Some(Box::new(Table {
-                buckets: std::mem::replace(&mut self.buckets, vec![Bucket::default(); BUCKETS]),
+                buckets: std::mem::take(&mut self.buckets),
                 deadlines: std::mem::take(&mut self.deadlines),
                 len: self.len,
                 weight_bytes: self.weight_bytes,
