@@ -3,8 +3,8 @@
 
 use consistency::report::describe;
 use consistency::{
-    History, KeyValue, KvInput, KvOutput, Limits, Object, ObjectInput, ObjectOutput, Operation,
-    OperationId, ProcessId, Recorder, Value, Verdict, replay,
+    Completion, History, KeyValue, KvInput, KvOutput, Limits, Object, ObjectInput, ObjectOutput,
+    Operation, OperationId, ProcessId, Recorder, Value, Verdict, replay,
 };
 use simulator::{Outcome, Violation};
 use transport::Time;
@@ -19,6 +19,8 @@ const ENTRIES_MAX: usize = 2_000_000;
 /// How often the checker may ask whether to go on (every 64 steps of the model) before it gives up
 /// on a seed. A count, not a clock: the verdict of a seed must not depend on the machine.
 const QUESTIONS_MAX: u64 = 50_000;
+
+type KvOperation = Operation<ObjectInput, ObjectOutput>;
 
 /// The operations of clients on a key-value store.
 pub(crate) struct KvHistory {
@@ -108,17 +110,8 @@ fn misuse(error: &consistency::Error) -> Violation {
 }
 
 /// Checks the history, and verifies the certificate. Returns the operations behind a violation.
-fn check(
-    model: &Object,
-    history: &[Operation<ObjectInput, ObjectOutput>],
-    outcome: &mut Outcome,
-) -> Vec<String> {
-    let limits = Limits { entries_max: ENTRIES_MAX, ..Limits::default() };
-    let mut questions = 0;
-    let verdict = model.check_linearizable(history, &limits, &mut || {
-        questions += 1;
-        questions < QUESTIONS_MAX
-    });
+fn check(model: &Object, history: &[KvOperation], outcome: &mut Outcome) -> Vec<String> {
+    let verdict = search(model, history);
     let mut evidence = Vec::new();
     match verdict {
         Verdict::Holds(order) => {
@@ -141,6 +134,7 @@ fn check(
             );
             outcome.violation = Some(Violation::new("linearizability", detail));
         }
+        Verdict::Unknown { .. } if holds_without_unseen_appends(model, history) => {}
         Verdict::Unknown { key, reason } => {
             let key = key.unwrap_or_default();
             let reason =
@@ -149,4 +143,75 @@ fn check(
         }
     }
     evidence
+}
+
+fn search(model: &Object, history: &[KvOperation]) -> Verdict<Option<Value>> {
+    let limits = Limits { entries_max: ENTRIES_MAX, ..Limits::default() };
+    let mut questions = 0;
+    model.check_linearizable(history, &limits, &mut || {
+        questions += 1;
+        questions < QUESTIONS_MAX
+    })
+}
+
+/// Searches again without the appends of unknown outcome whose text no client has seen.
+///
+/// Each of them multiplies the states of a key until its next read. They may never have taken
+/// effect, so an order without them is an order of the whole history.
+fn holds_without_unseen_appends(model: &Object, history: &[KvOperation]) -> bool {
+    let is_seen = |text: &str| {
+        history.iter().any(|operation| match &operation.completion {
+            Completion::Ok {
+                output: ObjectOutput::Kv(KvOutput::Value(seen) | KvOutput::Found(seen)),
+                ..
+            } => matches!(seen, Value::Text(seen) if has_word(seen, text)),
+            _ => false,
+        })
+    };
+    let is_unseen_append = |operation: &KvOperation| {
+        matches!(operation.completion, Completion::Info { .. })
+            && matches!(
+                &operation.input,
+                ObjectInput::Kv(KvInput::Append { value: Value::Text(text), .. }) if !is_seen(text)
+            )
+    };
+
+    let rest: Vec<_> = history.iter().filter(|it| !is_unseen_append(it)).cloned().collect();
+    matches!(search(model, &rest), Verdict::Holds(order) if replay(model, &rest, &order).is_ok())
+}
+
+/// Clients end each value with a space.
+fn has_word(text: &str, word: &str) -> bool {
+    text.split_inclusive(' ').any(|it| it == word)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Twelve appends whose outcome is unknown, one that succeeds, and then a read.
+    fn history(read: &str) -> Vec<KvOperation> {
+        let mut recorder = Recorder::new();
+        let mut run = |process, input, output: Option<KvOutput>| {
+            let id = recorder.invoke(ProcessId(process), ObjectInput::Kv(input), process).unwrap();
+            match output {
+                Some(output) => recorder.ok(id, ObjectOutput::Kv(output), process).unwrap(),
+                None => recorder.info(id, process).unwrap(),
+            }
+        };
+        for process in 0..12 {
+            run(process, KvInput::append("k", format!("{process} ").as_str()), None);
+        }
+        run(12, KvInput::append("k", "12 "), Some(KvOutput::Done));
+        run(13, KvInput::get("k"), Some(KvOutput::Value(read.into())));
+        recorder.finish()
+    }
+
+    #[test]
+    fn the_second_search_keeps_the_appends_that_were_seen_or_acknowledged() {
+        let model = Object::Kv(KeyValue::new(Value::Nil));
+        assert!(holds_without_unseen_appends(&model, &history("12 ")));
+        assert!(holds_without_unseen_appends(&model, &history("7 12 3 ")));
+        assert!(!holds_without_unseen_appends(&model, &history("7 ")));
+    }
 }
