@@ -7,7 +7,7 @@
 //! |---|---|---|
 //! | searching (by name only) | queries the other nodes for an ID: `discovery` | [`assignment`](Lifecycle::assignment), then [`open`](Lifecycle::open) |
 //! | meeting | links with its peers, and drops their messages. A new node waits for its initial members, and a rescued one for the excluded peers | [`begin`](Lifecycle::begin) |
-//! | checking | steps its process, but takes no message until it has compared each reachable peer with what it knows of it | at most [`CHECK_MAX`] |
+//! | checking | steps its process, but takes no message until it has compared each reachable peer with what it knows of it | at most a second |
 //! | running | follows the peers that its process names: `dialling` | [`Action::Exit`], or a stop; then [`close`](Lifecycle::close) |
 //!
 //! Without the third phase, a leader that was elected with a rolled-back peer could overwrite the

@@ -14,10 +14,19 @@ fn the_campaign_holds() {
 
 #[test]
 fn a_campaign_that_misses_a_situation_is_unknown() {
-    let arguments = ["sim", "--protocol", "redis", "--nodes", "3", "--ops", "1", "--clients", "1"];
-    let ran = concord(&folder("redis-coverage"), &arguments);
+    let here = folder("redis-coverage");
+    let arguments = "sim --protocol redis --nodes 3 --ops 1 --clients 1 --shard 1/1 --json";
+    let mut shard = concord(&here, &arguments.split(' ').collect::<Vec<_>>()).json().remove(0);
+
+    // Even this small workload may reach every situation, so one is taken out of its result.
+    let situations = shard["shard"]["campaign"]["situations"].as_object_mut().unwrap();
+    assert!(situations.remove("expiry").is_some());
+    std::fs::write(here.join("shard.json"), shard.to_string()).unwrap();
+
+    let ran = concord(&here, &["merge", "shard.json"]);
     assert_eq!(ran.code, 3, "{ran:?}");
-    assert!(ran.out.contains("never happened, so this campaign did not test it: "), "{}", ran.out);
+    let text = "never happened, so this campaign did not test it: expiry";
+    assert!(ran.out.contains(text), "{}", ran.out);
 }
 
 #[test]

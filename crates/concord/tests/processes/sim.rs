@@ -162,11 +162,11 @@ fn without_faults_no_operation_is_left_unknown() {
         assert_eq!(object["operations"]["unknown"], 0, "{object}");
     }
     let object = &objects[0];
-    // 200 while faults could happen, and 3 a client after. A client that asked a follower may give
-    // up: that operation failed for certain.
+    // At most 200 while faults could happen, and 3 a client after. A client that asks a follower, or
+    // a leader during one of the operator's transfers, may give up: that operation failed for certain.
     let count = |field: &str| object["operations"][field].as_u64().expect("a number");
-    assert!((980..=1_075).contains(&count("ok")), "{object}");
-    assert!(count("failed") < 20, "{object}");
+    assert!((850..=1_075).contains(&count("ok")), "{object}");
+    assert!(count("failed") < count("ok") / 20, "{object}");
 }
 
 // Swarm testing switches a fault on weakly in some seeds: in one seed it may not happen at all.

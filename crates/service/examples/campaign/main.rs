@@ -2,7 +2,7 @@
 //!
 //! `cargo run -p service --features simulate --example campaign -- memory|disk SEEDS [FIRST_SEED]`
 //!
-//! It exits with 1 at the first violation, and with 2 for wrong arguments.
+//! Without arguments it runs a few seeds in memory. It exits with 1 at the first violation, and with 2 for wrong arguments.
 
 mod campaigns;
 
@@ -34,6 +34,7 @@ fn main() -> ExitCode {
 
 fn parse(arguments: &[String]) -> Option<(State, Range<u64>)> {
     let (state, count, first) = match arguments {
+        [] => return Some((State::InMemory, 0..4)),
         [state, count] => (state, count, 0),
         [state, count, first] => (state, count, first.parse::<u64>().ok()?),
         _ => return None,
