@@ -317,6 +317,7 @@ pub(crate) fn next<A>(actor: A, counter: u64) -> Result<Dot<A>, ClockError> {
 }
 
 /// The entries up to the last that is not zero: equal for equal clocks of any width.
+#[inline]
 pub(crate) fn trimmed(counters: &[u64]) -> &[u64] {
     let length = counters.iter().rposition(|&counter| counter != 0).map_or(0, |last| last + 1);
     counters.get(..length).unwrap_or_default()

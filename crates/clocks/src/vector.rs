@@ -410,6 +410,7 @@ impl VectorClock {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[must_use]
+    #[inline]
     pub fn contains(&self, dot: Dot<usize>) -> bool {
         dot.number() <= self.get(dot.actor)
     }
@@ -583,6 +584,7 @@ impl Clone for VectorClock {
 
 /// The same epoch and equal counters in every slot; entries beyond a width count as zero.
 impl PartialEq for VectorClock {
+    #[inline]
     fn eq(&self, other: &Self) -> bool {
         self.epoch == other.epoch
             && kernel::trimmed(&self.counters) == kernel::trimmed(&other.counters)

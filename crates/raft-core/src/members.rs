@@ -219,6 +219,7 @@ impl Roster {
         &self.ids
     }
 
+    #[inline]
     pub(crate) fn slot(&self, node: NodeId) -> Option<usize> {
         self.ids.binary_search(&node).ok()
     }

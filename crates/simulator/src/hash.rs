@@ -56,10 +56,11 @@ impl Hasher for StreamHasher {
         for word in words {
             self.word(u64::from_le_bytes(*word));
         }
-        let mut last = [0; 8];
-        last[..rest.len()].copy_from_slice(rest);
-        last[7] = rest.len() as u8;
-        self.word(u64::from_le_bytes(last));
+
+        // Assembled in a register: a copy of variable length would be a call, and the load of the
+        // word would then stall on its stores.
+        let last = rest.iter().rfold(0, |word, &byte| word << 8 | u64::from(byte));
+        self.word(last | (rest.len() as u64) << 56);
     }
 
     #[inline]

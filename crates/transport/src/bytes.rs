@@ -5,6 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::fmt;
+use core::hash::{Hash, Hasher};
 use core::ops::Deref;
 
 /// An immutable byte string whose clones share one allocation.
@@ -20,8 +21,23 @@ use core::ops::Deref;
 /// assert_eq!(Bytes::from(10.to_string()), Bytes::from("10"));
 /// assert!(core::ptr::eq(a.as_ptr(), b.as_ptr()));
 /// ```
-#[derive(Clone, Eq, Hash, Ord, PartialEq, PartialOrd)]
+#[derive(Clone, Eq, Ord, PartialOrd)]
 pub struct Bytes(Arc<[u8]>);
+
+impl PartialEq for Bytes {
+    /// Clones are equal without a comparison of their contents.
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0
+    }
+}
+
+impl Hash for Bytes {
+    #[inline]
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.0.hash(state);
+    }
+}
 
 impl Default for Bytes {
     fn default() -> Self {

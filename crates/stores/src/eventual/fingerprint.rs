@@ -60,12 +60,13 @@ impl Mixer {
     /// The length precedes the bytes, so the boundary of two strings is unique.
     fn bytes(&mut self, bytes: &[u8]) {
         self.number(bytes.len() as u64);
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            for (place, byte) in word.iter_mut().zip(chunk) {
-                *place = *byte;
-            }
-            self.number(u64::from_le_bytes(word));
+
+        let (words, rest) = bytes.as_chunks::<8>();
+        for word in words {
+            self.number(u64::from_le_bytes(*word));
+        }
+        if !rest.is_empty() {
+            self.number(rest.iter().rfold(0, |word, &byte| word << 8 | u64::from(byte)));
         }
     }
 }

@@ -220,8 +220,8 @@ struct Seen {
 /// The history of one key.
 #[derive(Clone, Debug, Default)]
 struct Known {
-    /// Every write that was ever visible, with its value.
-    writes: BTreeMap<Dot<usize>, Bytes>,
+    /// Every write that was ever visible.
+    writes: BTreeMap<Dot<usize>, Write>,
     /// The contexts of all puts and deletes that were requested and not rejected, whether executed
     /// or not, each with the number of requests.
     asked: Vec<(VectorClock, u64)>,
@@ -234,22 +234,26 @@ struct Known {
     /// The merged versions with which replicas purged the key. No write that they cover may
     /// reappear.
     purged: Option<VectorClock>,
-    /// Writes that a request may have replaced, so they may be gone.
-    excused: BTreeSet<Dot<usize>>,
+}
+
+#[derive(Clone, Debug)]
+struct Write {
+    value: Bytes,
+    /// Whether a request is known that may have replaced it, so that it may be gone.
+    is_excused: bool,
 }
 
 impl Known {
     /// The first write that this state has seen and dropped although no request replaced it.
     fn dropped(&mut self, now: &Versions) -> Option<Dot<usize>> {
-        let gone = |dot: &&Dot<usize>| now.has_seen(**dot) && now.sibling(**dot).is_none();
-        for &dot in self.writes.keys().filter(gone) {
-            if self.excused.contains(&dot) {
+        for (&dot, write) in &mut self.writes {
+            if write.is_excused || !now.has_seen(dot) || now.sibling(dot).is_some() {
                 continue;
             }
             if !self.asked.iter().any(|(context, _)| context.contains(dot)) {
                 return Some(dot);
             }
-            self.excused.insert(dot);
+            write.is_excused = true;
         }
         None
     }
@@ -285,7 +289,7 @@ impl Known {
                 }
             }
             self.asked.swap_remove(place);
-            self.excused.clear();
+            self.writes.values_mut().for_each(|write| write.is_excused = false);
         }
     }
 }
@@ -353,6 +357,12 @@ impl InvariantChecker {
         let slot = replica.config().slot();
         let seen = self.seen.entry(node).or_insert_with(|| Seen { slot, keys: BTreeMap::new() });
         let before = &mut seen.keys;
+
+        // Most steps change nothing, which one pass over both tables shows without a lookup.
+        if before.iter().eq(replica.iter()) {
+            return Ok(());
+        }
+
         let gone = before.keys().filter(|key| replica.versions(key).is_none());
         let gone: Vec<Bytes> = gone.cloned().collect();
         for key in gone {
@@ -492,13 +502,13 @@ fn check_versions(
             let key = key.clone();
             return Err(InvariantViolation::Resurrected { node, key, dot });
         }
-        let first = known.writes.entry(dot).or_insert_with(|| sibling.value.clone());
-        if *first != sibling.value {
+        let write = || Write { value: sibling.value.clone(), is_excused: false };
+        if known.writes.entry(dot).or_insert_with(write).value != sibling.value {
             let key = key.clone();
             return Err(InvariantViolation::DotNamesTwo { node, key, dot });
         }
         let replaces = |(by, context): &(&Dot<usize>, &VectorClock)| {
-            now.has_seen(**by) && context.contains(dot)
+            context.contains(dot) && now.has_seen(**by)
         };
         if let Some((&by, _)) = known.replaced.iter().find(replaces) {
             let key = key.clone();

@@ -164,8 +164,10 @@ impl Process for EventualStore {
     }
 
     fn deadline(&self) -> Option<Time> {
-        let times = [self.exchange_at, self.purge.due];
-        times.into_iter().flatten().min()
+        match (self.exchange_at, self.purge.due) {
+            (Some(exchange), Some(purge)) => Some(exchange.min(purge)),
+            (exchange, purge) => exchange.or(purge),
+        }
     }
 
     fn fit(&mut self, limits: Limits<Record>) -> Result<(), LimitError> {

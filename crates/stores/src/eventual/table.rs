@@ -70,11 +70,19 @@ impl Table {
         } else {
             self.deleted.remove(&key);
         }
-        let was_written = self.is_written(&key);
+
+        let known = self.entries.get_mut(&key);
+        let was_written = known.as_ref().is_some_and(|entry| entry.is_written);
         let is_written = was_written || has_own_dot;
         let entry = Entry { versions, is_written, fingerprint };
-        let before = self.entries.insert(key.clone(), entry);
-        let before = before.map(|entry| entry.fingerprint);
+        let before = match known {
+            Some(known) => Some(core::mem::replace(known, entry).fingerprint),
+            None => {
+                self.entries.insert(key.clone(), entry);
+                None
+            }
+        };
+
         let removed = before.unwrap_or(0);
         self.total = self.total.wrapping_sub(removed).wrapping_add(fingerprint);
         self.sums.change(&self.entries, &key, before, fingerprint);

@@ -87,7 +87,7 @@ impl Invariants {
             // Without a leader, a log grows only by catch-up from a peer.
             self.situations.add("loan", 1);
         }
-        for other in cluster.nodes() {
+        for other in cluster.nodes().filter(|&other| other != node) {
             if let Some(other) = cluster.process(other) {
                 last_batch_matches(kv.raft().log(), other.raft().log()).map_err(broken)?;
             }
