@@ -150,7 +150,7 @@ fn bound_of(counters: &[u64]) -> u64 {
     counters.iter().fold(0, |bound, counter| bound | counter)
 }
 
-/// Up to this many counters, an inlined comparison is faster than a call to a SIMD kernel.
+/// Up to this many counters, an inlined loop is faster than a call to a SIMD kernel.
 const FEW: usize = 4;
 
 /// Operations on whole lines. None of them makes an entry beyond the slots of both clocks other
@@ -163,7 +163,10 @@ impl Counters {
         let (Room::Inline(own), Room::Inline(other)) = (&mut self.room, &other.room) else {
             return self.join_many(other);
         };
-        kernel::join_inline(own, other, self.slots)
+        match (own.first_chunk_mut::<FEW>(), other.first_chunk::<FEW>()) {
+            (Some(own), Some(other)) if self.slots <= FEW => kernel::join_array(own, other),
+            _ => kernel::join_line(own, other),
+        }
     }
 
     /// [`join`](Self::join) where at least one of them lies on the heap.

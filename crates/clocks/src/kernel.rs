@@ -6,9 +6,8 @@
 //! [`Kernel`] explicitly.
 //!
 //! Kernels process *lines* of eight counters. Clocks are zero-padded to whole lines, so there is no
-//! remainder loop. Small operations are inlined and bypass the selection: merges of at most 5 slots,
-//! comparisons of at most 4, and all operations of an [`ArrayClock`](crate::ArrayClock) with at
-//! most 7.
+//! remainder loop. Small operations are inlined and bypass the selection: merges and comparisons of
+//! at most 4 slots, and all operations of an [`ArrayClock`](crate::ArrayClock) with at most 7.
 //!
 //! Without the `std` feature there is no CPU detection, and the baseline kernel is used. It is also
 //! the only kernel outside x86-64; on ARM the compiler vectorizes it with NEON.
@@ -182,32 +181,9 @@ pub(crate) fn join_lines(own: &mut [Line], other: &[Line], bound: u64) -> bool {
     }
 }
 
-/// Joins two lines in which only the first `slots` entries can change.
-///
-/// Each merge reads what the previous one stored. A vector store takes longer to forward than
-/// scalar ones, so scalar code wins up to five slots; beyond that, its length outweighs this.
-#[inline(always)]
-pub(crate) fn join_inline(own: &mut Line, other: &Line, slots: usize) -> bool {
-    if slots > 5 {
-        return join_line(own, other);
-    }
-
-    let [own_0, own_1, own_2, own_3, own_4, ..] = own;
-    let mut changes = loops::raise(own_0, other[0]);
-    changes |= loops::raise(own_1, other[1]);
-    changes |= loops::raise(own_2, other[2]);
-    if slots > 3 {
-        changes |= loops::raise(own_3, other[3]);
-        if slots > 4 {
-            changes |= loops::raise(own_4, other[4]);
-        }
-    }
-    changes != 0
-}
-
 /// [`join`] of one line.
 #[inline(never)]
-fn join_line(own: &mut Line, other: &Line) -> bool {
+pub(crate) fn join_line(own: &mut Line, other: &Line) -> bool {
     match best() {
         Some(target) => target.join_line(own, other),
         None => first(own, other, Target::join_line),
