@@ -47,6 +47,9 @@ pub(super) fn run(
     if let Some(before) = before {
         rescue = rescue.before(before).ok_or_else(|| here(&"the log does not hold that entry"))?;
     }
+    if let Ok(Some(id)) = StoppedLog::cluster_id_in(data) {
+        say!("cluster ID: {id:016x}");
+    }
     explain(&log, end, &rescue, dropped.as_deref());
     if !is_accepted {
         let (condition, option) = match before {

@@ -35,7 +35,8 @@ const OTHER_HISTORY: &str = "The cluster continues without it. Keep the data dir
 const ROLLED_BACK: &str = "Do not delete {data}: it may be the only copy of those writes. Save its keys:
   {program} ctl backup --folder {data} FILE
 Then choose:
-- to continue with the running cluster, write the missing keys again from the backup, and join with a new data directory:
+- to continue with the running cluster, write the missing keys again from the backup, and replace this node:
+  {remove} {node}
   {join}
 - to continue with this node's data, stop the other nodes for good, and recover this one:
   {program} ctl rescue {data}";
@@ -66,6 +67,11 @@ const NO_LEADER: &str = "Do not delete {data}: no leader of the cluster was foun
 Once the cluster has a leader, start this node again for the next steps, and keep {data} until then.";
 const VERDICT: &str = "
 This node does not start again until it is rescued or forked, or {data}/verdict is deleted.";
+
+/// The preface for a sole initial member that has founded a cluster beside the real one.
+const SECOND_CLUSTER: &str = "This node has founded a second cluster. Do not delete {data}: it has the only copy of the writes that it has acknowledged since. Save its keys first:
+  {program} ctl backup --folder {data} FILE
+";
 
 /// For a node that waits to be admitted.
 const NO_MAJORITY: &str = "Start its members. If a majority of them is lost for good, stop a surviving node, and force its recovery: {program} ctl rescue DIR. To abandon that cluster instead, stop all its nodes and all initial members, empty the data directories of the initial members, and start those without --cluster-id.";
@@ -149,6 +155,9 @@ impl Serve {
             REJOIN.to_owned()
         };
         if self.data.join("verdict").exists() {
+            if matches!(error, Error::OtherFolder { .. }) {
+                advice.insert_str(0, SECOND_CLUSTER);
+            }
             advice.push_str(VERDICT);
         }
 

@@ -96,7 +96,8 @@ fn a_sole_initial_member_that_lost_its_disk_stops_or_does_not_start() {
     let _others = [2, 3].map(|node| start(node, &[]));
     wait_for("an exit", || (!second.is_running()).then_some(()));
     hear(site.ports[1], "GET site", "first");
-    serve(&[]).expect(2, &["its disk was lost", "verdict is deleted"]);
+    let advice = ["its disk was lost", "second cluster", "backup --folder", "verdict is deleted"];
+    serve(&[]).expect(2, &advice);
 }
 
 #[test]
