@@ -16,11 +16,12 @@ use crate::error::TestbedError;
 /// The version of the file format.
 const FORMAT: u32 = 2;
 /// The maximum number of runs spent on shrinking.
-const SHRINK_RUNS_MAX: u64 = 400;
+const SHRINK_RUNS_MAX: usize = 400;
 /// How many lines the timeline has.
 const OUTLINE_MAX: usize = 1_000;
-/// Steps of processes in all these runs: some ten seconds of work.
-const SHRINK_EVENTS_MAX: u64 = 30_000_000;
+/// The steps after which shrinking starts no further run. Each step checks every invariant, so it
+/// costs many times as much as in a campaign.
+const SHRINK_EVENTS_MAX: u64 = 2_000_000;
 
 /// A replay file, stored as JSON.
 #[derive(Debug, Deserialize, Serialize)]
@@ -108,10 +109,15 @@ impl Artefact {
         simple.setup.is_thorough = true;
         let whole = simple.run(Tape::seeded(simple.seed))?;
         let rule = whole.outcome.violation.as_ref().unwrap_or(violation).rule.as_str();
-        let runs_max = SHRINK_RUNS_MAX.min(SHRINK_EVENTS_MAX / whole.outcome.events.max(1));
-        let runs_max = usize::try_from(runs_max).unwrap_or(usize::MAX);
-        let small = shrink(&whole.outcome.choices, runs_max, |tape| {
+
+        // An attempt that no longer fails runs to its end, so it can be far longer than `whole`.
+        let mut events = 0;
+        let small = shrink(&whole.outcome.choices, SHRINK_RUNS_MAX, |tape| {
+            if events > SHRINK_EVENTS_MAX {
+                return None;
+            }
             let run = simple.run(tape).ok()?;
+            events += run.outcome.events;
             breaks(&run.outcome, rule).then_some(run.outcome)
         });
         let choices = small.map_or_else(|| whole.outcome.choices.clone(), |small| small.choices);

@@ -14,8 +14,8 @@ const SEEDS_PER_CASE: u64 = 40;
 const SEEDS_COMPARED: u64 = 120;
 /// Runs in all.
 const RUNS_MAX: u64 = 2_000;
-/// Steps of processes in all these runs: some ten seconds of work.
-const EVENTS_MAX: u64 = 30_000_000;
+/// Steps of processes in all these runs: ten to thirty seconds of work.
+const EVENTS_MAX: u64 = 10_000_000;
 
 /// A scenario, its setup and a seed that break a rule together.
 #[derive(Clone)]
