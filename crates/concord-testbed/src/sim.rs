@@ -15,6 +15,7 @@ mod raft_checks;
 mod raft_events;
 mod runtime_log;
 mod simplify;
+mod violations;
 
 mod artefact;
 pub use artefact::{Artefact, Replayed, hash_text, outline, replay_of};

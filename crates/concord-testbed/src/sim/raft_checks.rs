@@ -22,6 +22,7 @@ use transport::sorted::SortedMap;
 use self::acknowledgements::Acknowledgements;
 use self::leaders::Leaders;
 use super::disks::DiskChecks;
+use super::violations;
 
 /// The entries that a log may keep behind its snapshot, for followers that lag.
 const TRAILING_ENTRIES_MAX: u64 = 64;
@@ -154,5 +155,5 @@ pub(crate) fn halves(members: &Members) -> impl Iterator<Item = &QuorumSystem<No
 
 /// Converts a violation of Raft's invariants.
 pub(crate) fn broken(broken: InvariantViolation) -> Violation {
-    Violation::new(broken.rule(), broken.to_string())
+    violations::of_rule(broken.rule(), &broken)
 }

@@ -6,6 +6,7 @@ mod database;
 mod invariants;
 mod node;
 mod operator;
+mod proposals;
 mod reader;
 mod transfers;
 mod workload;
@@ -182,11 +183,14 @@ impl System for Raft {
         rows::raft(kv.raft(), |_| String::new())
     }
 
-    fn verdict(outcome: Outcome, workload: RaftWorkload, invariants: Invariants) -> SeedRun {
+    fn verdict(mut outcome: Outcome, workload: RaftWorkload, invariants: Invariants) -> SeedRun {
         let RaftWorkload { clients, operator, .. } = workload;
         let mut situations = operator.map(|operator| operator.situations).unwrap_or_default();
         situations.merge(invariants.situations());
         let (tally, sessions) = clients.finish();
+        if outcome.violation.is_none() {
+            outcome.violation = sessions.proposals.check(invariants.committed()).err();
+        }
         SeedRun { situations, ..sessions.history.check(outcome, tally) }
     }
 }

@@ -66,7 +66,7 @@ impl System for Redis {
         name: "redis",
         what: "the node of `concord serve`",
         promise: "replies of one sequential machine; equal replicas; leases never end early; blocked clients are served",
-        checked: "each reply, replica and snapshot against a machine that applies the committed log; log time against true time",
+        checked: "each reply, replica and snapshot against a machine that applies the committed log; log time against true time; Raft's rules for quorums and acknowledgements; a quorum of disks holds every committed entry; a bounded log",
         crates: &["redis-machine", "replica", "raft-core"],
         assumes: "",
         gives_up: None,

@@ -27,6 +27,7 @@ pub(crate) use self::observed::{Maps, Registers, Sets};
 use super::eventual::{Eventual, Limits};
 use crate::error::TestbedError;
 use crate::sim::system::System;
+use crate::sim::violations;
 
 /// Few keys, so that clients conflict; one more than the small limits allow.
 const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
@@ -81,7 +82,7 @@ where
     fn at_end(&mut self, cluster: &Cluster<'_, CrdtStore<T>>) -> Result<(), Violation> {
         let replicas = || cluster.nodes().filter_map(|node| cluster.process(node));
         converged(replicas().map(CrdtStore::store))
-            .map_err(|broken| Violation::new(broken.rule(), broken.to_string()))?;
+            .map_err(|broken| violations::of_rule(broken.rule(), &broken))?;
         let Some(replica) = replicas().next() else {
             return Ok(());
         };

@@ -15,6 +15,7 @@ use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
 use crate::sim::disks::DiskChecks;
+use crate::sim::violations;
 
 /// Updates the invariant checker, to which the clients add requests and responses.
 pub(crate) struct Invariants {
@@ -42,7 +43,7 @@ impl Invariants {
 }
 
 fn broken(broken: InvariantViolation) -> Violation {
-    Violation::new(broken.rule(), broken.to_string())
+    violations::of_rule(broken.rule(), &broken)
 }
 
 impl Observer<EventualStore> for Invariants {

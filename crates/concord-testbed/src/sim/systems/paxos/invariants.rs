@@ -21,6 +21,7 @@ use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
 use crate::sim::disks::DiskChecks;
+use crate::sim::violations;
 
 /// Fills a ledger with the accepted and decided values, and checks the disks.
 pub(crate) struct Invariants {
@@ -47,7 +48,7 @@ impl Invariants {
 }
 
 fn broken(broken: InvariantViolation) -> Violation {
-    Violation::new(broken.rule(), broken.to_string())
+    violations::of_rule(broken.rule(), &broken)
 }
 
 impl Observer<Paxos<u64>> for Invariants {

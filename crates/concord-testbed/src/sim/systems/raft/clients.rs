@@ -12,6 +12,7 @@ use simulator::{Violation, WorkloadContext};
 use transport::{Bytes, NodeId, RequestId, Time};
 
 use super::KvNode;
+use super::proposals::Proposals;
 use super::workload::any_leader;
 use crate::sim::case::Case;
 use crate::sim::clients::{Answer, Dialogue, Repetition, any_node};
@@ -24,6 +25,7 @@ const KEYS: usize = 4;
 /// The sessions of all clients.
 pub(crate) struct Sessions {
     pub(super) history: KvHistory,
+    pub(super) proposals: Proposals,
     clients: Vec<Session>,
     commands: Commands,
     next_value: u64,
@@ -57,6 +59,7 @@ impl Sessions {
     pub(super) fn new(case: &Case) -> Self {
         Self {
             history: KvHistory::new(case),
+            proposals: Proposals::default(),
             clients: Vec::new(),
             commands: Commands::default(),
             next_value: 0,
@@ -181,7 +184,15 @@ impl Dialogue for Sessions {
                 Ask::Open
             }
         };
+        if let Ask::Execute { session, sequence, .. } = ask {
+            self.proposals.sent(id, (session, sequence));
+        }
         Request { id, ask }
+    }
+
+    fn heard(&mut self, _: NodeId, event: &Event) -> Result<(), Violation> {
+        self.proposals.heard(event);
+        Ok(())
     }
 
     fn answer(

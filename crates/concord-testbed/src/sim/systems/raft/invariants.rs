@@ -14,7 +14,7 @@ use std::rc::Rc;
 
 use kv::{Command, Kv};
 use raft_core::invariants::{InvariantChecker, last_batch_matches, log_matching};
-use raft_core::{Message, Position};
+use raft_core::{Log, Message, Position};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 use transport::sorted::SortedMap;
@@ -57,6 +57,11 @@ impl Invariants {
 
     pub(crate) const fn situations(&self) -> &Situations {
         &self.situations
+    }
+
+    /// Every entry that a node has committed.
+    pub(super) const fn committed(&self) -> &Log<Command> {
+        self.ledger.committed()
     }
 
     fn count_snapshots(&mut self, node: NodeId, kv: &Kv) {

@@ -17,6 +17,7 @@ use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
 use crate::sim::disks::DiskChecks;
+use crate::sim::violations;
 
 /// Fills a ledger with the states of the nodes, and compares the disks with the acknowledged writes.
 pub(crate) struct Invariants {
@@ -44,7 +45,7 @@ impl Invariants {
 }
 
 pub(super) fn broken(broken: InvariantViolation) -> Violation {
-    Violation::new(broken.rule(), broken.to_string())
+    violations::of_rule(broken.rule(), &broken)
 }
 
 impl Observer<Store> for Invariants {

@@ -1,0 +1,24 @@
+//! Conversion of the protocols' own invariant violations.
+
+use std::fmt::Display;
+
+use simulator::Violation;
+
+/// A violation of `rule`. The protocols begin their messages with the rule in words, which is
+/// dropped here because a report prints the rule before the detail.
+pub(crate) fn of_rule(rule: &str, message: &impl Display) -> Violation {
+    let message = message.to_string();
+    let prefix = format!("{}: ", rule.replace('-', " "));
+    Violation::new(rule, message.strip_prefix(&prefix).unwrap_or(&message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rule_is_named_once() {
+        assert_eq!(of_rule("log-matching", &"log matching: a: b").detail, "a: b");
+        assert_eq!(of_rule("log-matching", &"entry 3: differs").detail, "entry 3: differs");
+    }
+}
