@@ -57,10 +57,19 @@ struct Notebook {
     import: Option<(NodeId, copies::ImportStep)>,
     /// The last time at which a node has moved.
     moved_at: Option<Time>,
+    /// The last move, if it was one of two nodes.
+    double_move: Option<DoubleMove>,
     healed_at: Option<Time>,
     /// The counts of the clusters when all their nodes voted.
     final_counts: Option<Vec<u64>>,
     is_done: bool,
+}
+
+/// Two nodes that have moved at once. Only a third one can tell them each other's address.
+struct DoubleMove {
+    hosts: [NodeId; 2],
+    /// The address that the first one had before.
+    old_address: String,
 }
 
 /// One tick.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use transport::{NodeId, Token};
 
-use super::Shift;
+use super::{DoubleMove, Shift};
 use crate::plan::{Action, pick};
 use crate::volume::Volume;
 use crate::{Command, Operation, coverage};
@@ -201,25 +201,33 @@ impl Shift<'_, '_> {
         let hosts = self.world.hosts_of(cluster);
         let has_two = self.world.clusters[cluster].member_ids().len() > 2 && self.cx.choose(3) == 1;
         let second = has_two.then(|| pick(self.cx, &hosts)).filter(|&second| second != first);
+        self.notebook.double_move = second.map(|second| DoubleMove {
+            hosts: [first, second],
+            old_address: self.world.machine(first).address.clone(),
+        });
         for host in [first].into_iter().chain(second) {
             let address = self.new_address(cluster);
-            self.world.coverage.count(coverage::MOVE);
-            self.world.note(format!("{} moves to {address}", self.world.name(host)));
-            self.kill(host);
+            self.move_node(cluster, host, &address);
+        }
+    }
 
-            let machine = self.world.machine_mut(host);
-            let (node, old) =
-                (machine.node(), std::mem::replace(&mut machine.address, address.clone()));
-            machine.predecessor = None;
-            let history = &mut self.world.clusters[cluster];
-            node.into_iter().for_each(|node| history.note_address(node, &address));
+    pub(super) fn move_node(&mut self, cluster: usize, host: NodeId, address: &str) {
+        self.world.coverage.count(coverage::MOVE);
+        self.world.note(format!("{} moves to {address}", self.world.name(host)));
+        self.kill(host);
 
-            // The guides say to update all lists.
-            let joined = self.world.machines.iter_mut().flat_map(|it| &mut it.joined_members);
-            for (_, listed) in joined.flatten().chain(&mut history.options.list) {
-                if *listed == old {
-                    listed.clone_from(&address);
-                }
+        let machine = self.world.machine_mut(host);
+        let node = machine.node();
+        let old = std::mem::replace(&mut machine.address, address.to_owned());
+        machine.predecessor = None;
+        let history = &mut self.world.clusters[cluster];
+        node.into_iter().for_each(|node| history.note_address(node, address));
+
+        // The guides say to update all lists.
+        let joined = self.world.machines.iter_mut().flat_map(|it| &mut it.joined_members);
+        for (_, listed) in joined.flatten().chain(&mut history.options.list) {
+            if *listed == old {
+                address.clone_into(listed);
             }
         }
     }

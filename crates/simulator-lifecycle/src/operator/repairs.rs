@@ -10,13 +10,14 @@
 //! | a member without a host | removes it; by name only if no new node has its address, or that node asks for it |
 //! | a removed node that a late request has added again | removes it again |
 //! | a list without a member, by name | appends one |
+//! | no leader, and only two nodes left that have moved at once | returns one to its old address |
 
 use std::time::Duration;
 
 use runtime::bootstrap::Waiting;
 use transport::NodeId;
 
-use super::Shift;
+use super::{DoubleMove, Shift};
 use crate::coverage::Undetectable;
 use crate::world::{Machine, World};
 use crate::{Command, Operation};
@@ -27,6 +28,9 @@ const REMOVED_RUNS_FOR: Duration = Duration::from_secs(2);
 /// How long the operator waits for the exit of a node that has lost its disk.
 const LOST_WAITS_FOR: Duration = Duration::from_secs(5);
 
+/// How long after the faults the operator gives up waiting for a leader.
+const LEADERLESS_FOR: Duration = Duration::from_secs(20);
+
 impl Shift<'_, '_> {
     pub(super) fn repair(&mut self, cluster: usize) {
         for host in self.world.hosts_of(cluster) {
@@ -34,6 +38,7 @@ impl Shift<'_, '_> {
         }
         self.remove_orphans(cluster);
         self.extend_list(cluster);
+        self.undo_double_move(cluster);
         self.roll_out(cluster);
     }
 
@@ -160,6 +165,27 @@ impl Shift<'_, '_> {
             let entry = (NodeId(list.len() as u32 + 1), self.world.machine(host).address.clone());
             self.world.note(format!("the operator appends {} to the list", entry.1));
             self.world.clusters[cluster].options.list.push(entry);
+        }
+    }
+
+    fn undo_double_move(&mut self, cluster: usize) {
+        let is_due = |at| self.cx.now().since(at) > LEADERLESS_FOR;
+        if !self.notebook.healed_at.is_some_and(is_due) {
+            return;
+        }
+
+        let history = &self.world.clusters[cluster];
+        let survivors = self.world.hosts_where(|machine| {
+            let votes = machine.node().is_some_and(|node| history.has_voter(node));
+            machine.cluster == Some(cluster) && votes && machine.volume.is_intact()
+        });
+        let is_stranded =
+            |host: &NodeId| survivors.contains(host) && !self.world.machine(*host).is_ready();
+        let is_stuck =
+            |it: &mut DoubleMove| survivors.len() == 2 && it.hosts.iter().all(is_stranded);
+        if let Some(DoubleMove { hosts, old_address }) = self.notebook.double_move.take_if(is_stuck)
+        {
+            self.move_node(cluster, hosts[0], &old_address);
         }
     }
 
