@@ -8,6 +8,7 @@
 //! | a forwarded read | the leader changes | parked again |
 //! | a forwarded read | its resend interval passes | forwarded again; the reply to any copy counts |
 //! | a forwarded write | another node has led for a second | unknown |
+//! | a peer's, and still parked | this node no longer leads | returned to that peer |
 //! | in any stage | it times out | rejected; unknown for a write that is in the log or forwarded |
 //!
 //! The timeout is suspended while this node, its leader or the leader's quorum is in a long step,
@@ -312,6 +313,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 _ if is_late => {
                     let cause = self.raft.why_leaderless();
                     Fate::Refused(cause.map_or(Refusal::TimedOut, Refusal::Raft), leader)
+                }
+                // The peer sends its request to the new leader itself. If this node passed it on
+                // too, each change of the leader would double its copies.
+                Stage::Parked if !leads && matches!(open.origin, Origin::Peer(..)) => {
+                    Fate::Refused(Refusal::Raft(Raft::NotLeader), leader)
                 }
                 Stage::Parked => {
                     self.route(ticket, cx);

@@ -422,3 +422,21 @@ fn a_held_request_is_overtaken_only_if_it_needs_a_later_version() {
     assert_eq!(queue.push("old", 1, deadline), Some("old"));
     assert_eq!(queue.advance(StartupPhase::Upgrading(1), deadline), [Released::Submit("new")]);
 }
+
+#[test]
+fn a_deposed_leader_returns_a_forwarded_change_instead_of_passing_it_on() {
+    let mut test = Test::new();
+    test.crash(SPARE);
+    assert_eq!(test.change(AddLearner(SPARE)), Ok(()));
+    test.begin(TWO, Call::Change(Promote(SPARE)));
+    test.run(SECOND / 10);
+
+    // The promotion still waits in its probe. Node 2 must not depend on node 1 for the reply.
+    test.begin(ONE, Call::Change(Transfer(Some(THREE))));
+    test.run(SECOND / 5);
+    assert_eq!(test.leader(), THREE);
+    test.crash(ONE);
+
+    test.restart_with(config(SPARE, 0));
+    assert_eq!(test.reply(TWO), Some(Ok(())));
+}
