@@ -203,7 +203,11 @@ impl World {
     pub(crate) fn on_failure(&mut self, host: NodeId, reason: &str) {
         let detail = format!("{} fails: {reason}", self.name(host));
         self.machine_mut(host).idle_ticks = RESTART_TICKS;
-        if self.is_checked(host) {
+
+        // A node that is told to import a database, and has lost it, must not start.
+        let has_lost_import =
+            self.clusters[self.cluster_of(host)].imports && !self.machine(host).volume.is_intact();
+        if self.is_checked(host) && !has_lost_import {
             self.violate("exit", detail);
         } else {
             self.note(detail);

@@ -264,12 +264,28 @@ impl fmt::Display for SimulationReport {
 pub struct Specification<S, I, O> {
     state: S,
     execute: fn(&mut S, &I) -> O,
+    is_read: fn(&I) -> bool,
 }
 
 impl<S, I, O> Specification<S, I, O> {
     /// Creates a specification with this initial state.
     pub const fn new(state: S, execute: fn(&mut S, &I) -> O) -> Self {
-        Self { state, execute }
+        Self { state, execute, is_read: |_| false }
+    }
+
+    /// Names the inputs that never change the state. The checker then need not try the orders of
+    /// concurrent reads, which matters with many clients.
+    ///
+    /// ```
+    /// use consistency::Model;
+    /// use simulator::Specification;
+    /// let counter = Specification::new(0, |count: &mut u64, by: &u64| { *count += by; *count });
+    /// let counter = counter.reads(|by| *by == 0);
+    /// assert!(counter.is_pure(&0, None) && !counter.is_pure(&2, None));
+    /// ```
+    #[must_use]
+    pub fn reads(self, is_read: fn(&I) -> bool) -> Self {
+        Self { is_read, ..self }
     }
 }
 
@@ -294,5 +310,9 @@ where
         let mut next = state.clone();
         let right = (self.execute)(&mut next, input);
         output.is_none_or(|output| *output == right).then_some(next)
+    }
+
+    fn is_pure(&self, input: &I, _: Option<&O>) -> bool {
+        (self.is_read)(input)
     }
 }

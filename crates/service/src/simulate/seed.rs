@@ -78,6 +78,7 @@ impl<S: Simulated> Simulation<S> {
             *count += u64::from(*access == Access::Write);
             *count
         });
+        let counter = counter.reads(|access| *access == Access::Read);
         let ask = |id, choices: &mut dyn transport::Choose| clients.borrow_mut().ask(id, choices);
         let hear = |event| clients.borrow_mut().hear(event);
         let seeds = seed..seed + 1;

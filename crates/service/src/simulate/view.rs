@@ -109,7 +109,11 @@ fn timers<S: Service>(state: &dyn Any) -> Option<Timers> {
 
 /// An error is something that cannot be encoded or decoded. `None` equals any other view: it is
 /// that of a node whose database has failed, or one that is not compared.
-pub(super) struct View<S: Simulated>(Option<Viewed<S>>);
+pub(super) struct View<S: Simulated> {
+    /// The last entry that the observed machine has applied.
+    index: u64,
+    viewed: Option<Viewed<S>>,
+}
 
 type Viewed<S> = Result<Parts<<S as Simulated>::Contents, <S as Replicated>::Reply>, String>;
 
@@ -129,11 +133,12 @@ struct Parts<S, R> {
 }
 
 impl<S: Simulated> View<S> {
-    pub(super) const SKIPPED: Self = Self(None);
+    pub(super) const SKIPPED: Self = Self { index: 0, viewed: None };
 
     pub(super) fn of(machine: &StateMachine, builds: &[&Candidate<S::Contents>]) -> Self {
         let has_failed = matches!(machine.halt(), Some(Halt::Database(_)));
-        Self((!has_failed).then(|| Self::parts(machine, builds)))
+        let viewed = (!has_failed).then(|| Self::parts(machine, builds));
+        Self { index: machine.applied_index(), viewed }
     }
 
     fn parts(machine: &StateMachine, builds: &[&Candidate<S::Contents>]) -> Viewed<S> {
@@ -161,7 +166,7 @@ impl<S: Simulated> View<S> {
     }
 
     pub(super) fn error(&self) -> Option<&str> {
-        self.0.as_ref()?.as_ref().err().map(String::as_str)
+        self.viewed.as_ref()?.as_ref().err().map(String::as_str)
     }
 
     /// The view of a new machine that has loaded a snapshot of this one.
@@ -173,13 +178,14 @@ impl<S: Simulated> View<S> {
         if machine.halt().is_some() {
             return Self::of(machine, builds);
         }
-        Self(Some(machine.try_snapshot().and_then(|snapshot| {
+        let viewed = machine.try_snapshot().and_then(|snapshot| {
             let restored = StateMachine::open(machine.build(), &Location::default(), false);
             let mut restored = restored.map_err(describe)?;
             snapshot.iter().for_each(|part| restored.load(Index(index), part));
             restored.loaded(Index(index));
             Self::parts(&restored, builds)
-        })))
+        });
+        Self { index: machine.applied_index(), viewed: Some(viewed) }
     }
 
     /// The same for a state on disk. The new database is in `directory`, which must be empty.
@@ -190,7 +196,8 @@ impl<S: Simulated> View<S> {
     ) -> Self {
         let restored = StateMachine::open(machine.build(), &Location::new(directory, false), false);
         let restored = restored.and_then(|mut it| machine.copy_to(&mut it).map(|()| it));
-        Self(Some(restored.map_err(describe).and_then(|it| Self::parts(&it, builds))))
+        let viewed = restored.map_err(describe).and_then(|it| Self::parts(&it, builds));
+        Self { index: machine.applied_index(), viewed: Some(viewed) }
     }
 }
 
@@ -201,14 +208,19 @@ fn describe(halt: Halt) -> String {
 /// A view with an error equals none, so it is always reported.
 impl<S: Simulated> PartialEq for View<S> {
     fn eq(&self, other: &Self) -> bool {
-        let views = self.0.as_ref().zip(other.0.as_ref());
-        views.is_none_or(|views| matches!(views, (Ok(one), Ok(other)) if one == other))
+        match self.viewed.as_ref().zip(other.viewed.as_ref()) {
+            None => true,
+            // One step may apply an entry and then install a later snapshot. The simulator files
+            // its view under that entry.
+            Some((Ok(one), Ok(two))) => self.index != other.index || one == two,
+            Some(_) => false,
+        }
     }
 }
 
 impl<S: Simulated> Debug for View<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.0 {
+        match &self.viewed {
             None => f.write_str("Failed"),
             Some(Ok(Parts { counted, replies, time, version, entry_version, keys, key_bytes })) => {
                 f.debug_struct("Replica")
