@@ -246,7 +246,9 @@ impl Shift<'_, '_> {
 
         let newest = |cluster: &Cluster| cluster.writes.newest;
         let unsettled = clusters.iter().copied().find(|&cluster| !self.is_settled(cluster));
-        if unsettled.is_none() && self.notebook.final_counts.is_none() {
+        // An import that began during the faults may add a cluster after them.
+        let counted = self.notebook.final_counts.as_ref().map(Vec::len);
+        if unsettled.is_none() && counted != Some(self.world.clusters.len()) {
             self.notebook.final_counts = Some(self.world.clusters.iter().map(newest).collect());
         }
         let lacks_write = |&cluster: &usize| {

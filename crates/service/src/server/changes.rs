@@ -75,8 +75,9 @@ impl Server {
         if self.has_controls() && !self.replica.was_removed(node) {
             calls.push(Call::Join { node, replaces });
         } else {
-            calls.extend(replaces.map(Call::Remove));
+            // The successor comes first, so that the cluster never looks complete without it.
             calls.push(Call::AddLearner(node));
+            calls.extend(replaces.map(Call::Remove));
         }
         calls.push(Call::Propose(Action::Address(node, address)));
         calls
