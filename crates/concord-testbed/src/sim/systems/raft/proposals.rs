@@ -1,4 +1,4 @@
-//! The rule `lost-is-not-committed`: a write that a node calls lost or refuses never commits.
+//! The rule `lost-is-not-committed`: a write that a node calls lost or rejects never commits.
 //!
 //! The history rarely shows such a mistake, because a client retries in its session, and ignores an
 //! answer that comes after its timeout. So this rule counts the copies of each write in the log.
@@ -44,7 +44,7 @@ impl Proposals {
                 Some(left) if *left > 0 => *left -= 1,
                 _ => {
                     let detail =
-                        format!("entry {index} is committed, but was reported as lost or refused");
+                        format!("entry {index} is committed, but was reported as lost or rejected");
                     return Err(Violation::new("lost-is-not-committed", detail));
                 }
             }
