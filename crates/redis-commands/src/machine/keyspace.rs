@@ -34,7 +34,7 @@ pub(super) use deadlines::{Deadline, WALL, wall_deadline};
 pub(super) use memory::Evictor;
 use undo::Undo;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Keyspace {
     buckets: KeyTable,
     len: usize,
@@ -75,35 +75,6 @@ struct Draws(AtomicU64);
 impl Clone for Draws {
     fn clone(&self) -> Self {
         Self(self.0.load(Ordering::Relaxed).into())
-    }
-}
-
-impl Default for Keyspace {
-    fn default() -> Self {
-        Self {
-            buckets: KeyTable::default(),
-            len: 0,
-            deadlines: BTreeSet::new(),
-            now_ms: 0,
-            wall_ahead_ms: 0,
-            revision: 0,
-            weight_bytes: 0,
-            command: Bytes::default(),
-            rules: 0,
-            removals: Removals::default(),
-            draws: Draws::default(),
-            listening: Listening::default(),
-            waits: Waits::default(),
-            receipts: Receipts::default(),
-            touched: Vec::new(),
-            scripts: Scripts::default(),
-            functions: Functions::default(),
-            settings: Settings::default(),
-            meter: Meter::default(),
-            statistics: Statistics::default(),
-            used_by_scripts: None,
-            undo: Vec::new(),
-        }
     }
 }
 
