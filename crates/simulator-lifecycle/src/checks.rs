@@ -190,6 +190,8 @@ impl World {
             Error::PeerRolledBack { peer, .. } => {
                 self.host_of(cluster, *peer).is_none_or(|it| !self.machine(it).volume.is_intact())
             }
+            // An initial member may be restarted before it has stored its first entry.
+            Error::WouldFound { .. } if machine.volume.members.is_none() => true,
             Error::OtherFolder { .. }
             | Error::OldFolder { .. }
             | Error::OtherHistory { .. }
