@@ -18,7 +18,6 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use serde_json::json;
 
 use super::client::{Client, info};
-use super::identity;
 use super::members::{Entry, members};
 use super::reach::Reach;
 use crate::exit::Ending;
@@ -103,9 +102,6 @@ pub(super) fn run(
     let rules: Vec<_> = rules.collect();
     if is_json {
         return Ok(if is_well { Ending::Holds } else { Ending::Violated });
-    }
-    if has_leader && let Ok(Some(id)) = identity::of(client) {
-        say!("cluster ID: {id:016x}");
     }
     let reports: Vec<_> = rows.iter().map(|row| row.report.as_ref()).collect();
     if let Some(agreement) = digests::agreement(&reports) {

@@ -143,7 +143,7 @@ const GOLDEN_SEED_7: [&str; 5] = [
     "75d89ec970b2aee3",
     "ce48632c3fcbbe9e",
     "3f35133342ce7bd0",
-    "ccd529978fe98a1e",
+    "d5bce39e0888133f",
     "b5e86f8f224f515c",
 ];
 
