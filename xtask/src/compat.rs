@@ -29,7 +29,7 @@ use programs::Tree;
 const PROMISED: &str = "5f63ea6";
 
 /// The newest release.
-const NEWEST: &str = "91fbe0d5";
+const NEWEST: &str = "a0a09a95";
 
 /// Puts the doctests of the earlier README into a module, so that they can be selected by name.
 const README_MODULE: &str =
