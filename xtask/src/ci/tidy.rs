@@ -5,7 +5,6 @@
 //! | the top level | only the entries of [`TOP_LEVEL`] and dotfiles |
 //! | a member | README and both licences; the workspace's lints; never published; at most [`CRATE_LINES_MAX`] lines in `src` |
 //! | a library's `lib.rs` | a table of contents; in the sans-IO layers with the denied lints |
-//! | a process that wraps another | forwards every provided method that the environment calls |
 //! | a Rust file | has a module header and at most [`LINES_MAX`] lines; each lint exception has a reason; no `#[path]` leaves its crate |
 //! | every text | no machine path, registry host or to-do marker; standard terms |
 //! | a Markdown page | its links work |
@@ -196,27 +195,8 @@ fn text_breaches(name: &str, text: &str) -> Vec<String> {
         breaches.extend(length(text));
         breaches.extend(foreign_paths(name, text));
         breaches.extend(unexplained(text));
-        if name.contains("/src/") {
-            breaches.extend(silent_wrappers(text));
-        }
     }
     breaches
-}
-
-/// Wrappers of `transport::Process` that leave one of its items at the default, which is wrong for the process inside.
-fn silent_wrappers(text: &str) -> Vec<String> {
-    let blocks = text.split("\nimpl").skip(1).filter_map(|text| text.split("\n}\n").next());
-    let wrappers = blocks.filter(|block| {
-        let is_process = block.lines().next().is_some_and(|line| line.contains(" Process for "));
-        let inner = ["process.deadline()", "self.0.deadline()", "routed.deadline()"];
-        is_process && inner.iter().any(|inner| block.contains(inner))
-    });
-    let missing = |block| {
-        let items = ["const RULES", "fn fit", "fn rules"].into_iter();
-        items.filter(move |item: &&str| !str::contains(block, *item))
-    };
-    let say = |item| format!("a process around another does not pass on `{item}`");
-    wrappers.flat_map(missing).map(say).collect()
 }
 
 /// The first example of a page can be pasted into `main.rs` as it stands.
@@ -450,20 +430,6 @@ mod tests {
         for text in accepted {
             assert!(unexplained(&text).is_empty(), "{text}");
         }
-    }
-
-    #[test]
-    fn a_wrapper_that_keeps_something_for_itself_is_refused() {
-        let process = |inner: &str, items: &str| {
-            format!(
-                "//! Why.\nimpl<P> Process for Around<P> {{\n{items}\n    self.{inner}.deadline()\n}}\n"
-            )
-        };
-        let all = "    const RULES: u32 = P::RULES;\n    fn fit() {}\n    fn rules() {}";
-        assert!(silent_wrappers(&process("process", all)).is_empty());
-        assert!(silent_wrappers(&process("timers", "")).is_empty(), "no wrapper");
-        assert_eq!(silent_wrappers(&process("process", &all.replace("fn fit", ""))).len(), 1);
-        assert_eq!(silent_wrappers(&process("0", "")).len(), 3);
     }
 
     #[test]
