@@ -202,10 +202,10 @@ impl<M: Machine, W> Replica<M, W> {
     fn elections_alert(&self, now: Time) -> Option<Warning> {
         let elections = &self.health.as_ref()?.elections;
         let is_recent = elections.front().is_some_and(|first| now < *first + ELECTIONS_WINDOW);
+        let timeout_ms = self.raft.config().election_timeout_min().as_millis();
         let text = format_args!(
-            "the cluster keeps electing leaders: `election_timeout` is {} ms, and should be \
-             several times a network round trip plus an fsync",
-            self.raft.config().election_timeout_min().as_millis()
+            "the cluster keeps electing leaders: `election_timeout` is {timeout_ms} ms, and should \
+             be several times a network round trip plus an fsync"
         );
         (elections.len() == ELECTIONS_MAX && is_recent)
             .then(|| Warning::new("repeated-elections", text))
@@ -219,9 +219,10 @@ impl<M: Machine, W> Replica<M, W> {
             let holding = if is_due { self.lacking_support(next) } else { Vec::new() };
             down.retain(|node| holding.contains(node));
         }
+
+        let nodes = Nodes(&down);
         let text = format_args!(
-            "a new version cannot come into force while a member is down: start or remove {}",
-            Nodes(&down)
+            "a new version cannot come into force while a member is down: start or remove {nodes}"
         );
         (!down.is_empty()).then(|| Warning::new("version-delayed", text))
     }
