@@ -212,12 +212,14 @@ impl Serve {
         }
         // A node survives SIGHUP and reloads its certificates. A local cluster exits with its
         // terminal.
-        let hangup = match self.local {
+        let reload = match self.local {
             Some(_) => Arc::clone(&stop),
             None => Arc::default(),
         };
-        let reload = Arc::clone(&hangup);
-        signal_hook::flag::register(signal_hook::consts::SIGHUP, hangup).map_err(BadInput::new)?;
+        #[cfg(unix)]
+        signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::clone(&reload))
+            .map_err(BadInput::new)?;
+
         if let Some(count) = self.local {
             return local::run(self, count, &stop);
         }

@@ -327,8 +327,9 @@ fn each_wrong_file_has_its_own_error() {
     ours.sign("second", "127.0.0.1", 4_000);
     fs::write(ours.file("text.pem"), "no certificate").unwrap();
     fs::write(ours.file("theirs.pem"), theirs.issuer.pem()).unwrap();
+    let not_found = fs::read(ours.file("absent.pem")).unwrap_err().to_string();
     for (files, place, reason) in [
-        (["absent.pem", "node.pem", "node.key"], 0, "No such file"),
+        (["absent.pem", "node.pem", "node.key"], 0, not_found.as_str()),
         (["text.pem", "node.pem", "node.key"], 0, "no certificate in"),
         (["ca.pem", "text.pem", "node.key"], 1, "no certificate in"),
         (["ca.pem", "node.pem", "text.pem"], 2, "no key in"),

@@ -1,6 +1,7 @@
 //! The server as its operators run it: real processes, on loopback or in namespaces.
 
 mod addresses;
+#[cfg(unix)]
 mod backups;
 mod certificates;
 mod cluster_identity;

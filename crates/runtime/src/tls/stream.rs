@@ -289,14 +289,15 @@ pub(crate) fn notice_silence(socket: &mio::net::TcpStream, after: Duration) -> i
 
 /// Waits for half of the time, and then sends a probe every second.
 fn keep_alive(socket: &mio::net::TcpStream, after: Duration) -> io::Result<()> {
-    /// The greatest count that Linux accepts.
-    const PROBES_MAX: u64 = 127;
-
     let second = Duration::from_secs(1);
     let idle = (after / 2).max(second);
     let probes = TcpKeepalive::new().with_time(idle).with_interval(second);
     #[cfg(any(target_os = "android", target_os = "linux", target_os = "macos"))]
-    let probes = probes.with_retries(idle.as_secs().min(PROBES_MAX) as u32);
+    let probes = {
+        /// The greatest count that Linux accepts.
+        const PROBES_MAX: u64 = 127;
+        probes.with_retries(idle.as_secs().min(PROBES_MAX) as u32)
+    };
     SockRef::from(socket).set_tcp_keepalive(&probes)
 }
 

@@ -524,13 +524,10 @@ fn a_report_never_replaces_the_plan() {
     let here = super::folder("plan-report");
     let text = candidate("r = 2");
     std::fs::write(here.join("p.toml"), &text).expect("a file");
-    let mut names = vec!["p.toml", "./p.toml"];
     #[cfg(unix)]
-    {
-        std::os::unix::fs::symlink("p.toml", here.join("link.html")).expect("a link");
-        names.push("link.html");
-    }
-    for name in names {
+    std::os::unix::fs::symlink("p.toml", here.join("link.html")).expect("a link");
+    let link = cfg!(unix).then_some("link.html");
+    for name in ["p.toml", "./p.toml"].into_iter().chain(link) {
         let ran = super::concord(&here, &["plan", "p.toml", "--report", name]);
         assert_eq!((ran.code, ran.out.as_str()), (2, ""), "{ran:?}");
         let begins = format!("error: {name}: the report would replace this file");
