@@ -51,8 +51,6 @@ impl<P: Simulated> Run<'_, P> {
             state.disk.crash(lost);
             lost
         };
-        state.gate =
-            Gate::resume(state.disk.durable_to()).with_waiting_max(self.settings.gated_max);
         wire.counts.add(fault, 1);
         wire.mark(Mark::Crash, node, fault as u32);
         wire.hasher.word(lost as u64);
@@ -121,7 +119,7 @@ impl<P: Simulated> Run<'_, P> {
 
     pub(crate) fn restart(&mut self, node: u32, life: u32) {
         let state = &mut self.world.nodes[node as usize];
-        if state.life != life || state.is_up() {
+        if state.life != life || state.is_up() || state.is_halted {
             return;
         }
         let wire = &mut self.world.wire;
@@ -142,6 +140,8 @@ impl<P: Simulated> Run<'_, P> {
             Some(Ok(process)) => state.process = Some(process),
             Some(Err(error)) => return self.fail_start(node, life, &error),
         }
+        state.gate =
+            Gate::resume(state.disk.durable_to()).with_waiting_max(self.settings.gated_max);
         state.effects = Effects::resume(state.disk.durable_to());
         state.detector = wire.environment.detector();
         let (world, configs) = (&self.world, &self.configs);

@@ -44,6 +44,7 @@ mod lanes;
 mod mix;
 pub use mix::{Mix, OperatorPlan};
 
+mod maintenance;
 mod nemesis;
 
 mod network;

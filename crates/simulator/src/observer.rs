@@ -152,6 +152,12 @@ impl<'a, P: Simulated> Cluster<'a, P> {
         state.map_or(&[], |state| state.disk.durable())
     }
 
+    /// Returns the number of the node's records that wait for an fsync.
+    #[must_use]
+    pub fn unsynced(&self, node: NodeId) -> usize {
+        self.world.nodes.get(node.0 as usize).map_or(0, |state| state.disk.unsynced())
+    }
+
     /// Returns the current configuration of a node. The workload may replace it [after a lost
     /// disk](crate::Workload::replace_disk) or [at a restart](crate::Workload::reconfigure).
     #[must_use]

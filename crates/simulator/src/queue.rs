@@ -90,6 +90,11 @@ impl<T> Queue<T> {
         Some(self.take(level, slot, list))
     }
 
+    /// The queued events, in no particular order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.entries.iter().filter_map(|entry| entry.event.as_ref())
+    }
+
     /// The number of queued events.
     #[cfg(test)]
     pub(crate) const fn len(&self) -> usize {

@@ -10,6 +10,7 @@
 //! 4. The first violation ends the run. Reaching `events_max` ends it without a verdict.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::time::Duration;
 
 use transport::{Input, NodeId};
 
@@ -178,15 +179,14 @@ impl<P: Simulated> Run<'_, P> {
                 return;
             };
             if time_ns > deadline_ns {
-                let detail = format!(
-                    "the workload is not done {} ns after the last fault",
-                    self.settings.progress_ns
-                );
+                let limit = Duration::from_nanos(self.settings.progress_ns);
+                let detail = format!("the workload is not done {limit:?} after the last fault");
                 self.world.wire.violate("progress", detail);
                 return;
             }
             if turns == self.settings.events_max {
-                let reason = format!("gave up after {turns} events, at {time_ns} ns");
+                let time = Duration::from_nanos(time_ns);
+                let reason = format!("gave up after {turns} events, at {time:.3?}");
                 self.unknown = Some(reason);
                 return;
             }

@@ -125,7 +125,8 @@ pub trait Workload<P: Simulated> {
         let _ = (node, event, cx);
     }
 
-    /// Called when the chaos phase ends. Every node is up and every link works.
+    /// Called when the chaos phase ends. Every link works, and every node is up unless it is
+    /// [halted](WorkloadContext::halt).
     fn on_heal(&mut self, cx: &mut WorkloadContext<'_, P>) {
         let _ = cx;
     }

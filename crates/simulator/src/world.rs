@@ -75,6 +75,8 @@ pub(crate) struct Node<P: Process> {
     pub(crate) wake_at_ns: u64,
     /// The incarnation number. Events for an earlier incarnation are dropped.
     pub(crate) life: u32,
+    /// Whether the workload keeps it down.
+    pub(crate) is_halted: bool,
     pub(crate) gate: Gate<P>,
     /// The episode that pauses it.
     pub(crate) paused_by: Option<u64>,
@@ -117,6 +119,7 @@ impl<P: Process> Node<P> {
             clock,
             wake_at_ns: NEVER,
             life: 0,
+            is_halted: false,
             gate: Gate::new().with_waiting_max(gated_max),
             paused_by: None,
             held: VecDeque::new(),

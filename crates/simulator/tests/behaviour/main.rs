@@ -5,6 +5,7 @@ mod common;
 mod determinism;
 mod environment;
 mod faults;
+mod maintenance;
 mod record;
 mod rules;
 mod shrinking;
