@@ -252,6 +252,39 @@ fn crashes_do_not_multiply_old_records() {
 }
 
 #[test]
+fn log_stays_bounded_with_frequent_restarts() {
+    let mut world = world(&[A, B]);
+    ask(&mut world, A, Act::Write(7));
+    for value in 0..500 {
+        ask(&mut world, B, Act::Checkpoint(value, 0));
+        world.crash(NODE, 0).unwrap();
+        world.restart(NODE).unwrap();
+
+        // 1.6 times the configured 25 records.
+        let records = world.nodes()[&NODE].disk().durable().len();
+        assert!(records <= 40, "{records} records after {value} restarts");
+    }
+    assert_eq!(world.process(NODE).unwrap().get(A).unwrap().recovered.len(), 1);
+}
+
+#[test]
+fn later_writes_compact_an_fsync_backlog() {
+    const BACKLOG: u64 = 400;
+    let mut world = world(&[A]);
+    let records = |world: &World| world.nodes()[&NODE].disk().durable().len();
+
+    world.sync_at_once(false);
+    (0..BACKLOG).for_each(|value| ask(&mut world, A, Act::Checkpoint(value, 0)));
+    world.sync_first(NODE, BACKLOG as usize).unwrap();
+    assert_eq!(records(&world), BACKLOG as usize);
+
+    // Each write adds one record and scans four.
+    world.sync_at_once(true);
+    (0..BACKLOG / 3).for_each(|value| ask(&mut world, A, Act::Checkpoint(value, 0)));
+    assert!(records(&world) <= 40, "{} records", records(&world));
+}
+
+#[test]
 fn cleaning_a_small_log_costs_about_as_much_as_writing_it() {
     let groups: Vec<GroupId> = (0..100).map(GroupId).collect();
     let mut world = world(&groups);

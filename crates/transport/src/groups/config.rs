@@ -15,8 +15,9 @@ use crate::{EncodingError, Recover};
 /// | `verify` | no record is checked | records contain your own serde types: pass `Bincode::verify` |
 /// | `log_bytes` | 64 MiB | the log uses too much disk space (lower it), or compaction costs too much (raise it) |
 ///
-/// The log grows to at most about three times the size of the live records, or 1.25 × `log_bytes`
-/// if that is larger. Compaction writes at most about one extra record for each record written.
+/// The log grows to at most about three times the peak size of the live records, or 1.6 ×
+/// `log_bytes` if that is larger, plus a few times what is written during one fsync. Compaction
+/// writes at most about one extra record for each record written.
 pub struct Config<P: Recover> {
     pub(super) groups: BTreeMap<GroupId, P::Config>,
     pub(super) weigh: fn(&P::Record) -> usize,

@@ -11,7 +11,25 @@
 //!    configured size if that is larger. So the bytes moved are about equal to the bytes written,
 //!    at most.
 //! 3. A step scans at most [`PACE`] times the bytes that it wrote, plus one record, so no step is
-//!    long.
+//!    long. The exception is the first step after a restart, which makes up for the scanning that
+//!    the restart has undone. It moves fewer bytes than recovery has read.
+//!
+//! # The bound
+//!
+//! Let *M* be the configured size, *L* the greatest size of the live durable records, and *U* the
+//! greatest size of the records that wait for an fsync, which includes those of any one step.
+//!
+//! - A pass moves only records that were live or not durable at its start. So the next one is due
+//!   at a size of at most *T* = max(*M*, 2(*L* + *U*)).
+//! - Moving does not change the size, and a pass over *S* bytes ends after *S*/4 + *U* new ones. It
+//!   waits for the disk only while no slot is durable, that is, at a size of at most *U*. By
+//!   induction *S* ≤ *T* + 2*U*, and the slots stay within 5*T*/4 + 4*U*.
+//! - After a restart at *T* + *x*, the first step scans 4*x*. It ends the pass if *x* ≥ *T*/3, and
+//!   otherwise the slots stay within 4*T*/3 + *U*.
+//! - Less than *M*/4 is scanned but not yet freed.
+//!
+//! So after each step the log has at most 4*T*/3 + 4*U* + *M*/4 bytes, and one checkpoint. Only
+//! writes pay for scanning, so a log that has grown during a slow fsync shrinks with later writes.
 
 use alloc::collections::VecDeque;
 
@@ -89,6 +107,20 @@ impl Places {
     pub(super) fn push(&mut self, slot: Slot) {
         self.bytes = self.bytes.saturating_add(cost(&slot));
         self.queue.push_back(slot);
+    }
+
+    /// Grants the budget that the recovered log had earned by outgrowing its live records.
+    ///
+    /// A restart begins the pass again. Without this budget, a node that writes little between two
+    /// restarts would never scan enough to free anything.
+    pub(super) fn resume(&mut self, live_bytes: usize) {
+        let due_bytes = self.bytes_min.max(live_bytes.saturating_mul(2));
+        self.credit = self.bytes.saturating_sub(due_bytes).saturating_mul(PACE);
+    }
+
+    /// The total size of the slots that satisfy `is_counted`.
+    pub(super) fn bytes_of(&self, is_counted: impl Fn(&Slot) -> bool) -> usize {
+        self.queue.iter().filter(|slot| is_counted(slot)).map(cost).fold(0, usize::saturating_add)
     }
 
     pub(super) const fn bytes(&self) -> usize {

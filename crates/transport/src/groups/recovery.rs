@@ -105,7 +105,7 @@ where
         }
         let mut log = Places::new(config.log_bytes);
         slots.into_iter().for_each(|slot| log.push(slot));
-        Ok(Self {
+        let mut groups = Self {
             members,
             closed: closed.into_keys().collect(),
             slots: log,
@@ -120,7 +120,11 @@ where
             limits: None,
             rules: Rules::default(),
             ignored: 0,
-        })
+        };
+
+        let live_bytes = groups.slots.bytes_of(|slot| groups.live(slot).is_some());
+        groups.slots.resume(live_bytes);
+        Ok(groups)
     }
 }
 

@@ -5,7 +5,7 @@
 //! | `group-recovery` | a group recovers every value that it has reported, in order |
 //! | `group-isolation` | a group stores only its own values, and a copy only after its origin has reported the value |
 //! | `group-closed` | a closed group never runs or opens again |
-//! | `bounded-log` | in the end, the size of the shared log is proportional to that of its live records |
+//! | `bounded-log` | the size of the shared log is proportional to that of its live and unsynced records |
 
 mod journal;
 
@@ -30,16 +30,13 @@ use crate::sim::tally::Tally;
 const GROUPS: u64 = 4;
 /// The size for which `Groups` counts a record.
 const RECORD_BYTES: usize = 32;
-/// A compaction pass also counts records that become obsolete before it ends. In a tiny log, those
-/// outnumber the live ones.
-const RECORDS_SPARE: usize = 64;
 
 type Cx<'a> = WorkloadContext<'a, Node>;
 
 /// Process groups with a shared log.
 pub(crate) struct ProcessGroups;
 
-/// The limits of its nodes, which also bound the log at the end.
+/// The limits of its nodes.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
@@ -53,13 +50,13 @@ impl System for ProcessGroups {
     type Process = Node;
     type Limits = Limits;
     type Clients = Clients;
-    type Invariants = Limits;
+    type Invariants = LogBound;
 
     const ABOUT: About = About {
         name: "groups",
         what: "several processes on each node, with one shared log",
         promise: "each group recovers as from a log of its own; a closed group stays closed; the log is bounded",
-        checked: "each recovery against the values reported before; the size of the log at the end",
+        checked: "each recovery against the values reported before; the size of the log after each fsync",
         crates: &["transport"],
         assumes: "",
         gives_up: None,
@@ -87,33 +84,49 @@ impl System for ProcessGroups {
         Ok(Config::new(groups).log_bytes(limits.log_records.saturating_mul(RECORD_BYTES)))
     }
 
-    fn players(case: &Case, limits: &Limits) -> (Clients, Limits) {
+    fn players(case: &Case, limits: &Limits) -> (Clients, LogBound) {
+        let bound = LogBound { limits: *limits, unsynced_max: vec![0; case.nodes as usize] };
         let pause_ns = Case { clients: 1, ..*case }.pause_ns(Self::CHAOS);
-        (Clients { left: case.operations, pause_ns, ..Clients::default() }, *limits)
+        (Clients { left: case.operations, pause_ns, ..Clients::default() }, bound)
     }
 
-    fn verdict(outcome: Outcome, clients: Clients, _: Limits) -> SeedRun {
+    fn verdict(outcome: Outcome, clients: Clients, _: LogBound) -> SeedRun {
         let situations = Situations::of("group closed", clients.closed.len() as u64);
         SeedRun::new(outcome, clients.tally, situations)
     }
 }
 
-impl Observer<Node> for Limits {
-    fn after_step(&mut self, _: NodeId, _: &Cluster<'_, Node>) -> Result<(), Violation> {
-        Ok(())
-    }
+/// The bound on the shared log that `transport/src/groups/log.rs` derives, in records.
+pub(crate) struct LogBound {
+    limits: Limits,
+    /// The most records of each node that have waited for an fsync.
+    unsynced_max: Vec<usize>,
+}
 
-    fn at_end(&mut self, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
-        // A journal needs its checkpoint, the value before it, and those after it.
-        let live = self.checkpoint_values.saturating_add(2).saturating_mul(GROUPS as usize);
-        let records_max =
-            live.max(self.log_records).saturating_mul(4).saturating_add(RECORDS_SPARE);
-        let Some(node) = cluster.nodes().find(|&node| cluster.durable(node).len() > records_max)
-        else {
+impl Observer<Node> for LogBound {
+    fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
+        let unsynced_max = &mut self.unsynced_max[node.0 as usize];
+        *unsynced_max = cluster.unsynced(node).max(*unsynced_max);
+        // The checkpoint that frees the log may be among the waiting records.
+        if cluster.unsynced(node) > 0 {
             return Ok(());
-        };
+        }
+
+        // A journal needs its checkpoint, the value before it, and those after it.
+        let live = (self.limits.checkpoint_values as u128 + 2) * u128::from(GROUPS);
+        let configured = self.limits.log_records as u128;
+        let unsynced = *unsynced_max as u128;
+        let threshold = configured.max(2 * (live + unsynced));
+        let records_max = 4 * threshold / 3 + 4 * unsynced + configured / 4 + 1;
+
         let records = cluster.durable(node).len();
-        let detail = format!("the log of {node} has {records} records, more than {records_max}");
+        if records as u128 <= records_max {
+            return Ok(());
+        }
+        let detail = format!(
+            "the log of {node} has {records} records, but {live} live and {unsynced} unsynced ones \
+             allow {records_max}"
+        );
         Err(Violation::new("bounded-log", detail))
     }
 }
