@@ -132,6 +132,18 @@ impl<T: Command> Rescue<T> {
         Some(self)
     }
 
+    /// Whether another survivor may keep its data, given a plan from its own records.
+    ///
+    /// It may not if its snapshot or database contains an entry that this recovery loses. A greater
+    /// last position does not rule that out (figure 8). Treat such a survivor as lost, and likewise
+    /// one whose [`plan`](Self::plan) fails.
+    #[must_use]
+    pub fn admits(&self, survivor: &Self) -> bool {
+        // Committed entries never conflict, and one matching entry implies all earlier ones.
+        let applied = survivor.loss.certain;
+        applied <= self.loss.certain || self.log.term_at(applied) == survivor.log.term_at(applied)
+    }
+
     /// The possible data loss, for the operator to review.
     pub const fn loss(&self) -> &Loss {
         &self.loss
