@@ -16,15 +16,19 @@ mod raft_events;
 mod runtime_log;
 mod simplify;
 mod violations;
+mod witness;
 
 mod artefact;
-pub use artefact::{Artefact, Replayed, hash_text, outline, replay_of};
+pub use artefact::{Artefact, Replayed, hash_text, replay_of};
 
 mod case;
 pub use case::{Drawn, Setup};
 
 mod lessons;
 pub use lessons::Lesson;
+
+mod outline;
+pub use outline::{final_states, outline};
 
 mod seed;
 pub use seed::{Faults, Scenario};

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 
-use concord_testbed::sim::{Artefact, outline, replay_of};
+use concord_testbed::sim::{Artefact, final_states, outline, replay_of};
 
 use crate::exit::{BadInput, Ending};
 use crate::paint::{Tone, paint};
@@ -75,6 +75,8 @@ impl Replay {
                 say!("Operations that no order explains:");
                 run.evidence.iter().for_each(|line| say!("  {line}"));
             }
+            say!("State of each node at the end:");
+            final_states(&run).iter().for_each(|line| say!("  {line}"));
             match found {
                 Some(violation) => say!("{} {violation}", paint(Tone::Bad, "violated")),
                 None => say!("{}", paint(Tone::Doubtful, "nothing was violated")),

@@ -3,11 +3,11 @@
 use std::fmt;
 use std::path::Path;
 
-use consistency::space_time::SpaceTime;
 use serde::{Deserialize, Serialize};
-use simulator::{Choices, FaultPlan, Outcome, Tape, Violation, shrink};
+use simulator::{Choices, Tape, Violation, shrink};
 
 use super::case::{Drawn, Setup};
+use super::outline::{final_states, outline};
 use super::seed::Scenario;
 use super::simplify::{Failure, breaks, simplify};
 use super::system::SeedRun;
@@ -17,8 +17,6 @@ use crate::error::TestbedError;
 const FORMAT: u32 = 2;
 /// The maximum number of runs spent on shrinking.
 const SHRINK_RUNS_MAX: usize = 400;
-/// How many lines the timeline has.
-const OUTLINE_MAX: usize = 1_000;
 /// The steps after which shrinking starts no further run. Each step checks every invariant, so it
 /// costs many times as much as in a campaign.
 const SHRINK_EVENTS_MAX: u64 = 2_000_000;
@@ -46,6 +44,9 @@ pub struct Artefact {
     pub operations: Vec<String>,
     /// The client requests and responses, the faults, the restarts and the violation.
     pub timeline: Vec<String>,
+    /// The state of each node at the violation.
+    #[serde(default)]
+    pub states: Vec<String>,
     /// Every choice of the run, as `simulator::Choices` writes them.
     choices: Choices,
 }
@@ -71,15 +72,23 @@ struct Size {
 }
 
 impl Size {
-    fn of(scenario: &Scenario, plan: &FaultPlan, outcome: &Outcome) -> Self {
-        Self {
+    fn of(scenario: &Scenario, setup: &Setup, run: &SeedRun) -> Self {
+        let SeedRun { outcome, tally, .. } = run;
+        let size = Self {
             nodes: scenario.nodes,
             clients: scenario.clients,
             operations: scenario.operations,
-            faults: plan.enabled().iter().count(),
+            faults: setup.plan.enabled().iter().count(),
             events: outcome.events,
             choices: outcome.choices.nonzero(),
-        }
+        };
+
+        // A life cycle has hosts and a client of its own.
+        let Some(plan) = &setup.life_cycle else {
+            return size;
+        };
+        let operations = tally.ok + tally.failed + tally.unknown;
+        Self { nodes: plan.hosts(), clients: 1, operations, ..size }
     }
 }
 
@@ -132,10 +141,11 @@ impl Artefact {
             seed,
             violation,
             hash: hash_text(last.outcome.hash),
-            found: Size::of(scenario, &setup.plan, &first.outcome),
-            shown: Size::of(&simple.scenario, &simple.setup.plan, &last.outcome),
+            found: Size::of(scenario, &setup, &first),
+            shown: Size::of(&simple.scenario, &simple.setup, &last),
             case: Scenario { fixed: Some(Box::new(simple.setup)), ..simple.scenario },
             timeline: outline(&last),
+            states: final_states(&last),
             operations: last.evidence,
             choices,
         }))
@@ -220,19 +230,6 @@ pub fn hash_text(hash: u64) -> String {
     format!("{hash:016x}")
 }
 
-/// The timeline of a recorded run: client requests, responses and faults. A long one loses its
-/// middle.
-pub fn outline(run: &SeedRun) -> Vec<String> {
-    let text = run.diagram.as_ref().map(SpaceTime::outline).unwrap_or_default();
-    let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
-    let surplus = lines.len().saturating_sub(OUTLINE_MAX);
-    if surplus > 0 {
-        let half = OUTLINE_MAX / 2;
-        lines.splice(half..half + surplus, [format!("  ... {surplus} more ...")]);
-    }
-    lines
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -287,6 +284,8 @@ mod tests {
         assert_eq!(artefact.shown.faults, 0, "no fault was needed");
         assert!(artefact.shown.nodes < 5 && artefact.shown.operations < 200);
         assert!(artefact.timeline.iter().any(|line| line.contains("violation of planted")));
+        assert_eq!(artefact.states.len(), artefact.shown.nodes as usize);
+        assert!(artefact.states.iter().all(|state| state.contains("members")));
 
         let file = std::env::temp_dir().join(format!("concord-test-{}.json", std::process::id()));
         artefact.write(&file).expect("a file for the test");

@@ -3,8 +3,8 @@
 
 use consistency::report::describe;
 use consistency::{
-    Completion, History, KeyValue, KvInput, KvOutput, Limits, Object, ObjectInput, ObjectOutput,
-    Operation, OperationId, ProcessId, Recorder, Value, Verdict, replay,
+    History, KeyValue, KvInput, KvOutput, Limits, Object, ObjectInput, ObjectOutput, Operation,
+    OperationId, ProcessId, Recorder, Value, Verdict, replay,
 };
 use simulator::{Outcome, Violation};
 use transport::Time;
@@ -13,6 +13,7 @@ use super::case::Case;
 use super::situations::Situations;
 use super::system::SeedRun;
 use super::tally::Tally;
+use super::witness;
 
 /// Configurations the checker may remember for one key before a seed counts as unknown.
 const ENTRIES_MAX: usize = 2_000_000;
@@ -29,6 +30,8 @@ pub(crate) struct KvHistory {
     /// outcome.
     processes: Vec<ProcessId>,
     next_process: u64,
+    /// The order in which the writes took effect, if the protocol has a log.
+    pub(crate) write_order: Option<Vec<OperationId>>,
 }
 
 impl KvHistory {
@@ -37,6 +40,7 @@ impl KvHistory {
             recorder: Recorder::new(),
             processes: (0..u64::from(case.clients)).map(ProcessId).collect(),
             next_process: u64::from(case.clients),
+            write_order: None,
         }
     }
 
@@ -87,7 +91,11 @@ impl KvHistory {
     pub(crate) fn check(self, mut outcome: Outcome, tally: Tally) -> SeedRun {
         let history = self.recorder.finish();
         let model = Object::Kv(KeyValue::new(Value::Nil));
-        let evidence = if outcome.violation.is_none() {
+
+        // The search can take exponential time, so it runs only without a valid witness.
+        let has_witness =
+            self.write_order.is_some_and(|writes| holds_in_order(&model, &history, &writes));
+        let evidence = if outcome.violation.is_none() && !has_witness {
             check(&model, &history, &mut outcome)
         } else {
             Vec::new()
@@ -134,7 +142,6 @@ fn check(model: &Object, history: &[KvOperation], outcome: &mut Outcome) -> Vec<
             );
             outcome.violation = Some(Violation::new("linearizability", detail));
         }
-        Verdict::Unknown { .. } if holds_without_unseen_appends(model, history) => {}
         Verdict::Unknown { key, reason } => {
             let key = key.unwrap_or_default();
             let reason =
@@ -145,6 +152,12 @@ fn check(model: &Object, history: &[KvOperation], outcome: &mut Outcome) -> Vec<
     evidence
 }
 
+/// Whether the checker accepts a linearization with this order of writes.
+fn holds_in_order(model: &Object, history: &[KvOperation], writes: &[OperationId]) -> bool {
+    let witness = witness::propose(model, history, writes);
+    witness.is_some_and(|witness| replay(model, history, &witness).is_ok())
+}
+
 fn search(model: &Object, history: &[KvOperation]) -> Verdict<Option<Value>> {
     let limits = Limits { entries_max: ENTRIES_MAX, ..Limits::default() };
     let mut questions = 0;
@@ -152,37 +165,6 @@ fn search(model: &Object, history: &[KvOperation]) -> Verdict<Option<Value>> {
         questions += 1;
         questions < QUESTIONS_MAX
     })
-}
-
-/// Searches again without the appends of unknown outcome whose text no client has seen.
-///
-/// Each of them multiplies the states of a key until its next read. They may never have taken
-/// effect, so an order without them is an order of the whole history.
-fn holds_without_unseen_appends(model: &Object, history: &[KvOperation]) -> bool {
-    let is_seen = |text: &str| {
-        history.iter().any(|operation| match &operation.completion {
-            Completion::Ok {
-                output: ObjectOutput::Kv(KvOutput::Value(seen) | KvOutput::Found(seen)),
-                ..
-            } => matches!(seen, Value::Text(seen) if has_word(seen, text)),
-            _ => false,
-        })
-    };
-    let is_unseen_append = |operation: &KvOperation| {
-        matches!(operation.completion, Completion::Info { .. })
-            && matches!(
-                &operation.input,
-                ObjectInput::Kv(KvInput::Append { value: Value::Text(text), .. }) if !is_seen(text)
-            )
-    };
-
-    let rest: Vec<_> = history.iter().filter(|it| !is_unseen_append(it)).cloned().collect();
-    matches!(search(model, &rest), Verdict::Holds(order) if replay(model, &rest, &order).is_ok())
-}
-
-/// Clients end each value with a space.
-fn has_word(text: &str, word: &str) -> bool {
-    text.split_inclusive(' ').any(|it| it == word)
 }
 
 #[cfg(test)]
@@ -207,11 +189,22 @@ mod tests {
         recorder.finish()
     }
 
+    fn is_witness(read: &str, writes: &[usize]) -> bool {
+        let writes: Vec<_> = writes.iter().copied().map(OperationId).collect();
+        holds_in_order(&Object::Kv(KeyValue::new(Value::Nil)), &history(read), &writes)
+    }
+
     #[test]
-    fn the_second_search_keeps_the_appends_that_were_seen_or_acknowledged() {
-        let model = Object::Kv(KeyValue::new(Value::Nil));
-        assert!(holds_without_unseen_appends(&model, &history("12 ")));
-        assert!(holds_without_unseen_appends(&model, &history("7 12 3 ")));
-        assert!(!holds_without_unseen_appends(&model, &history("7 ")));
+    fn log_order_decides_many_unknown_appends() {
+        assert!(is_witness("12 ", &[12]));
+        assert!(is_witness("7 12 3 ", &[7, 12, 3, 0, 11, 5]));
+    }
+
+    #[test]
+    fn wrong_log_order_is_rejected() {
+        assert!(!is_witness("7 ", &[7, 12]), "the read is stale");
+        assert!(!is_witness("7 ", &[7]), "an acknowledged write is lost");
+        assert!(!is_witness("7 12 ", &[12, 7]), "the read saw another order");
+        assert!(!is_witness("12 12 ", &[12, 12]), "a write is applied twice");
     }
 }

@@ -8,10 +8,12 @@
 //! | `committed-is-durable` | a write quorum of disks holds every committed entry | at every crash, every 512 steps, and at the end |
 //! | `acknowledged-is-durable`, `acknowledged-is-kept` | see `acknowledgements` | after every step |
 //! | `pre-vote`, `election-quorum`, `commit-quorum`, `match-index`, `membership-change`, `check-quorum` | see `leaders` | after every step |
-//! | `bounded-log` | every node has compacted its log, in memory and on disk | at the end |
+//! | `echoed-round` | see `rounds` | at every message |
+//! | `bounded-log` | every node has compacted its log, in memory and on disk | under load after the faults, and at the end |
 
 mod acknowledgements;
 mod leaders;
+mod rounds;
 
 use raft_core::invariants::{InvariantChecker, InvariantViolation};
 use raft_core::{Command, Index, Members, Message, QuorumSystem, Raft, Record};
@@ -21,6 +23,7 @@ use transport::sorted::SortedMap;
 
 use self::acknowledgements::Acknowledgements;
 use self::leaders::Leaders;
+use self::rounds::Rounds;
 use super::disks::DiskChecks;
 use super::violations;
 
@@ -37,6 +40,7 @@ pub(crate) struct RaftChecks<P, T> {
     raft: fn(&P) -> &Raft<T>,
     acknowledgements: Acknowledgements,
     leaders: Leaders,
+    rounds: Rounds,
     disk_checks: DiskChecks<P>,
     /// The index that each node had applied when it last sent a part of a snapshot.
     sent_snapshots: SortedMap<NodeId, Index>,
@@ -48,6 +52,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
             raft,
             acknowledgements: Acknowledgements::default(),
             leaders: Leaders::default(),
+            rounds: Rounds::default(),
             disk_checks: DiskChecks::new(),
             sent_snapshots: SortedMap::new(),
         }
@@ -64,6 +69,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
             self.sent_snapshots.insert(from, (self.raft)(sender).applied());
         }
 
+        self.rounds.on_message(from, to, message)?;
         self.leaders.on_message(from, to, message, cluster.now());
         self.acknowledgements.on_message(from, to, message, self.raft, cluster)
     }
@@ -103,7 +109,15 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
         self.committed_is_durable(ledger, cluster)?;
+        self.logs_are_bounded(snapshot_entries, cluster)
+    }
 
+    /// The rule `bounded-log`, which applies once every member has caught up.
+    pub(crate) fn logs_are_bounded(
+        &self,
+        snapshot_entries: u64,
+        cluster: &Cluster<'_, P>,
+    ) -> Result<(), Violation> {
         let entries_max = snapshot_entries.saturating_mul(2).saturating_add(TRAILING_ENTRIES_MAX);
         cluster.nodes().try_for_each(|node| self.is_bounded(node, entries_max, cluster))
     }
@@ -151,6 +165,11 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
 /// The quorum systems that must all agree: two in a joint membership, and otherwise one.
 pub(crate) fn halves(members: &Members) -> impl Iterator<Item = &QuorumSystem<NodeId>> {
     members.outgoing().into_iter().chain([members.voters()])
+}
+
+/// The part of a node's state that explains most stalls, and that its summary lacks.
+pub(crate) fn membership<T>(raft: &Raft<T>) -> String {
+    raft.members().map_or_else(|| "no members".to_owned(), |members| format!("members {members}"))
 }
 
 /// Converts a violation of Raft's invariants.

@@ -84,8 +84,8 @@ impl Scenario {
                 (FaultPlan::uniform(&mut choices, set, chaos_ns), set)
             }
         };
-        let limits =
-            (system.limits)(&mut Tape::seeded_stream(seed, 2)).map_err(TestbedError::new)?;
+        let limits = (system.limits)(&mut Tape::seeded_stream(seed, 2), &self.faults)
+            .map_err(TestbedError::new)?;
         // Some steps exceed the limit.
         let slow = SlowSteps::new(system.chaos / 5).random(system.chaos / 2, system.chaos / 4);
         let mut choices = Tape::seeded_stream(seed, ENVIRONMENT_STREAM);

@@ -17,6 +17,7 @@ use transport::{Choose, Describe, Effect, NodeId, Process, Recover};
 use super::case::{Case, Setup, nanos};
 use super::clients::short_names;
 use super::rows::is_response;
+use super::seed::Faults;
 use super::situations::Situations;
 use super::tally::Tally;
 use crate::error::TestbedError;
@@ -74,6 +75,9 @@ pub(crate) trait System {
     /// Zero draws the ordinary limits.
     fn limits(choices: &mut impl Choose) -> Self::Limits;
 
+    /// Draws the faults that the workload injects itself. A list of faults excludes them.
+    fn draw_own_faults(_: &mut Self::Limits, _: &mut impl Choose) {}
+
     /// The configuration of node `id` among `nodes`.
     fn config(
         limits: &Self::Limits,
@@ -91,6 +95,11 @@ pub(crate) trait System {
     /// The state of a node for the HTML report. Without rows, the report shows it as text.
     fn rows(_: &Self::Process) -> Vec<Row> {
         Vec::new()
+    }
+
+    /// What a failure report says about a node besides its summary.
+    fn details(_: &Self::Process) -> Option<String> {
+        None
     }
 
     /// Adds chapters to the HTML report of a run in which no invariant was violated.
@@ -187,7 +196,7 @@ pub struct Entry {
     pub situations: &'static [&'static str],
     /// The faults that the protocol tolerates.
     pub faults: fn() -> FaultSet,
-    pub(crate) limits: fn(&mut Tape) -> serde_json::Result<serde_json::Value>,
+    pub(crate) limits: fn(&mut Tape, &Faults) -> serde_json::Result<serde_json::Value>,
     pub(crate) run: fn(&Case, &Setup, Tape) -> Result<SeedRun, TestbedError>,
 }
 
@@ -199,7 +208,13 @@ impl Entry {
             seeds: S::SEEDS,
             situations: S::SITUATIONS,
             faults: S::faults,
-            limits: |choices| serde_json::to_value(S::limits(choices)),
+            limits: |choices, faults| {
+                let mut limits = S::limits(choices);
+                if *faults == Faults::Swarm {
+                    S::draw_own_faults(&mut limits, choices);
+                }
+                serde_json::to_value(limits)
+            },
             run: run_system::<S>,
         }
     }
@@ -237,8 +252,12 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     let diagram = SpaceTime::new(S::ABOUT.name, nodes.iter().map(NodeId::to_string))
         .moments_max(drawn.moments_max)
         .from_ns(drawn.from_ns);
-    let inspector: Inspector<S::Process> =
-        Box::new(move |_, process, _| if drawn.is_report { S::rows(process) } else { Vec::new() });
+    let inspector: Inspector<S::Process> = Box::new(move |_, process, state| {
+        if let Some(details) = S::details(process) {
+            state.rest = format!("{details}  {}", state.rest);
+        }
+        if drawn.is_report { S::rows(process) } else { Vec::new() }
+    });
     let (outcome, mut diagram) = environment
         .record_with(&settings, &configs, &mut clients, &mut invariants, tape, (diagram, inspector))
         .map_err(TestbedError::new)?;

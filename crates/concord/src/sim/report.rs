@@ -240,6 +240,7 @@ impl Report {
         if let Some((file, artefact)) = &self.artefact {
             say!("\nMinimized seed {} {}", artefact.seed, artefact.shrinking());
             say!("That run violates {}", artefact.violation);
+            artefact.states.iter().for_each(|line| say!("  {line}"));
             say!("Run it again: concord replay {}", file.display());
         }
     }

@@ -4,9 +4,11 @@ mod clients;
 mod contacts;
 mod database;
 mod invariants;
+mod load;
 mod node;
 mod operator;
 mod proposals;
+mod quorum_loss;
 mod reader;
 mod transfers;
 mod workload;
@@ -24,6 +26,7 @@ use transport::{Choose, NodeId};
 use self::clients::Sessions;
 use self::contacts::Contacts;
 use self::invariants::Invariants;
+use self::load::Load;
 use self::node::{KvConfig, KvNode};
 use self::operator::{ACTION_COUNT, Operator};
 use self::reader::Reader;
@@ -33,6 +36,7 @@ use crate::sim::case::{Case, nanos};
 use crate::sim::clients::Clients;
 use crate::sim::limits::pick;
 use crate::sim::quorums::Quorums;
+use crate::sim::raft_checks::membership;
 use crate::sim::raft_events::{RaftEvents, sent};
 use crate::sim::rows;
 use crate::sim::system::{About, SeedRun, System};
@@ -76,6 +80,12 @@ pub(crate) struct Limits {
     /// The log that a transfer may retain, if the nodes have databases and external snapshots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     transfer_log_bytes_max: Option<usize>,
+    /// Whether the load after the faults lasts for several snapshots.
+    #[serde(default)]
+    has_sustained_load: bool,
+    /// The time at which a quorum is lost for good, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    quorum_loss_ms: Option<u64>,
 }
 
 /// The default for replay files without this limit. No run reaches it.
@@ -96,11 +106,18 @@ impl System for Raft {
         name: "raft",
         what: "a replicated key-value store on Raft",
         promise: "linearizable; a retried request applies once",
-        checked: "Raft's invariants, its rules for quorums, acknowledgements, reads and leases; a quorum of disks holds every committed entry; a bounded log; the clients' history",
+        checked: "Raft's invariants, its rules for quorums, acknowledgements, reads and leases; a quorum of disks holds every committed entry; a bounded log; progress under load; forced recovery; the clients' history",
         crates: &["raft-core", "kv"],
         assumes: "",
         gives_up: None,
     };
+
+    const SITUATIONS: &[&str] = &[
+        load::CATCH_UP_BY_SNAPSHOT,
+        load::LEARNER_READ,
+        quorum_loss::SEVERAL_SURVIVORS,
+        quorum_loss::ENTRIES_LOST,
+    ];
 
     fn limits(choices: &mut impl Choose) -> Limits {
         let mut limits = Limits {
@@ -118,11 +135,22 @@ impl System for Raft {
             events_per_read: [0, 32, 8, 3][choices.choose(4) as usize],
             lease_drift_per_mille: (choices.choose(2) == 1).then_some(DRIFT_PER_MILLE),
             transfer_log_bytes_max: None,
+            has_sustained_load: false,
+            quorum_loss_ms: None,
         };
         if limits.snapshot_entries < ordinary_snapshots() && pick(choices, [false, true, false]) {
             limits.transfer_log_bytes_max = Some(pick(choices, [1 << 20, 2_000, 0]));
         }
+        limits.has_sustained_load =
+            limits.snapshot_entries < ordinary_snapshots() && choices.choose(8) == 7;
         limits
+    }
+
+    fn draw_own_faults(limits: &mut Limits, choices: &mut impl Choose) {
+        // Survivors follow the rescued node only if membership changes are enabled.
+        if limits.is_operated && !limits.has_fixed_members && choices.choose(6) == 5 {
+            limits.quorum_loss_ms = Some(1_000 + choices.choose(2_500));
+        }
     }
 
     fn config(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<KvConfig, TestbedError> {
@@ -175,22 +203,41 @@ impl System for Raft {
             reader: Reader::new(case.clients, limits.events_per_read, Rc::clone(&contacts)),
             operator: members
                 .map(|it| Operator::new(limits.operator.clone(), it, limits.has_fixed_members)),
+            load: Load::new(case, limits),
+            load_ended: None,
+            is_caught_up: Rc::default(),
+            quorum_loss: Rc::default(),
+            quorum_loss_after: limits.quorum_loss_ms.map(Duration::from_millis),
         };
-        (workload, Invariants::new(limits.snapshot_entries, contacts))
+
+        let is_caught_up = Rc::clone(&workload.is_caught_up);
+        let quorum_loss = limits.quorum_loss_ms.map(|_| Rc::clone(&workload.quorum_loss));
+        (workload, Invariants::new(limits.snapshot_entries, contacts, is_caught_up, quorum_loss))
     }
 
     fn rows(kv: &KvNode) -> Vec<Row> {
         rows::raft(kv.raft(), |_| String::new())
     }
 
+    fn details(kv: &KvNode) -> Option<String> {
+        Some(membership(kv.raft()))
+    }
+
     fn verdict(mut outcome: Outcome, workload: RaftWorkload, invariants: Invariants) -> SeedRun {
-        let RaftWorkload { clients, operator, .. } = workload;
+        let RaftWorkload { clients, operator, load, quorum_loss, .. } = workload;
         let mut situations = operator.map(|operator| operator.situations).unwrap_or_default();
         situations.merge(invariants.situations());
-        let (tally, sessions) = clients.finish();
+        situations.merge(&load.situations);
+        situations.merge(&quorum_loss.borrow().situations);
+
+        let (tally, mut sessions) = clients.finish();
         if outcome.violation.is_none() {
             outcome.violation = sessions.proposals.check(invariants.committed()).err();
         }
+        sessions.history.write_order = invariants
+            .empty
+            .clone()
+            .map(|empty| sessions.proposals.into_order(invariants.committed(), empty));
         SeedRun { situations, ..sessions.history.check(outcome, tally) }
     }
 }

@@ -185,7 +185,7 @@ impl Dialogue for Sessions {
             }
         };
         if let Ask::Execute { session, sequence, .. } = ask {
-            self.proposals.sent(id, (session, sequence));
+            self.proposals.sent(id, (session, sequence), busy.id);
         }
         Request { id, ask }
     }

@@ -8,11 +8,13 @@
 //! | a voter honours a lease: see `contacts` | after every step |
 //! | a database holds the state of its position | after its start, and after an installation |
 //! | equal stores | at the end |
+//!
+//! After a forced recovery, the checks of `quorum_loss` replace all of these.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use kv::{Command, Kv};
+use kv::{Command, Kv, Machine};
 use raft_core::invariants::{InvariantChecker, last_batch_matches, log_matching};
 use raft_core::{Log, Message, Position};
 use simulator::{Cluster, Observer, Violation};
@@ -20,6 +22,7 @@ use transport::NodeId;
 use transport::sorted::SortedMap;
 
 use super::contacts::Contacts;
+use super::quorum_loss::{Phase, QuorumLoss};
 use super::transfers::Transfers;
 use super::{KvConfig, KvNode};
 use crate::sim::raft_checks::{RaftChecks, broken};
@@ -39,10 +42,20 @@ pub(crate) struct Invariants {
     snapshot_entries: u64,
     /// The reader consults them too.
     contacts: Rc<RefCell<Contacts>>,
+    /// Whether every member has caught up under load. `None` once the logs were checked then.
+    is_caught_up: Option<Rc<Cell<bool>>>,
+    quorum_loss: Option<Rc<RefCell<QuorumLoss>>>,
+    /// The state machine before the first entry, once the run has ended.
+    pub(super) empty: Option<Machine>,
 }
 
 impl Invariants {
-    pub(super) fn new(snapshot_entries: u64, contacts: Rc<RefCell<Contacts>>) -> Self {
+    pub(super) fn new(
+        snapshot_entries: u64,
+        contacts: Rc<RefCell<Contacts>>,
+        is_caught_up: Rc<Cell<bool>>,
+        quorum_loss: Option<Rc<RefCell<QuorumLoss>>>,
+    ) -> Self {
         Self {
             ledger: InvariantChecker::new(),
             ends: SortedMap::new(),
@@ -52,6 +65,9 @@ impl Invariants {
             checks: RaftChecks::new(KvNode::raft),
             snapshot_entries,
             contacts,
+            is_caught_up: Some(is_caught_up),
+            quorum_loss,
+            empty: None,
         }
     }
 
@@ -62,6 +78,20 @@ impl Invariants {
     /// Every entry that a node has committed.
     pub(super) const fn committed(&self) -> &Log<Command> {
         self.ledger.committed()
+    }
+
+    /// The checks that apply after a forced recovery, if there has been one.
+    fn recovered(&self) -> Option<&RefCell<QuorumLoss>> {
+        self.quorum_loss.as_deref().filter(|it| it.borrow().phase == Phase::Recovered)
+    }
+
+    /// The most entries between two snapshots. One is due only after as many entries as the state
+    /// has items.
+    fn snapshot_interval(&self, cluster: &Cluster<'_, KvNode>) -> u64 {
+        let machines =
+            cluster.nodes().filter_map(|node| cluster.process(node)).map(KvNode::machine);
+        let items = machines.map(|machine| (machine.keys_len() + machine.sessions_len()) as u64);
+        items.fold(self.snapshot_entries, u64::max)
     }
 
     fn count_snapshots(&mut self, node: NodeId, kv: &Kv) {
@@ -103,6 +133,13 @@ impl Invariants {
 
 impl Observer<KvNode> for Invariants {
     fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, KvNode>) -> Result<(), Violation> {
+        if self.is_caught_up.take_if(|it| it.get()).is_some() && self.recovered().is_none() {
+            self.checks.logs_are_bounded(self.snapshot_interval(cluster), cluster)?;
+        }
+        if let (Some(recovered), Some(kv)) = (self.recovered(), cluster.process(node)) {
+            return recovered.borrow_mut().after_step(kv.raft());
+        }
+
         if let Some(kv) = cluster.process(node) {
             self.ledger.observe(kv.raft()).map_err(broken)?;
             self.check_growth(node, kv, cluster)?;
@@ -128,6 +165,9 @@ impl Observer<KvNode> for Invariants {
         message: &Message<Command>,
         cluster: &Cluster<'_, KvNode>,
     ) -> Result<(), Violation> {
+        if self.recovered().is_some() {
+            return Ok(());
+        }
         self.contacts.borrow_mut().on_message(from, to, message, cluster);
         self.checks.on_message(from, to, message, cluster)
     }
@@ -137,6 +177,13 @@ impl Observer<KvNode> for Invariants {
         node: NodeId,
         cluster: &Cluster<'_, KvNode>,
     ) -> Result<(), Violation> {
+        if self.recovered().is_some() {
+            return Ok(());
+        }
+        if let Some(quorum_loss) = &self.quorum_loss {
+            quorum_loss.borrow_mut().after_crash(node, self.ledger.committed(), cluster)?;
+        }
+
         self.ledger.forget(node);
         self.snapshots.remove(&node);
         self.ends.remove(&node);
@@ -146,14 +193,14 @@ impl Observer<KvNode> for Invariants {
     }
 
     fn at_end(&mut self, cluster: &Cluster<'_, KvNode>) -> Result<(), Violation> {
+        self.empty = cluster.config(NodeId(0)).map(KvConfig::empty);
+        if let Some(recovered) = self.recovered() {
+            return recovered.borrow().at_end(cluster);
+        }
+        self.checks.at_end(self.snapshot_interval(cluster), &self.ledger, cluster)?;
+
         let nodes: Vec<&KvNode> =
             cluster.nodes().filter_map(|node| cluster.process(node)).collect();
-
-        // A snapshot is due only after as many entries as the state has items.
-        let items = nodes.iter().map(|kv| kv.machine().keys_len() + kv.machine().sessions_len());
-        let interval = self.snapshot_entries.max(items.max().unwrap_or(0) as u64);
-        self.checks.at_end(interval, &self.ledger, cluster)?;
-
         for pair in nodes.windows(2) {
             let [one, two] = pair else { continue };
             log_matching(one.raft().log(), two.raft().log()).map_err(broken)?;

@@ -4,7 +4,8 @@
 //! | phase | action | ends when |
 //! |---|---|---|
 //! | faults | acts at the seed's pace, and often right after an election, a triggered fault or its previous action | faults end |
-//! | healed | every node becomes a learner, then a voter | all nodes are voters |
+//! | load | none | the cluster has recovered under load |
+//! | repair | every node becomes a learner, then a voter | all nodes are voters |
 //!
 //! It addresses any node that considers itself the leader. All nodes must be members at the end,
 //! because their states are compared.
@@ -17,7 +18,7 @@ use simulator::{OperatorPlan, Violation};
 use transport::sorted::SortedMap;
 use transport::{Ends, NodeId, RequestId};
 
-use super::workload::{Cx, any_leader};
+use super::workload::{Cx, any_leader, newest_leader};
 use crate::sim::answers::Answers;
 use crate::sim::clients::{SETTLED, any_node};
 use crate::sim::raft_checks::halves;
@@ -29,6 +30,8 @@ const TURN: u64 = 1 << 63;
 const REACTION: u64 = TURN + 1;
 /// The timer of the final check of the membership.
 const REUNITED: u64 = TURN + 2;
+/// The timer of the next step of the repair.
+const REPAIR: u64 = TURN + 3;
 
 /// The longest delay of an additional action: a few round trips.
 const REACTION_NS: u64 = 8_000_000;
@@ -164,15 +167,16 @@ impl Operator {
     /// Handles any timer. Returns `true` if the clients must not see it.
     pub(super) fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) -> bool {
         match timer {
-            TURN if cx.is_healed() => self.reunite(cx),
+            TURN | REACTION if cx.is_healed() => {}
             TURN => {
                 self.act(cx);
                 self.rest(cx);
             }
-            REACTION if cx.is_healed() => {}
             REACTION => self.act(cx),
-            // A change that was requested during the faults may have committed late.
-            REUNITED if self.next_step(cx).is_some() => self.reunite(cx),
+            REPAIR => self.reunite(cx),
+            // A change that was requested during the faults may commit late. Only a leader
+            // without uncommitted entries rules that out.
+            REUNITED if self.next_step(cx).is_some() || !has_committed_all(cx) => self.reunite(cx),
             REUNITED => self.is_settled = true,
             // A node that is no member cannot learn how its requests ended.
             SETTLED if !self.is_settled => cx.set_timer(PATIENCE, SETTLED),
@@ -255,12 +259,13 @@ impl Operator {
         }
     }
 
-    fn reunite(&mut self, cx: &mut Cx<'_>) {
+    /// Takes the next step of the repair.
+    pub(super) fn reunite(&mut self, cx: &mut Cx<'_>) {
         let Some(ask) = self.next_step(cx) else {
             return cx.set_timer(SETTLING, REUNITED);
         };
         self.ask(any_leader(cx), ask, cx);
-        cx.set_timer(PATIENCE, TURN);
+        cx.set_timer(PATIENCE, REPAIR);
     }
 
     /// The next change on the way to a cluster of all nodes; `None` if it is one.
@@ -275,6 +280,10 @@ impl Operator {
     }
 }
 
+fn has_committed_all(cx: &Cx<'_>) -> bool {
+    newest_leader(cx).is_some_and(|leader| leader.applied() == leader.log().last().index)
+}
+
 /// The request for a membership with a status for each node. `None` if it has no voter.
 fn change_to(statuses: &[Status]) -> Option<Ask> {
     let with = |wanted| {
@@ -283,4 +292,60 @@ fn change_to(statuses: &[Status]) -> Option<Ask> {
     };
     let members = Members::majority(with(Status::Voter)).ok()?;
     Some(Ask::Change { members: members.with_learners(with(Status::Learner)).ok()?.into() })
+}
+
+#[cfg(test)]
+mod tests {
+    use simulator::{Settings, Tape, Workload};
+
+    use super::super::{KvConfig, KvNode};
+    use super::*;
+
+    const NODES: [NodeId; 2] = [NodeId(0), NodeId(1)];
+
+    /// Leaves the removal of the follower uncommitted for longer than the operator settles.
+    struct LateRemoval(Operator);
+
+    impl Workload<KvNode> for LateRemoval {
+        fn start(&mut self, cx: &mut Cx<'_>) {
+            cx.set_timer(Duration::from_secs(2), 0);
+        }
+
+        fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) {
+            if !self.0.on_timer(timer, cx) {
+                let leader = any_leader(cx);
+                let members = Members::majority([leader]).unwrap().into();
+                cx.restart(NodeId(1 - leader.0), 3 * SETTLING);
+                self.0.ask(leader, Ask::Change { members }, cx);
+                self.0.reunite(cx);
+            }
+        }
+
+        fn on_event(&mut self, node: NodeId, event: Event, cx: &mut Cx<'_>) {
+            self.0.on_event(node, &event, cx);
+        }
+
+        fn is_done(&self) -> bool {
+            self.0.is_done()
+        }
+    }
+
+    #[test]
+    fn repair_waits_for_an_uncommitted_removal() {
+        let everyone = Members::majority(NODES).unwrap();
+        let configs = NODES.map(|id| {
+            let raft = raft_core::Config::new(id, NODES).unwrap().members_change();
+            KvConfig::in_memory(kv::Config::new(raft))
+        });
+        let mut script =
+            LateRemoval(Operator::new(OperatorPlan::default(), everyone.clone(), false));
+
+        let outcome =
+            simulator::run(&Settings::new(2), &configs, &mut script, &mut (), Tape::seeded(1));
+        assert_eq!(outcome.unwrap().violation, None);
+
+        let (index, members) = script.0.members;
+        assert!(index > Index(3), "the removal was committed and undone");
+        assert_eq!(members, everyone);
+    }
 }

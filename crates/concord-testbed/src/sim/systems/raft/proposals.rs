@@ -1,50 +1,85 @@
-//! The rule `lost-is-not-committed`: a write that a node calls lost or rejects never commits.
+//! The clients' writes in the log: their order, and the rule `lost-is-not-committed`.
 //!
+//! A write that a node calls lost or rejects must never commit.
 //! The history rarely shows such a mistake, because a client retries in its session, and ignores an
 //! answer that comes after its timeout. So this rule counts the copies of each write in the log.
 
 use std::collections::BTreeMap;
 
-use kv::{Command, Event, SessionId};
+use consistency::history::OperationId;
+use kv::{Command, Event, Machine, SessionId};
 use raft_core::{Batch, Log};
 use simulator::Violation;
 use transport::RequestId;
 
+use super::load;
+
 /// The session and the sequence number of a write.
 type Write = (SessionId, u64);
 
-/// The attempts to write that may have entered the log.
 #[derive(Default)]
-pub(super) struct Proposals(BTreeMap<RequestId, Write>);
+pub(super) struct Proposals {
+    /// The attempts to write that may have entered the log.
+    attempts: BTreeMap<RequestId, Write>,
+    /// The operation behind each write. A failed one leaves its number to the next.
+    operations: BTreeMap<Write, OperationId>,
+}
 
 impl Proposals {
-    pub(super) fn sent(&mut self, id: RequestId, write: Write) {
-        self.0.insert(id, write);
+    pub(super) fn sent(&mut self, id: RequestId, write: Write, operation: OperationId) {
+        self.attempts.insert(id, write);
+        self.operations.insert(write, operation);
     }
 
     pub(super) fn heard(&mut self, event: &Event) {
         match event {
-            Event::Lost { id } => self.0.remove(id),
-            Event::Refused { request, .. } => self.0.remove(&request.id),
+            Event::Lost { id } => self.attempts.remove(id),
+            Event::Refused { request, .. } => self.attempts.remove(&request.id),
             _ => None,
         };
+    }
+
+    /// The operations that `machine` executes when it applies the committed log, in order.
+    pub(super) fn into_order(
+        mut self,
+        committed: &Log<Command>,
+        mut machine: Machine,
+    ) -> Vec<OperationId> {
+        let mut order = Vec::new();
+        for batch in committed.batches() {
+            machine.apply_batch(batch, |index, result| {
+                // Only the first copy of a write takes effect, and only in an open session.
+                if let Some(&Command::Execute { session, sequence, .. }) =
+                    committed.command(index).flatten()
+                    && result.is_ok()
+                {
+                    order.extend(self.operations.remove(&(session, sequence)));
+                }
+            });
+        }
+        order
     }
 
     /// Each committed copy of a write needs an attempt of its own.
     pub(super) fn check(&self, committed: &Log<Command>) -> Result<(), Violation> {
         let mut attempts = BTreeMap::<Write, u64>::new();
-        for write in self.0.values() {
+        for write in self.attempts.values() {
             *attempts.entry(*write).or_default() += 1;
         }
 
         let entries = |batch| (Batch::first(batch).0..).zip(Batch::entries(batch));
         for (index, command) in committed.batches().iter().flat_map(entries) {
-            let &Command::Execute { session, sequence, .. } = command else { continue };
+            let &Command::Execute { session, sequence, ref operation } = command else { continue };
+            if **operation.key() == *load::KEY.as_bytes() {
+                continue;
+            }
             match attempts.get_mut(&(session, sequence)) {
                 Some(left) if *left > 0 => *left -= 1,
                 _ => {
-                    let detail =
-                        format!("entry {index} is committed, but was reported as lost or rejected");
+                    let detail = format!(
+                        "entry {index} has write {sequence} of session {session}, which was \
+                         reported as lost or rejected"
+                    );
                     return Err(Violation::new("lost-is-not-committed", detail));
                 }
             }
