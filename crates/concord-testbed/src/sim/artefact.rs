@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use simulator::{Choices, Tape, Violation, shrink};
+use simulator::{Choices, Outcome, Tape, Violation, shrink};
 
 use super::case::{Drawn, Setup};
 use super::outline::{final_states, outline};
@@ -117,19 +117,9 @@ impl Artefact {
         // With every check after every step, the run ends at the cause. That may be another rule.
         simple.setup.is_thorough = true;
         let whole = simple.run(Tape::seeded(simple.seed))?;
-        let rule = whole.outcome.violation.as_ref().unwrap_or(violation).rule.as_str();
+        let violation = whole.outcome.violation.as_ref().unwrap_or(violation);
+        let choices = shrink_choices(&simple, &whole.outcome.choices, violation);
 
-        // An attempt that no longer fails runs to its end, so it can be far longer than `whole`.
-        let mut events = 0;
-        let small = shrink(&whole.outcome.choices, SHRINK_RUNS_MAX, |tape| {
-            if events > SHRINK_EVENTS_MAX {
-                return None;
-            }
-            let run = simple.run(tape).ok()?;
-            events += run.outcome.events;
-            breaks(&run.outcome, rule).then_some(run.outcome)
-        });
-        let choices = small.map_or_else(|| whole.outcome.choices.clone(), |small| small.choices);
         let drawn = Setup { drawn: Some(Drawn::text(0)), ..simple.setup.clone() };
         let last = simple.scenario.run(&drawn, Tape::replay(choices.clone()))?;
         let Some(violation) = last.outcome.violation.clone() else {
@@ -203,6 +193,34 @@ impl Artefact {
     pub fn shrinking(&self) -> String {
         format!("from {}\n  to {}", self.found, self.shown)
     }
+}
+
+/// Replaces as many choices as possible by the benign one, while the run still fails.
+fn shrink_choices(failure: &Failure, choices: &Choices, violation: &Violation) -> Choices {
+    // Without randomness, all election timeouts are equal, and even a correct protocol stalls. So a
+    // stall must keep its symptom, and is not shrunk if the lack of choices explains that.
+    let is_stall = violation.rule.starts_with("progress");
+    let symptom = |violation: &Violation| violation.detail.replace(char::is_numeric, "");
+    let is_alike = |outcome: &Outcome| {
+        breaks(outcome, &violation.rule)
+            && (!is_stall || outcome.violation.as_ref().map(symptom) == Some(symptom(violation)))
+    };
+    let benign = Tape::replay(Choices::default());
+    if is_stall && failure.run(benign).is_ok_and(|run| is_alike(&run.outcome)) {
+        return choices.clone();
+    }
+
+    // An attempt that no longer fails runs to its end, so it can be far longer than the original.
+    let mut events = 0;
+    let small = shrink(choices, SHRINK_RUNS_MAX, |tape| {
+        if events > SHRINK_EVENTS_MAX {
+            return None;
+        }
+        let outcome = failure.run(tape).ok()?.outcome;
+        events += outcome.events;
+        is_alike(&outcome).then_some(outcome)
+    });
+    small.map_or_else(|| choices.clone(), |small| small.choices)
 }
 
 /// A run repeated from its file.
