@@ -119,12 +119,13 @@ impl<T: Command> Raft<T> {
         let has_appended = self.flush_proposals(cx);
         let has_read_round = self.begin_read_round(now);
 
-        // A read round is a heartbeat too, so it restarts the heartbeat timer.
+        // A read round does not restart the timer. Only the timer's heartbeats recover lost probes
+        // and snapshot chunks, so steady reads would keep a follower behind for ever.
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
         let is_heartbeat_due = now >= leadership.heartbeat_due;
-        if is_heartbeat_due || has_read_round {
+        if is_heartbeat_due {
             leadership.heartbeat_due = now.plus_nanos(self.config.heartbeat_interval_ns);
         }
         // A lease runs from the start of an acknowledged round, so only a new round extends it.

@@ -5,6 +5,7 @@ mod clocks;
 mod common;
 mod external;
 mod hostile;
+mod load;
 mod long_steps;
 mod paper;
 mod quorums;

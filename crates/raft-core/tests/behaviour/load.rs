@@ -1,0 +1,26 @@
+//! Progress under continuing load: no traffic postpones a periodic duty for ever.
+
+use crate::common::Net;
+
+#[test]
+fn lost_snapshot_is_resent_during_reads() {
+    let mut net = Net::with(3, |config| config.kept_bytes_max(0));
+    net.elect(1);
+    net.crash(3, 0);
+
+    // The append after the compaction finds the follower's window full, and starts the transfer.
+    for _ in 0..100 {
+        net.propose(1);
+        net.settle();
+    }
+    net.snapshot(1);
+    net.propose(1);
+    net.settle();
+
+    net.restart(3);
+    for _ in 0..40 {
+        net.read(1);
+        net.run_ms(10);
+    }
+    assert_eq!(net.commit(3), net.commit(1));
+}
