@@ -46,8 +46,18 @@ pub(super) struct Snapshots<T> {
     sending: Option<Arc<Snapshot<T>>>,
     taking: Option<Draft<T>>,
     pub(super) incoming: Option<(Source, Draft<T>)>,
-    /// The checkpoint of the latest snapshot, until it is durable. Then the log is compacted.
-    closing: Option<Token>,
+    /// The oldest checkpoint that is not durable yet. A newer one does not replace it, or frequent
+    /// snapshots on a slow disk would postpone compaction for ever.
+    closing: Option<Closing>,
+    /// The latest checkpoint after that one.
+    next_closing: Option<Closing>,
+}
+
+/// A pending checkpoint: once `token` is durable, the log is compacted up to `index`.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Closing {
+    token: Token,
+    index: Index,
 }
 
 /// The sender of a snapshot. Chunks with the same source and position belong to one snapshot: a
@@ -100,6 +110,7 @@ impl<T> Snapshots<T> {
             taking: None,
             incoming: None,
             closing: None,
+            next_closing: None,
         }
     }
 
@@ -171,7 +182,13 @@ impl<T: Command> Raft<T> {
             self.snapshots.incoming = None;
             let token = self.write_checkpoint(&draft, cx);
             self.snapshots.newest = Some(Arc::new(draft.snapshot));
-            self.snapshots.closing = Some(token);
+
+            let closing = Some(Closing { token, index });
+            if self.snapshots.closing.is_none() {
+                self.snapshots.closing = closing;
+            } else {
+                self.snapshots.next_closing = closing;
+            }
         } else {
             self.snapshots.taking = Some(draft);
         }
@@ -227,25 +244,20 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Compacts the log if the checkpoint is among the records up to `token`, which are durable.
+    /// Compacts the log if a checkpoint is among the records up to `token`, which are durable.
     pub(super) fn close_snapshot(&mut self, token: Token, cx: &mut Context<'_, Self>) {
-        if self.snapshots.closing.is_some_and(|closing| closing <= token) {
-            self.snapshots.closing = None;
-            self.compact(cx);
+        while let Some(closing) = self.snapshots.closing.take_if(|it| it.token <= token) {
+            self.snapshots.closing = self.snapshots.next_closing.take();
+            self.compact(closing.index, cx);
         }
     }
 
-    /// Compacts the log up to the latest snapshot. It retains trailing entries for lagging
+    /// Compacts the log up to the durable snapshot at `to`. It retains trailing entries for lagging
     /// followers, and all entries after an older snapshot that is still being sent.
     #[cold]
-    fn compact(&mut self, cx: &mut Context<'_, Self>) {
-        let Some(newest) = &self.snapshots.newest else {
-            return;
-        };
-
+    fn compact(&mut self, to: Index, cx: &mut Context<'_, Self>) {
         // A peer that installs a snapshot continues with the entries after it. If those were gone
         // by then, it would need another snapshot, and might never catch up.
-        let to = newest.position.index;
         let mut keep = self.log.start_of_last_bytes(to, self.config.kept_bytes_max);
         if self.config.has_external_snapshots() {
             keep = keep.min(self.unneeded_to(to, cx));
@@ -492,6 +504,7 @@ impl<T: Command> Raft<T> {
         // A local snapshot in progress belongs to the log that was just discarded.
         self.snapshots.taking = None;
         self.snapshots.closing = None;
+        self.snapshots.next_closing = None;
 
         self.commit = position.index;
         self.restoring = Some(Index(0));

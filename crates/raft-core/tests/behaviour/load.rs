@@ -24,3 +24,26 @@ fn lost_snapshot_is_resent_during_reads() {
     }
     assert_eq!(net.commit(3), net.commit(1));
 }
+
+#[test]
+fn frequent_snapshots_do_not_postpone_compaction() {
+    let mut net = Net::with(3, |config| config.kept_bytes_max(0));
+    net.elect(1);
+    net.sync_at_once(false);
+
+    for _ in 0..10 {
+        // The leader's fsync covers only the records from before its latest snapshot.
+        let syncing = net.disk(1).unsynced();
+        net.propose(1);
+        net.settle();
+        net.sync(2);
+        net.sync(3);
+        net.settle();
+        net.snapshot(1);
+        net.sync_up_to(1, syncing);
+        assert!(net.log(1).len() <= 2, "{:?}", net.log(1));
+    }
+
+    net.sync(1);
+    assert!(net.log(1).is_empty());
+}
