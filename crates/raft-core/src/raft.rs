@@ -36,7 +36,7 @@
 //! |---|---|
 //! | elections | `election`, `catch_up`, `transfer`, `keepalive` |
 //! | log replication | `leader`, `follower`, `appends`, `progress`, `durability`, `sizing` |
-//! | client requests | `requests`, `reads`, `apply`, `status` |
+//! | client requests | `requests`, `reads`, `rounds`, `apply`, `status` |
 //! | log compaction | `snapshots`, `install` |
 //! | external snapshots | `external`, `views`, `staging` |
 //! | membership changes | `membership` |
@@ -58,6 +58,7 @@ mod membership;
 mod progress;
 mod reads;
 mod requests;
+mod rounds;
 mod sizing;
 mod snapshots;
 mod staging;

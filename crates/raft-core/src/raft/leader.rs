@@ -11,20 +11,16 @@
 //! | its disk stalled for `disk_patience` | writes accumulate, and a healthy node should take over |
 //! | its removal from the voters commits | it is not a voter |
 
-use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use transport::{Context, Time, weakness};
 
 use super::appends::{Piece, Sender, position_before};
 use super::progress::{Mode, Progress};
+use super::rounds::RoundStarts;
 use super::transfer::Transfer;
 use super::{Raft, RoleState};
 use crate::{Batch, Command, Entries, Index, Message, Term, Verdict};
-
-/// The number of heartbeat rounds whose start times are kept. A response to an older round does not
-/// extend the lease.
-const ROUNDS_MAX: usize = 64;
 
 /// The maximum size of the entries in a probe, which may be rejected or sent twice. A larger probe
 /// is sent empty.
@@ -42,8 +38,7 @@ pub(super) struct Leadership {
     quorum_due: Time,
     /// The latest heartbeat round.
     pub(super) round: u64,
-    /// The start times of the latest rounds, oldest first.
-    rounds: VecDeque<Time>,
+    starts: RoundStarts,
     /// Reads may be served by lease.
     pub(super) has_lease: bool,
     /// A membership change may be in progress.
@@ -60,17 +55,8 @@ impl Leadership {
 
     pub(super) fn begin_round(&mut self, now: Time) {
         self.round = self.round.saturating_add(1);
-        if self.rounds.len() == ROUNDS_MAX {
-            self.rounds.pop_front();
-        }
-        self.rounds.push_back(now);
+        self.starts.note(self.round, now);
     }
-}
-
-/// The start time of the round `age` rounds before the latest, if it is still kept.
-fn round_began(rounds: &VecDeque<Time>, age: u64) -> Option<Time> {
-    let index = rounds.len().checked_sub(usize::try_from(age).ok()?)?.checked_sub(1)?;
-    rounds.get(index).copied()
 }
 
 impl<T: Command> Raft<T> {
@@ -88,7 +74,7 @@ impl<T: Command> Raft<T> {
             heartbeat_due: now.plus_nanos(self.config.heartbeat_interval_ns),
             quorum_due: now.plus_nanos(self.config.election_timeout_ns),
             round: 0,
-            rounds: VecDeque::new(),
+            starts: RoundStarts::new(self.config.lease_ns),
             has_lease: true,
             // An earlier leader may have left a change unfinished.
             watches_change: true,
@@ -337,7 +323,7 @@ impl<T: Command> Raft<T> {
         // may have started at any moment in between (dissertation §6.4.1).
         if round > progress.round {
             progress.round = round;
-            if let Some(began) = round_began(&leadership.rounds, leadership.round - round) {
+            if let Some(began) = leadership.starts.at_or_before(round) {
                 progress.round_began = began;
             }
         }

@@ -29,7 +29,7 @@ pub(super) struct Progress {
     pub(super) busy_heard: Option<Time>,
     /// Whether a keepalive is registered for it.
     pub(super) has_keepalive: bool,
-    /// The latest heartbeat round that it acknowledged, and when that round began.
+    /// The latest heartbeat round that it acknowledged, and a lower bound on that round's start.
     pub(super) round: u64,
     pub(super) round_began: Time,
     /// The unacknowledged appends.

@@ -1,5 +1,7 @@
 //! Progress under continuing load: no traffic postpones a periodic duty for ever.
 
+use std::time::Duration;
+
 use crate::common::Net;
 
 #[test]
@@ -46,4 +48,27 @@ fn frequent_snapshots_do_not_postpone_compaction() {
 
     net.sync(1);
     assert!(net.log(1).is_empty());
+}
+
+#[test]
+fn lease_starts_despite_many_open_rounds() {
+    let mut net = Net::with(3, |config| config.lease_reads(0).unwrap());
+    net.elect(1);
+    let began = net.now();
+    for _ in 0..200 {
+        net.read(1);
+        net.flush();
+        net.advance(Duration::from_micros(200));
+    }
+
+    // Only the second round is acknowledged, which began 200 µs after the first.
+    let request = net.take(1, 2).remove(1);
+    let response = net.hear(2, 1, request).remove(0);
+    net.hear(1, 2, response);
+    let read = net.read(1);
+    assert!(net.ending(read).is_some(), "the lease is valid");
+
+    net.advance_to(began + Duration::from_micros(150_200));
+    let read = net.read(1);
+    assert_eq!(net.ending(read), None, "the lease has expired");
 }
