@@ -65,6 +65,7 @@ pub(crate) const OVERHEAD_BYTES: usize =
 /// | `members_change` | off | To allow membership changes. |
 /// | `follower_reads` | off | To serve reads on followers. |
 /// | `lease_reads` | off | To serve reads without a round trip, if clock drift is bounded. |
+/// | `lease_duration` | `election_timeout` | Another voter has a shorter election timeout, as during a change of that setting. |
 ///
 /// ```
 /// use core::time::Duration;
@@ -111,6 +112,8 @@ pub struct Config {
     /// The lease duration, measured on the leader's clock from the start of a heartbeat round.
     pub(crate) lease_ns: Option<u64>,
     lease_drift_per_mille: u32,
+    /// The lease duration before the allowance for drift; `None` for the election timeout.
+    lease_duration_ns: Option<u64>,
 }
 
 impl Config {
@@ -164,6 +167,7 @@ impl Config {
             follower_reads: false,
             lease_ns: None,
             lease_drift_per_mille: 0,
+            lease_duration_ns: None,
         })
     }
 
@@ -275,9 +279,13 @@ impl Config {
     /// Sets the minimum election timeout. Each timeout is randomized between this value and twice
     /// it (§5.2).
     ///
+    /// With [`lease_reads`](Self::lease_reads), change it only in the
+    /// [safe order](crate::docs::reads#changing-the-settings).
+    ///
     /// # Errors
     ///
-    /// The timeout is not longer than the heartbeat interval.
+    /// The timeout is not longer than the heartbeat interval, or is shorter than
+    /// [`lease_duration`](Self::lease_duration).
     pub fn election_timeout(mut self, timeout: Duration) -> Result<Self, ConfigError> {
         self.election_timeout_ns = nanos(timeout);
         self.checked_timing()
@@ -419,7 +427,8 @@ impl Config {
     /// from a leader.
     ///
     /// **Reads can be stale if clock drift exceeds the bound.** Every clock must run within
-    /// `drift_per_mille` thousandths of real time, even while its machine is paused.
+    /// `drift_per_mille` thousandths of real time, even while its machine is paused. They can also
+    /// be stale if [`lease_duration`](Self::lease_duration) exceeds any voter's election timeout.
     ///
     /// # Errors
     ///
@@ -435,12 +444,41 @@ impl Config {
         Ok(self.with_lease())
     }
 
+    /// Shortens the lease of [`lease_reads`](Self::lease_reads), which by default lasts for this
+    /// node's election timeout. The allowance for clock drift is deducted from either.
+    ///
+    /// **It must not exceed the election timeout of any voter**, and a node can check only its own.
+    /// Set it before the timeouts differ: see the
+    /// [safe order](crate::docs::reads#changing-the-settings). With zero, the node honours the
+    /// leases of others, but serves its own reads by ReadIndex.
+    ///
+    /// # Errors
+    ///
+    /// The duration exceeds the election timeout, so set that first.
+    ///
+    /// ```
+    /// use core::time::Duration;
+    /// use raft_core::Config;
+    /// use transport::NodeId;
+    /// let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId))?
+    ///     .election_timeout(Duration::from_secs(1))?
+    ///     .lease_reads(10)?
+    ///     .lease_duration(Duration::from_millis(150))?; // the timeout of the other voters
+    /// assert!(config.lease_duration(Duration::from_secs(2)).is_err());
+    /// # Ok::<(), raft_core::ConfigError>(())
+    /// ```
+    pub fn lease_duration(mut self, duration: Duration) -> Result<Self, ConfigError> {
+        self.lease_duration_ns = Some(nanos(duration));
+        self.checked_timing()
+    }
+
     /// Computes the lease duration for the worst case: the voter's clock runs fast and the leader's
     /// runs slow.
     fn with_lease(mut self) -> Self {
         if self.lease_ns.is_some() {
             let drift = u64::from(self.lease_drift_per_mille);
-            let part = self.election_timeout_ns / (1_000 + drift);
+            let duration_ns = self.lease_duration_ns.unwrap_or(self.election_timeout_ns);
+            let part = duration_ns / (1_000 + drift);
             self.lease_ns = Some(part.saturating_mul(1_000 - drift));
         }
         self
@@ -554,6 +592,11 @@ impl Config {
                 heartbeat_ns: self.heartbeat_interval_ns,
                 election_ns: self.election_timeout_ns,
             });
+        }
+
+        let election_ns = self.election_timeout_ns;
+        if let Some(lease_ns) = self.lease_duration_ns.filter(|&it| it > election_ns) {
+            return Err(ConfigError::LeaseTooLong { lease_ns, election_ns });
         }
         Ok(self.with_lease())
     }

@@ -62,5 +62,7 @@ pub mod snapshots {}
 #[doc = include_str!("../docs/storage.md")]
 pub mod storage {}
 
+/// [reads]: crate::docs::reads
+///
 #[doc = include_str!("../docs/tuning.md")]
 pub mod tuning {}

@@ -90,4 +90,12 @@ pub enum ConfigError {
         /// The drift bound.
         per_mille: u32,
     },
+    /// The lease would outlast the time for which voters withhold their votes.
+    #[error("the lease duration ({lease_ns} ns) exceeds the election timeout ({election_ns} ns)")]
+    LeaseTooLong {
+        /// The lease duration.
+        lease_ns: u64,
+        /// The election timeout.
+        election_ns: u64,
+    },
 }

@@ -7,9 +7,10 @@
 //!
 //! The read is served once the entry at the read index has been delivered.
 //!
-//! Leases (§6.4.1): a voter that acknowledges a round grants no vote for an election timeout. So no
-//! newer leader exists until an election timeout, reduced by the drift bound, after the start of
-//! the latest round that a quorum acknowledged.
+//! Leases (§6.4.1): a voter that acknowledges a round grants no vote for its election timeout,
+//! which must be at least the leader's `lease_duration`. So no newer leader exists until that
+//! duration, reduced by the drift bound, after the start of the latest round that a quorum
+//! acknowledged.
 
 use alloc::collections::VecDeque;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::common::clients::Ending;
 use crate::common::say::vote;
 use crate::common::{Net, at};
-use raft_core::{Config, Message, Refusal, Role};
+use raft_core::{Config, ConfigError, Message, Refusal, Role};
 use transport::NodeId;
 
 // canonical/raft#203, dragonboat#223: pre-votes and check-quorum made a transfer impossible.
@@ -251,5 +251,39 @@ fn a_node_with_a_delay_leads_only_if_no_other_can() {
         net.crash(1, 0);
         net.run_ms(2_000);
         assert!(net.leader().is_some(), "a delay is no veto");
+    }
+}
+
+// jraft#372: the leader's lease outlasted the election timeout of its voters.
+#[test]
+fn short_lease_tolerates_unequal_timeouts() {
+    for lease_ms in [0, 150] {
+        let mut net = Net::with(3, |config| {
+            let timeout_ms = if config.id() == NodeId(1) { 1_000 } else { 150 };
+            let config = leased(config).lease_duration(Duration::from_millis(lease_ms)).unwrap();
+            config.election_timeout(Duration::from_millis(timeout_ms)).unwrap()
+        });
+        net.elect(1);
+        net.run_ms(100);
+        let read = net.read(1);
+        assert_eq!(net.ending(read).is_some(), lease_ms > 0);
+
+        net.partition(&[1]);
+        net.run_ms(600);
+        assert_ne!(net.leader(), Some(1));
+        let read = net.read(1);
+        assert_eq!(net.ending(read), None);
+    }
+}
+
+#[test]
+fn lease_beyond_election_timeout_is_rejected() {
+    let config = leased(Config::new(NodeId(1), [NodeId(1)]).unwrap());
+    let config = config.lease_duration(Duration::from_millis(150)).unwrap();
+    for result in [
+        config.clone().lease_duration(Duration::from_millis(151)),
+        config.election_timeout(Duration::from_millis(149)),
+    ] {
+        assert!(matches!(result, Err(ConfigError::LeaseTooLong { .. })));
     }
 }
