@@ -276,6 +276,12 @@ impl<T: Command> Raft<T> {
                 read.index = Some(index);
             }
         }
+
+        // The read index is committed, and with a lease no heartbeat round has announced that. An
+        // entry of another term at that index may be left over from an older leader.
+        if index > self.commit && self.log.term_at(index) == Some(term) {
+            self.commit_to(index, cx);
+        }
         self.end_reads(cx);
     }
 }

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::common::clients::Ending;
-use crate::common::say::vote;
-use crate::common::{Net, at};
-use raft_core::{Config, ConfigError, Message, Refusal, Role};
+use crate::common::say::{append, vote};
+use crate::common::{Net, at, records};
+use raft_core::{Config, ConfigError, Index, Message, Refusal, Role};
 use transport::NodeId;
 
 // canonical/raft#203, dragonboat#223: pre-votes and check-quorum made a transfer impossible.
@@ -286,4 +286,32 @@ fn lease_beyond_election_timeout_is_rejected() {
     ] {
         assert!(matches!(result, Err(ConfigError::LeaseTooLong { .. })));
     }
+}
+
+// raft-rs#343: the follower learned the commit index only from the next heartbeat.
+#[test]
+fn leased_follower_read_needs_no_heartbeat() {
+    let mut net = Net::with(3, |config| leased(config).follower_reads());
+    net.elect(1);
+    net.run_ms(100);
+    net.propose(1);
+    net.settle();
+
+    let read = net.read(2);
+    net.settle();
+    assert!(matches!(net.ending(read), Some(Ending::Readable(_))));
+}
+
+#[test]
+fn read_index_commits_no_stale_entry() {
+    let mut net = Net::seeded(3, 1, Config::follower_reads, |_| records(1, None, &[1, 1]));
+    net.hear(2, 1, append(2, at(1, 1), &[], 0));
+    let read = net.read(2);
+    net.flush();
+    let [Message::ReadIndex { term, number }] = net.take(2, 1)[..] else {
+        panic!("the follower requests the read index");
+    };
+
+    net.hear(2, 1, Message::ReadIndexReply { term, number, index: Index(2) });
+    assert_eq!((net.commit(2), net.ending(read)), (0, None));
 }
