@@ -74,10 +74,13 @@ pub enum Request<T> {
     },
     /// Transfers leadership to another voter (dissertation §3.10). Proposals are buffered until the
     /// transfer succeeds, or is aborted after an election timeout.
+    ///
+    /// An aborted transfer is [rejected](Event::Refused), but may still happen if the leader's
+    /// message to the target was only delayed.
     Transfer {
         /// The request ID.
         id: RequestId,
-        /// The target. `None` selects the voter with the highest match index.
+        /// The target. `None` selects the responsive voter with the highest match index.
         to: Option<NodeId>,
     },
 }
@@ -149,7 +152,8 @@ pub enum Event<T> {
         /// The index of the last delivered entry.
         index: Index,
     },
-    /// The request was rejected. It was not executed and never will be.
+    /// The request was rejected. It was not executed and never will be, except that an aborted
+    /// [`Request::Transfer`] may still change the leader.
     Refused {
         /// The original request.
         request: Request<T>,
@@ -276,7 +280,8 @@ pub enum Refusal {
     /// A different membership change is in progress.
     #[error("another membership change is in progress")]
     ChangeUnderWay,
-    /// A new voter has not caught up with the log. Add it as a learner, and retry later.
+    /// A new voter has not caught up with the log, or has been silent for an election timeout. Add
+    /// it as a learner, and retry later.
     #[error("{node} has not caught up with the log: add it as a learner first")]
     NotCaughtUp {
         /// The node.

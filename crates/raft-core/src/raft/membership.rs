@@ -5,7 +5,7 @@
 //! - The latest configuration in the log is in effect, committed or not.
 //! - A change starts only after the previous change and an entry of the leader's term have
 //!   committed. Otherwise the quorums of two leaders might not intersect (Ongaro, raft-dev, 2015).
-//! - A node becomes a voter only after it has caught up, so that it does not stall commits.
+//! - A node becomes a voter only if it responds and has caught up, so that it stalls no commit.
 //! - A change completes when `C_new` commits. A quorum of the new voters then has the entry and can
 //!   elect a leader without the removed nodes, which can be shut down.
 //! - A node may campaign if it is a voter in any configuration of its log that could still be in
@@ -14,7 +14,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use transport::{Context, NodeId, RequestId};
+use transport::{Context, NodeId, RequestId, Time};
 
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
@@ -153,7 +153,7 @@ impl<T: Command> Raft<T> {
         members: Box<Members>,
         cx: &mut Context<'_, Self>,
     ) {
-        match self.first_step(&members) {
+        match self.first_step(&members, cx.caught_up_to()) {
             Ok(Step::Wait) => self.waiting.changes.early.push((id, members)),
             Ok(Step::Join) => self.waiting.changes.open.push(id),
             Ok(Step::Begin(first)) => {
@@ -166,7 +166,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Validates the change to `next` and decides its first step.
-    fn first_step(&self, next: &Members) -> Result<Step, Refusal> {
+    fn first_step(&self, next: &Members, now: Time) -> Result<Step, Refusal> {
         let current = self.members.current().filter(|_| self.config.is_open);
         let current = current.ok_or(Refusal::FixedMembers)?;
         let first = current.towards(next);
@@ -189,7 +189,7 @@ impl<T: Command> Raft<T> {
         // A voter without the log would count towards the size of a quorum, but could acknowledge
         // nothing until it has caught up (dissertation §4.2.1).
         let mut voters = next.voters().members().copied();
-        let late = voters.find(|&id| !current.is_voter(id) && !self.has_caught_up(id));
+        let late = voters.find(|&id| !current.is_voter(id) && !self.has_caught_up(id, now));
         late.map_or(Ok(Step::Begin(first.into())), |node| Err(Refusal::NotCaughtUp { node }))
     }
 
@@ -236,14 +236,9 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Whether the peer is within one AppendEntries request of the end of the log.
-    fn has_caught_up(&self, node: NodeId) -> bool {
-        let RoleState::Leader(leadership) = &self.role else {
-            return false;
-        };
-
-        let slot = self.members.roster().slot(node);
-        let progress = slot.and_then(|slot| leadership.peers.get(slot));
+    /// Whether the peer is responsive, and within one AppendEntries request of the end of the log.
+    fn has_caught_up(&self, node: NodeId, now: Time) -> bool {
+        let progress = self.progress_of(node).filter(|progress| self.is_alive(progress, now));
         progress.is_some_and(|progress| {
             let reach = progress.matched.plus(self.config.append_entries_max as u64);
             progress.mode == Mode::Streaming && reach >= self.log.last().index
@@ -327,7 +322,7 @@ impl<T: Command> Raft<T> {
         } else if !current.is_voter(self.config.id()) {
             // Announce the commit, and transfer leadership to avoid an election timeout.
             self.heartbeat(false, cx);
-            if let Some(successor) = self.successor(None) {
+            if let Some(successor) = self.successor(None, cx.caught_up_to()) {
                 let term = self.term;
                 cx.send_early(successor, Message::TimeoutNow { term });
             }

@@ -2,16 +2,19 @@
 //!
 //! | phase | action of the leader | ends when |
 //! |---|---|---|
-//! | catching up | appends no new proposals | the successor has the whole log |
+//! | catching up | appends no new proposals | the successor is responsive and has the whole log |
 //! | handing over | sends `TimeoutNow` to the successor | the leader sees a higher term |
 //!
 //! If the transfer takes longer than an election timeout, the leader aborts it and resumes. After
 //! sending `TimeoutNow` it serves no more lease reads in its term, because a delayed `TimeoutNow`
 //! could still start an election that overrides the lease.
 
+use core::cmp::Reverse;
+
 use transport::{Context, NodeId, RequestId, Time};
 
 use super::election::Campaign;
+use super::leader::Leadership;
 use super::{Raft, RoleState};
 use crate::{Command, Event, Message, Refusal, Request, Term};
 
@@ -42,7 +45,7 @@ impl<T: Command> Raft<T> {
         cx: &mut Context<'_, Self>,
     ) {
         let due = cx.now().plus_nanos(self.config.election_timeout_ns);
-        let successor = self.successor(to);
+        let successor = self.successor(to, cx.caught_up_to());
         let request = Request::Transfer { id, to };
         let RoleState::Leader(leadership) = &mut self.role else {
             return self.refuse(request, Refusal::NotLeader, cx);
@@ -55,8 +58,8 @@ impl<T: Command> Raft<T> {
         self.advance_transfer(cx);
     }
 
-    /// The requested voter, or the one with the highest match index; never this node.
-    pub(super) fn successor(&self, to: Option<NodeId>) -> Option<NodeId> {
+    /// The requested voter, or the responsive one with the highest match index; never this node.
+    pub(super) fn successor(&self, to: Option<NodeId>, now: Time) -> Option<NodeId> {
         let (RoleState::Leader(leadership), Some(members)) = (&self.role, self.members.current())
         else {
             return None;
@@ -65,13 +68,16 @@ impl<T: Command> Raft<T> {
         // A voter that is being removed is not eligible: it would step down again when the change
         // completes.
         let peers = self.members.roster().ids().iter().zip(&leadership.peers);
-        let voters = peers.enumerate().filter(|(_, (id, _))| {
+        let voters = peers.filter(|(id, _)| {
             let is_eligible = **id != self.config.id() && members.voters().contains(id);
             is_eligible && to.is_none_or(|to| to == **id)
         });
 
-        let best = voters.max_by_key(|(slot, (_, peer))| (peer.matched, usize::MAX - slot));
-        best.map(|(_, (id, _))| *id)
+        // In an idle cluster all logs are equal, and the latest response is the best sign of life.
+        let best = voters.max_by_key(|&(id, peer)| {
+            (self.is_alive(peer, now), peer.matched, peer.heard, Reverse(id))
+        });
+        best.map(|(id, _)| *id)
     }
 
     /// Sends `TimeoutNow` once the successor has the whole log.
@@ -84,19 +90,21 @@ impl<T: Command> Raft<T> {
 
     #[cold]
     fn send_timeout_now(&mut self, cx: &mut Context<'_, Self>) {
-        let last = self.log.last().index;
-        let RoleState::Leader(leadership) = &mut self.role else {
-            return;
-        };
-        let Some(transfer) = &mut leadership.transfer else {
+        let RoleState::Leader(Leadership { transfer: Some(transfer), .. }) = &self.role else {
             return;
         };
 
-        // A successor that lacks entries could lose the election, after deposing this leader. Its
-        // slot is looked up each time, because a membership change renumbers the slots.
-        let slot = self.members.roster().slot(transfer.successor);
-        let peer = slot.and_then(|slot| leadership.peers.get(slot));
-        if !transfer.is_told && peer.is_some_and(|peer| peer.matched >= last) {
+        // A successor that lacks entries could lose the election, after deposing this leader. One
+        // that is down would cost the lease for nothing.
+        let last = self.log.last().index;
+        let peer = self.progress_of(transfer.successor);
+        let peer = peer.filter(|peer| self.is_alive(peer, cx.caught_up_to()));
+        let is_due = !transfer.is_told && peer.is_some_and(|peer| peer.matched >= last);
+
+        if is_due
+            && let RoleState::Leader(leadership) = &mut self.role
+            && let Some(transfer) = &mut leadership.transfer
+        {
             transfer.is_told = true;
             // The successor's election overrides the lease, whenever this message arrives.
             leadership.has_lease = false;

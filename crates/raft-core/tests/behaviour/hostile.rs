@@ -12,6 +12,8 @@ use transport::{
     Time, Token,
 };
 
+use crate::common::say::{matched, reply};
+
 const STEPS_PER_LIFE: usize = 100;
 
 fn number(random: &mut Seeded, small: u64) -> u64 {
@@ -226,6 +228,23 @@ impl Victim {
 }
 
 impl Victim {
+    /// Leads a single voter into joint consensus, which random inputs almost never do.
+    fn begin_promotion(&mut self, random: &mut Seeded) {
+        self.now = self.raft.deadline().unwrap();
+        self.step(Input::Wake, random);
+        self.step(Input::Durable(self.effects.last_token()), random);
+
+        for members in [crate::common::members(&[1], &[2]), crate::common::members(&[1, 2], &[])] {
+            self.step(Input::Durable(self.effects.last_token()), random);
+            let message = reply(1, 0, matched(self.raft.log().last().index.0));
+            self.step(Input::Message { from: NodeId(2), message }, random);
+
+            self.asked += 1;
+            let change = Request::Change { id: RequestId(0), members: members.into() };
+            self.step(Input::Request(change), random);
+        }
+    }
+
     /// An input that only a node with every feature takes.
     fn input_of_a_feature(&mut self, random: &mut Seeded) -> Input<Raft<u64>> {
         let kind = random.choose(8);
@@ -276,6 +295,9 @@ fn forged_snapshots_members_and_transfers_never_panic() {
             _ => config,
         });
         victim.step(Input::Start, &mut random);
+        if life % 50 == 0 {
+            victim.begin_promotion(&mut random);
+        }
         for _ in 0..STEPS_PER_LIFE {
             let input = match random.choose(3) {
                 0 => victim.input_of_a_feature(&mut random),
@@ -295,7 +317,7 @@ fn forged_snapshots_members_and_transfers_never_panic() {
         assert_eq!((again.term(), again.vote()), (victim.raft.term(), victim.raft.vote()));
     }
     assert!(
-        snapshots > 1_000 && joint > 20,
+        snapshots > 1_000 && joint > 1_000,
         "{snapshots} snapshots, {joint} steps with joint members"
     );
 }

@@ -487,3 +487,21 @@ fn a_survivor_is_rescued_with_new_members_and_says_what_is_lost() {
     assert!(matches!(net.ending(request), Some(Ending::Committed(_))));
     assert_eq!(net.monitor.states[&NodeId(5)][..3], [1, 2, 3]);
 }
+
+#[test]
+fn crashed_learner_is_not_promoted() {
+    let mut net = Net::growing(2, 1, |config| config);
+    net.elect(1);
+    net.change(1, &[1], &[2]);
+    net.run_ms(100);
+    net.crash(2, 0);
+    net.run_ms(200);
+    let change = net.change(1, &[1, 2], &[]);
+    assert_eq!(net.ending(change), refused(Refusal::NotCaughtUp { node: NodeId(2) }, 1));
+
+    net.restart(2);
+    net.run_ms(100);
+    let change = net.change(1, &[1, 2], &[]);
+    net.settle();
+    assert!(matches!(net.ending(change), Some(Ending::Committed(_))));
+}

@@ -315,3 +315,50 @@ fn read_index_commits_no_stale_entry() {
     net.hear(2, 1, Message::ReadIndexReply { term, number, index: Index(2) });
     assert_eq!((net.commit(2), net.ending(read)), (0, None));
 }
+
+#[test]
+fn transfer_skips_a_crashed_voter() {
+    for down_ms in [50, 1_000] {
+        let mut net = Net::new(3);
+        net.elect(1);
+        net.crash(2, 0);
+        net.run_ms(down_ms);
+
+        net.transfer(1, None);
+        net.settle();
+        assert_eq!(net.leader(), Some(3));
+    }
+}
+
+#[test]
+fn transfer_prefers_lagging_to_crashed_voter() {
+    let mut net = Net::new(3);
+    net.elect(1);
+    net.sync_at_once(false);
+    net.propose(1);
+    net.settle();
+    net.sync(1);
+    net.sync(2);
+    net.settle();
+    net.crash(2, 0);
+    net.run_ms(1_000);
+
+    net.transfer(1, None);
+    net.sync_at_once(true);
+    net.sync(3);
+    net.settle();
+    assert_eq!(net.leader(), Some(3));
+}
+
+#[test]
+fn transfer_to_crashed_voter_keeps_lease() {
+    let mut net = Net::with(3, leased);
+    net.elect(1);
+    net.crash(2, 0);
+    net.run_ms(1_000);
+    net.transfer(1, Some(2));
+    net.run_ms(1_000);
+
+    let read = net.read(1);
+    assert!(matches!(net.ending(read), Some(Ending::Readable(_))));
+}
