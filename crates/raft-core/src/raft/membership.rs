@@ -146,6 +146,13 @@ impl<T: Command> Raft<T> {
         self.members.may_campaign(self.config.id(), self.commit) && !self.external.is_installing
     }
 
+    /// Whether the latest configuration lacks this voter. A leader steps down when that commits,
+    /// and may never learn the outcome of any later entry.
+    #[cold]
+    pub(super) fn is_removed(&self) -> bool {
+        self.members.current().is_some_and(|members| !members.is_voter(self.config.id()))
+    }
+
     #[cold]
     pub(super) fn on_change(
         &mut self,

@@ -114,10 +114,15 @@ impl<T: Command> Raft<T> {
     }
 
     /// Whether another batch may be appended. Proposals stay buffered while the disk or the quorum
-    /// lags, and during a leadership transfer.
+    /// lags, and while the leader is about to hand over.
     fn may_write(&self) -> bool {
         let bytes_max = self.config.open_bytes_max;
-        let is_leaving = matches!(&self.role, RoleState::Leader(it) if it.transfer.is_some());
+        let is_leaving = match &self.role {
+            RoleState::Leader(it) => {
+                it.transfer.is_some() || it.watches_change && self.is_removed()
+            }
+            _ => false,
+        };
         !is_leaving
             && self.waiting.uncommitted_bytes < bytes_max
             && self.durability.has_room(bytes_max)

@@ -505,3 +505,25 @@ fn crashed_learner_is_not_promoted() {
     net.settle();
     assert!(matches!(net.ending(change), Some(Ending::Committed(_))));
 }
+
+#[test]
+fn removed_leader_completes_every_proposal() {
+    let mut net = Net::with(3, Config::members_change);
+    net.elect(1);
+    net.change(1, &[2, 3], &[]);
+
+    let mut proposals = Vec::new();
+    while net.role(1) == Role::Leader {
+        proposals.push(net.propose(1));
+        net.flush();
+        net.deliver(0);
+    }
+
+    for proposal in proposals {
+        let ending = net.ending(proposal);
+        assert!(matches!(ending, Some(Ending::Committed(_) | Ending::Refused(..))), "{ending:?}");
+    }
+    net.settle();
+    assert!(net.leader().is_some());
+    net.check_end();
+}
