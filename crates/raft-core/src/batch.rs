@@ -68,6 +68,10 @@ pub trait Command: Sized {
 
     /// The encoded size of the command's fields in bytes, or more. Raft adds room for one length
     /// prefix.
+    ///
+    /// The default is the size in memory, which depends on the target's pointer width and
+    /// alignment. Weights decide batching, compaction and `TooLarge`, so override it if a node must
+    /// have the same effects on every platform, as in the replay of a simulation.
     fn weight_bytes(&self) -> usize {
         size_of_val(self)
     }

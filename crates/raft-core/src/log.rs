@@ -4,10 +4,13 @@
 //! lookup searches fewer elements.
 
 use alloc::vec::Vec;
-use core::mem::size_of_val;
 
 use crate::batch::MESSAGE_BYTES;
 use crate::{Batch, Command, Entries, Index, Position, Term};
+
+/// The memory of a batch without its commands, on a 64-bit target. It is a constant, so that a node
+/// retains the same entries on every platform.
+const BATCH_MEMORY_BYTES: usize = 48;
 
 /// The replicated log in memory. A lookup by index costs O(log batches); the last position costs
 /// O(1).
@@ -229,7 +232,7 @@ impl<T: Command> Log<T> {
         let mut bytes_left = bytes_max;
         let mut start = to;
         for batch in self.batches.iter().take(end).rev() {
-            let bytes = batch.weight_bytes().saturating_add(size_of_val(batch));
+            let bytes = batch.weight_bytes().saturating_add(BATCH_MEMORY_BYTES);
             let Some(left) = bytes_left.checked_sub(bytes) else {
                 break;
             };
@@ -321,6 +324,15 @@ impl<T> Default for Log<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn retention_is_independent_of_pointer_width() {
+        let mut log = Log::<u64>::new();
+        for index in 1..=100 {
+            assert!(log.append(Batch::blank(Term(1), Index(index))));
+        }
+        assert_eq!(log.start_of_last_bytes(Index(100), 960), Index(80));
+    }
 
     #[test]
     fn every_index_is_found_in_a_log_of_uneven_batches() {
