@@ -221,6 +221,11 @@ impl<T: Command> Batch<T> {
         self.part(from, to)
     }
 
+    /// Whether it was cut from a larger batch, whose measured size says nothing about its parts.
+    pub(crate) fn is_slice(&self) -> bool {
+        self.shared.as_ref().is_some_and(|shared| self.len() < shared.len())
+    }
+
     /// The suffix that starts at `from`.
     #[inline]
     pub(crate) fn into_end(self, from: Index) -> Option<Self> {

@@ -269,16 +269,18 @@ impl<T: Command> Log<T> {
     /// ```
     #[must_use]
     pub fn chain_from(&self, from: Index, entries_max: usize, bytes_max: usize) -> Entries<T> {
-        self.chain_between(from, self.last().index, entries_max, bytes_max)
+        self.chain_between(from, self.last().index, entries_max, bytes_max, |slice| slice)
     }
 
-    /// Like [`chain_from`](Self::chain_from), up to index `to`.
+    /// Like [`chain_from`](Self::chain_from), up to index `to`. `weigh` corrects the weight of a
+    /// slice, which is only the estimate of its commands.
     pub(crate) fn chain_between(
         &self,
         from: Index,
         to: Index,
         entries_max: usize,
         bytes_max: usize,
+        weigh: impl Fn(Batch<T>) -> Batch<T>,
     ) -> Entries<T> {
         let mut chain = Entries::none();
         let mut entries_left = entries_max;
@@ -286,7 +288,16 @@ impl<T: Command> Log<T> {
 
         for batch in self.range(from, to) {
             let length = batch.len();
-            let piece = batch.into_fitting(entries_left, bytes_left);
+            let mut piece = batch.into_fitting(entries_left, bytes_left);
+            if piece.is_slice() {
+                piece = weigh(piece);
+            }
+
+            // The cut relied on estimates. A later piece can wait for the next request, but the
+            // first one must shrink until it fits.
+            while chain.is_empty() && piece.len() > 1 && piece.message_bytes() > bytes_left {
+                piece = weigh(piece.beginning(piece.len() / 2, usize::MAX));
+            }
             let whole = piece.len() == length;
 
             // The first entry is sent even if it is too large, or the follower would never get past

@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 
 use super::membership::Membership;
+use super::sizing::Sizer;
 use crate::{
     Batch, Command, Config, Entries, Index, Log, Message, Position, Snapshot, SnapshotHead, Term,
 };
@@ -12,6 +13,7 @@ pub(super) struct Sender<'a, T> {
     pub(super) log: &'a Log<T>,
     pub(super) members: &'a Membership,
     pub(super) config: &'a Config,
+    pub(super) sizer: &'a Sizer<T>,
     pub(super) term: Term,
     pub(super) commit: Index,
     pub(super) round: u64,
@@ -100,13 +102,24 @@ impl<T: Command> Sender<'_, T> {
     }
 
     fn piece(&self, next: Index, to: Index) -> Option<Piece<T>> {
-        let Self { log, config, .. } = *self;
-        let entries =
-            log.chain_between(next, to, config.append_entries_max, config.append_bytes_max);
+        let Self { log, config, sizer, .. } = *self;
+        let entries = fitting_entries(log, next, to, config, sizer);
         let last = entries.last()?;
         let weight_bytes = entries.weight_bytes();
         Some(Piece { previous: position_before(log, next), entries, last, weight_bytes })
     }
+}
+
+/// The first entries of `from..=to`, as many as one request can carry.
+fn fitting_entries<T: Command>(
+    log: &Log<T>,
+    from: Index,
+    to: Index,
+    config: &Config,
+    sizer: &Sizer<T>,
+) -> Entries<T> {
+    let Config { append_entries_max, append_bytes_max, .. } = *config;
+    log.chain_between(from, to, append_entries_max, append_bytes_max, |slice| sizer.weigh(slice))
 }
 
 pub(super) fn position_before<T>(log: &Log<T>, next: Index) -> Position {
@@ -121,17 +134,17 @@ pub(super) fn next_part<T: Command>(
     snapshot: &Snapshot<T>,
     previous: Index,
     config: &Config,
+    sizer: &Sizer<T>,
     term: Term,
     round: u64,
 ) -> Next<T> {
-    let Config { append_entries_max, append_bytes_max, .. } = *config;
-    let commands =
-        snapshot.commands.chain_from(previous.next(), append_entries_max, append_bytes_max);
+    let end = snapshot.commands.last().index;
+    let commands = fitting_entries(&snapshot.commands, previous.next(), end, config, sizer);
     let weight_bytes = commands.weight_bytes();
 
     // An empty snapshot still has one chunk, without commands.
     let last = commands.last().unwrap_or(previous);
-    let is_last = last >= snapshot.commands.last().index;
+    let is_last = last >= end;
 
     let snapshot = head(snapshot);
     let message = Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last };

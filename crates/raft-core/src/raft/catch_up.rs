@@ -85,6 +85,7 @@ impl<T: Command> Raft<T> {
             log: &self.log,
             members: &self.members,
             config: &self.config,
+            sizer: &self.sizer,
             term: self.log.last().term,
             commit: Index(0),
             round: CATCH_UP,
@@ -122,7 +123,7 @@ impl<T: Command> Raft<T> {
             self.serve_view(to, cx);
         } else if let Some(snapshot) = &self.snapshots.newest {
             let term = self.log.last().term;
-            let next = next_part(snapshot, previous, &self.config, term, CATCH_UP);
+            let next = next_part(snapshot, previous, &self.config, &self.sizer, term, CATCH_UP);
             self.reply(to, next.message, cx);
         }
     }

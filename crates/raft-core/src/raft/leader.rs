@@ -221,6 +221,7 @@ impl<T: Command> Raft<T> {
             log: &self.log,
             members: &self.members,
             config: &self.config,
+            sizer: &self.sizer,
             term: self.term,
             commit: self.commit,
             round: leadership.round,

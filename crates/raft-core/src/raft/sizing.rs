@@ -2,8 +2,8 @@
 //!
 //! Raft bounds messages and records by [`Command::weight_bytes`](crate::Command::weight_bytes). An
 //! underestimate would produce frames that are too large to store or send. So each command is
-//! measured before it enters the log, and each batch once on every node. The same check rejects a
-//! command that cannot be decoded.
+//! measured before it enters the log, each batch once on every node, and a slice of a batch before
+//! it is sent. The first check also rejects a command that cannot be decoded.
 
 use alloc::vec::Vec;
 use core::fmt;

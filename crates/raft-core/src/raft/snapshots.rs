@@ -319,7 +319,7 @@ impl<T: Command> Raft<T> {
         while install.may_send(end) {
             let previous = install.previous();
             let Next { message, last, weight_bytes } =
-                next_part(snapshot, previous, &self.config, self.term, round);
+                next_part(snapshot, previous, &self.config, &self.sizer, self.term, round);
             install.sent(last, weight_bytes);
             cx.send_early(peer, message);
         }

@@ -4,6 +4,7 @@ mod allocations;
 mod clocks;
 mod common;
 mod external;
+mod frames;
 mod hostile;
 mod load;
 mod long_steps;

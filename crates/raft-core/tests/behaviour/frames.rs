@@ -1,0 +1,126 @@
+//! Frame limits in an environment that measures records, with commands that misjudge their size.
+
+use raft_core::{Command, Config, Event, Index, Raft, Request};
+use transport::codec::{Bincode, Codec};
+use transport::driver::Driver;
+use transport::serde::Serialize;
+use transport::{Effect, Limits, NodeId, RequestId, Time};
+
+const FRAME_BYTES: usize = 8_192;
+
+/// Its default weight is too high for a short text, and too low for a long one.
+#[derive(Clone, Debug, Serialize)]
+struct Text(String);
+
+impl Command for Text {}
+
+fn texts(count: usize, bytes: usize) -> Vec<Text> {
+    vec![Text("x".repeat(bytes)); count]
+}
+
+fn encoded_bytes<T: Serialize>(value: &T) -> usize {
+    let mut bytes = Vec::new();
+    Bincode.encode(value, &mut bytes, usize::MAX).unwrap();
+    bytes.len()
+}
+
+/// Three nodes, of which node 0 leads and node 2 is cut off at first.
+struct Measured {
+    nodes: [Driver<Raft<Text>>; 3],
+    now: Time,
+    is_cut: bool,
+}
+
+impl Measured {
+    fn new() -> Self {
+        let ids = [0, 1, 2].map(NodeId);
+        let nodes = ids.map(|id| {
+            let delay = std::time::Duration::from_secs(id.0.into());
+            let config = Config::new(id, ids).unwrap().election_delay(delay).kept_bytes_max(0);
+            let mut driver = Driver::recover(id, &config, Vec::new(), 1).unwrap();
+            driver.fit(Limits::new(FRAME_BYTES).measured_by(encoded_bytes)).unwrap();
+            driver
+        });
+        let mut cluster = Self { nodes, now: Time::ZERO, is_cut: true };
+        cluster.run_ms(400);
+        cluster
+    }
+
+    /// Checks the size of every message, and returns the events of all nodes.
+    fn run_ms(&mut self, millis: u64) -> Vec<Event<Text>> {
+        let mut events = Vec::new();
+        for _ in 0..millis {
+            self.now = self.now.plus_nanos(1_000_000);
+            (0..3).for_each(|id| self.step(NodeId(id), &mut events));
+        }
+        events
+    }
+
+    fn step(&mut self, id: NodeId, events: &mut Vec<Event<Text>>) {
+        let slot = id.0 as usize;
+        self.nodes[slot].wake(self.now);
+        while let Some(effect) = self.nodes[slot].next_effect().unwrap() {
+            match effect {
+                Effect::Persist { token, .. } | Effect::Checkpoint { token, .. } => {
+                    self.nodes[slot].durable(token, self.now).unwrap();
+                }
+                Effect::Send { to, message, .. } => {
+                    assert!(encoded_bytes(&message) <= FRAME_BYTES);
+                    if !(self.is_cut && to == NodeId(2)) {
+                        self.nodes[to.0 as usize].receive(id, message, self.now);
+                    }
+                }
+                Effect::Emit { event, .. } => events.push(event),
+            }
+        }
+    }
+
+    fn commit(&mut self, batch: Vec<Text>) {
+        for command in batch {
+            let request = Request::Propose { id: RequestId(0), command };
+            self.nodes[0].request(request, self.now).unwrap();
+        }
+        self.run_ms(3);
+    }
+
+    /// Whether the leader accepts this snapshot chunk.
+    fn stores_chunk(&mut self, index: u64, commands: Vec<Text>, is_last: bool) -> bool {
+        let request =
+            Request::Snapshot { id: RequestId(0), index: Index(index), commands, is_last };
+        self.nodes[0].request(request, self.now).unwrap();
+        self.run_ms(1).iter().any(|event| matches!(event, Event::Snapshotted { .. }))
+    }
+
+    fn assert_catch_up(&mut self) {
+        self.is_cut = false;
+        self.run_ms(500);
+        assert_eq!(self.nodes[2].process().applied(), self.nodes[0].process().applied());
+    }
+}
+
+#[test]
+fn append_with_cut_batch_fits_frame() {
+    let mut cluster = Measured::new();
+    for _ in 0..3 {
+        cluster.commit(texts(1, 4_500));
+        cluster.commit([texts(1, 4_500), texts(100, 0)].concat());
+    }
+    cluster.assert_catch_up();
+}
+
+#[test]
+fn append_with_compacted_batch_fits_frame() {
+    let mut cluster = Measured::new();
+    cluster.commit([texts(1, 0), texts(1, 4_500)].concat());
+    cluster.commit(texts(1, 4_500));
+    assert!(cluster.stores_chunk(2, Vec::new(), true));
+    cluster.assert_catch_up();
+}
+
+#[test]
+fn snapshot_with_cut_batch_fits_frame() {
+    let mut cluster = Measured::new();
+    assert!(cluster.stores_chunk(1, texts(1, 4_500), false));
+    assert!(cluster.stores_chunk(1, [texts(1, 4_500), texts(100, 0)].concat(), true));
+    cluster.assert_catch_up();
+}
