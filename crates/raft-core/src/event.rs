@@ -43,6 +43,8 @@ pub enum Request<T> {
     /// After the last chunk the log is compacted, on disk and in memory. Each node takes its
     /// snapshots independently.
     ///
+    /// If one of several chunks is rejected, the snapshot is abandoned. Start over at a later index.
+    ///
     /// With [external snapshots](crate::docs::external_snapshots) there is one chunk, without
     /// commands. It states that the application's database is durable up to `index`.
     Snapshot {
@@ -293,8 +295,8 @@ pub enum Refusal {
     /// The leadership transfer timed out, has no eligible target, or overlaps with another one.
     #[error("no other voter took over the leadership")]
     NoSuccessor,
-    /// The snapshot's index is not applied yet, or is not newer than the latest snapshot. With
-    /// external snapshots also: the request has commands, or lacks `is_last`.
+    /// The snapshot's index is not applied yet, or is not newer than the latest snapshot, complete
+    /// or abandoned. With external snapshots also: the request has commands, or lacks `is_last`.
     #[error("the snapshot's index is not applied yet, or is not newer than the last snapshot")]
     BadSnapshot,
     /// A command does not survive encoding and decoding: see

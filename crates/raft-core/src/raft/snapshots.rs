@@ -18,6 +18,7 @@
 //! - A partial snapshot has one [`Source`]. Nodes may order the commands of the same state
 //!   differently, so chunks from two sources cannot be combined. A restart discards a partial
 //!   snapshot, and recovery starts over at each first chunk.
+//! - A rejected chunk ends the local snapshot in progress, and no later one has its index.
 //! - Installing a snapshot discards the whole log, including an entry at the snapshot's index,
 //!   whose term may differ.
 
@@ -45,6 +46,8 @@ pub(super) struct Snapshots<T> {
     /// slow peer might never receive a complete snapshot.
     sending: Option<Arc<Snapshot<T>>>,
     taking: Option<Draft<T>>,
+    /// The highest index of a local snapshot that a rejection has left incomplete.
+    abandoned: Index,
     pub(super) incoming: Option<(Source, Draft<T>)>,
     /// The oldest checkpoint that is not durable yet. A newer one does not replace it, or frequent
     /// snapshots on a slow disk would postpone compaction for ever.
@@ -108,6 +111,7 @@ impl<T> Snapshots<T> {
             newest: newest.map(Arc::new),
             sending: None,
             taking: None,
+            abandoned: Index(0),
             incoming: None,
             closing: None,
             next_closing: None,
@@ -145,6 +149,7 @@ impl<T: Command> Raft<T> {
         if let Some(refusal) = refusal {
             let why = format_args!("no snapshot was taken, so the log keeps growing: {refusal}");
             cx.warn(Warning::new("snapshot-rejected", why));
+            self.abandon_snapshot(index, is_last);
             let request = Request::Snapshot { id, index, commands, is_last };
             return self.refuse(request, refusal, cx);
         }
@@ -155,7 +160,9 @@ impl<T: Command> Raft<T> {
         let is_newer = newest.is_none_or(|newest| newest.position.index < index);
         let is_applied = index > Index(0) && index <= self.applied && self.restoring.is_none();
         let members = self.members.at(index).filter(|_| is_newer && is_applied);
+        let members = members.filter(|_| index > self.snapshots.abandoned);
         let (Some(term), Some(members)) = (self.log.term_at(index), members) else {
+            self.abandon_snapshot(index, is_last);
             let request = Request::Snapshot { id, index, commands, is_last };
             return self.refuse(request, Refusal::BadSnapshot, cx);
         };
@@ -193,6 +200,23 @@ impl<T: Command> Raft<T> {
             self.snapshots.taking = Some(draft);
         }
         cx.emit(Event::Snapshotted { id });
+    }
+
+    /// Ends the snapshot in progress after the rejection of a chunk at `index`.
+    ///
+    /// Chunks are not numbered, so the next one could be a retry, a continuation or a new start. A
+    /// wrong guess would store commands twice or omit them, so the index cannot be used again.
+    fn abandon_snapshot(&mut self, index: Index, is_last: bool) {
+        let snapshots = &mut self.snapshots;
+        if let Some(draft) = snapshots.taking.take() {
+            snapshots.abandoned = snapshots.abandoned.max(draft.snapshot.position.index);
+        }
+
+        // The rest may follow a rejected first chunk. An index beyond the log is a mistake that
+        // must not block all snapshots up to it.
+        if !is_last && index <= self.log.last().index {
+            snapshots.abandoned = snapshots.abandoned.max(index);
+        }
     }
 
     /// Persists a chunk and appends it to the partial snapshot.

@@ -124,3 +124,31 @@ fn snapshot_with_cut_batch_fits_frame() {
     assert!(cluster.stores_chunk(1, [texts(1, 4_500), texts(100, 0)].concat(), true));
     cluster.assert_catch_up();
 }
+
+#[test]
+fn rejected_chunk_abandons_its_snapshot() {
+    let mut cluster = Measured::new();
+    assert!(cluster.stores_chunk(1, texts(1, 1), false));
+    assert!(!cluster.stores_chunk(1, texts(1, FRAME_BYTES), true));
+    assert!(!cluster.stores_chunk(1, texts(1, 1), false), "a new start");
+    assert!(!cluster.stores_chunk(1, texts(2, 1), true), "a retry of the last chunk");
+
+    cluster.commit(texts(1, 1));
+    assert!(cluster.stores_chunk(2, texts(3, 1), true));
+    assert_eq!(cluster.nodes[0].process().snapshot().unwrap().commands().last().index, Index(3));
+}
+
+#[test]
+fn snapshot_without_first_chunk_is_rejected() {
+    let mut cluster = Measured::new();
+    assert!(!cluster.stores_chunk(1, texts(1, FRAME_BYTES), false));
+    assert!(!cluster.stores_chunk(1, texts(1, 1), true));
+}
+
+#[test]
+fn single_chunk_snapshot_can_be_retried() {
+    let mut cluster = Measured::new();
+    assert!(!cluster.stores_chunk(u64::MAX, texts(1, 1), false));
+    assert!(!cluster.stores_chunk(1, texts(1, FRAME_BYTES), true));
+    assert!(cluster.stores_chunk(1, texts(2, 1), true));
+}
