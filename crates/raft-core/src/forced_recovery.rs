@@ -77,7 +77,8 @@ impl<T: Command> Rescue<T> {
     ///
     /// # Errors
     ///
-    /// The records are inconsistent. With external snapshots also: the database is ahead of them.
+    /// The records are inconsistent, or lack an entry that the application's database has applied.
+    /// `config` must state that with [`Config::last_applied`] or [`Config::external_snapshots`].
     pub fn plan(
         config: &Config,
         records: Vec<Stored<Record<T>>>,
@@ -88,9 +89,14 @@ impl<T: Command> Rescue<T> {
         // Only entries in a snapshot or in the database are known to be committed. If the log lacks
         // the database's last entry, new entries would reuse indexes that it has applied.
         let state = config.external_state.unwrap_or_default();
-        let certain = durable.log.base().index.max(state.index);
+        let applied = config.last_applied;
+        let certain = durable.log.base().index.max(applied);
         if state.index == certain && durable.log.term_at(certain) != Some(state.term) {
             return Err(RecoverError::StateNotInLog { state });
+        }
+        let last = durable.log.last().index;
+        if applied > last {
+            return Err(RecoverError::StateAheadOfLog { applied, last });
         }
 
         // The membership is found as in recovery: in the log, in the snapshot, or in `Config`.
@@ -120,7 +126,7 @@ impl<T: Command> Rescue<T> {
     /// that the state machine cannot apply.
     ///
     /// Do not start any other survivor afterwards, because it may have applied those entries.
-    /// Returns `None` if the entry is compacted, in the database of an external snapshot, or beyond
+    /// Returns `None` if the entry is compacted, applied to the application's database, or beyond
     /// the end of the log.
     #[must_use]
     pub fn before(mut self, index: Index) -> Option<Self> {

@@ -206,6 +206,19 @@ pub enum RecoverError {
         /// The token of the checkpoint.
         token: Token,
     },
+    /// [Forced recovery](crate::Rescue) would reuse indexes that the application's database has
+    /// applied. Choose another survivor, or start with an empty database, which the log rebuilds.
+    #[error(
+        "the application's state contains the entries up to {}, but the log ends at {}: \
+         choose another survivor, or rebuild the state from this log",
+        .applied.0, .last.0
+    )]
+    StateAheadOfLog {
+        /// The index given to [`Config::last_applied`](crate::Config::last_applied).
+        applied: Index,
+        /// The last log index.
+        last: Index,
+    },
 }
 
 /// The durable state of a node.

@@ -4,6 +4,7 @@ mod allocations;
 mod clocks;
 mod common;
 mod external;
+mod forced_recovery;
 mod frames;
 mod hostile;
 mod load;
