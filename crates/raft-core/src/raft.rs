@@ -127,6 +127,8 @@ pub struct Raft<T> {
     applied: Index,
     /// While a snapshot is being restored: the number of its commands delivered so far.
     restoring: Option<Index>,
+    /// The latest record that overwrites entries, until it is durable: see `apply`.
+    overwriting: Option<Token>,
     role: RoleState,
     waiting: Waiting<T>,
     /// `Unwanted` while the node has a leader, is the leader, or is a candidate.
@@ -532,6 +534,9 @@ impl<T: Command> Raft<T> {
         self.durability.advance(token);
         self.reset_disk_timer(cx);
         self.close_snapshot(token, cx);
+        if self.overwriting.take_if(|record| *record <= token).is_some() {
+            self.deliver(cx);
+        }
 
         // The local disk is one member of the quorum, and this is its response.
         match self.role {
@@ -708,6 +713,7 @@ impl<T: Command> Raft<T> {
             commit,
             applied: Index(0),
             restoring: snapshot.is_some().then_some(Index(0)),
+            overwriting: None,
             log: durable.log,
             members: Membership::new(first, durable.changes),
             snapshots: Snapshots::recovered(snapshot),

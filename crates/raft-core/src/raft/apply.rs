@@ -13,8 +13,11 @@
 //! [`Config::last_applied`](crate::Config::last_applied). They count as delivered once they are
 //! known to be committed. Its index implies nothing else, because it may be ahead of the durable
 //! log.
+//!
+//! It never contradicts that log, though: delivery pauses while overwritten entries are still on
+//! disk. Forced recovery knows only the index, and would take such an entry for the applied one.
 
-use transport::Context;
+use transport::{Context, Token};
 
 use super::Raft;
 use crate::{Command, Event, Index};
@@ -26,7 +29,17 @@ const PAGE_BYTES_MAX: usize = 1 << 20;
 impl<T: Command> Raft<T> {
     /// Whether committed entries or snapshot chunks are waiting for delivery.
     pub(super) fn has_undelivered(&self) -> bool {
-        (self.restoring.is_some() || self.applied < self.commit) && !self.external.is_installing
+        let is_paused = || self.external.is_installing || self.overwriting.is_some();
+        (self.restoring.is_some() || self.applied < self.commit) && !is_paused()
+    }
+
+    /// Pauses delivery until `record`, which overwrites entries, is durable.
+    #[cold]
+    pub(super) const fn await_overwrite(&mut self, record: Token) {
+        // The database of an external snapshot stores the term too, which reveals a conflict.
+        if !self.config.has_external_snapshots() {
+            self.overwriting = Some(record);
+        }
     }
 
     /// Advances the commit index and delivers the next page.
@@ -38,6 +51,10 @@ impl<T: Command> Raft<T> {
 
     /// Delivers the next page, and completes the proposals in it.
     pub(super) fn deliver(&mut self, cx: &mut Context<'_, Self>) {
+        if self.overwriting.is_some() {
+            return;
+        }
+
         // Entries apply on top of a snapshot, so they wait until its state is complete.
         if self.external.is_installing {
             return;

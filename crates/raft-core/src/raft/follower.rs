@@ -193,7 +193,7 @@ impl<T: Command> Raft<T> {
             // The leader's log wins a conflict. The deleted entries cannot be committed, because
             // the leader has all of those (§5.3, §5.4).
             if let Some(fresh) = batch.into_end(from) {
-                self.truncate(from);
+                self.truncate(from, cx);
                 self.append_durably(self.sizer.weigh(fresh), cx);
             }
             true
@@ -215,18 +215,22 @@ impl<T: Command> Raft<T> {
             return false;
         }
 
-        self.truncate(index);
+        self.truncate(index, cx);
         self.store_members(position, members, cx);
         true
     }
 
-    /// Deletes the conflicting entry at `from`, if there is one, and all that follow it.
-    fn truncate(&mut self, from: Index) {
+    /// Deletes the conflicting entry at `from`, if there is one, and all that follow it. The caller
+    /// appends its replacement next.
+    fn truncate(&mut self, from: Index, cx: &mut Context<'_, Self>) {
         if from <= self.log.last().index {
             self.log.truncate(from);
             // A configuration is in effect only while its entry is in the log.
             self.members.truncate(from);
             self.durability.truncated(from.previous());
+
+            self.persist_ballot(cx);
+            self.await_overwrite(cx.last_token().next());
         }
     }
 

@@ -26,3 +26,42 @@ fn applied_entries_cannot_be_discarded() {
     assert!(rescue.clone().before(Index(2)).is_none());
     assert!(rescue.before(Index(3)).is_some());
 }
+
+/// Node 1 has three uncommitted entries on disk. The others have committed another one at index 2.
+fn with_stale_entries() -> Net {
+    let mut net = Net::with(3, |config| config.kept_bytes_max(0));
+    net.elect(1);
+    net.partition(&[1]);
+    for _ in 0..3 {
+        net.propose(1);
+    }
+    net.run_ms(1_000);
+    net
+}
+
+/// Reconnects node 1 with a slow disk, and checks its state after each record.
+fn assert_state_agrees_with_disk(mut net: Net) {
+    net.sync_at_once(false);
+    net.heal();
+    for _ in 0..10 {
+        net.run_ms(200);
+        if net.node(1).applied() > Index(1) {
+            assert_eq!(plan(&net, Index(2)).unwrap().loss().last, net.node(2).log().last());
+            return;
+        }
+        net.sync_up_to(1, 1);
+    }
+    panic!("node 1 does not catch up");
+}
+
+#[test]
+fn delivery_waits_for_durable_overwrite() {
+    assert_state_agrees_with_disk(with_stale_entries());
+}
+
+#[test]
+fn restore_waits_for_durable_overwrite() {
+    let mut net = with_stale_entries();
+    net.snapshot(net.leader().unwrap());
+    assert_state_agrees_with_disk(net);
+}
