@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::shell;
 use crate::workspace::{Workspace, write};
+use crate::{shell, sources};
 
 /// A commit whose files are on disk.
 #[derive(Debug)]
@@ -24,10 +24,16 @@ impl Checkout {
         revision: &str,
         scratch: &Path,
     ) -> Result<Self, String> {
+        if !sources::has_git(&workspace.root) {
+            return Err(format!("reading the commit {revision} needs git and a clone"));
+        }
+
         // Use a separate git index, to leave the user's unchanged.
         let index = scratch.join("index");
         let git = |words: &[&str]| {
             let mut command = Command::new("git");
+            // Earlier commits have no `.gitattributes`.
+            command.args(["-c", "core.autocrlf=false"]);
             command.current_dir(&workspace.root).args(words);
             command.env("GIT_INDEX_FILE", &index);
             command

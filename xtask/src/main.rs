@@ -15,6 +15,7 @@ mod mirror;
 mod mutants;
 mod readme;
 mod shell;
+mod sources;
 mod table;
 mod workspace;
 
@@ -27,7 +28,7 @@ use clap::{Parser, Subcommand};
 #[command(
     name = "cargo xtask",
     bin_name = "cargo xtask",
-    after_help = "Example: cargo xtask ci --only format,clippy,floors,tidy"
+    after_help = "Example: cargo xtask ci --only format,clippy,layers,tidy"
 )]
 struct Cli {
     #[command(subcommand)]

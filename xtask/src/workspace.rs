@@ -1,13 +1,13 @@
-//! The packages and files of this workspace, as cargo and git list them.
+//! The packages and files of this workspace.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
 use serde::Deserialize;
 
-use crate::shell;
+use crate::{shell, sources};
 
 /// The package of the benchmarks.
 pub(crate) const BENCHES: &str = "benches";
@@ -154,17 +154,7 @@ impl Workspace {
 
     /// All files that git does not ignore, relative to the root, sorted.
     pub(crate) fn files(&self) -> Result<Vec<String>, String> {
-        let mut command = Command::new("git");
-        command.args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]);
-        command.current_dir(&self.root);
-        let (status, names) = shell::stdout(command)?;
-        if !status.success() {
-            return Err("git ls-files failed: this task needs a git working copy".to_owned());
-        }
-        let exists = |name: &&str| self.root.join(name).is_file();
-        let names = names.split('\0').filter(|name| !name.is_empty());
-        let unique: BTreeSet<String> = names.filter(exists).map(str::to_owned).collect();
-        Ok(unique.into_iter().collect())
+        sources::list(&self.root)
     }
 }
 
