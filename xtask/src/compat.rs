@@ -72,7 +72,7 @@ pub(crate) fn run(args: &Args) -> Answer {
         } else {
             tree.run(member, &tree.root.join(member.folder(&earlier.root)))?
         };
-        let (open, idle) = settle(&outcome.breaks, &exceptions(&member.name));
+        let (open, idle) = settle(&outcome.breaks, &exceptions(&member.name, &earlier.commit));
         for found in &open {
             println!("BROKEN {}: {}\n{}\n", member.name, found.place, found.evidence);
         }
@@ -136,10 +136,11 @@ fn files(workspace: &Workspace, earlier: &Earlier) -> Result<Files, String> {
             let bytes = bytes.map_err(|error| format!("{file}: {error}"))?;
             files.insert(file.clone(), amended(file, bytes, amendments)?);
         }
-        // It also names the test binaries `long` and `processes`, which an earlier commit may not have.
-        for name in ["long", "processes"] {
-            let main = format!("{folder}/tests/{name}/main.rs");
-            if workspace.root.join(&main).is_file() {
+        // It also names the test binaries with `test = false`, which an earlier commit may not have.
+        for test in today.targets.iter().filter(|it| it.kind == ["test"] && !it.test) {
+            let main = format!("{folder}/tests/{}/main.rs", test.name);
+            let single_file = format!("{folder}/tests/{}.rs", test.name);
+            if !files.contains_key(&single_file) {
                 files.entry(main).or_insert_with(|| b"//! No tests.\n".to_vec());
             }
         }

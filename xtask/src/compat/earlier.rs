@@ -133,7 +133,7 @@ impl Dependency {
         let _ = match &self.path {
             Some(path) => {
                 let path = path.strip_prefix(root).unwrap_or(path);
-                let path = Path::new("../..").join(path);
+                let path = format!("../../{}", path.display()).replace('\\', "/");
                 writeln!(table, "path = {}", serde_json::json!(path))
             }
             None => writeln!(table, "version = {}", serde_json::json!(self.req)),

@@ -19,8 +19,17 @@ use crate::shell;
 use crate::workspace::{Workspace, read, write};
 
 /// The third-party crates that the programs import.
-const IMPORTED: [&str; 8] =
-    ["axum", "bincode", "ciborium", "redb", "serde", "serde_json", "tempfile", "tokio"];
+const IMPORTED: [&str; 9] = [
+    "axum",
+    "bincode",
+    "ciborium",
+    "crc32fast",
+    "redb",
+    "serde",
+    "serde_json",
+    "tempfile",
+    "tokio",
+];
 
 /// The packages whose libraries have no stable API.
 const BINARIES: [&str; 4] = ["concord", "concord-models", "concord-server", "concord-testbed"];
@@ -29,7 +38,7 @@ pub(crate) fn step(workspace: &Workspace) -> Findings {
     let mut exists = Command::new("git");
     exists.args(["cat-file", "-e", NEWEST]).current_dir(&workspace.root);
     if !shell::works(exists) {
-        let absent = format!("commit {NEWEST}: `git fetch --unshallow` fetches it");
+        let absent = format!("commit {NEWEST}: `compat` needs a clone with the full history");
         return Findings { absent: vec![absent], idle: true, ..Findings::default() };
     }
     check(workspace).into()
@@ -78,7 +87,7 @@ fn manifest(workspace: &Workspace, earlier: &Earlier) -> String {
     let mut manifest = "[package]\nname = \"programs\"\nedition = \"2024\"\n\n[workspace]\n\n\
          [lints.rust]\nwarnings = \"allow\"\n\n[dependencies]\n"
         .to_owned();
-    for member in &earlier.members {
+    for member in earlier.members.iter().filter(|member| !member.targets("lib").is_empty()) {
         let path = json!(workspace.root.join(member.folder(&earlier.root)));
         let features = json!(member.features.keys().collect::<Vec<_>>());
         let _ = writeln!(manifest, "{} = {{ path = {path}, features = {features} }}", member.name);

@@ -1,5 +1,6 @@
 //! Intended compatibility breaks, with their reasons.
 
+use super::NEWEST;
 use super::programs::Break;
 
 /// An accepted break.
@@ -19,14 +20,20 @@ impl Exception {
 
     /// Whether [`super::PROMISED`] has the test or program.
     pub(super) fn is_of_the_first_release(&self) -> bool {
-        !LATER_CHANGES.iter().any(|change| change.places.contains(&self.place))
+        !LATER_CHANGES
+            .iter()
+            .chain(UNRELEASED_CHANGES)
+            .any(|change| change.places.contains(&self.place))
     }
 }
 
-/// The exceptions of a package, for the tests of any release.
-pub(super) fn exceptions(package: &str) -> Vec<Exception> {
-    let changes = CHANGES.iter().chain(LATER_CHANGES).filter(|change| change.package == package);
-    changes
+/// The exceptions of a package, for the tests of `commit`.
+pub(super) fn exceptions(package: &str, commit: &str) -> Vec<Exception> {
+    // The tests of the newest release expect the released changes, often under their old names.
+    let released = CHANGES.iter().chain(LATER_CHANGES).filter(|_| !commit.starts_with(NEWEST));
+    released
+        .chain(UNRELEASED_CHANGES)
+        .filter(|change| change.package == package)
         .flat_map(|change| {
             let reason = change.reason;
             change.places.iter().map(move |&place| Exception { place, reason })
@@ -48,6 +55,9 @@ const INLINE_COUNTERS: &str =
     "a clock stores its first eight counters inline, so it is larger and allocates less often";
 
 const REWORDED: &str = "the test matches the text of a message or page that was reworded";
+
+/// The changes since [`NEWEST`]. A release moves them to [`LATER_CHANGES`].
+const UNRELEASED_CHANGES: &[Change] = &[];
 
 /// The changes that break only tests of later releases.
 const LATER_CHANGES: &[Change] = &[Change {
@@ -392,6 +402,14 @@ pub(super) fn settle<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn released_changes_excuse_only_older_releases() {
+        let Change { package, reason, .. } = LATER_CHANGES[0];
+        let is_excused = |commit| exceptions(package, commit).iter().any(|it| it.reason == reason);
+        assert!(is_excused("b2d9a5f"));
+        assert!(!is_excused(NEWEST));
+    }
 
     #[test]
     fn an_exception_covers_its_own_break_and_is_idle_without_one() {

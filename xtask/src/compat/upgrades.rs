@@ -11,6 +11,7 @@ const TEST: &str = "serve::upgrade::upgrades_from_an_earlier_binary_lose_nothing
 /// Runs the upgrade test. The binary must exist, because the test checks nothing without it.
 pub(super) fn run(workspace: &Workspace, binary: &Path) -> Answer {
     let binary = binary.canonicalize().map_err(|error| format!("{}: {error}", binary.display()))?;
+    eprintln!("     the release binaries ...");
     let mut command = Shipped::build(workspace)?.cargo_test(workspace);
     command.args(["--", "--exact", TEST, "--ignored", "--nocapture"]);
     command.env("CONCORD_OLD", binary);
