@@ -9,7 +9,7 @@
 //! | every text | no machine path, registry host or to-do marker; standard terms |
 //! | a Markdown page | its links work |
 //! | the README of a crate | names only test files that exist; its first example is a complete program |
-//! | the top README | names both commands that CI runs |
+//! | the top README | names the commands that CI runs |
 
 mod links;
 mod terms;
@@ -47,7 +47,8 @@ const FORBIDDEN: &[(&str, &str)] = &[
     (concat!("=====", "==="), "a banner"),
 ];
 
-const COMMANDS: &[&str] = &["cargo run --release -- sim", "cargo xtask ci"];
+const COMMANDS: &[&str] =
+    &["cargo run -- sim --seeds 20", "cargo xtask ci", "cargo run --release -- sim"];
 
 pub(super) fn step(workspace: &Workspace) -> Findings {
     breaches(workspace)
