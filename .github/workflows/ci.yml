@@ -1,4 +1,4 @@
-# The checks of .ci/run as parallel jobs, and the minimum supported Rust version.
+# The checks of .ci/run as parallel jobs, and the tests on other platforms and on Rust 1.89.
 name: CI
 
 on:
@@ -37,6 +37,8 @@ jobs:
             run: cargo run --release -- sim && cargo xtask ci --only campaign,determinism
           - name: binaries
             run: .ci/install && .ci/with-clients --only dist,processes,servers
+          - name: platforms
+            run: .ci/toolchains && cargo xtask ci --platforms
           - name: scripts
             run: .ci/lint
     steps:
@@ -49,6 +51,23 @@ jobs:
           cache: ${{ matrix.name }}
       - run: ${{ matrix.run }}
         shell: bash
+
+  # The first commands of the README. Without nextest, as on most machines.
+  native:
+    name: ${{ matrix.os }}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest, ubuntu-24.04-arm]
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup component add clippy rustfmt
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo run -- sim --seeds 20
+      - run: cargo xtask ci
+      - run: cargo bench -- --test
 
   minimum-rust:
     name: Rust 1.89

@@ -22,6 +22,10 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> Answer {
+    if !cfg!(target_os = "linux") {
+        return Err("`builds` needs Linux, because it reads CPU times from /proc".to_owned());
+    }
+
     let workspace = Workspace::load()?;
     let is_known = |name: &&String| workspace.libraries().any(|package| package.name == **name);
     if let Some(name) = args.names.iter().find(|name| !is_known(name)) {

@@ -1,11 +1,12 @@
-//! `cargo xtask ci`: the read-only CI steps, their scheduling, and the summary.
+//! `cargo xtask ci`: the read-only CI steps and their scheduling.
 //!
 //! The default steps are for every change, and need only the build of `cargo test`. `--all` adds
-//! the release builds, other configurations and the long tests. `--package` checks one crate.
+//! the release builds, other configurations and the long tests. `--platforms` checks other
+//! compilers and targets, and `--package` one crate.
 //!
-//! A failing step does not stop the others, so one run shows every failure. A missing tool is
-//! reported with its step and again in the summary. A step that times out is killed and fails with
-//! its output so far, in which test runners name the slow tests.
+//! A failing step does not stop the others, so one run shows every failure. A missing optional tool
+//! is reported in the summary. A step that times out is killed and fails with its output so far, in
+//! which test runners name the slow tests.
 //!
 //! The steps of a group run in parallel, because most would leave a core idle. Tests of real
 //! servers mostly wait for timers and disks, so the long tests and standalone builds run alongside
@@ -18,7 +19,9 @@ mod defaults;
 mod examples;
 mod layers;
 mod no_std;
+mod platforms;
 mod processes;
+mod report;
 mod stop;
 mod tidy;
 
@@ -33,18 +36,22 @@ use crate::findings::Findings;
 use crate::table::{Table, seconds};
 use crate::workspace::Workspace;
 use crate::{Answer, compat, dist, mutants};
+use report::Outcome;
 
 /// `cargo xtask ci`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples: cargo xtask ci --package clocks
           cargo xtask ci --only format,clippy,tests")]
 pub(crate) struct Args {
-    /// Run the long tests and all other builds too.
+    /// Run the long tests and the release builds too.
     #[arg(long, conflicts_with_all = ["rest", "only"])]
     all: bool,
     /// Run only what `--all` adds.
     #[arg(long, conflicts_with = "only")]
     rest: bool,
+    /// Check only the minimum Rust version and other targets. Needs `.ci/toolchains`.
+    #[arg(long, conflicts_with_all = ["all", "rest", "only", "package"])]
+    platforms: bool,
     /// Run only these steps, in their usual order.
     #[arg(long, value_delimiter = ',', value_name = "STEP")]
     only: Vec<String>,
@@ -99,7 +106,7 @@ const EXAMPLES: Step = step("examples", "every example program runs", examples::
 const FIRST: &[Group] = &[
     &[
         FORMAT,
-        step("floors", "each crate depends on lower layers only", layers::step),
+        step("layers", "each crate depends on lower layers only", layers::step),
         step("defaults", "plain Cargo commands select all crates and features", defaults::step),
         step("tidy", "files follow the naming and text conventions", tidy::step),
         step("mutants-apply", "each mutant applies once, and its test exists", mutants::step),
@@ -142,6 +149,23 @@ const REST: &[Group] = &[
     ],
 ];
 
+/// The last line of a plain `cargo xtask ci`.
+const REST_HINT: &str = "`cargo xtask ci --rest` adds doctests, examples, long tests, real servers and release campaigns.";
+
+/// What `--platforms` runs. Steps with the same toolchain would wait for each other's lock.
+const PLATFORMS: &[Group] = &[
+    &[
+        step("minimum-rust", "everything compiles with the oldest Rust", platforms::minimum_rust),
+        step("windows", "everything compiles for Windows", platforms::windows),
+    ],
+    &[step("macos", "everything compiles for macOS", platforms::macos)],
+    &[step("wasm", "the no_std crates compile for wasm32", platforms::wasm)],
+    &[
+        step("bare-metal", "the no_std crates compile for Cortex-M4", platforms::bare_metal),
+        step("poll-selector", "a cluster works without epoll", platforms::poll_selector),
+    ],
+];
+
 /// What `--package` runs.
 const PACKAGE: &[Group] = &[&[FORMAT, COMPILE], &[TESTS], &[DOCTESTS], &[EXAMPLES], &[CLIPPY]];
 
@@ -159,13 +183,17 @@ pub(crate) fn run(args: &Args) -> Answer {
     let limit = Duration::from_secs(60) * args.minutes_max.unwrap_or(MINUTES_MAX * args.times);
     let stop = || stop::descendants(process::id());
     let start = Instant::now();
-    let mut results = Vec::new();
+    let mut outcomes = Vec::new();
     for group in groups {
-        let names: Vec<&str> = group.iter().map(|step| step.name).collect();
-        eprintln!("     {} ...", names.join(", "));
-        results.extend(side_by_side(&group, &workspace, limit, &stop)?);
+        outcomes.extend(side_by_side(&group, &workspace, limit, &stop)?);
     }
-    Ok(summary(&results, start.elapsed()))
+
+    print!("\n{}", report::summary(&outcomes, start.elapsed()));
+    if !(args.all || args.rest || args.platforms) && args.package.is_none() && args.only.is_empty()
+    {
+        println!("{REST_HINT}");
+    }
+    Ok(!outcomes.iter().any(Outcome::has_failed))
 }
 
 /// Checks that the workspace has a package of this name.
@@ -179,16 +207,15 @@ fn member(workspace: &Workspace, name: &str) -> Result<String, String> {
 
 fn list() -> Table {
     let mut table = Table::new(&["step", "runs with", "requires"]);
-    for (half, option) in [(FIRST, "ci"), (REST, "ci --all")] {
-        for step in half.iter().copied().flatten() {
+    for (groups, option) in [(FIRST, "ci"), (REST, "ci --all"), (PLATFORMS, "ci --platforms")] {
+        for step in groups.iter().copied().flatten() {
             table.row([step.name, option, step.requires]);
         }
     }
     table
 }
 
-/// Prints each step as it finishes, and calls `stop` while any exceeds `limit`. Results are in step
-/// order.
+/// Prints each step as it finishes, and calls `stop` while any exceeds `limit`.
 fn side_by_side(
     group: &[&'static Step],
     workspace: &Workspace,
@@ -198,28 +225,35 @@ fn side_by_side(
     let deadline = Instant::now() + limit;
     let (sender, ended) = mpsc::channel();
     thread::scope(|scope| {
-        let start = |(at, step): (usize, &'static Step)| {
+        let start = |step: &'static Step| {
             let sender = sender.clone();
-            scope.spawn(move || sender.send((at, timed(step, workspace))))
+            // The receiver outlives the scope, so sending cannot fail.
+            scope.spawn(move || drop(sender.send(timed(step, workspace))))
         };
-        let running: Vec<_> = group.iter().copied().enumerate().map(start).collect();
+        let threads: Vec<_> = group.iter().copied().map(start).collect();
         // The loop below then ends when the last step finishes.
         drop(sender);
-        let mut results: Vec<(usize, Outcome)> = Vec::new();
+
+        let mut running: Vec<&str> = group.iter().map(|step| step.name).collect();
+        let mut outcomes = Vec::new();
         let mut stops = 0;
         loop {
             let is_late = stops > 0;
             let left = deadline.saturating_duration_since(Instant::now());
-            match ended.recv_timeout(if is_late { STOP_PAUSE } else { left }) {
-                Ok((at, (elapsed, mut findings))) => {
+            report::status(&format!("running {}", running.join(", ")));
+            let received = ended.recv_timeout(if is_late { STOP_PAUSE } else { left });
+            report::status("");
+
+            match received {
+                Ok(mut outcome) => {
                     if is_late {
                         let limit = seconds(limit);
                         let failure = format!("stopped after {limit} s: see --minutes-max");
-                        findings.failures.push(failure);
+                        outcome.findings.failures.push(failure);
                     }
-                    let name = group[at].name;
-                    show(name, elapsed, &findings);
-                    results.push((at, (name, elapsed, findings)));
+                    print!("{}", outcome.text());
+                    running.retain(|name| *name != outcome.name);
+                    outcomes.push(outcome);
                 }
                 Err(RecvTimeoutError::Timeout) => {
                     stops += 1;
@@ -228,9 +262,7 @@ fn side_by_side(
                     });
                     if let Err(error) = stopped {
                         // The scope would wait for the step for ever.
-                        let late =
-                            (0..group.len()).filter(|at| results.iter().all(|it| it.0 != *at));
-                        let late = late.map(|at| group[at].name).collect::<Vec<_>>().join(", ");
+                        let late = running.join(", ");
                         eprintln!("error: {late} hangs, and cannot be stopped: {error}");
                         process::exit(2);
                     }
@@ -238,31 +270,19 @@ fn side_by_side(
                 Err(RecvTimeoutError::Disconnected) => break,
             }
         }
-        let panicked = running.into_iter().map(|step| step.join().is_err());
+
+        let panicked = threads.into_iter().map(|step| step.join().is_err());
         if panicked.fold(false, |any, this| any | this) {
             return Err("a step panicked".to_owned());
         }
-        results.sort_by_key(|(at, _)| *at);
-        Ok(results.into_iter().map(|(_, result)| result).collect())
+        Ok(outcomes)
     })
 }
 
-/// The name of a step, how long it took, and what it found.
-type Outcome = (&'static str, Duration, Findings);
-
-fn timed(step: &Step, workspace: &Workspace) -> (Duration, Findings) {
+fn timed(step: &Step, workspace: &Workspace) -> Outcome {
     let start = Instant::now();
     let findings = (step.run)(workspace);
-    (start.elapsed(), findings)
-}
-
-fn show(name: &str, elapsed: Duration, findings: &Findings) {
-    for failure in &findings.failures {
-        println!("{name}: {failure}");
-    }
-    let verdict = findings.verdict();
-    let line = format!("{verdict:<7} {name:<13} {:>6} s", seconds(elapsed));
-    println!("{}", format!("{line}  {}", findings.remarks()).trim_end());
+    Outcome { name: step.name, elapsed: start.elapsed(), findings }
 }
 
 /// The groups to run, with the steps of each.
@@ -271,43 +291,30 @@ fn chosen(args: &Args) -> Result<Vec<Vec<&'static Step>>, String> {
         &[PACKAGE]
     } else if args.rest {
         &[REST]
-    } else if args.all || !args.only.is_empty() {
+    } else if args.platforms {
+        &[PLATFORMS]
+    } else if args.all {
         &[FIRST, REST]
+    } else if !args.only.is_empty() {
+        &[FIRST, REST, PLATFORMS]
     } else {
         &[FIRST]
     };
     let groups = lists.concat();
 
     let names: Vec<&str> = groups.iter().copied().flatten().map(|step| step.name).collect();
-    if let Some(unknown) = args.only.iter().find(|name| !names.contains(&name.as_str())) {
+    let only: Vec<&str> = args.only.iter().map(|name| without_alias(name)).collect();
+    if let Some(unknown) = only.iter().find(|name| !names.contains(name)) {
         return Err(format!("there is no step {unknown:?}: the steps are {}", names.join(", ")));
     }
 
-    let is_chosen =
-        |step: &&Step| args.only.is_empty() || args.only.iter().any(|name| name == step.name);
+    let is_chosen = |step: &&Step| only.is_empty() || only.contains(&step.name);
     let groups = groups.into_iter().map(|group| group.iter().filter(is_chosen).collect());
     Ok(groups.filter(|group: &Vec<_>| !group.is_empty()).collect())
 }
 
-fn summary(results: &[Outcome], total: Duration) -> bool {
-    let mut table = Table::new(&["step", "seconds", "verdict", "remarks"]);
-    for (name, elapsed, findings) in results {
-        let remarks = findings.remarks();
-        table.row([*name, &seconds(*elapsed), findings.verdict(), &remarks]);
-    }
-    let failed = results.iter().filter(|(_, _, findings)| !findings.failures.is_empty()).count();
-    let absent: Vec<_> = results.iter().flat_map(|(_, _, findings)| &findings.absent).collect();
-    println!("\n{table}");
-    for tool in &absent {
-        println!("ABSENT: {tool}");
-    }
-    println!(
-        "steps: {}, failed: {failed}, tools absent: {}, {} s",
-        results.len(),
-        absent.len(),
-        seconds(total)
-    );
-    failed == 0
+fn without_alias(name: &str) -> &str {
+    if name == "floors" { "layers" } else { name }
 }
 
 #[cfg(test)]
@@ -363,6 +370,7 @@ mod tests {
 
         let lists = workflow.lines().filter_map(|line| Some(line.split_once("--only ")?.1));
         let listed: Vec<&str> = lists.flat_map(|list| list.split(',')).collect();
+        assert!(workflow.contains("cargo xtask ci --platforms\n"));
         for step in names(&["--rest"]).unwrap() {
             assert!(listed.contains(&step), "no job runs the step {step}");
         }
@@ -384,8 +392,7 @@ mod tests {
         static STOPS: AtomicU32 = AtomicU32::new(0);
         // Both of its commands hang.
         const HANGS: &Step = &step("hangs", "", |_| {
-            let start = Instant::now();
-            while STOPS.load(SeqCst) < 2 && start.elapsed().as_secs() < 20 {
+            while STOPS.load(SeqCst) < 2 {
                 thread::sleep(Duration::from_millis(5));
             }
             Findings::default()
@@ -396,26 +403,23 @@ mod tests {
         };
         let (workspace, limit) = (Workspace::load().unwrap(), Duration::from_millis(100));
         let results = side_by_side(&[HANGS], &workspace, limit, &stop).unwrap();
-        assert_eq!(results[0].2.failures, ["stopped after 0.1 s: see --minutes-max"]);
+        assert_eq!(results[0].findings.failures, ["stopped after 0.1 s: see --minutes-max"]);
         assert!(STOPS.load(SeqCst) >= 2);
     }
 
     #[test]
-    fn a_failure_outweighs_an_absent_tool_and_both_are_named() {
-        let findings = Findings {
-            failures: vec!["broken".to_owned()],
-            absent: vec!["some-tool".to_owned()],
-            idle: true,
-            ..Findings::default()
-        };
-        assert_eq!(findings.verdict(), "FAIL");
-        assert_eq!(findings.remarks(), "1 found; ABSENT: some-tool");
-        assert!(!summary(&[("step", Duration::ZERO, findings)], Duration::ZERO));
+    fn floors_is_an_alias_of_layers() {
+        for only in ["floors", "layers", "floors,layers"] {
+            assert_eq!(names(&["--only", only]).unwrap(), ["layers"]);
+        }
     }
 
     #[test]
-    fn a_step_that_could_not_run_is_never_shown_as_passed() {
-        let findings = Findings { idle: true, ..Findings::default() };
-        assert_eq!(findings.verdict(), "NOT RUN");
+    fn platform_steps_run_only_on_request() {
+        let all = names(&["--all"]).unwrap();
+        for step in names(&["--platforms"]).unwrap() {
+            assert!(!all.contains(&step), "{step}");
+            assert_eq!(names(&["--only", step]).unwrap(), [step]);
+        }
     }
 }

@@ -46,6 +46,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> Answer {
     let workspace = Workspace::load()?;
     let test = if args.operators { OPERATORS } else { FAULTS };
+    eprintln!("     the release binaries ...");
     let shipped = Shipped::build(&workspace)?;
 
     // Build first, because the namespace has no network.

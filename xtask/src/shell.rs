@@ -1,6 +1,7 @@
 //! Subprocess helpers, with output capture and timeouts.
 
 use std::env;
+use std::ffi::OsStr;
 use std::io::{self, PipeReader, Read};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -20,12 +21,28 @@ impl Run {
     pub(crate) fn succeeded(&self) -> bool {
         self.status.is_some_and(|status| status.success())
     }
+
+    /// The output, if the command `line` succeeded. The error shows the end of the output.
+    pub(crate) fn checked(self, line: &str) -> Result<String, String> {
+        if self.succeeded() {
+            Ok(self.output)
+        } else {
+            Err(format!("`{line}` failed:\n{}", tail(&self.output, 150)))
+        }
+    }
 }
 
-/// The cargo that runs this task, without the environment variables that it set for xtask's own
-/// package.
+/// The cargo that runs this task.
 pub(crate) fn cargo() -> Command {
-    let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo_at(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+}
+
+/// A cargo, without the environment variables that describe xtask's own package.
+pub(crate) fn cargo_at(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    // Its output is parsed, so the user's choice of colours must not apply.
+    command.env_remove("CARGO_TERM_COLOR");
+
     let ours = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
     for (name, _) in env::vars_os() {
         if name.to_str().is_some_and(ours) {
@@ -39,7 +56,8 @@ pub(crate) fn cargo() -> Command {
 pub(crate) fn patient(command: Command) -> Command {
     let mut nice = Command::new("nice");
     nice.arg("true");
-    if !works(nice) {
+    // The `nice` of Git for Windows would rewrite arguments that look like paths.
+    if !cfg!(unix) || !works(nice) {
         return command;
     }
     let mut nice = Command::new("nice");
@@ -137,12 +155,7 @@ fn wait(child: &mut Child, start: Instant, limit: Duration) -> io::Result<Option
 /// Runs `command`, which must succeed. The error shows the command and the end of its output.
 pub(crate) fn check(command: Command) -> Result<String, String> {
     let line = line(&command);
-    let run = run(command, None)?;
-    if run.succeeded() {
-        Ok(run.output)
-    } else {
-        Err(format!("`{line}` failed:\n{}", tail(&run.output, 150)))
-    }
+    run(command, None)?.checked(&line)
 }
 
 /// Runs `command` with inherited output, and returns whether it succeeded.

@@ -89,7 +89,9 @@ fn main_job(workspace: &Workspace) -> Result<Findings, String> {
 
 /// The CI step `determinism`: the same seeds give the same hash in every process and profile.
 pub(super) fn determinism_step(workspace: &Workspace) -> Findings {
-    determinism(workspace)
-        .map(|(notes, failures)| Findings { notes, failures, ..Findings::default() })
-        .into()
+    let findings = |(compared, failures): (Vec<String>, _)| {
+        let notes = vec![format!("{} results compared", compared.len())];
+        Findings { notes, failures, ..Findings::default() }
+    };
+    determinism(workspace).map(findings).into()
 }

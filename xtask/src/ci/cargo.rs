@@ -13,9 +13,9 @@ use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::findings::Findings;
+use crate::findings::{Findings, TestCounts};
 use crate::shell;
-use crate::workspace::{BENCHES, Workspace, read};
+use crate::workspace::{BENCHES, Package, Workspace, read};
 
 const BASELINE: &str =
     "--package clocks --no-default-features --lib --test dense --test agreement --test laws";
@@ -55,16 +55,21 @@ pub(super) fn clippy_of_the_rest(workspace: &Workspace) -> Findings {
 
 /// Selections that together cover every target. `--all-targets` omits the test binaries that have
 /// `test = false`, and makes Cargo ignore their names.
-fn all_targets(workspace: &Workspace) -> Vec<Vec<String>> {
-    let targets = workspace.selected().flat_map(|package| &package.targets);
-    let skipped = targets.filter(|target| target.kind == ["test"] && !target.test);
-    let skipped: BTreeSet<String> = skipped.map(|it| format!("--test={}", it.name)).collect();
-
+pub(super) fn all_targets(workspace: &Workspace) -> Vec<Vec<String>> {
+    let skipped = skipped_tests(workspace.selected());
     let mut selections = vec![with(workspace.selection_with_benches(), &["--all-targets"])];
     if !skipped.is_empty() {
         selections.push(workspace.selection_with_benches().into_iter().chain(skipped).collect());
     }
     selections
+}
+
+/// Arguments that select the test binaries of these packages that have `test = false`.
+pub(super) fn skipped_tests<'a>(packages: impl Iterator<Item = &'a Package>) -> Vec<String> {
+    let targets = packages.flat_map(|package| &package.targets);
+    let skipped = targets.filter(|target| target.kind == ["test"] && !target.test);
+    let names: BTreeSet<&String> = skipped.map(|target| &target.name).collect();
+    names.into_iter().map(|name| format!("--test={name}")).collect()
 }
 
 /// Appends arguments to a selection.
@@ -87,10 +92,9 @@ fn clippy_driver() -> Option<PathBuf> {
     driver.is_file().then_some(driver)
 }
 
-/// A Cargo command that only compiles. On Linux, huge pages save the compiler about 5 % of its
+/// For a Cargo command that only compiles. On Linux, huge pages save the compiler about 5 % of its
 /// time.
-fn compiling(workspace: &Workspace, words: &[&str]) -> Command {
-    let mut command = workspace.cargo(words);
+pub(super) fn with_huge_pages(mut command: Command) -> Command {
     if cfg!(target_os = "linux") {
         command.env("MALLOC_CONF", "thp:always,metadata_thp:always");
     }
@@ -103,7 +107,7 @@ fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
     }
     let mut findings = Findings::default();
     for selection in selections {
-        let mut command = compiling(workspace, &["clippy", "--quiet", "--keep-going"]);
+        let mut command = with_huge_pages(workspace.cargo(&["clippy", "--quiet", "--keep-going"]));
         command.args(selection).args(["--", "-D", "warnings"]);
         findings.expect(shell::check(command));
     }
@@ -119,24 +123,8 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    pub(super) fn find(workspace: &Workspace, findings: &mut Findings) -> Self {
-        let has_nextest = shell::works(workspace.cargo(&["nextest", "--version"]));
-        if !has_nextest {
-            findings.absent.push("cargo-nextest: the tests ran with cargo test instead".to_owned());
-        }
-        Self { has_nextest }
-    }
-
-    /// Runs the tests of `selection`; the output has what each test printed.
-    fn run(
-        &self,
-        workspace: &Workspace,
-        profile: Option<&str>,
-        selection: &[String],
-    ) -> Result<String, String> {
-        let command = self.command(workspace, profile, selection);
-        // Long tests run alongside real servers, whose clients would otherwise time out.
-        shell::check(if profile == Some("long") { shell::patient(command) } else { command })
+    pub(super) fn find(workspace: &Workspace) -> Self {
+        Self { has_nextest: shell::works(workspace.cargo(&["nextest", "--version"])) }
     }
 
     pub(super) fn command(
@@ -162,10 +150,10 @@ impl Runner {
     }
 }
 
-/// Builds the ordinary tests in a separate step, so that the summary shows both times.
+/// Builds the ordinary tests in a separate step, so that the output shows both times.
 pub(super) fn compile(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
-    let mut command = compiling(workspace, &["test", "--quiet", "--no-run"]);
+    let mut command = with_huge_pages(workspace.cargo(&["test", "--quiet", "--no-run"]));
     command.args(ordinary(workspace));
     findings.expect(shell::check(command));
     findings
@@ -180,12 +168,9 @@ fn ordinary(workspace: &Workspace) -> Vec<String> {
 }
 
 pub(super) fn tests(workspace: &Workspace) -> Findings {
-    let mut findings = Findings::default();
-    let runner = Runner::find(workspace, &mut findings);
     let has_clocks = workspace.selected().any(|package| package.name == "clocks");
     let tools: &[Tool] = if has_clocks { &[KERNELS] } else { &[] };
-    judge(runner.run(workspace, None, &ordinary(workspace)), tools, &mut findings);
-    findings
+    run_tests(Runner::find(workspace).command(workspace, None, &ordinary(workspace)), tools)
 }
 
 /// The targets of `benches` with tests. All have `test = false`.
@@ -193,33 +178,26 @@ const BENCHES_TESTS: [&str; 3] = ["--lib", "--bins", "--test=cpu_time"];
 
 /// Runs the tests of `benches`, without its peers.
 pub(super) fn benches(workspace: &Workspace) -> Findings {
-    let mut findings = Findings::default();
-    let runner = Runner::find(workspace, &mut findings);
+    let runner = Runner::find(workspace);
     let selection = if runner.has_nextest {
         with(workspace.selection_with_benches(), &["--filterset=package(=benches)"])
     } else {
         with(Vec::new(), &["--package=benches", "--features=suite"])
     };
-    judge(runner.run(workspace, None, &with(selection, &BENCHES_TESTS)), &[], &mut findings);
-    findings
+    run_tests(runner.command(workspace, None, &with(selection, &BENCHES_TESTS)), &[])
 }
 
 /// Tests the baseline kernel of `clocks`, which is the only one without features.
 pub(super) fn baseline(workspace: &Workspace) -> Findings {
-    let mut findings = Findings::default();
-    let runner = Runner::find(workspace, &mut findings);
     let selection: Vec<String> = BASELINE.split(' ').map(str::to_owned).collect();
-    judge(runner.run(workspace, None, &selection), &[], &mut findings);
-    findings
+    run_tests(Runner::find(workspace).command(workspace, None, &selection), &[])
 }
 
 /// Runs the `long` test binary of each crate that has one.
 pub(super) fn long_tests(workspace: &Workspace) -> Findings {
-    let mut findings = Findings::default();
-    let runner = Runner::find(workspace, &mut findings);
-    let outcome = runner.run(workspace, Some("long"), &long(workspace));
-    judge(outcome, &[REDIS_SERVER], &mut findings);
-    findings
+    let command = Runner::find(workspace).command(workspace, Some("long"), &long(workspace));
+    // Long tests run alongside real servers, whose clients would otherwise time out.
+    run_tests(shell::patient(command), &[REDIS_SERVER])
 }
 
 fn long(workspace: &Workspace) -> Vec<String> {
@@ -232,9 +210,7 @@ fn long(workspace: &Workspace) -> Vec<String> {
 /// Runs the ignored tests for `cargo xtask integration`. Each takes minutes, so its result is
 /// printed at once.
 pub(crate) fn ignored_tests(workspace: &Workspace) -> Result<bool, String> {
-    let mut findings = Findings::default();
-    let runner = Runner::find(workspace, &mut findings);
-    findings.absent.iter().for_each(|tool| println!("ABSENT: {tool}"));
+    let runner = Runner::find(workspace);
     let packages = with_ignored_tests(workspace)?;
     let mut have_passed = true;
     // Cargo ignores `--test NAME` when it is combined with `--tests`.
@@ -261,15 +237,22 @@ fn with_ignored_tests(workspace: &Workspace) -> Result<BTreeSet<&str>, String> {
     Ok(names)
 }
 
-pub(super) fn judge(outcome: Result<String, String>, tools: &[Tool], findings: &mut Findings) {
-    match outcome {
-        Ok(output) => {
-            output.lines().filter_map(count).for_each(|count| findings.note(count));
-            tools.iter().for_each(|tool| tool.find(&output, findings));
-            findings.absent.extend(absent_tools(&output).into_iter().map(str::to_owned));
+/// Runs tests, and reads their numbers and the tools that they found from the output.
+pub(super) fn run_tests(command: Command, tools: &[Tool]) -> Findings {
+    let line = shell::line(&command);
+    let evaluate = |run: shell::Run| {
+        let mut findings = Findings {
+            tests: TestCounts::parse(&run.output),
+            absent: absent_tools(&run.output).into_iter().map(str::to_owned).collect(),
+            ..Findings::default()
+        };
+        match run.checked(&line) {
+            Ok(output) => tools.iter().for_each(|tool| tool.find(&output, &mut findings)),
+            Err(failure) => findings.failures.push(failure),
         }
-        Err(failure) => findings.failures.push(failure),
-    }
+        findings
+    };
+    shell::run(command, None).map(evaluate).into()
 }
 
 /// The distinct tools that tests reported with a line `tool absent: …`.
@@ -287,8 +270,8 @@ pub(super) struct Tool {
 
 const KERNELS: Tool = Tool {
     name: "kernels",
-    tested: "kernels of the clocks",
-    absent: "not in this processor, the tests ran the baseline instead",
+    tested: "clock kernels",
+    absent: "clock kernels that this processor lacks",
 };
 
 const REDIS_SERVER: Tool = Tool {
@@ -331,22 +314,13 @@ impl Tool {
     }
 }
 
-/// The counts in nextest's last line: `12 tests run: 12 passed, 0 skipped`.
-fn count(line: &str) -> Option<&str> {
-    let (_, count) = line.trim_start().strip_prefix("Summary")?.split_once("] ")?;
-    Some(count.trim()).filter(|count| !count.starts_with("0 tests"))
-}
-
 pub(super) fn doctests(workspace: &Workspace) -> Findings {
-    let mut findings = Findings::default();
     if workspace.selected().all(|package| package.library().is_none()) {
-        findings.note("no library");
-        return findings;
+        return Findings { notes: vec!["no library".to_owned()], ..Findings::default() };
     }
     let mut command = workspace.cargo(&["test", "--quiet", "--doc", "--no-fail-fast"]);
     command.args(workspace.selection_with_benches());
-    findings.expect(shell::check(command));
-    findings
+    run_tests(command, &[])
 }
 
 pub(super) fn docs(workspace: &Workspace) -> Findings {
@@ -378,7 +352,7 @@ mod tests {
             tool.find(output, &mut findings);
         }
         let expected = "replies of `redis-machine` beside redis-server: 7.0.15";
-        assert_eq!(findings.notes, ["kernels of the clocks: AVX2, SSE4.2", expected]);
+        assert_eq!(findings.notes, ["clock kernels: AVX2, SSE4.2", expected]);
         assert_eq!(findings.absent, ["chromium: no program of that name"]);
         let silent =
             ["clients", "applications"].map(|name| format!("no test printed which {name} it had"));
@@ -386,12 +360,10 @@ mod tests {
     }
 
     #[test]
-    fn each_absent_tool_is_named_once_and_fails_nothing() {
+    fn each_absent_tool_is_named_once() {
         let output = "  tool absent: node: not installed\n  PASS x\n  tool absent: parallel: another program\n  tool absent: node: not installed\n";
-        let mut findings = Findings::default();
-        judge(Ok(output.to_owned()), &[], &mut findings);
-        assert_eq!(findings.absent, ["node: not installed", "parallel: another program"]);
-        assert_eq!(findings.verdict(), "PASS");
+        let expected = ["node: not installed", "parallel: another program"];
+        assert_eq!(absent_tools(output), expected.into());
     }
 
     #[test]
@@ -399,13 +371,5 @@ mod tests {
         let workspace = Workspace::load().unwrap();
         let names = with_ignored_tests(&workspace).unwrap();
         assert!(names.contains("consistency") && !names.contains("xtask"), "{names:?}");
-    }
-
-    #[test]
-    fn an_empty_run_is_not_a_count() {
-        let full = "     Summary [   0.2s] 12 tests run: 12 passed, 0 skipped";
-        assert_eq!(count(full), Some("12 tests run: 12 passed, 0 skipped"));
-        assert_eq!(count("     Summary [   0.0s] 0 tests run: 0 passed, 0 skipped"), None);
-        assert_eq!(count("    Starting 12 tests"), None);
     }
 }

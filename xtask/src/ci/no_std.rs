@@ -2,15 +2,14 @@
 //!
 //! A temporary `#![no_std]` library defines a panic handler. A dependency on `std` adds a second
 //! one, which even `cargo check` rejects. As a control, the step first confirms that a crate that
-//! uses `std` fails with that error. If the bare-metal ARM target is installed, each crate is also
-//! built for it.
+//! uses `std` fails with that error. This needs no further target; the step `bare-metal` compiles
+//! the same crates for one.
 
 use std::path::{Path, PathBuf};
 
 use super::alone::checked;
 use super::alone::{cargo, crate_name, manifest, scratch};
 use crate::findings::Findings;
-use crate::shell;
 use crate::workspace::{Package, Workspace, read, write};
 
 /// The crates that must be `no_std`. Any other crate with `#![no_std]` is checked as well.
@@ -39,29 +38,37 @@ const PROMISES: &[&str] = &[
 /// Features that may require `std`; no other may.
 const NEEDS_STD: &[&str] = &["default", "std", "weaken"];
 
-const BARE_TARGET: &str = "thumbv7em-none-eabi";
-
 pub(super) fn step(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let folder = workspace.scratch().join("alone");
     let target = checked(workspace);
-    let bare = is_installed(BARE_TARGET);
-    if !bare {
-        findings.absent.push(format!("rustup target {BARE_TARGET}: nothing was built for it"));
-    }
     findings.expect(notices_std(workspace, &folder));
     let (promised, broken) = promised(workspace);
     findings.failures.extend(broken);
     for package in &promised {
-        let outcome = bare_library(workspace, &folder, package).and_then(|manifest| {
-            build(&manifest, &target, None)?;
-            if bare { build(&manifest, &target, Some(BARE_TARGET)) } else { Ok(()) }
-        });
+        let outcome = bare_library(workspace, &folder, package)
+            .and_then(|manifest| build(&manifest, &target));
         findings.expect(outcome.map_err(|error| format!("{} without std: {error}", package.name)));
     }
-    let names: Vec<_> = promised.iter().map(|package| package.name.as_str()).collect();
-    findings.note(names.join(", "));
+    findings.note(format!("{} crates", promised.len()));
     findings
+}
+
+/// Arguments that select the `no_std` crates, with all features that work without `std`.
+pub(super) fn selection(workspace: &Workspace) -> Vec<String> {
+    let (packages, _) = promised(workspace);
+    let mut selection = Vec::new();
+    for package in packages {
+        let name = &package.name;
+        selection.push(format!("--package={name}"));
+        selection.extend(features(package).map(|feature| format!("--features={name}/{feature}")));
+    }
+    selection
+}
+
+/// The features of a crate that must work without `std`.
+fn features(package: &Package) -> impl Iterator<Item = &String> {
+    package.features.keys().filter(|name| !NEEDS_STD.contains(&name.as_str()))
 }
 
 /// Returns the crates to build, and an error for each crate in [`PROMISES`] that lacks the
@@ -105,7 +112,7 @@ fn notices_std(workspace: &Workspace, folder: &Path) -> Result<(), String> {
         publish: None,
     };
     let manifest = bare_library(workspace, folder, &package)?;
-    match build(&manifest, &checked(workspace), None) {
+    match build(&manifest, &checked(workspace)) {
         Ok(()) => Err("a crate that uses std was accepted: this step cannot detect std".to_owned()),
         Err(output) if output.contains("duplicate lang item") => Ok(()),
         Err(output) => {
@@ -119,12 +126,7 @@ fn bare_library(
     folder: &Path,
     package: &Package,
 ) -> Result<PathBuf, String> {
-    let features: Vec<_> = package
-        .features
-        .keys()
-        .filter(|name| !NEEDS_STD.contains(&name.as_str()))
-        .map(|name| format!("\"{name}\""))
-        .collect();
+    let features: Vec<_> = features(package).map(|name| format!("\"{name}\"")).collect();
     let mut manifest = manifest(&format!("bare-{}", package.name), "", package);
     manifest.push_str(&format!("features = [{}]\n", features.join(", ")));
     let folder = folder.join(format!("bare-{}", package.name));
@@ -138,19 +140,8 @@ fn bare_source(name: &str) -> String {
     )
 }
 
-fn build(manifest: &Path, folder: &Path, machine: Option<&str>) -> Result<(), String> {
-    let mut words = vec!["check", "--quiet"];
-    if let Some(machine) = machine {
-        words.extend(["--target", machine]);
-    }
-    cargo(manifest, folder, &words)
-}
-
-fn is_installed(target: &str) -> bool {
-    let mut command = std::process::Command::new("rustc");
-    command.args(["--print", "target-libdir", "--target", target]);
-    shell::run(command, None)
-        .is_ok_and(|run| run.succeeded() && Path::new(run.output.trim()).is_dir())
+fn build(manifest: &Path, folder: &Path) -> Result<(), String> {
+    cargo(manifest, folder, &["check", "--quiet"])
 }
 
 #[cfg(test)]
@@ -162,10 +153,5 @@ mod tests {
         assert!(declares_no_std("//! A crate.\n#![no_std]\n"));
         assert!(!declares_no_std("//! Not `#![no_std]` at all.\n"));
         assert!(!declares_no_std("#![cfg_attr(not(feature = \"std\"), no_std)]\n"));
-    }
-
-    #[test]
-    fn a_target_that_is_not_installed_is_not_found() {
-        assert!(!is_installed("no-such-target"));
     }
 }

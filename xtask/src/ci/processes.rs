@@ -6,11 +6,11 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::cargo::{PROCESS_TOOLS, Runner, Tool, judge, with};
+use super::cargo::{PROCESS_TOOLS, Runner, Tool, run_tests, with};
 use crate::campaign::{Profile, build};
+use crate::dist;
 use crate::findings::Findings;
 use crate::workspace::Workspace;
-use crate::{dist, shell};
 
 /// The release binaries.
 pub(crate) struct Shipped {
@@ -20,7 +20,6 @@ pub(crate) struct Shipped {
 
 impl Shipped {
     pub(crate) fn build(workspace: &Workspace) -> Result<Self, String> {
-        eprintln!("     the release binaries ...");
         let concord = build(workspace, Profile::Release)?.path().to_owned();
         Ok(Self { concord, server: dist::build_server(workspace)? })
     }
@@ -49,11 +48,8 @@ pub(super) fn of_the_server(workspace: &Workspace) -> Findings {
 }
 
 fn run(workspace: &Workspace, target: &str, tools: &[Tool]) -> Result<Findings, String> {
-    let mut findings = Findings::default();
-    let runner = Runner::find(workspace, &mut findings);
+    let runner = Runner::find(workspace);
     let mut command = runner.command(workspace, None, &with(workspace.selection(), &[target]));
     Shipped::build(workspace)?.name_in(&mut command);
-
-    judge(shell::check(command), tools, &mut findings);
-    Ok(findings)
+    Ok(run_tests(command, tools))
 }

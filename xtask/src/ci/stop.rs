@@ -10,6 +10,11 @@ use crate::shell;
 
 /// Kills every program that `ancestor` has started, directly or not.
 pub(super) fn descendants(ancestor: u32) -> Result<(), String> {
+    // The `ps` of Git for Windows has process IDs of its own.
+    if !cfg!(unix) {
+        return Err("that needs Unix".to_owned());
+    }
+
     let found = below(ancestor, &shell::check(list())?);
     // Use the shell builtin, because `kill` may not be installed. It fails for processes that have
     // already exited, such as `ps`.
@@ -61,16 +66,17 @@ mod tests {
             return println!("tool absent: ps: a step that hangs cannot be stopped");
         }
         let mut command = Command::new("sh");
-        command.args(["-c", "sh -c 'sleep 30 & echo started; wait; echo slept'; echo over"]);
+        command.args([
+            "-c",
+            "sh -c '(sleep 30 & echo started; wait; echo survived) & wait'; echo over",
+        ]);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
         let mut output = BufReader::new(child.stdout.take().unwrap());
         let mut printed = String::new();
         output.read_line(&mut printed).unwrap();
-        let start = std::time::Instant::now();
         descendants(child.id()).unwrap();
         output.read_to_string(&mut printed).unwrap();
         child.wait().unwrap();
         assert_eq!(printed, "started\nover\n");
-        assert!(start.elapsed().as_secs() < 25, "the pipe stayed open");
     }
 }

@@ -1,0 +1,224 @@
+//! The CI steps of `--platforms`: the minimum Rust version, and targets other than the host.
+//!
+//! They use the toolchains that `.ci/toolchains` installs, and fail without them. Code for another
+//! target is only type-checked, which needs neither a linker nor a C compiler for it. Any warning
+//! is a failure.
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+use std::{env, fs};
+
+use super::cargo::{all_targets, skipped_tests, with, with_huge_pages};
+use super::{alone, defaults, no_std};
+use crate::findings::Findings;
+use crate::shell;
+use crate::workspace::{BENCHES, Workspace, read, write};
+
+const WINDOWS: &str = "x86_64-pc-windows-msvc";
+const MACOS: &str = "aarch64-apple-darwin";
+const WASM: &str = "wasm32-unknown-unknown";
+const BARE_METAL: &str = "thumbv7em-none-eabi";
+
+/// The example of `service` takes about a second.
+const EXAMPLE_LIMIT: Duration = Duration::from_secs(120);
+
+/// The CI step `minimum-rust`.
+pub(super) fn minimum_rust(workspace: &Workspace) -> Findings {
+    let run = || {
+        let toolchain = Toolchain::find(workspace, "minimum")?;
+        let declared = concat!("rustc ", env!("CARGO_PKG_RUST_VERSION"), ".");
+        if !toolchain.version.starts_with(declared) {
+            let version = &toolchain.version;
+            return Err(format!("{version} is not the `rust-version`: run .ci/toolchains"));
+        }
+
+        for selection in all_targets(workspace) {
+            deny_warnings(toolchain.check(&selection))?;
+        }
+        Ok(passed(toolchain.version))
+    };
+    run().into()
+}
+
+/// The CI step `windows`.
+pub(super) fn windows(workspace: &Workspace) -> Findings {
+    operating_system(workspace, WINDOWS).into()
+}
+
+/// The CI step `macos`.
+pub(super) fn macos(workspace: &Workspace) -> Findings {
+    operating_system(workspace, MACOS).into()
+}
+
+fn operating_system(workspace: &Workspace, target: &str) -> Result<Findings, String> {
+    let toolchain = Toolchain::find(workspace, "cross")?;
+    // Dependencies differ by target, so the step `defaults` could fail only there.
+    defaults::builds_are_shared(workspace, Some(target))?;
+
+    // The tests of `benches` are omitted, because a dependency of criterion compiles C.
+    let ordinary = with(Vec::new(), &["--lib", "--bins", "--examples", "--tests"]);
+    let skipped = skipped_tests(workspace.selected().filter(|package| package.name != BENCHES));
+    let without_c = ring_override(&read(&workspace.root.join("Cargo.lock"))?, target)?;
+    for targets in [ordinary, skipped] {
+        let mut command = toolchain.check(&workspace.selection_with_benches());
+        command.args(targets).args(["--target", target, "--config", &without_c]);
+        deny_warnings(command)?;
+    }
+    Ok(passed(target))
+}
+
+/// The Cargo setting that replaces the build script of `ring`, which compiles C. Its key is the
+/// `links` name of that crate, which contains the version.
+fn ring_override(lock: &str, target: &str) -> Result<String, String> {
+    let version = lock.split_once("name = \"ring\"\nversion = \"");
+    let version = version.and_then(|(_, rest)| rest.split('"').next());
+    let version = version.ok_or("Cargo.lock has no package `ring`")?.replace('.', "_");
+    Ok(format!("target.{target}.ring_core_{version}_.rustc-link-lib=[]"))
+}
+
+/// The CI step `wasm`: the `no_std` crates, with their default features.
+pub(super) fn wasm(workspace: &Workspace) -> Findings {
+    let run = || {
+        let mut command = Toolchain::find(workspace, "cross")?.check(&no_std::selection(workspace));
+        command.args(["--target", WASM]);
+        deny_warnings(command).map(|()| passed(WASM))
+    };
+    run().into()
+}
+
+/// The CI step `bare-metal`: the `no_std` crates, without their default features.
+pub(super) fn bare_metal(workspace: &Workspace) -> Findings {
+    let run = || {
+        let mut command = Toolchain::find(workspace, "cross")?.check(&no_std::selection(workspace));
+        command.args(["--no-default-features", "--target", BARE_METAL]);
+        // Not every distribution of Rust has a prebuilt `core` for this target.
+        command.arg("-Zbuild-std=core,alloc").env("RUSTC_BOOTSTRAP", "1");
+        deny_warnings(command).map(|()| passed(BARE_METAL))
+    };
+    run().into()
+}
+
+/// The CI step `poll-selector`: runs the cluster in the README of `service` on mio's `poll`
+/// selector. Like that of Windows, and unlike epoll, it reports a socket again only after
+/// `WouldBlock`.
+pub(super) fn poll_selector(workspace: &Workspace) -> Findings {
+    let run = || {
+        let program = build_on_poll(workspace)?;
+
+        // The flag is unsupported, so a later mio may ignore it.
+        let bytes = fs::read(&program).map_err(|it| format!("{}: {it}", program.display()))?;
+        if String::from_utf8_lossy(&bytes).contains("epoll_wait") {
+            return Err("the example still uses epoll: this step tests nothing".to_owned());
+        }
+
+        let run = shell::run(Command::new(program), Some(EXAMPLE_LIMIT))?;
+        if run.status.is_none() {
+            return Err(format!("the example did not exit within {} s", EXAMPLE_LIMIT.as_secs()));
+        }
+        run.checked("the example of service").map(|_| Findings::default())
+    };
+    run().into()
+}
+
+/// Builds the example as a package of its own, which spares the dev-dependencies of `service`.
+fn build_on_poll(workspace: &Workspace) -> Result<PathBuf, String> {
+    let service = workspace.package("service").ok_or("there is no package `service`")?;
+    let readme = read(&service.folder().join("README.md"))?;
+    let example = readme.split_once("```rust\n").and_then(|(_, rest)| rest.split("```").next());
+    let example = example.ok_or("the README of `service` has no example")?;
+
+    let directory = workspace.scratch().join("poll-selector");
+    let manifest = alone::manifest("example", "", service)
+        + "\n[dependencies.serde]\nversion = \"1\"\nfeatures = [\"derive\"]\n";
+    alone::scratch(workspace, &directory, &manifest, "//! Only a binary.\n")?;
+    write(&directory.join("src/main.rs"), example.as_bytes())?;
+
+    let mut build = with_huge_pages(shell::cargo());
+    build.args(["build", "--quiet", "--color=never", "--target-dir=target"]);
+    build.current_dir(&directory).env("RUSTFLAGS", "--cfg mio_unsupported_force_poll_poll");
+    deny_warnings(build)?;
+    Ok(directory.join("target/debug/example").with_extension(env::consts::EXE_EXTENSION))
+}
+
+/// A compiler that `.ci/toolchains` has installed.
+#[derive(Debug)]
+struct Toolchain<'a> {
+    workspace: &'a Workspace,
+    name: &'a str,
+    /// The directory of its `cargo` and `rustc`.
+    bin: PathBuf,
+    /// The output of `rustc --version`.
+    version: String,
+}
+
+impl<'a> Toolchain<'a> {
+    fn find(workspace: &'a Workspace, name: &'a str) -> Result<Self, String> {
+        let bin = workspace.root.join("target/toolchains").join(name).join("bin");
+        let mut rustc = Command::new(bin.join("rustc"));
+        rustc.arg("--version");
+        let version = shell::check(rustc).map_err(|error| {
+            format!("the toolchain `{name}` is missing: run .ci/toolchains\n{error}")
+        })?;
+        Ok(Self { workspace, name, bin, version: version.trim().to_owned() })
+    }
+
+    /// `cargo check`. All targets of a toolchain share their build scripts and procedural macros.
+    fn check(&self, selection: &[String]) -> Command {
+        let mut command = with_huge_pages(shell::cargo_at(self.bin.join("cargo")));
+        command.args(["check", "--quiet", "--color=never", "--locked", "--keep-going"]);
+        command.args(selection).current_dir(&self.workspace.root);
+        command.env("RUSTC", self.bin.join("rustc"));
+        command.env("CARGO_TARGET_DIR", self.workspace.scratch().join(self.name));
+        command
+    }
+}
+
+/// Runs a quiet Cargo command, which must succeed without a warning. With `-D warnings`, the first
+/// crate that has one would hide those of its dependents.
+fn deny_warnings(command: Command) -> Result<(), String> {
+    let line = shell::line(&command);
+    let output = shell::check(command)?;
+    if output.lines().any(|line| line.starts_with("warning")) {
+        return Err(format!("`{line}` has warnings:\n{}", shell::tail(&output, 150)));
+    }
+    Ok(())
+}
+
+fn passed(note: impl Into<String>) -> Findings {
+    Findings { notes: vec![note.into()], ..Findings::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_toolchain_fails_the_step() {
+        let mut workspace = Workspace::load().unwrap();
+        workspace.root.push("xtask");
+        for step in [minimum_rust, windows, macos, wasm, bare_metal] {
+            let findings = step(&workspace);
+            assert!(findings.failures[0].contains("run .ci/toolchains"), "{findings:?}");
+        }
+    }
+
+    #[test]
+    fn compiler_warning_is_a_failure() {
+        let directory = Workspace::load().unwrap().scratch().join("test-warning");
+        let compile = |source: &str| {
+            write(&directory.join("main.rs"), source.as_bytes()).unwrap();
+            let mut rustc = Command::new("rustc");
+            rustc.args(["--emit=metadata", "main.rs"]).current_dir(&directory);
+            deny_warnings(rustc)
+        };
+        assert_eq!(compile("fn main() {}"), Ok(()));
+        assert!(compile("fn main() {} fn unused() {}").unwrap_err().contains("has warnings"));
+    }
+
+    #[test]
+    fn ring_override_follows_the_locked_version() {
+        let setting = ring_override("name = \"ring\"\nversion = \"0.18.2\"\n", "a-b");
+        assert_eq!(setting.unwrap(), "target.a-b.ring_core_0_18_2_.rustc-link-lib=[]");
+    }
+}
