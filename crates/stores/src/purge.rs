@@ -98,6 +98,13 @@ impl<T: Clone> Purge<T> {
         self.wait_intervals = 1;
     }
 
+    /// Makes the leader's open purge drop nothing, because a member has lost what it reported.
+    pub(crate) fn distrust(&mut self) {
+        if self.is_led() {
+            self.held.clear();
+        }
+    }
+
     pub(crate) const fn is_led(&self) -> bool {
         self.begun.is_some()
     }

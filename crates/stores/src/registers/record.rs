@@ -63,6 +63,9 @@ pub enum Record {
         standing: Standing,
     },
     /// The node entered or completed a purge.
+    ///
+    /// If `purges.dropped` is `u64::MAX`, the record instead holds the highest floor that the node
+    /// has given to a rejoining member.
     Purged {
         /// The new purge state.
         purges: Purges<Timestamp>,
@@ -73,7 +76,16 @@ pub enum Record {
     Standing(Standing),
 }
 
+/// Marks a reservation. No purge has this number.
+const RESERVATION: u64 = u64::MAX;
+
 impl Record {
+    pub(super) const fn reservation(counter: u64) -> Self {
+        let floor = Timestamp { counter, ..Timestamp::ZERO };
+        let purges = Purges { entered: 0, dropped: RESERVATION, floor };
+        Self::Purged { purges, keys: Vec::new() }
+    }
+
     const fn role(&self) -> Role {
         match self {
             Self::Checkpoint { .. } => Role::Whole,
@@ -188,6 +200,7 @@ impl Replica {
             log_bytes: 0,
             pages: None,
             purges: Purges::default(),
+            reserved: 0,
             standing: Standing::Member,
         };
 
@@ -227,6 +240,9 @@ impl Replica {
                     (replica.purges, replica.standing) = (purges, standing);
                 }
                 Record::Standing(standing) => replica.standing = standing,
+                Record::Purged { purges: Purges { dropped: RESERVATION, floor, .. }, .. } => {
+                    replica.reserved = floor.counter;
+                }
                 Record::Purged { purges, keys } => {
                     replica.purges = purges;
                     keys.iter().for_each(|key| replica.versions.remove(key));

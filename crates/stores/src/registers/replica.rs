@@ -21,6 +21,8 @@ pub(crate) struct Replica {
     /// A checkpoint of several records that is being written.
     pub(super) pages: Option<Pages>,
     pub(crate) purges: Purges<Timestamp>,
+    /// The highest floor that this node has given to a rejoining one. See `strong/rejoin.rs`.
+    pub(crate) reserved: u64,
     pub(crate) standing: Standing,
 }
 
@@ -72,7 +74,10 @@ impl Replica {
         // The state contains everything that the records so far say, so none of them is kept.
         let keep_from = cx.last_token().next();
         let page = self.page(None, config);
-        if page.1 || self.purges != Purges::default() || self.standing != Standing::Member {
+        let has_only_versions = self.purges == Purges::default()
+            && self.reserved == 0
+            && self.standing == Standing::Member;
+        if page.1 || !has_only_versions {
             return self.write_page(keep_from, page, cx);
         }
         let record = Record::Checkpoint { incarnation: self.incarnation, registers: page.0 };
@@ -109,6 +114,10 @@ impl Replica {
         self.pages = match last.filter(|_| has_more) {
             Some(last) => Some(Pages { first, newest, last }),
             None => {
+                // The closing record has no field for it.
+                if self.reserved > 0 {
+                    cx.persist(Record::reservation(self.reserved));
+                }
                 let (purges, standing) = (self.purges, self.standing);
                 cx.checkpoint(Record::Closing { purges, standing }, first);
                 None
@@ -154,16 +163,20 @@ impl Replica {
         cx.persist(Record::Purged { purges, keys });
     }
 
-    /// Raises the floor by this distance above all counters that the replica knows, durably.
-    pub(crate) fn raise_floor<P: Process<Record = Record>>(
+    /// Raises the reservation by this distance above itself and all counters, durably.
+    pub(crate) fn reserve<P: Process<Record = Record>>(
         &mut self,
         distance: u64,
         cx: &mut Context<'_, P>,
     ) {
-        let floor = &mut self.purges.floor;
-        let known = floor.counter.max(self.versions.counter_max());
-        floor.counter = known.saturating_add(distance);
-        self.persist_purges(Vec::new(), cx);
+        self.reserved = self.reserved.max(self.counter_max()).saturating_add(distance);
+        self.log_bytes = self.log_bytes.saturating_add(OVERHEAD_BYTES);
+        cx.persist(Record::reservation(self.reserved));
+    }
+
+    /// The highest number that this replica may build on, for a write or a purge.
+    pub(crate) fn counter_max(&self) -> u64 {
+        self.versions.counter_max().max(self.purges.floor.counter).max(self.purges.entered)
     }
 
     /// The timestamp above which the next write of the key must be.

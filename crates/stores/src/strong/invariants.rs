@@ -20,6 +20,7 @@
 //! ```
 
 use alloc::collections::BTreeMap;
+use core::mem;
 
 use transport::sorted::SortedMap;
 use transport::{Bytes, NodeId};
@@ -71,6 +72,16 @@ pub enum InvariantViolation {
         /// The timestamp.
         timestamp: Timestamp,
     },
+    /// A node has rejoined with a floor that lets it reuse timestamps of its lost disk.
+    #[error("rejoin floor: {node} rejoined with the floor {floor}, but had reached {reached}")]
+    FloorTooLow {
+        /// The node.
+        node: NodeId,
+        /// The counter of its new floor.
+        floor: u64,
+        /// Its highest counter before the loss.
+        reached: u64,
+    },
 }
 
 impl InvariantViolation {
@@ -89,6 +100,7 @@ impl InvariantViolation {
             Self::TwoValues { .. } => "one-value-per-timestamp",
             Self::NotDurable { .. } => "acknowledged-is-durable",
             Self::WrittenTwice { .. } => "timestamp-used-once",
+            Self::FloorTooLow { .. } => "rejoin-floor",
         }
     }
 }
@@ -148,6 +160,15 @@ pub struct InvariantChecker {
     /// The greatest delete of each key that a replica has dropped: no earlier value may return.
     purged: BTreeMap<Bytes, Timestamp>,
     keys_dropped: u64,
+    pasts: SortedMap<NodeId, Past>,
+}
+
+/// What a node has been through, on any of its disks.
+#[derive(Clone, Debug, Default)]
+struct Past {
+    /// Its highest counter as a member.
+    reached: u64,
+    is_rejoining: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -168,6 +189,7 @@ impl InvariantChecker {
             acknowledged: BTreeMap::new(),
             purged: BTreeMap::new(),
             keys_dropped: 0,
+            pasts: SortedMap::new(),
         }
     }
 
@@ -181,8 +203,11 @@ impl InvariantChecker {
     ///
     /// # Errors
     ///
-    /// [`InvariantViolation::WentBack`] or [`InvariantViolation::TwoValues`].
+    /// [`InvariantViolation::WentBack`], [`InvariantViolation::TwoValues`] or
+    /// [`InvariantViolation::FloorTooLow`].
     pub fn observe(&mut self, store: &Store) -> Result<(), InvariantViolation> {
+        self.check_floor(store)?;
+
         let node = store.config().id();
         let before = self.replicas.get(&node);
         if before.is_some_and(|seen| seen.changes == store.changes()) {
@@ -222,6 +247,23 @@ impl InvariantChecker {
         });
         let seen = Seen { changes: store.changes(), versions: versions.collect() };
         self.replicas.insert(node, seen);
+        Ok(())
+    }
+
+    /// Checks the claim of `rejoin.rs` when a rejoin ends, before any timestamp is reused.
+    fn check_floor(&mut self, store: &Store) -> Result<(), InvariantViolation> {
+        let node = store.config().id();
+        let past = self.pasts.entry(node).or_insert_with(Past::default);
+        if store.standing() != Standing::Member {
+            past.is_rejoining = store.standing() == Standing::Rejoining;
+            return Ok(());
+        }
+
+        let floor = store.purges().floor.counter;
+        if mem::take(&mut past.is_rejoining) && floor <= past.reached {
+            return Err(InvariantViolation::FloorTooLow { node, floor, reached: past.reached });
+        }
+        past.reached = past.reached.max(store.replica.counter_max());
         Ok(())
     }
 

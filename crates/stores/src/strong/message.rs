@@ -106,7 +106,7 @@ pub enum Message {
         registers: Vec<(Bytes, Version)>,
         /// Whether more follow.
         has_more: bool,
-        /// The sender's purge state.
+        /// The sender's purge state, with the floor that the receiver must adopt.
         purges: Purges<Timestamp>,
     },
 }

@@ -45,7 +45,7 @@ impl Store {
         }
     }
 
-    fn leader(&self) -> Option<NodeId> {
+    pub(super) fn leader(&self) -> Option<NodeId> {
         let leader = self.config.members().first().copied();
         leader.filter(|_| self.config.quorums.purge_interval_ns.is_some())
     }

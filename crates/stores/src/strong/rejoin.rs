@@ -6,32 +6,67 @@
 //! | `Rejoining` | announces the loss to every other member, then copies the versions of each; serves nobody until it has them all |
 //! | `DiskLost` | has detected an undeclared loss; serves nobody until it is restarted with [`Config::replaces_lost_disk`](super::Config::replaces_lost_disk) |
 //!
-//! # Safety
+//! # Assumptions
 //!
-//! - Responses from before the loss may still be in flight. A member that learns of the loss
-//!   discards those already counted, and renumbers its operations so that no other matches.
-//! - Once all members know of the loss, only completed operations depend on the lost storage. Each
-//!   left its version on a quorum that includes another member. The node then copies all versions,
-//!   so it has them again before it responds. A node that is a write quorum by itself may have held
-//!   the only copy, and cannot rejoin.
-//! - Its new timestamps differ from all that it used before the loss. Before sending its versions,
-//!   each member durably raises its floor far above every timestamp that it knows. The node adopts
-//!   the highest floor and writes above it. Its operation IDs start at a random incarnation number.
-//! - Like every member, it rejects updates from before the last purge. No purge completes without
-//!   it.
+//! 1. One loss at a time: when a node loses its disk, every other node is durably a member. Two
+//!    rejoining nodes would wait for each other forever.
+//! 2. The node is not a write quorum by itself. Such a node may have held the only copy of a
+//!    version, and does not start. Nothing else depends on the cluster size or the quorum system.
+//! 3. The random nonces and incarnation numbers of different rejoins differ.
+//! 4. A node makes fewer than [`GAP`] successive writes or purges of which no peer stores any.
 //!
-//! Two nodes that lose their storage at the same time wait for each other forever.
+//! # No acknowledged version is lost
+//!
+//! Responses from the lost disk may still be in flight. A member that learns of the loss discards
+//! those already counted, and renumbers its operations so that no other matches. Once all members
+//! know, only completed operations depend on the lost disk. By (2), each left its version on another
+//! member. The node then copies from all members, so every write quorum that held a version holds it
+//! again before the next loss.
+//!
+//! Likewise, the leader of purges drops nothing in the purge during which it learns of the loss. An
+//! earlier purge had its tombstones on every member before the copy began, and a later one waits for
+//! the node. So the node copies no value whose tombstone is purged without it.
+//!
+//! # No timestamp or purge number is reused
+//!
+//! The *counters* of a disk are those of its versions and of its floor, and its purge number. Before
+//! a member sends versions to a rejoining node, it durably raises its *reservation* to `GAP` above
+//! its counters and its last reservation. The node adopts the highest reservation as its floor, and
+//! numbers its writes and purges above that.
+//!
+//! **A member never uses its own reservation.** A delayed `Copy` can raise it at any time, without
+//! any other node learning of that, so it would be lost with the member's disk.
+//!
+//! *Claim:* the floor of a rejoined node X exceeds every counter of its former disks. By induction
+//! over the rejoins, it suffices to show that for the last disk on which X was a member. By (4), a
+//! counter there is less than `GAP` above some *base*: zero, or a number that another member Y had
+//! on disk before the loss. Y still has a number at least as high when it reserves for X:
+//!
+//! | since Y had the base | reason |
+//! |---|---|
+//! | Y has kept its disk | its highest counter and its reservation only rise; a purged timestamp stays in the floor |
+//! | Y has rejoined, and the base was a counter | the claim holds for that earlier rejoin |
+//! | Y has rejoined, and the base was a reservation | by (1) it was the durable floor of X, so X reserved above it for Y |
+//!
+//! So Y reserves at least the base plus `GAP`, which proves the claim.
+//!
+//! Counters end at 2⁴⁸, which allows for 65,535 reservations. Beyond that, writes are rejected.
+//!
+//! # Mixed clusters
+//!
+//! A node of release 0.1.1 or earlier exchanges the same messages, but raises its own floor in place
+//! of a reservation. The claim covers the loss of its disk only if a peer knows that floor, as it
+//! does after the node's next acknowledged write.
 
 use alloc::vec::Vec;
 
-use transport::{Bytes, Context, NodeId, Time};
+use transport::{Bytes, Context, NodeId, Time, Warning};
 
 use super::{Event, Message, Store, Timestamp, Version};
 use crate::registers::{Kept, Purges, Standing};
 
-/// The gap between the timestamps before and after a loss: more writes than a node can have made
-/// without a peer seeing them.
-const WRITES_UNKNOWN_MAX: u64 = 1 << 32;
+/// The distance between the counters before and after a loss.
+const GAP: u64 = 1 << 32;
 /// After a loss, the incarnation number is random and above that of any node that never lost its
 /// storage.
 const INCARNATION_MIN: u64 = 1 << 20;
@@ -118,6 +153,7 @@ impl Store {
         // A duplicate must not discard responses sent after the rejoin.
         if self.losses.insert(from, number) != Some(number) {
             self.operations.distrust(place);
+            self.purge.distrust();
             for operation in self.operations.numbers() {
                 self.ask(operation, cx);
             }
@@ -155,12 +191,15 @@ impl Store {
         after: Option<&Bytes>,
         cx: &mut Context<'_, Self>,
     ) {
-        // Only once per rejoin, because 65,536 raises would exhaust the counters.
+        // One reservation for each page would soon exhaust the counters.
         if self.returns.insert(from, number) != Some(number) {
-            self.replica.raise_floor(WRITES_UNKNOWN_MAX, cx);
+            self.replica.reserve(GAP, cx);
         }
+
         let (registers, has_more) = self.replica.page(after, &self.config);
-        let purges = self.replica.purges;
+        let reserved = Timestamp { counter: self.replica.reserved, node: from };
+        let mut purges = self.replica.purges;
+        purges.floor = purges.floor.max(reserved);
         let message = Message::Versions { number, registers, has_more, purges };
         cx.send(from, message);
     }
@@ -190,13 +229,22 @@ impl Store {
         greatest.entered = greatest.entered.max(purges.entered);
         greatest.dropped = greatest.dropped.max(purges.dropped);
         greatest.floor = greatest.floor.max(purges.floor);
+
         for (key, version) in registers {
-            greatest.floor = greatest.floor.max(version.timestamp);
             let is_possible = self.config.is_possible(key, version);
             if !is_possible || self.replica.store(key, version, cx) == Kept::Full {
-                self.ignore();
+                // The version may be acknowledged, so the node must not participate without it.
+                let text = format_args!(
+                    "the key \"{}\" of {from} does not fit this node's configuration: restart it with the members and limits of {from}",
+                    key.escape_ascii()
+                );
+                cx.warn(Warning::new("rejoin-blocked", text));
+                self.rejoin = Some(rejoin);
+                return self.ignore();
             }
+            greatest.floor = greatest.floor.max(version.timestamp);
         }
+
         if let Some((key, _)) = registers.last().filter(|_| has_more) {
             *last = Some(key.clone());
             let after = last.clone();
@@ -213,6 +261,11 @@ impl Store {
 
     fn end_rejoin(&mut self, mut purges: Purges<Timestamp>, cx: &mut Context<'_, Self>) {
         purges.floor.node = self.config.id();
+        if self.leader() == Some(self.config.id()) {
+            // A response to a purge of the lost disk must not count for another list of keys.
+            purges.entered = purges.entered.max(purges.floor.counter);
+        }
+
         self.replica.purges = purges;
         self.replica.persist_purges(Vec::new(), cx);
         self.replica.stand(Standing::Member, cx);
@@ -231,6 +284,7 @@ impl Store {
         let is_lost = version.timestamp.node == self.config.id() && version.timestamp > known;
         if is_lost {
             self.replica.stand(Standing::DiskLost, cx);
+            self.purge.due = None;
             let key = key.clone();
             cx.emit_early(Event::DiskLost { peer, key });
         }

@@ -343,7 +343,8 @@ impl Store {
         match (operation.state, answer) {
             (Phase::Query, Answer::Timestamp { timestamp, has_room })
                 if wanted(&operation.request) == Wanted::Timestamp
-                    && self.config.is_possible_timestamp(timestamp) =>
+                    && (self.config.is_possible_timestamp(timestamp)
+                        || is_raised_floor(timestamp)) =>
             {
                 operation.hear_timestamp(place, timestamp, has_room);
             }
@@ -528,6 +529,11 @@ impl Store {
             request => Event::Refused { request, refusal },
         });
     }
+}
+
+/// Releases up to 0.1.1 raise the counter of a zero floor, whose node need not be a member.
+fn is_raised_floor(timestamp: Timestamp) -> bool {
+    timestamp.node == Timestamp::ZERO.node
 }
 
 const fn wanted(request: &Request) -> Wanted {

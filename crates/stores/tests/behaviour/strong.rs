@@ -6,6 +6,7 @@ mod allocations;
 mod hostile;
 mod limits;
 mod log;
+mod lost_disks;
 mod paper;
 mod purges;
 mod rejoin;
