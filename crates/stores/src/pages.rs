@@ -5,6 +5,10 @@
 //! records from the first page on contain the whole state. The closing record allows older ones to
 //! be deleted.
 //!
+//! Clients could add keys ahead of the pages faster than one page per fsync. So a page does not wait
+//! while the pages amount to less than twice the changes since the first. They cannot exceed the
+//! initial state plus those changes, so the checkpoint ends before the changes exceed that state.
+//!
 //! An environment may keep them, so recovery skips what the latest complete checkpoint replaces.
 
 use transport::{Bytes, Token};
@@ -16,6 +20,15 @@ pub(crate) struct Pages {
     pub(crate) newest: Token,
     /// The last key of the newest page.
     pub(crate) last: Bytes,
+    /// The size of the pages so far, in the unit in which the store measures its log.
+    pub(crate) size: u64,
+}
+
+impl Pages {
+    /// Whether the next page is due, after changes of this size since the first one.
+    pub(crate) fn is_due(&self, durable: Token, changes: u64) -> bool {
+        self.newest <= durable || self.size < changes.saturating_mul(2)
+    }
 }
 
 /// The part that a record plays in checkpoints.

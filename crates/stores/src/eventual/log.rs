@@ -54,14 +54,16 @@ impl EventualStore {
 
     /// Begins a checkpoint when one is due, or continues it.
     pub(super) fn checkpoint(&mut self, cx: &mut Context<'_, Self>) {
-        if let Some(pages) = &self.pages {
-            if pages.newest <= self.durable {
-                let (first, last) = (pages.first, pages.last.clone());
-                let keys = self.page(Some(&last));
-                self.write_page(first, keys, cx);
+        if self.pages.is_some() {
+            while let Some(pages) = &self.pages
+                && pages.is_due(self.durable, self.changes as u64)
+            {
+                let keys = self.page(Some(&pages.last));
+                self.write_page(pages.first, keys, cx);
             }
             return;
         }
+
         let due = self.config.checkpoint_changes.max(self.table.len());
         if self.changes < due {
             return;
@@ -93,9 +95,12 @@ impl EventualStore {
 
     fn write_page(&mut self, first: Token, keys: Keys, cx: &mut Context<'_, Self>) {
         let Keys { written, learned, .. } = keys;
+        let before = self.pages.as_ref().map_or(0, |pages| pages.size);
+        let size = before.saturating_add((written.len() + learned.len()) as u64);
+
         let newest = cx.persist(Record::Page { written, learned });
         self.pages = match keys.last {
-            Some(last) if keys.has_more => Some(Pages { first, newest, last }),
+            Some(last) if keys.has_more => Some(Pages { first, newest, last, size }),
             _ => {
                 self.repeat_upgrade(cx);
                 cx.checkpoint(self.closing(), first);

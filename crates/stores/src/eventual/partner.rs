@@ -10,6 +10,7 @@
 //! | set | the exchange timer expires | none |
 //! | set | a comparison from the partner | responds, unless it duplicates the last one |
 //! | set | a comparison from another peer | none; one of the two retries later |
+//! | set, its turn is over | any comparison or page | none, so the partner times out |
 //! | set | the partner is silent for an exchange interval | clears the partner |
 //!
 //! If two replicas start exchanges with each other at once, that of the lower node ID continues.
@@ -18,18 +19,30 @@
 //! response. Responses slower than eight intervals are not counted: they indicate a pause or
 //! partition, and would delay the next repair.
 //!
+//! Writes can prolong an exchange forever, for example if they fill a range as fast as it is
+//! narrowed. So a partner's *turn* ends after [`TURN_TIMEOUTS`] timeouts. If that interrupts an
+//! exchange, the next one starts at a random key, so that the last keys are compared too.
+//!
 //! If a peer holds versions that exceed a local limit, every exchange would resend them
 //! (freenet/river#485). The replica then suspends anti-entropy with exponential backoff, from 1 to
-//! 64 intervals.
+//! 64 intervals. Only the partner's versions suspend it, or a stream of oversized writes would leave
+//! no time between two pauses.
+
+use core::mem;
 
 use transport::{NodeId, Time};
 
 const PAUSES_DOUBLED: u32 = 6;
 const ANSWER_INTERVALS_MAX: u64 = 8;
+const TURN_TIMEOUTS: u64 = 16;
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Partner {
     node: Option<NodeId>,
+    /// The start of the partner's turn.
+    since: Time,
+    /// The end of a turn has interrupted an exchange since this replica last opened one.
+    is_interrupted: bool,
     /// The time of the last message from or to the partner.
     last: Time,
     /// The longest time that a partner took for a response.
@@ -41,6 +54,8 @@ pub(super) struct Partner {
     /// The number of consecutive exchanges with oversized versions, and the end of the current
     /// backoff.
     refusals: u32,
+    backoff_end: Time,
+    /// Anti-entropy is suspended until this time.
     pause_end: Time,
 }
 
@@ -61,23 +76,36 @@ impl Partner {
 
     /// Backs off because a peer's versions exceed a limit. Returns `false` if a backoff is already
     /// running.
-    pub(super) fn refuse(&mut self, now: Time, interval_ns: u64) -> bool {
-        if now < self.pause_end {
-            return false;
+    pub(super) fn refuse(&mut self, peer: NodeId, now: Time, interval_ns: u64) -> bool {
+        let is_new = now >= self.backoff_end;
+        if is_new {
+            let longest_ns = interval_ns.saturating_mul(1 << PAUSES_DOUBLED);
+            if now >= self.backoff_end.plus_nanos(longest_ns) {
+                self.refusals = 0;
+            }
+            let pause_ns = interval_ns.saturating_mul(1 << self.refusals.min(PAUSES_DOUBLED));
+            self.refusals = self.refusals.saturating_add(1);
+            self.backoff_end = now.plus_nanos(pause_ns);
         }
-        let longest_ns = interval_ns.saturating_mul(1 << PAUSES_DOUBLED);
-        if now >= self.pause_end.plus_nanos(longest_ns) {
-            self.refusals = 0;
+
+        if self.node == Some(peer) && self.is_set(now, interval_ns) {
+            self.pause_end = self.backoff_end;
         }
-        let pause_ns = interval_ns.saturating_mul(1 << self.refusals.min(PAUSES_DOUBLED));
-        self.refusals = self.refusals.saturating_add(1);
-        self.pause_end = now.plus_nanos(pause_ns);
-        true
+        is_new
     }
 
     /// Whether there is a partner at this time.
     fn is_set(&self, now: Time, interval_ns: u64) -> bool {
         self.node.is_some() && now < self.last.plus_nanos(self.patience_ns(interval_ns))
+    }
+
+    fn is_turn_over(&self, now: Time, interval_ns: u64) -> bool {
+        now >= self.since.plus_nanos(self.patience_ns(interval_ns).saturating_mul(TURN_TIMEOUTS))
+    }
+
+    /// Whether the exchange that this replica opens now should start at a random key.
+    pub(super) fn take_interruption(&mut self) -> bool {
+        mem::take(&mut self.is_interrupted)
     }
 
     const fn patience_ns(&self, interval_ns: u64) -> u64 {
@@ -91,7 +119,7 @@ impl Partner {
 
     /// Whether this replica should respond to the comparison if it shows a difference.
     pub(super) fn takes(
-        &self,
+        &mut self,
         heard: Comparison,
         node: NodeId,
         now: Time,
@@ -101,6 +129,10 @@ impl Partner {
             return false;
         }
         if self.is_set(now, interval_ns) {
+            if self.is_turn_over(now, interval_ns) {
+                self.is_interrupted |= self.node == Some(heard.from) && !heard.is_opening;
+                return false;
+            }
             return self.node == Some(heard.from) && self.answered != heard.fingerprint;
         }
         let has_crossed = self.opened.is_some_and(|(peer, at)| {
@@ -112,6 +144,9 @@ impl Partner {
 
     /// The comparison showed a difference, and is answered now.
     pub(super) fn answer(&mut self, heard: Comparison, now: Time, interval_ns: u64) {
+        if !self.is_set(now, interval_ns) {
+            self.since = now;
+        }
         if !heard.is_opening {
             let asked = match self.opened {
                 Some((peer, at)) if peer == heard.from => at,
@@ -128,8 +163,8 @@ impl Partner {
     }
 
     /// A page of the exchange arrived.
-    pub(super) fn hear_page(&mut self, from: NodeId, now: Time) {
-        if self.node == Some(from) {
+    pub(super) fn hear_page(&mut self, from: NodeId, now: Time, interval_ns: u64) {
+        if self.node == Some(from) && !self.is_turn_over(now, interval_ns) {
             self.last = self.last.max(now);
         }
     }

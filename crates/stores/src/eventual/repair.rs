@@ -31,7 +31,7 @@ impl EventualStore {
         });
     }
 
-    /// Begins an exchange with a randomly chosen peer. It has one part, the sum of all keys.
+    /// Begins an exchange with a randomly chosen peer.
     pub(super) fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
         if self.exchange_at.is_none_or(|due| cx.now() < due) {
             return;
@@ -45,11 +45,22 @@ impl EventualStore {
         let number = usize::try_from(cx.choose(peers as u64)).unwrap_or(0);
         if let Some(peer) = self.config.peer(number) {
             self.partner.open(peer, cx.now());
-            let span = Span::all();
-            let content = Content::Sum(self.table.total());
-            let parts = vec![Part { span, content }];
+            let parts = vec![self.opening(cx)];
             cx.send_after(peer, Message::Compare { parts }, self.newest);
         }
+    }
+
+    /// The sum of all keys, or after an interrupted exchange, of those from a random one on.
+    fn opening(&mut self, cx: &mut Context<'_, Self>) -> Part {
+        if self.partner.take_interruption()
+            && let Ok(index) = usize::try_from(cx.choose(self.table.len().max(1) as u64))
+            && let Some((key, _)) = self.table.nth(index)
+        {
+            let span = Span { from: key.clone(), to: None };
+            let content = Content::Sum(self.table.sum(&span).fingerprint);
+            return Part { span, content };
+        }
+        Part { span: Span::all(), content: Content::Sum(self.table.total()) }
     }
 
     pub(super) fn on_message(
@@ -96,7 +107,7 @@ impl EventualStore {
             return;
         }
         if is_answer_wanted {
-            self.partner.hear_page(from, cx.now());
+            self.partner.hear_page(from, cx.now(), self.config.exchange_interval_ns);
         }
         let mut changed = Vec::new();
         let mut changed_bytes = 0_usize;
@@ -192,7 +203,7 @@ impl EventualStore {
         let KeyVersions { key, versions } = item;
         let interval_ns = self.config.exchange_interval_ns;
         if self.config.exceeded(&key, &versions).is_some()
-            && self.partner.refuse(cx.now(), interval_ns)
+            && self.partner.refuse(peer, cx.now(), interval_ns)
         {
             cx.emit_early(Event::LimitsDiffer { peer, key });
         }

@@ -59,13 +59,16 @@ impl Replica {
         config: &Config<Q>,
         cx: &mut Context<'_, P>,
     ) {
-        if let Some(Pages { first, newest, last }) = &self.pages {
-            if *newest <= self.durable {
-                let (first, page) = (*first, self.page(Some(last), config));
-                self.write_page(first, page, cx);
+        if self.pages.is_some() {
+            while let Some(pages) = &self.pages
+                && pages.is_due(self.durable, self.log_bytes)
+            {
+                let page = self.page(Some(&pages.last), config);
+                self.write_page(pages.first, page, cx);
             }
             return;
         }
+
         let state_bytes = self.versions.weight_bytes();
         if self.log_bytes <= state_bytes.max(config.checkpoint_bytes_min) {
             return;
@@ -110,9 +113,13 @@ impl Replica {
         cx: &mut Context<'_, P>,
     ) {
         let last = registers.last().map(|(key, _)| key.clone());
+        let before = self.pages.as_ref().map_or(0, |pages| pages.size);
+        let weights = registers.iter().map(|(key, version)| weight_bytes(key, version));
+        let size = weights.fold(before, u64::saturating_add);
+
         let newest = cx.persist(Record::Page { incarnation: self.incarnation, registers });
         self.pages = match last.filter(|_| has_more) {
-            Some(last) => Some(Pages { first, newest, last }),
+            Some(last) => Some(Pages { first, newest, last, size }),
             None => {
                 // The closing record has no field for it.
                 if self.reserved > 0 {

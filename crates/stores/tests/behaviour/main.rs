@@ -5,6 +5,7 @@ mod crdt;
 mod event_loop;
 mod eventual;
 mod groups;
+mod load;
 mod partial;
 mod registers;
 mod stored;
