@@ -12,15 +12,19 @@
 //! *failed*.
 //!
 //! After the last fault, each client runs a few more operations and never gives up. The run ends
-//! when all have completed and the nodes have had time to settle.
+//! when all have completed and the nodes have had time to settle. [`LoadedClients`] first requires
+//! progress under continuing load.
 //!
 //! Each protocol supplies a [`Dialogue`], which generates operations and interprets responses.
+
+mod load;
 
 use std::time::Duration;
 
 use simulator::{Cluster, Simulated, Violation, Workload, WorkloadContext};
 use transport::{Ends, NodeId, Process, Recover, RequestId, Time};
 
+pub(crate) use self::load::{Expectations, Kind, LOADED_KEY, Load, LoadedClients};
 use super::answers::Answers;
 use super::case::Case;
 use super::tally::Tally;
@@ -181,6 +185,8 @@ pub(crate) struct Clients<D: Dialogue> {
     answers: Answers,
     tally: Tally,
     pause_ns: u64,
+    /// Whether the last operations have to wait for the end of the continuing load.
+    is_under_load: bool,
     /// Whether all operations after the last fault are answered.
     is_answered: bool,
     is_settled: bool,
@@ -203,9 +209,21 @@ struct Busy<O> {
     is_backing_off: bool,
     /// Whether some attempt may take effect.
     is_in_doubt: bool,
+    /// Its kind, if it belongs to the continuing load. It then stays at its node.
+    load: Option<Kind>,
+}
+
+impl<O> Busy<O> {
+    const fn new(operation: O, load: Option<Kind>) -> Self {
+        Self { operation, is_backing_off: false, is_in_doubt: false, load }
+    }
 }
 
 impl<O> Client<O> {
+    fn load(&self) -> Option<Kind> {
+        self.busy.as_ref()?.load
+    }
+
     /// Names an attempt: the client in the upper bits, the attempt in the lower 40.
     const fn ticket(&self, number: usize) -> u64 {
         ((number as u64) << 40) | (self.attempt & ((1 << 40) - 1))
@@ -229,6 +247,7 @@ impl<D: Dialogue> Clients<D> {
             answers: Answers::default(),
             tally: Tally::default(),
             pause_ns: case.pause_ns(chaos),
+            is_under_load: false,
             is_answered: false,
             is_settled: false,
         }
@@ -257,7 +276,8 @@ impl<D: Dialogue> Clients<D> {
             cx.set_timer(pause, client.next_ticket(number));
         }
         let is_idle = |client: &Client<_>| client.left == 0 && client.busy.is_none();
-        if cx.is_healed() && !self.is_answered && self.clients.iter().all(is_idle) {
+        let is_ending = cx.is_healed() && !self.is_under_load;
+        if is_ending && !self.is_answered && self.clients.iter().all(is_idle) {
             self.is_answered = true;
             if let Some(settling) = D::SETTLING {
                 cx.set_timer(settling, SETTLED);
@@ -277,7 +297,7 @@ impl<D: Dialogue> Clients<D> {
         match self.dialogue.begin(number, left, cx) {
             Err(violation) => cx.violate(violation),
             Ok(operation) => {
-                client.busy = Some(Busy { operation, is_backing_off: false, is_in_doubt: false });
+                client.busy = Some(Busy::new(operation, None));
                 self.ask(number, cx);
             }
         }
@@ -316,7 +336,13 @@ impl<D: Dialogue> Clients<D> {
         let Some(client) = self.clients.get_mut(number) else {
             return;
         };
-        match self.dialogue.back_off(&mut client.node, leader, cx) {
+        let mut next = client.node;
+        let pause = self.dialogue.back_off(&mut next, leader, cx);
+        if client.load().is_none() {
+            client.node = next;
+        }
+
+        match pause {
             None => self.give_up(number, cx),
             Some(pause) => {
                 if let Some(busy) = &mut client.busy {

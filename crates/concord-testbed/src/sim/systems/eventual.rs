@@ -3,6 +3,7 @@
 mod clients;
 mod history;
 mod invariants;
+pub(super) mod keys;
 mod replies;
 mod stale_read;
 
@@ -18,15 +19,16 @@ use serde::{Deserialize, Serialize};
 use simulator::{Fault, Outcome};
 use transport::{Choose, NodeId};
 
-use self::clients::Questions;
+use self::clients::{Questions, SIBLINGS, SURVIVOR};
 use self::history::Checked;
 use self::invariants::Invariants;
+use self::keys::KEYS;
 use crate::error::TestbedError;
 use crate::sim::case::Case;
-use crate::sim::clients::Clients;
+use crate::sim::clients::{Clients, Expectations, Load, LoadedClients};
+use crate::sim::disks::LogBound;
 use crate::sim::limits::{VALUE_BYTES_MAX, pick};
 use crate::sim::rows;
-use crate::sim::situations::Situations;
 use crate::sim::system::{About, SeedRun, System};
 
 /// The eventually consistent key-value store.
@@ -48,10 +50,34 @@ pub(crate) struct Limits {
     purge_interval_ms: u64,
 }
 
+impl Limits {
+    /// The clients of a store with these limits.
+    pub(super) fn clients<D: Load>(&self, case: &Case, dialogue: D) -> LoadedClients<D> {
+        let expectations = Expectations {
+            has_room: self.keys_max >= KEYS.len(),
+            has_purges: self.purge_interval_ms > 0,
+        };
+        LoadedClients::new(Clients::new(case, Eventual::CHAOS, dialogue), expectations)
+    }
+
+    /// The bound on the log of a store with these limits.
+    ///
+    /// A log has one complete checkpoint, the changes that make the next one due, and that one with
+    /// fewer changes than keys between its pages. Either count of changes is passed by at most one
+    /// step, which changes each key once.
+    pub(super) fn log_bound(&self, case: &Case) -> LogBound {
+        let keys = KEYS.len();
+        // A page for each key, the cluster version, and the closing record.
+        let checkpoint = keys + 2;
+        let changes = self.checkpoint_changes.max(keys).saturating_add(3 * keys);
+        LogBound::new(case.nodes, changes.saturating_add(2 * checkpoint))
+    }
+}
+
 impl System for Eventual {
     type Process = EventualStore;
     type Limits = Limits;
-    type Clients = Clients<Questions>;
+    type Clients = LoadedClients<Questions>;
     type Invariants = Invariants;
 
     const ABOUT: About = About {
@@ -65,6 +91,7 @@ impl System for Eventual {
     };
 
     const SEEDS: u64 = 1_000;
+    const SITUATIONS: &[&str] = &[SIBLINGS, SURVIVOR];
 
     fn limits(choices: &mut impl Choose) -> Limits {
         Limits {
@@ -104,29 +131,24 @@ impl System for Eventual {
     }
 
     /// Clients and observer share one invariant checker.
-    fn players(case: &Case, _: &Limits) -> (Clients<Questions>, Invariants) {
+    fn players(case: &Case, limits: &Limits) -> (Self::Clients, Invariants) {
         let ledger: Rc<RefCell<InvariantChecker>> = Rc::default();
         let questions = Questions::new(Rc::clone(&ledger));
-        let clients = Clients::new(case, Self::CHAOS, questions);
-        (clients, Invariants::new(ledger))
+        (limits.clients(case, questions), Invariants::new(ledger, limits.log_bound(case)))
     }
 
     fn rows(store: &EventualStore) -> Vec<Row> {
         rows::eventual(store)
     }
 
-    fn annotate(clients: &Clients<Questions>, diagram: &mut SpaceTime) {
-        if let Some(stale) = clients.dialogue().stale_read() {
+    fn annotate(clients: &Self::Clients, diagram: &mut SpaceTime) {
+        if let Some(stale) = clients.inner.dialogue().stale_read() {
             stale.annotate(diagram);
         }
     }
 
-    fn verdict(
-        mut outcome: Outcome,
-        clients: Clients<Questions>,
-        invariants: Invariants,
-    ) -> SeedRun {
-        let (tally, questions) = clients.finish();
+    fn verdict(mut outcome: Outcome, clients: Self::Clients, invariants: Invariants) -> SeedRun {
+        let (tally, questions) = clients.inner.finish();
         // A paused or busy node, or one with a stalled disk, may respond late.
         let stood_still = invariants.has_slow_step
             || [Fault::Pause, Fault::SlowDisk].iter().any(|&fault| outcome.faults.get(fault) > 0);
@@ -146,7 +168,8 @@ impl System for Eventual {
             Some(violation) => questions.evidence(&violation.detail),
             None => Vec::new(),
         };
-        let mut situations = Situations::of("deleted key dropped", invariants.keys_dropped());
+        let mut situations = questions.situations.clone();
+        situations.add("deleted key dropped", invariants.keys_dropped());
         situations.add("value at its limit", questions.full_values);
         SeedRun {
             outcome,

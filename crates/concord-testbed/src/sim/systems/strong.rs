@@ -13,11 +13,13 @@ use serde::{Deserialize, Serialize};
 use simulator::{FaultSet, Outcome};
 use transport::{Choose, NodeId};
 
-use self::clients::Registers;
+use self::clients::{Registers, TIE};
 use self::invariants::Invariants;
+use super::eventual::keys::KEYS;
 use crate::error::TestbedError;
 use crate::sim::case::Case;
-use crate::sim::clients::Clients;
+use crate::sim::clients::{Clients, Expectations, LoadedClients};
+use crate::sim::disks::LogBound;
 use crate::sim::limits::{VALUE_BYTES_MAX, pick};
 use crate::sim::quorums::Quorums;
 use crate::sim::situations::Situations;
@@ -41,10 +43,27 @@ pub(crate) struct Limits {
     purge_interval_ms: u64,
 }
 
+impl Limits {
+    /// The longest log without a crash.
+    ///
+    /// The state fits one page, so a checkpoint of at most three records ends the step in which the
+    /// later records outweigh both the state and `checkpoint_bytes_min`. A step writes a version for
+    /// each pending operation or copied key, and at most two other records.
+    fn records_max(&self) -> usize {
+        const RECORD_BYTES_MIN: usize = 32;
+        let state_bytes = KEYS.len() * (RECORD_BYTES_MIN + KEYS[0].len() + VALUE_BYTES_MAX);
+        let due_bytes = usize::try_from(self.checkpoint_bytes_min).unwrap_or(usize::MAX);
+        let changes = due_bytes.max(state_bytes) / RECORD_BYTES_MIN;
+
+        // The disk may have the last checkpoint, and all but the last record of the next.
+        (3 + changes + 2 + 2).saturating_add(self.operations_max.max(KEYS.len()))
+    }
+}
+
 impl System for Strong {
     type Process = Store;
     type Limits = Limits;
-    type Clients = Clients<Registers>;
+    type Clients = LoadedClients<Registers>;
     type Invariants = Invariants;
 
     const ABOUT: About = About {
@@ -58,6 +77,7 @@ impl System for Strong {
     };
 
     const SEEDS: u64 = 2_000;
+    const SITUATIONS: &[&str] = &[TIE];
 
     fn faults() -> FaultSet {
         faults_and_lost_disks()
@@ -96,18 +116,24 @@ impl System for Strong {
     }
 
     /// The disks must hold every acknowledged write.
-    fn players(case: &Case, _: &Limits) -> (Clients<Registers>, Invariants) {
+    fn players(case: &Case, limits: &Limits) -> (Self::Clients, Invariants) {
         let ledger: Rc<RefCell<InvariantChecker>> = Rc::default();
         let registers = Registers::new(case, Rc::clone(&ledger));
         let clients = Clients::new(case, Self::CHAOS, registers);
-        (clients, Invariants::new(ledger))
+        let expectations = Expectations {
+            has_room: limits.keys_max >= KEYS.len(),
+            has_purges: limits.purge_interval_ms > 0,
+        };
+        let log_bound = LogBound::new(case.nodes, limits.records_max());
+        (LoadedClients::new(clients, expectations), Invariants::new(ledger, log_bound))
     }
 
-    fn verdict(outcome: Outcome, clients: Clients<Registers>, invariants: Invariants) -> SeedRun {
-        let (tally, registers) = clients.finish();
+    fn verdict(outcome: Outcome, clients: Self::Clients, invariants: Invariants) -> SeedRun {
+        let (tally, registers) = clients.inner.finish();
         let mut situations = Situations::of("deleted key dropped", invariants.keys_dropped());
         situations.add("return refused", registers.disks.returns_refused);
         situations.add("value at its limit", registers.full_values);
+        situations.add(TIE, registers.ties);
         SeedRun { situations, ..registers.history.check(outcome, tally) }
     }
 }

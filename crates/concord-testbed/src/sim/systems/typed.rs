@@ -7,9 +7,11 @@ mod causal;
 mod counter;
 mod document;
 mod ledger;
+mod merges;
 mod observed;
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::time::Duration;
 
 use consistency::crdt::Crdt;
@@ -18,19 +20,20 @@ use consistency::eventual::invariants::converged;
 use consistency::eventual::typed::{CrdtStore, Refusal};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use simulator::{Cluster, Observer, Simulated, Violation};
+use simulator::{Cluster, Observer, Simulated, Violation, WorkloadContext};
 use transport::NodeId;
 
 pub(crate) use self::causal::Causal;
 pub(crate) use self::counter::Counters;
 pub(crate) use self::observed::{Maps, Registers, Sets};
+use super::eventual::keys::{self, KEYS};
 use super::eventual::{Eventual, Limits};
 use crate::error::TestbedError;
+use crate::sim::case::Case;
+use crate::sim::disks::LogBound;
 use crate::sim::system::System;
 use crate::sim::violations;
 
-/// Few keys, so that clients conflict; one more than the small limits allow.
-const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
 /// The campaign `eventual` covers the replication that all of these share.
 const SEEDS: u64 = 300;
 /// Replicas become equal after the last write: more than ten times the longest exchange interval.
@@ -50,21 +53,48 @@ fn check_refusal(refusal: Refusal) -> Result<(), Violation> {
     }
 }
 
-/// Checks that members accept each other's messages, and that the replicas converge.
+/// The value and the clock of a key at one replica.
+fn state<T>(replica: &CrdtStore<T>, key: &str) -> String
+where
+    T: Crdt + DeserializeOwned + Display + Serialize,
+{
+    let node = replica.store().config().id();
+    let Some(clock) = replica.store().versions(key.as_bytes()).map(|it| it.context()) else {
+        return format!("{node} has nothing");
+    };
+    match replica.value(key.as_bytes()) {
+        Ok(Some(value)) => format!("{node} has {value} at {clock}"),
+        Ok(None) => format!("{node} has a tombstone at {clock}"),
+        Err(error) => format!("at {node}, {error}"),
+    }
+}
+
+/// Describes two replicas that anti-entropy has yet to make equal.
+fn lag<T>(cx: &WorkloadContext<'_, CrdtStore<T>>) -> Option<String>
+where
+    T: Crdt + DeserializeOwned + Display + Serialize,
+    CrdtStore<T>: Simulated,
+{
+    keys::difference(cx.nodes().filter_map(|node| cx.process(node)), CrdtStore::store, state)
+}
+
+/// Checks that members accept each other's messages, that logs are bounded, and that the replicas
+/// converge.
 pub(crate) struct Convergence<T> {
     /// The values of all replicas; `None` if the run did not reach its end.
     values: Option<BTreeMap<&'static str, T>>,
+    log_bound: LogBound,
 }
 
-impl<T> Default for Convergence<T> {
-    fn default() -> Self {
-        Self { values: None }
+impl<T> Convergence<T> {
+    fn new(case: &Case, limits: &Limits) -> Self {
+        Self { values: None, log_bound: limits.log_bound(case) }
     }
 }
 
 impl<T> Observer<CrdtStore<T>> for Convergence<T>
 where
-    T: Crdt + DeserializeOwned + Serialize,
+    T: Crdt + DeserializeOwned + Display + Serialize,
     CrdtStore<T>: Simulated,
 {
     fn after_step(
@@ -76,20 +106,30 @@ where
             let detail = format!("{node} rejected a message that a member had sent");
             return Err(Violation::new("members-agree", detail));
         }
-        Ok(())
+        self.log_bound.check(node, cluster)
+    }
+
+    fn after_crash(
+        &mut self,
+        node: NodeId,
+        cluster: &Cluster<'_, CrdtStore<T>>,
+    ) -> Result<(), Violation> {
+        self.log_bound.crashed(node, cluster)
     }
 
     fn at_end(&mut self, cluster: &Cluster<'_, CrdtStore<T>>) -> Result<(), Violation> {
         let replicas = || cluster.nodes().filter_map(|node| cluster.process(node));
         converged(replicas().map(CrdtStore::store))
-            .map_err(|broken| violations::of_rule(broken.rule(), &broken))?;
+            .map_err(|broken| violations::of_rule(broken.rule(), &broken))
+            .map_err(|violation| keys::with_states(violation, replicas(), state))?;
         let Some(replica) = replicas().next() else {
             return Ok(());
         };
         let mut values = BTreeMap::new();
         for key in KEYS {
             let value = replica.value(key.as_bytes());
-            let value = value.map_err(|why| Violation::new("values", format!("{key}: {why}")))?;
+            let value = value
+                .map_err(|_| Violation::new("values", format!("{key}: {}", state(replica, key))))?;
             values.insert(key, value.unwrap_or_default());
         }
         self.values = Some(values);

@@ -22,14 +22,18 @@ use transport::sorted::SortedMap;
 use transport::{Bytes, NodeId, RequestId, Time};
 
 use super::history::{Checked, Log};
+use super::keys;
 use super::replies::{check_refusal, check_reply};
 use super::stale_read::StaleRead;
-use crate::sim::clients::{Answer, Dialogue, Repetition};
+use crate::sim::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
 use crate::sim::commands::{Commands, Drawn};
 use crate::sim::limits::lengthen;
+use crate::sim::situations::Situations;
 
-/// Few keys, so that clients conflict; one more than a small limit lets a node write.
-const KEYS: u64 = 4;
+pub(super) const SIBLINGS: &str = "concurrent puts";
+pub(super) const SURVIVOR: &str = "put survives a delete";
+
+const KEYS: u64 = keys::KEYS.len() as u64;
 /// The response time limit without pauses or slow disks: the current fsync and the next one, of at
 /// most 2 ms each.
 const ANSWER_MAX: Duration = Duration::from_micros(4_100);
@@ -47,6 +51,7 @@ pub(crate) struct Questions {
     next_value: u64,
     /// How many values were as long as the store allows.
     pub(super) full_values: u64,
+    pub(super) situations: Situations,
     /// Requests and their answers. Only a violation puts them into words.
     log: Vec<Asked>,
     /// The same for the checkers.
@@ -94,6 +99,7 @@ impl Questions {
             commands: Commands::default(),
             next_value: 0,
             full_values: 0,
+            situations: Situations::default(),
             log: Vec::new(),
             seen: Log::default(),
             slowest: None,
@@ -128,6 +134,33 @@ impl Questions {
         let asked: Vec<&Asked> = self.log.iter().filter(is_named).collect();
         let from = asked.len().saturating_sub(EVIDENCE_MAX);
         asked[from..].iter().map(ToString::to_string).collect()
+    }
+
+    fn open(&mut self, kind: Kind, number: u64, context: CausalContext) -> Open {
+        let key = Bytes::from(keys::KEYS[number as usize]);
+        let id = RequestId::default();
+        let request = match kind {
+            Kind::Read => Request::Get { id, key },
+            Kind::Write => {
+                // Every value is written once.
+                self.next_value += 1;
+                let text = format!("v{}", self.next_value);
+                let text = lengthen(text, self.next_value, &mut self.full_values);
+                Request::Put { id, key, value: Bytes::from(text.as_str()), context }
+            }
+            Kind::Delete => Request::Delete { id, key, context },
+        };
+        Open { key: number, request, node: NodeId::default(), asked_at: Time::ZERO, place: 0 }
+    }
+
+    fn count_conflicts(&mut self, request: &Request, siblings: usize) {
+        match request {
+            Request::Put { .. } if siblings > 1 => self.situations.add(SIBLINGS, 1),
+            Request::Delete { context, .. } if siblings > 0 && !context.is_empty() => {
+                self.situations.add(SURVIVOR, 1);
+            }
+            _ => {}
+        }
     }
 
     /// The newest context that a node has shown of the key, an older one, or none.
@@ -190,7 +223,7 @@ impl Dialogue for Questions {
     const SETTLING: Option<Duration> = Some(Duration::from_secs(9));
 
     fn operations_after_heal(_: usize) -> u64 {
-        3
+        1
     }
 
     fn begin(
@@ -199,26 +232,13 @@ impl Dialogue for Questions {
         _: u64,
         cx: &mut WorkloadContext<'_, EventualStore>,
     ) -> Result<Open, Violation> {
-        let Drawn { kind, key: number } = self.commands.draw(10, KEYS, cx);
-        let key = Bytes::from(format!("k{number}").as_str());
-        let id = RequestId::default();
-        let request = match kind {
-            0..=3 => Request::Get { id, key },
-            4..=7 => {
-                self.next_value += 1;
-                let text = format!("v{}", self.next_value);
-                let text = lengthen(text, self.next_value, &mut self.full_values);
-                Request::Put {
-                    id,
-                    key,
-                    // Every value is written once.
-                    value: Bytes::from(text.as_str()),
-                    context: self.draw_context(number, cx),
-                }
-            }
-            _ => Request::Delete { id, key, context: self.draw_context(number, cx) },
+        let Drawn { kind, key } = self.commands.draw(10, KEYS, cx);
+        let (kind, context) = match kind {
+            0..=3 => (Kind::Read, CausalContext::default()),
+            4..=7 => (Kind::Write, self.draw_context(key, cx)),
+            _ => (Kind::Delete, self.draw_context(key, cx)),
         };
-        Ok(Open { key: number, request, node: NodeId::default(), asked_at: cx.now(), place: 0 })
+        Ok(self.open(kind, key, context))
     }
 
     fn request(&mut self, _: usize, name: RequestId, open: &mut Open) -> Request {
@@ -251,7 +271,7 @@ impl Dialogue for Questions {
                 return Ok(Answer::Hopeless);
             }
             Event::LimitsDiffer { .. } | Event::DiskLost { .. } => {
-                let detail = "all nodes have the same limits, and their disks".to_owned();
+                let detail = format!("no limit differs and no disk was lost, but: {event:?}");
                 return Err(Violation::new("answers", detail));
             }
         };
@@ -261,6 +281,7 @@ impl Dialogue for Questions {
         }
         check_reply(&open.request, &reply)?;
         self.check_shown(open, reply.versions())?;
+        self.count_conflicts(&open.request, reply.versions().siblings().len());
         let place = usize::try_from(open.key).unwrap_or(0);
         if let Some(contexts) = self.contexts.get_mut(place) {
             contexts.push(reply.context());
@@ -292,5 +313,32 @@ impl Dialogue for Questions {
         _: &mut WorkloadContext<'_, EventualStore>,
     ) -> Option<Duration> {
         None
+    }
+}
+
+impl Load for Questions {
+    const KINDS: &[Kind] = &[Kind::Read, Kind::Write, Kind::Delete];
+
+    fn begin_load(
+        &mut self,
+        _: usize,
+        kind: Kind,
+        _: &mut WorkloadContext<'_, EventualStore>,
+    ) -> Result<Open, Violation> {
+        let newest = self.contexts[LOADED_KEY as usize].last().cloned();
+        Ok(self.open(kind, LOADED_KEY, newest.unwrap_or_default()))
+    }
+
+    fn lag(cx: &WorkloadContext<'_, EventualStore>) -> Option<String> {
+        let replicas = cx.nodes().filter_map(|node| cx.process(node));
+        keys::difference(replicas, |store| store, keys::state)
+    }
+
+    fn purgeable(cx: &WorkloadContext<'_, EventualStore>) -> Option<&'static str> {
+        keys::unloaded().find(|key| {
+            let mut held = cx.nodes().map(|node| cx.process(node)?.versions(key.as_bytes()));
+            let first = held.next().flatten();
+            first.is_some_and(Versions::is_tombstone) && held.all(|other| other == first)
+        })
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! | invariant | checked |
 //! |---|---|
-//! | monotone clock, one value a dot, no resurrection, nothing dropped, replaced stays gone | after every step |
+//! | monotone clock, one value a dot, no resurrection, nothing dropped, replaced stays gone, a bounded log | after every step |
 //! | some disk holds every version acknowledged or shown; each node recovers its disk | at every crash and restart, every 512 steps, and at the end |
 //! | equal replicas | at the end |
 
@@ -14,20 +14,22 @@ use consistency::eventual::invariants::{InvariantChecker, InvariantViolation, co
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
-use crate::sim::disks::DiskChecks;
+use super::keys::{state, with_states};
+use crate::sim::disks::{DiskChecks, LogBound};
 use crate::sim::violations;
 
 /// Updates the invariant checker, to which the clients add requests and responses.
 pub(crate) struct Invariants {
     ledger: Rc<RefCell<InvariantChecker>>,
     disk_checks: DiskChecks<EventualStore>,
+    log_bound: LogBound,
     /// Whether a node has finished a slow step, during which its clients had to wait.
     pub(super) has_slow_step: bool,
 }
 
 impl Invariants {
-    pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker>>) -> Self {
-        Self { ledger, disk_checks: DiskChecks::new(), has_slow_step: false }
+    pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker>>, log_bound: LogBound) -> Self {
+        Self { ledger, disk_checks: DiskChecks::new(), log_bound, has_slow_step: false }
     }
 
     pub(super) fn keys_dropped(&self) -> u64 {
@@ -38,12 +40,15 @@ impl Invariants {
     fn check_disks(&mut self, cluster: &Cluster<'_, EventualStore>) -> Result<(), Violation> {
         let recovered = self.disk_checks.recovered(cluster)?;
         let mut ledger = self.ledger.borrow_mut();
-        ledger.acknowledged_is_durable(recovered).map_err(broken)
+        ledger.acknowledged_is_durable(recovered).map_err(|error| broken(&error, recovered))
     }
 }
 
-fn broken(broken: InvariantViolation) -> Violation {
-    violations::of_rule(broken.rule(), &broken)
+fn broken<'a>(
+    error: &InvariantViolation,
+    replicas: impl IntoIterator<Item = &'a EventualStore>,
+) -> Violation {
+    with_states(violations::of_rule(error.rule(), error), replicas, state)
 }
 
 impl Observer<EventualStore> for Invariants {
@@ -53,12 +58,14 @@ impl Observer<EventualStore> for Invariants {
         cluster: &Cluster<'_, EventualStore>,
     ) -> Result<(), Violation> {
         if let Some(store) = cluster.process(node) {
-            self.ledger.borrow_mut().observe(store).map_err(broken)?;
+            let replicas = cluster.nodes().filter_map(|node| cluster.process(node));
+            self.ledger.borrow_mut().observe(store).map_err(|error| broken(&error, replicas))?;
             if store.messages_refused() > 0 {
                 let detail = format!("{node} rejected a message that a member had sent");
                 return Err(Violation::new("members-agree", detail));
             }
         }
+        self.log_bound.check(node, cluster)?;
         self.has_slow_step |= !cluster.busy_time(node).is_zero();
         if self.disk_checks.is_due(cluster) {
             self.check_disks(cluster)?;
@@ -72,12 +79,13 @@ impl Observer<EventualStore> for Invariants {
         cluster: &Cluster<'_, EventualStore>,
     ) -> Result<(), Violation> {
         self.ledger.borrow_mut().forget(node);
+        self.log_bound.crashed(node, cluster)?;
         self.check_disks(cluster)
     }
 
     fn at_end(&mut self, cluster: &Cluster<'_, EventualStore>) -> Result<(), Violation> {
         self.check_disks(cluster)?;
-        let replicas = cluster.nodes().filter_map(|node| cluster.process(node));
-        converged(replicas).map_err(broken)
+        let replicas = || cluster.nodes().filter_map(|node| cluster.process(node));
+        converged(replicas()).map_err(|error| broken(&error, replicas()))
     }
 }

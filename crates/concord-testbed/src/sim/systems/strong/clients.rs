@@ -4,6 +4,7 @@
 //! It always retries reads.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -15,14 +16,17 @@ use transport::{Bytes, NodeId, RequestId, Time};
 
 use super::invariants::broken;
 use crate::sim::case::Case;
-use crate::sim::clients::{Answer, Dialogue, Repetition};
+use crate::sim::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
 use crate::sim::commands::{Commands, Drawn};
 use crate::sim::disks::LostDisks;
 use crate::sim::limits::lengthen;
 use crate::sim::linearizable::KvHistory;
+use crate::sim::systems::eventual::keys;
 
-/// Few keys, so that clients conflict.
-const KEYS: u64 = 4;
+const KEYS: u64 = keys::KEYS.len() as u64;
+
+/// Only their nodes order two acknowledged writes.
+pub(super) const TIE: &str = "tie of timestamps";
 
 /// The reads and writes of all clients.
 pub(crate) struct Registers {
@@ -34,6 +38,9 @@ pub(crate) struct Registers {
     /// How many values were as long as the store allows.
     pub(super) full_values: u64,
     pub(super) disks: LostDisks,
+    /// The keys and counters of acknowledged writes, and how many of them repeated one.
+    written: BTreeSet<(Bytes, u64)>,
+    pub(super) ties: u64,
 }
 
 /// An operation under way.
@@ -58,20 +65,39 @@ impl Registers {
             next_value: 0,
             full_values: 0,
             disks: LostDisks::default(),
+            written: BTreeSet::new(),
+            ties: 0,
         }
     }
 
-    fn call(&mut self, kind: u64) -> Call {
+    fn operation(
+        &mut self,
+        client: usize,
+        kind: Kind,
+        key: u64,
+        now: Time,
+    ) -> Result<Busy, Violation> {
+        let call = self.call(kind);
+        let name = format!("k{key}");
+        let input = match &call {
+            Call::Read => KvInput::get(name.as_str()),
+            Call::Write(None) => KvInput::delete(name.as_str()),
+            Call::Write(Some(value)) => KvInput::put(name.as_str(), Value::from_bytes(value)),
+        };
+        Ok(Busy { id: self.history.begin(client, input, now)?, key: name.as_str().into(), call })
+    }
+
+    fn call(&mut self, kind: Kind) -> Call {
         self.next_value += 1;
         match kind {
-            0..=4 => Call::Read,
+            Kind::Read => Call::Read,
             // Every value is written once, so that a read tells which write it saw.
-            5..=8 => {
+            Kind::Write => {
                 let text = self.next_value.to_string();
                 let text = lengthen(text, self.next_value, &mut self.full_values);
                 Call::Write(Some(text.as_str().into()))
             }
-            _ => Call::Write(None),
+            Kind::Delete => Call::Write(None),
         }
     }
 }
@@ -85,7 +111,7 @@ impl Dialogue for Registers {
     const SETTLING: Option<Duration> = Some(Duration::from_secs(3));
 
     fn operations_after_heal(client: usize) -> u64 {
-        if client == 0 { KEYS } else { 3 }
+        if client == 0 { KEYS } else { 1 }
     }
 
     fn begin(
@@ -95,23 +121,17 @@ impl Dialogue for Registers {
         cx: &mut WorkloadContext<'_, Store>,
     ) -> Result<Busy, Violation> {
         // In the end the first client reads every key, so that no lost write goes unseen.
-        let (key, call) = if cx.is_healed() && client == 0 {
-            (left, Call::Read)
-        } else {
-            let Drawn { kind, key } = self.commands.draw(10, KEYS, cx);
-            (key, self.call(kind))
+        if cx.is_healed() && client == 0 {
+            return self.operation(client, Kind::Read, left, cx.now());
+        }
+
+        let Drawn { kind, key } = self.commands.draw(10, KEYS, cx);
+        let kind = match kind {
+            0..=4 => Kind::Read,
+            5..=8 => Kind::Write,
+            _ => Kind::Delete,
         };
-        let name = format!("k{key}");
-        let input = match &call {
-            Call::Read => KvInput::get(name.as_str()),
-            Call::Write(None) => KvInput::delete(name.as_str()),
-            Call::Write(Some(value)) => KvInput::put(name.as_str(), Value::from_bytes(value)),
-        };
-        Ok(Busy {
-            id: self.history.begin(client, input, cx.now())?,
-            key: name.as_str().into(),
-            call,
-        })
+        self.operation(client, kind, key, cx.now())
     }
 
     fn request(&mut self, _: usize, id: RequestId, busy: &mut Busy) -> Request {
@@ -134,7 +154,10 @@ impl Dialogue for Registers {
                 let value = version.value.as_deref();
                 KvOutput::Value(value.map_or(Value::Nil, Value::from_bytes))
             }
-            (Event::Written { .. }, Call::Write(_)) => KvOutput::Done,
+            (Event::Written { key, timestamp, .. }, Call::Write(_)) => {
+                self.ties += u64::from(!self.written.insert((key, timestamp.counter)));
+                KvOutput::Done
+            }
             // The keys of a full store stay the same: asking again would not help.
             (Event::Refused { refusal: Refusal::Full, .. }, _) => return Ok(Answer::Hopeless),
             (Event::Refused { .. }, _) => return Ok(Answer::Refused(None)),
@@ -173,10 +196,39 @@ impl Dialogue for Registers {
     }
 
     fn heard(&mut self, node: NodeId, event: &Event) -> Result<(), Violation> {
-        if let Event::DiskLost { .. } = event {
-            let detail = format!("{node} misses versions, though it was told of its lost disk");
+        if let Event::DiskLost { peer, key } = event {
+            let detail =
+                format!("{peer} has a version of {key:?} that {node} wrote, above its floor");
             return Err(Violation::new("answers", detail));
         }
         self.ledger.borrow_mut().acknowledge(event).map_err(broken)
+    }
+}
+
+impl Load for Registers {
+    const KINDS: &[Kind] = &[Kind::Read, Kind::Write, Kind::Delete];
+
+    fn begin_load(
+        &mut self,
+        client: usize,
+        kind: Kind,
+        cx: &mut WorkloadContext<'_, Store>,
+    ) -> Result<Busy, Violation> {
+        self.operation(client, kind, LOADED_KEY, cx.now())
+    }
+
+    /// The store has no anti-entropy: only a rejoining replica has to catch up.
+    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<String> {
+        let is_apart = |store: &Store| store.standing() != Standing::Member;
+        let node = cx.nodes().find(|&node| cx.process(node).is_some_and(is_apart))?;
+        Some(format!("{node} has not rejoined"))
+    }
+
+    fn purgeable(cx: &WorkloadContext<'_, Store>) -> Option<&'static str> {
+        keys::unloaded().find(|key| {
+            let mut held = cx.nodes().map(|node| cx.process(node)?.version(key.as_bytes()));
+            let first = held.next().flatten();
+            first.is_some_and(|it| it.value.is_none()) && held.all(|other| other == first)
+        })
     }
 }

@@ -4,9 +4,10 @@
 //! all keys. A client becomes a new process of the history after a write with an unknown outcome, and when its token is
 //! too large and it starts a new session.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consistency::crdt::LwwRegister;
+use consistency::crdt::{LwwRegister, Merge};
 use consistency::eventual::typed::{Config, CrdtStore, Event, Refusal, Request, Session};
 use consistency::report::describe;
 use consistency::{
@@ -17,18 +18,23 @@ use serde::{Deserialize, Serialize};
 use simulator::{Outcome, Violation, WorkloadContext};
 use transport::{Choose, NodeId, RequestId, Time};
 
-use super::{Convergence, Eventual, KEYS, SEEDS, SETTLING, check_refusal, store};
+use super::{Convergence, Eventual, KEYS, SEEDS, SETTLING, check_refusal, merges, store};
 use crate::error::TestbedError;
 use crate::sim::case::Case;
-use crate::sim::clients::{Answer, Clients, Dialogue, Repetition};
+use crate::sim::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition};
 use crate::sim::commands::{Commands, Drawn};
 use crate::sim::limits::pick;
 use crate::sim::situations::Situations;
 use crate::sim::system::{About, SeedRun, System};
 
 const LEVEL: Consistency = Consistency::CausalConvergence;
+const RULE: &str = "last-writer-wins";
 
-type Store = CrdtStore<LwwRegister<i64>>;
+const TIE: &str = "tie of timestamps";
+const OVERTAKEN: &str = "later write with an earlier timestamp";
+
+type Lww = LwwRegister<i64>;
+type Store = CrdtStore<Lww>;
 
 /// Registers with causally consistent sessions in the eventual store.
 pub(crate) struct Causal;
@@ -37,7 +43,7 @@ pub(crate) struct Causal;
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
-    store: super::Limits,
+    pub(super) store: super::Limits,
     wait_max_ms: u64,
     waiting_max: usize,
     session_keys_max: usize,
@@ -46,8 +52,8 @@ pub(crate) struct Limits {
 impl System for Causal {
     type Process = Store;
     type Limits = Limits;
-    type Clients = Clients<Sessions>;
-    type Invariants = Convergence<LwwRegister<i64>>;
+    type Clients = LoadedClients<Sessions>;
+    type Invariants = Convergence<Lww>;
 
     const ABOUT: About = About {
         name: "causal",
@@ -59,6 +65,7 @@ impl System for Causal {
         gives_up: None,
     };
     const SEEDS: u64 = SEEDS;
+    const SITUATIONS: &[&str] = &[TIE, OVERTAKEN];
 
     fn limits(choices: &mut impl Choose) -> Limits {
         Limits {
@@ -76,12 +83,12 @@ impl System for Causal {
             .session_keys_max(limits.session_keys_max))
     }
 
-    fn players(case: &Case, _: &Limits) -> (Self::Clients, Self::Invariants) {
-        (Clients::new(case, Self::CHAOS, Sessions::new(case)), Convergence::default())
+    fn players(case: &Case, limits: &Limits) -> (Self::Clients, Self::Invariants) {
+        (limits.store.clients(case, Sessions::new(case)), Convergence::new(case, &limits.store))
     }
 
-    fn verdict(mut outcome: Outcome, clients: Self::Clients, _: Self::Invariants) -> SeedRun {
-        let (tally, Sessions { recorder, situations, .. }) = clients.finish();
+    fn verdict(mut outcome: Outcome, clients: Self::Clients, end: Self::Invariants) -> SeedRun {
+        let (tally, Sessions { recorder, situations, winners, .. }) = clients.inner.finish();
         let (model, history) = (Object::Register(Register::new(Value::Nil)), recorder.finish());
         let mut evidence = Vec::new();
         if outcome.violation.is_none() {
@@ -93,6 +100,16 @@ impl System for Causal {
                     evidence = operations;
                 }
                 Err(reason) => _ = outcome.unknown.get_or_insert(reason),
+            }
+        }
+
+        // Only a write with an unknown outcome can be later than all that clients have seen.
+        for (key, last) in end.values.into_iter().flatten() {
+            if let Some(winner) = winners.get(key)
+                && (winner.stamp() > last.stamp() || last.clone().merge(winner))
+            {
+                let detail = format!("{key} ends as {last} on all nodes, but {winner} is later");
+                outcome.violation.get_or_insert(Violation::new(RULE, detail));
             }
         }
         SeedRun {
@@ -137,6 +154,8 @@ pub(crate) struct Sessions {
     next_process: u64,
     commands: Commands,
     next_value: i64,
+    /// The last write of each key that any response has shown.
+    winners: BTreeMap<&'static str, Lww>,
     situations: Situations,
 }
 
@@ -157,8 +176,51 @@ impl Sessions {
             next_process,
             commands: Commands::default(),
             next_value: 0,
+            winners: BTreeMap::new(),
             situations: Situations::default(),
         }
+    }
+
+    fn access(
+        &mut self,
+        client: usize,
+        kind: Kind,
+        key: u64,
+        now: Time,
+    ) -> Result<Access, Violation> {
+        let key = KEYS[key as usize];
+        let value = (kind == Kind::Write).then(|| {
+            self.next_value += 1;
+            self.next_value
+        });
+        let input =
+            value.map_or_else(RegisterInput::read, |it| RegisterInput::write(Value::from(it)));
+        let input = ObjectInput::Register(input.at(key));
+        let id = self.recorder.invoke(self.clients[client].0, input, now.as_nanos());
+        Ok(Access { id: id.map_err(|refused| misuse(&refused.error))?, key, value })
+    }
+
+    /// Checks the value of a response, and records it if it is the last write so far.
+    fn check_value(&mut self, access: &Access, value: &Lww) -> Result<(), Violation> {
+        let key = access.key;
+        if let Some(written) = access.value.filter(|written| value.get() != Some(written)) {
+            let detail = format!("the write of {key} = {written} returned {value}");
+            return Err(Violation::new(RULE, detail));
+        }
+
+        let winner = self.winners.entry(key).or_default();
+        merges::check(key, winner, value)?;
+        let is_tie = winner.stamp() == value.stamp() && winner != value;
+        self.situations.add(TIE, u64::from(is_tie));
+        let is_overtaken = access.value.is_some() && value.stamp() < winner.stamp();
+        self.situations.add(OVERTAKEN, u64::from(is_overtaken));
+
+        if is_tie {
+            winner.merge(value);
+        } else if value.stamp() > winner.stamp() {
+            winner.clone_from(value);
+        }
+        Ok(())
     }
 
     fn new_process(&mut self, client: usize) {
@@ -180,7 +242,7 @@ impl Dialogue for Sessions {
     const SETTLING: Option<Duration> = Some(SETTLING);
 
     fn operations_after_heal(_: usize) -> u64 {
-        3
+        1
     }
 
     fn begin(
@@ -190,16 +252,8 @@ impl Dialogue for Sessions {
         cx: &mut WorkloadContext<'_, Store>,
     ) -> Result<Access, Violation> {
         let Drawn { kind, key } = self.commands.draw(5, KEYS.len() as u64, cx);
-        let key = KEYS[key as usize];
-        let value = (kind >= 3).then(|| {
-            self.next_value += 1;
-            self.next_value
-        });
-        let input =
-            value.map_or_else(RegisterInput::read, |it| RegisterInput::write(Value::from(it)));
-        let input = ObjectInput::Register(input.at(key));
-        let id = self.recorder.invoke(self.clients[client].0, input, cx.now().as_nanos());
-        Ok(Access { id: id.map_err(|refused| misuse(&refused.error))?, key, value })
+        let kind = if kind < 3 { Kind::Read } else { Kind::Write };
+        self.access(client, kind, key, cx.now())
     }
 
     fn request(&mut self, client: usize, id: RequestId, access: &mut Access) -> Request<i64> {
@@ -214,13 +268,16 @@ impl Dialogue for Sessions {
         &mut self,
         client: usize,
         access: &mut Access,
-        event: Event<LwwRegister<i64>, i64>,
+        event: Event<Lww, i64>,
         now: Time,
     ) -> Result<Answer, Violation> {
         match event {
             Event::Done { value, session: Some(session), .. } => {
                 self.clients[client].1 = session;
-                let read = value.and_then(|it| it.get().copied()).map_or(Value::Nil, Value::from);
+                let value = value.unwrap_or_default();
+                self.check_value(access, &value)?;
+
+                let read = value.get().copied().map_or(Value::Nil, Value::from);
                 let output = match access.value {
                     Some(_) => RegisterOutput::Done,
                     None => RegisterOutput::Value(read),
@@ -262,5 +319,22 @@ impl Dialogue for Sessions {
             self.recorder.fail(access.id, now.as_nanos())
         };
         recorded.map_err(|error| misuse(&error))
+    }
+}
+
+impl Load for Sessions {
+    const KINDS: &[Kind] = &[Kind::Read, Kind::Write];
+
+    fn begin_load(
+        &mut self,
+        client: usize,
+        kind: Kind,
+        cx: &mut WorkloadContext<'_, Store>,
+    ) -> Result<Access, Violation> {
+        self.access(client, kind, LOADED_KEY, cx.now())
+    }
+
+    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<String> {
+        super::lag(cx)
     }
 }

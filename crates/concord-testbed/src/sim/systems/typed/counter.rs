@@ -1,4 +1,4 @@
-//! Counters in the store of CRDTs: clients add and subtract at any node, without sessions.
+//! Counters in the store of CRDTs: clients read, add and subtract at any node, without sessions.
 //!
 //! At the end each counter must equal the sum of its acknowledged updates and of some subset of those whose node crashed
 //! before it responded.
@@ -6,21 +6,25 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consistency::crdt::Counter;
+use consistency::crdt::{Counter, Merge};
 use consistency::eventual::typed::{Config, CrdtStore, Event, Request};
 use simulator::{Outcome, Violation, WorkloadContext};
 use transport::{Choose, NodeId, RequestId, Time};
 
-use super::{Convergence, Eventual, KEYS, Limits, SEEDS, SETTLING, check_refusal, store};
+use super::{Convergence, Eventual, KEYS, Limits, SEEDS, SETTLING, check_refusal, merges, store};
 use crate::error::TestbedError;
 use crate::sim::case::Case;
-use crate::sim::clients::{Answer, Clients, Dialogue, Repetition};
+use crate::sim::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition};
 use crate::sim::commands::{Commands, Drawn};
+use crate::sim::limits::pick;
 use crate::sim::situations::Situations;
 use crate::sim::system::{About, SeedRun, System};
 
 /// Large enough that a lost or repeated update rarely equals a sum of unknown ones.
 const AMOUNT_MAX: u64 = 1_000;
+
+const INCREMENT: &str = "concurrent increment";
+const DECREMENT: &str = "concurrent decrement";
 
 type Store = CrdtStore<Counter>;
 
@@ -30,7 +34,7 @@ pub(crate) struct Counters;
 impl System for Counters {
     type Process = Store;
     type Limits = Limits;
-    type Clients = Clients<Updates>;
+    type Clients = LoadedClients<Updates>;
     type Invariants = Convergence<Counter>;
 
     const ABOUT: About = About {
@@ -43,6 +47,7 @@ impl System for Counters {
         gives_up: None,
     };
     const SEEDS: u64 = SEEDS;
+    const SITUATIONS: &[&str] = &[INCREMENT, DECREMENT];
 
     fn limits(choices: &mut impl Choose) -> Limits {
         Eventual::limits(choices)
@@ -52,35 +57,31 @@ impl System for Counters {
         store(limits, id, nodes).map(Config::from)
     }
 
-    fn players(case: &Case, _: &Limits) -> (Clients<Updates>, Convergence<Counter>) {
-        (Clients::new(case, Self::CHAOS, Updates::default()), Convergence::default())
+    fn players(case: &Case, limits: &Limits) -> (Self::Clients, Convergence<Counter>) {
+        (limits.clients(case, Updates::default()), Convergence::new(case, limits))
     }
 
     fn verdict(mut outcome: Outcome, clients: Self::Clients, end: Self::Invariants) -> SeedRun {
-        let (tally, updates) = clients.finish();
-        let mut situations = Situations::default();
+        let (tally, updates) = clients.inner.finish();
+        let mut situations = updates.situations;
         for (key, counter) in end.values.into_iter().flatten() {
-            let Ledger { acknowledged, unknown } =
+            let Ledger { acknowledged, unknown, merged, .. } =
                 updates.ledgers.get(key).cloned().unwrap_or_default();
             let rest = counter.value() - acknowledged;
             if !is_subset_sum(rest, &unknown) {
                 let detail = format!(
-                    "{key} ends at {counter}; its acknowledged updates sum to {acknowledged}, and the unknown ones are {unknown:?}"
+                    "{key} ends at {counter} on all nodes; its acknowledged updates sum to {acknowledged}, and the unknown ones are {unknown:?}"
                 );
+                outcome.violation.get_or_insert(Violation::new("exact-sum", detail));
+            }
+            if counter.clone().merge(&merged) {
+                let detail =
+                    format!("{key} ends at {counter}, but its responses merge to {merged}");
                 outcome.violation.get_or_insert(Violation::new("exact-sum", detail));
             }
             situations.add("counter with an unacknowledged update", u64::from(rest != 0));
         }
-        let evidence = Vec::new();
-        SeedRun {
-            outcome,
-            tally,
-            situations,
-            evidence,
-            history: None,
-            given_up: None,
-            diagram: None,
-        }
+        SeedRun::new(outcome, tally, situations)
     }
 }
 
@@ -103,29 +104,69 @@ fn is_subset_sum(sum: i128, amounts: &[i64]) -> bool {
 pub(crate) struct Updates {
     ledgers: BTreeMap<&'static str, Ledger>,
     commands: Commands,
+    situations: Situations,
 }
 
 #[derive(Clone, Default)]
 struct Ledger {
     acknowledged: i128,
     unknown: Vec<i64>,
+    /// The merge of all responses.
+    merged: Counter,
+    /// The last response of each node.
+    shown: BTreeMap<NodeId, Counter>,
 }
 
-/// An update in progress.
-pub(crate) struct Add {
+/// A read or an update in progress.
+pub(crate) struct Access {
     key: &'static str,
-    amount: i64,
+    /// `None` for a read.
+    amount: Option<i64>,
+    node: NodeId,
+}
+
+impl Access {
+    fn draw(kind: Kind, key: u64, choices: &mut impl Choose) -> Self {
+        let amount = (kind == Kind::Write).then(|| {
+            // Small amounts give equal totals at different nodes, and sums of zero.
+            let magnitudes = pick(choices, [AMOUNT_MAX, AMOUNT_MAX, 3]);
+            choices.choose(magnitudes) as i64 * pick(choices, [1, 1, -1])
+        });
+        Self { key: KEYS[key as usize], amount, node: NodeId::default() }
+    }
+}
+
+impl Updates {
+    /// A response contains the node's previous one, and an update adds something to it.
+    fn check_value(&mut self, access: &Access, value: Counter) -> Result<(), Violation> {
+        let Access { key, amount, node } = *access;
+        let amount = amount.unwrap_or(0);
+        let ledger = self.ledgers.entry(key).or_default();
+        let before = ledger.shown.entry(node).or_default();
+        if value.clone().merge(before) || amount != 0 && value == *before {
+            let detail = format!("{key} was {before}, and is {value} after adding {amount}");
+            return Err(Violation::new("exact-sum", detail));
+        }
+
+        if merges::check(key, &ledger.merged, &value)?.is_some() && amount != 0 {
+            self.situations.add(if amount > 0 { INCREMENT } else { DECREMENT }, 1);
+        }
+        ledger.merged.merge(&value);
+        ledger.acknowledged += i128::from(amount);
+        *before = value;
+        Ok(())
+    }
 }
 
 impl Dialogue for Updates {
     type Process = Store;
-    type Operation = Add;
+    type Operation = Access;
 
     const TIMEOUT: Option<Duration> = None;
     const SETTLING: Option<Duration> = Some(SETTLING);
 
     fn operations_after_heal(_: usize) -> u64 {
-        3
+        1
     }
 
     fn begin(
@@ -133,39 +174,70 @@ impl Dialogue for Updates {
         _: usize,
         _: u64,
         cx: &mut WorkloadContext<'_, Store>,
-    ) -> Result<Add, Violation> {
-        let Drawn { kind, key } = self.commands.draw(3, KEYS.len() as u64, cx);
-        let magnitude = 1 + cx.choose(AMOUNT_MAX) as i64;
-        Ok(Add { key: KEYS[key as usize], amount: if kind == 2 { -magnitude } else { magnitude } })
+    ) -> Result<Access, Violation> {
+        let Drawn { kind, key } = self.commands.draw(5, KEYS.len() as u64, cx);
+        Ok(Access::draw(if kind < 4 { Kind::Write } else { Kind::Read }, key, cx))
     }
 
-    fn request(&mut self, _: usize, id: RequestId, add: &mut Add) -> Request<i64> {
-        Request::update(id, add.key, add.amount)
+    fn request(&mut self, _: usize, id: RequestId, access: &mut Access) -> Request<i64> {
+        match access.amount {
+            Some(amount) => Request::update(id, access.key, amount),
+            None => Request::get(id, access.key),
+        }
+    }
+
+    fn asked(&mut self, node: NodeId, access: &mut Access, _: Time) {
+        access.node = node;
     }
 
     fn answer(
         &mut self,
         _: usize,
-        add: &mut Add,
+        access: &mut Access,
         event: Event<Counter, i64>,
         _: Time,
     ) -> Result<Answer, Violation> {
-        if let Event::Refused { refusal, .. } = event {
-            return check_refusal(refusal).map(|()| Answer::Hopeless);
+        match event {
+            Event::Done { value, .. } => {
+                self.check_value(access, value.unwrap_or_default()).map(|()| Answer::Done)
+            }
+            Event::Refused { refusal, .. } => check_refusal(refusal).map(|()| Answer::Hopeless),
+            _ => Err(Violation::new("answers", format!("not a response: {event:?}"))),
         }
-        self.ledgers.entry(add.key).or_default().acknowledged += i128::from(add.amount);
-        Ok(Answer::Done)
     }
 
-    fn repetition(_: &Add) -> Repetition {
-        Repetition::Never
+    fn repetition(access: &Access) -> Repetition {
+        if access.amount.is_some() { Repetition::Never } else { Repetition::Harmless }
     }
 
-    fn give_up(&mut self, _: usize, add: Add, is_in_doubt: bool, _: Time) -> Result<(), Violation> {
+    fn give_up(
+        &mut self,
+        _: usize,
+        access: Access,
+        is_in_doubt: bool,
+        _: Time,
+    ) -> Result<(), Violation> {
         if is_in_doubt {
-            self.ledgers.entry(add.key).or_default().unknown.push(add.amount);
+            self.ledgers.entry(access.key).or_default().unknown.extend(access.amount);
         }
         Ok(())
+    }
+}
+
+impl Load for Updates {
+    const KINDS: &[Kind] = &[Kind::Read, Kind::Write];
+
+    fn begin_load(
+        &mut self,
+        _: usize,
+        kind: Kind,
+        cx: &mut WorkloadContext<'_, Store>,
+    ) -> Result<Access, Violation> {
+        Ok(Access::draw(kind, LOADED_KEY, cx))
+    }
+
+    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<String> {
+        super::lag(cx)
     }
 }
 

@@ -1,107 +1,180 @@
 //! One CRDT with a set, a multi-value register and a map of counters, so that their campaigns share
 //! one instance of the simulator.
 //!
-//! Every addition has a number, which the value shows for as long as the addition is in effect.
+//! Their operands come from a domain of three, so that updates conflict. Such a value does not show
+//! which additions are in effect. So every addition also puts a unique number into a second set,
+//! and every removal takes out the numbers of its operand. `ledger.rs` checks the numbers, and the
+//! numbers determine the value.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 
 use consistency::crdt::{
-    ClockError, Counter, Crdt, MapUpdate, Merge, MvRegister, OrMap, OrSet, ReadContext, SetUpdate,
-    Writer,
+    ClockError, Counter, Crdt, DeltaSet, MapUpdate, Merge, MvRegister, OrMap, OrSet, ReadContext,
+    SetUpdate, Writer,
 };
 use serde::{Deserialize, Serialize};
+use simulator::Violation;
 
-/// This many consecutive additions go to one counter of the map, each as one decimal digit.
-const DIGITS: u64 = 8;
+use super::ledger::Numbers;
+use super::merges;
 
-type Parts = (OrSet<u64>, MvRegister<u64>, OrMap<u64, Counter>);
-pub(super) type Update = <Parts as Crdt>::Update;
+/// The numbers of the additions, and the three types under test.
+type Parts = (OrSet<u64>, OrSet<u64>, MvRegister<u64>, OrMap<u64, Counter>);
 
 /// The part that a campaign uses.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Part {
+#[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+pub(crate) enum Part {
     Set,
     Register,
     Map,
 }
 
-impl Part {
-    /// The update that adds this number. In a register it also cancels what the client has read.
-    pub(super) fn add(self, number: u64) -> Update {
-        match self {
-            Self::Set => (Some(SetUpdate::Insert(number)), None, None),
-            Self::Register => (None, Some(number), None),
-            Self::Map => {
-                let amount = 10_i64.pow((number % DIGITS) as u32);
-                (None, None, Some(MapUpdate::Update(number / DIGITS, amount)))
-            }
-        }
-    }
+#[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
+pub(crate) enum Update {
+    /// The addition with this number. In a register it also cancels what the client has read.
+    Add(Part, u64),
+    /// Removes this element from the set, or this key from the map.
+    Remove(Part, u64),
+    /// Clears the set or the map.
+    Clear(Part),
+}
 
-    /// The update that removes the element or counter of this number; `None` for a register.
-    pub(super) const fn remove(self, number: u64) -> Option<Update> {
-        match self {
-            Self::Set => Some((Some(SetUpdate::Remove(number)), None, None)),
-            Self::Register => None,
-            Self::Map => Some((None, None, Some(MapUpdate::Remove(number / DIGITS)))),
-        }
-    }
+/// The element, value or map key of an addition. Successive additions often share it.
+pub(super) const fn operand(number: u64) -> u64 {
+    number / 2 % 3
+}
 
-    /// Whether two numbers belong to the same element or counter.
-    pub(super) const fn are_removed_together(self, a: u64, b: u64) -> bool {
-        match self {
-            Self::Set | Self::Register => a == b,
-            Self::Map => a / DIGITS == b / DIGITS,
-        }
-    }
-
-    /// The update that removes everything; `None` for a register.
-    pub(super) const fn clear(self) -> Option<Update> {
-        match self {
-            Self::Set => Some((Some(SetUpdate::Clear), None, None)),
-            Self::Register => None,
-            Self::Map => Some((None, None, Some(MapUpdate::Clear))),
-        }
-    }
+/// What an addition adds to its counter. A counter that sums to zero is still present.
+const fn amount(number: u64) -> i64 {
+    [1, -1, 2, 0, 5][(number % 5) as usize]
 }
 
 #[derive(Clone, Debug, Default, Deserialize, Eq, Hash, PartialEq, Serialize)]
 pub(crate) struct Document(Parts);
 
 impl Document {
-    /// The numbers of the additions in effect; `None` if a counter is no sum of distinct ones.
-    pub(super) fn numbers(&self) -> Option<BTreeSet<u64>> {
-        let (set, register, map) = &self.0;
-        let mut numbers: BTreeSet<u64> = set.iter().chain(register.values()).copied().collect();
-        for (key, counter) in map.iter() {
-            let mut rest = counter.value();
-            for digit in 0..DIGITS {
-                match rest % 10 {
-                    0 => {}
-                    1 => _ = numbers.insert(key * DIGITS + digit),
-                    _ => return None,
-                }
-                rest /= 10;
-            }
-            if rest != 0 {
-                return None;
+    /// The numbers of the additions in effect.
+    pub(super) fn numbers(&self) -> Numbers {
+        self.0.0.iter().copied().collect()
+    }
+
+    /// Checks that the part has exactly the operands of those additions.
+    pub(super) fn check(&self, part: Part) -> Result<(), String> {
+        let (numbers, set, register, map) = &self.0;
+        let mut expected = BTreeMap::<u64, i128>::new();
+        for &number in numbers.iter() {
+            let entry = expected.entry(operand(number)).or_default();
+            match part {
+                Part::Set => *entry = 1,
+                Part::Register => *entry += 1,
+                Part::Map => *entry += i128::from(amount(number)),
             }
         }
-        Some(numbers)
+
+        let mut found = BTreeMap::from_iter(map.iter().map(|(key, it)| (*key, it.value())));
+        for &operand in set.iter().chain(register.values()) {
+            *found.entry(operand).or_default() += 1;
+        }
+        if found != expected {
+            return Err(format!("those additions amount to {expected:?}"));
+        }
+        Ok(())
     }
+
+    /// Checks the deltas that a store computes and discards: merged into the state before an update,
+    /// each must give the state after it.
+    pub(super) fn check_deltas(&self, operand: u64) -> Result<(), String> {
+        let (_, set, _, map) = &self.0;
+        let context = self.read_context();
+        let Some(actor) = context.actors().last() else {
+            return Ok(());
+        };
+
+        let set = DeltaSet::from(set.clone());
+        check_delta("an insert", &set, |set| set.insert(actor, operand).ok())?;
+        check_delta("a remove", &set, |set| Some(set.remove(&operand)))?;
+        check_delta("an addition", map, |map| map.update(actor, operand, |it| it.add(1)).ok())?;
+        check_delta("a remove", map, |map| map.remove(actor, &operand).ok())?;
+        check_delta("a clear", map, |map| map.clear(actor).ok())?;
+        check_delta("a compaction", map, |map| Some(map.compact(actor)))
+    }
+
+    /// Checks the merge of two documents, part by part: a tuple would hide one part's result.
+    pub(super) fn check_merge(&self, key: &str, other: &Self) -> Result<Option<Self>, Violation> {
+        merges::check(key, &self.0.1, &other.0.1)?;
+        merges::check(key, &self.0.2, &other.0.2)?;
+        merges::check(key, &self.0.3, &other.0.3)?;
+        merges::check(key, self, other)
+    }
+
+    /// The operands of the additions that `other` has not seen, and of those that it has cancelled.
+    pub(super) fn difference(&self, other: &Self, merged: &Self) -> [BTreeSet<u64>; 2] {
+        [true, false].map(|survives| {
+            let own = self.0.0.iter().filter(|number| !other.0.0.contains(*number));
+            let own = own.filter(|number| merged.0.0.contains(*number) == survives);
+            own.copied().map(operand).collect()
+        })
+    }
+
+    /// The updates of the parts that make up an update.
+    fn steps(&self, update: Update) -> Vec<<Parts as Crdt>::Update> {
+        let numbers = |update| (Some(update), None, None, None);
+        let set_or_map = |part, numbers, set, map| match part {
+            Part::Map => (numbers, None, None, Some(map)),
+            Part::Set | Part::Register => (numbers, Some(set), None, None),
+        };
+
+        match update {
+            Update::Add(Part::Register, number) => {
+                let write = (Some(SetUpdate::Insert(number)), None, Some(operand(number)), None);
+                vec![numbers(SetUpdate::Clear), write]
+            }
+            Update::Add(part, number) => {
+                let insert = SetUpdate::Insert(operand(number));
+                let add = MapUpdate::Update(operand(number), amount(number));
+                vec![set_or_map(part, Some(SetUpdate::Insert(number)), insert, add)]
+            }
+            Update::Remove(part, target) => {
+                let remove =
+                    set_or_map(part, None, SetUpdate::Remove(target), MapUpdate::Remove(target));
+                let selected = self.0.0.iter().filter(|number| operand(**number) == target);
+                selected.map(|number| numbers(SetUpdate::Remove(*number))).chain([remove]).collect()
+            }
+            Update::Clear(part) => {
+                vec![set_or_map(part, Some(SetUpdate::Clear), SetUpdate::Clear, MapUpdate::Clear)]
+            }
+        }
+    }
+}
+
+fn check_delta<T: Clone + Display + Merge + PartialEq>(
+    name: &str,
+    before: &T,
+    update: impl FnOnce(&mut T) -> Option<T>,
+) -> Result<(), String> {
+    let mut after = before.clone();
+    let delta = update(&mut after).ok_or_else(|| format!("{name} fails"))?;
+
+    let mut peer = before.clone();
+    peer.merge(&delta);
+    if peer != after {
+        return Err(format!("{name} gives {after}, but its delta gives another state, {peer}"));
+    }
+    Ok(())
 }
 
 impl Display for Document {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let (set, register, map) = &self.0;
+        let (numbers, set, register, map) = &self.0;
         if !map.is_empty() {
-            map.fmt(f)
+            map.fmt(f)?;
         } else if !set.is_empty() {
-            set.fmt(f)
+            set.fmt(f)?;
         } else {
-            register.fmt(f)
+            register.fmt(f)?;
         }
+        write!(f, " of additions {numbers}")
     }
 }
 
@@ -116,7 +189,7 @@ impl Crdt for Document {
     const OBSERVES: bool = Parts::OBSERVES;
 
     fn apply(&mut self, update: &Update, writer: Writer) -> Result<(), ClockError> {
-        self.0.apply(update, writer)
+        self.steps(*update).iter().try_for_each(|step| self.0.apply(step, writer))
     }
 
     fn read_context(&self) -> ReadContext {
@@ -129,7 +202,7 @@ impl Crdt for Document {
         context: &ReadContext,
         writer: Writer,
     ) -> Result<(), ClockError> {
-        self.0.apply_observed(update, context, writer)
+        self.steps(*update).iter().try_for_each(|step| self.0.apply_observed(step, context, writer))
     }
 
     fn reset(&mut self, context: &ReadContext, writer: Writer) -> Result<(), ClockError> {

@@ -96,6 +96,16 @@ impl Ledger {
         self.check(&self.everyone, shown)
     }
 
+    /// Whether an operation cancels an addition that another one has already cancelled.
+    pub(super) fn cancels_again(&self, effect: &Effect) -> bool {
+        !effect.cancels.is_disjoint(&self.everyone.cancelled)
+    }
+
+    /// Whether some addition has been in effect, and no operation cancels it.
+    pub(super) fn has_survivor(&self) -> bool {
+        self.everyone.added.iter().any(|number| !self.may_be_cancelled(*number))
+    }
+
     fn check(&self, known: &Knowledge, shown: &Numbers) -> Result<(), String> {
         if let Some(number) = shown.iter().find(|it| **it >= self.next || self.failed.contains(it))
         {

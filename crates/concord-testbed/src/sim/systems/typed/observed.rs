@@ -12,18 +12,26 @@ use serde::{Deserialize, Serialize};
 use simulator::{Outcome, Violation, WorkloadContext};
 use transport::{Choose, NodeId, RequestId, Time};
 
-use super::document::{Document, Part, Update};
+use super::document::{Document, Part, Update, operand};
 use super::ledger::{Effect, End, Knowledge, Ledger, Numbers};
 use super::{Causal, Convergence, KEYS, SEEDS, SETTLING, causal, check_refusal};
 use crate::error::TestbedError;
 use crate::sim::case::Case;
-use crate::sim::clients::{Answer, Clients, Dialogue, Repetition};
+use crate::sim::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition};
 use crate::sim::commands::{Commands, Drawn};
 use crate::sim::limits::pick;
 use crate::sim::situations::Situations;
 use crate::sim::system::{About, SeedRun, System};
 
 const RULE: &str = "observed-removal";
+/// Merges and deltas are checked for one response in this many.
+const RESPONSES_PER_SAMPLE: u64 = 16;
+
+const ADDITIONS: &str = "concurrent additions of one operand";
+const ADDITION_AND_REMOVAL: &str = "concurrent addition and removal of one operand";
+const REMOVALS: &str = "concurrent removals of one addition";
+const DELETE_AND_UPDATE: &str = "concurrent delete and update";
+const SURVIVOR: &str = "update survives a delete";
 
 type Store = CrdtStore<Document>;
 
@@ -69,11 +77,13 @@ pub(crate) struct Limits {
 impl<const INDEX: usize> System for Observed<INDEX> {
     type Process = Store;
     type Limits = Limits;
-    type Clients = Clients<Editors>;
+    type Clients = LoadedClients<Editors>;
     type Invariants = Convergence<Document>;
 
     const ABOUT: About = CAMPAIGNS[INDEX].1;
     const SEEDS: u64 = SEEDS;
+    const SITUATIONS: &[&str] =
+        &[ADDITIONS, ADDITION_AND_REMOVAL, REMOVALS, DELETE_AND_UPDATE, SURVIVOR];
 
     fn limits(choices: &mut impl Choose) -> Limits {
         let sessions = Causal::limits(choices);
@@ -85,41 +95,31 @@ impl<const INDEX: usize> System for Observed<INDEX> {
         Ok(config.session_contexts_max(limits.session_contexts_max))
     }
 
-    fn players(case: &Case, _: &Limits) -> (Self::Clients, Self::Invariants) {
+    fn players(case: &Case, limits: &Limits) -> (Self::Clients, Self::Invariants) {
         let editors = Editors {
             part: CAMPAIGNS[INDEX].0,
             clients: (0..case.clients).map(|_| Editor::default()).collect(),
             commands: Commands::default(),
             ledgers: BTreeMap::new(),
+            latest: BTreeMap::new(),
+            responses: 0,
             situations: Situations::default(),
         };
-        (Clients::new(case, Self::CHAOS, editors), Convergence::default())
+        let limits = &limits.sessions.store;
+        (limits.clients(case, editors), Convergence::new(case, limits))
     }
 
     fn verdict(mut outcome: Outcome, clients: Self::Clients, end: Self::Invariants) -> SeedRun {
-        let (tally, Editors { mut ledgers, situations, .. }) = clients.finish();
+        let (tally, Editors { part, mut ledgers, situations, .. }) = clients.inner.finish();
         for (key, document) in end.values.into_iter().flatten() {
             let ledger = ledgers.entry(key).or_default();
-            if let Err(why) = numbers(&document).and_then(|shown| ledger.check_final(&shown)) {
-                let detail = format!("{key} ends as {document}: {why}");
+            if let Err(why) = ledger.check_final(&document.numbers()).and(document.check(part)) {
+                let detail = format!("{key} ends as {document} on all nodes: {why}");
                 outcome.violation.get_or_insert(Violation::new(RULE, detail));
             }
         }
-        let evidence = Vec::new();
-        SeedRun {
-            outcome,
-            tally,
-            situations,
-            evidence,
-            history: None,
-            given_up: None,
-            diagram: None,
-        }
+        SeedRun::new(outcome, tally, situations)
     }
-}
-
-fn numbers(document: &Document) -> Result<Numbers, String> {
-    document.numbers().ok_or_else(|| "a counter is no sum of distinct additions".to_owned())
 }
 
 /// All clients, and the operations on each key.
@@ -128,6 +128,9 @@ pub(crate) struct Editors {
     clients: Vec<Editor>,
     commands: Commands,
     ledgers: BTreeMap<&'static str, Ledger>,
+    /// The value in the last response about each key.
+    latest: BTreeMap<&'static str, Document>,
+    responses: u64,
     situations: Situations,
 }
 
@@ -144,6 +147,66 @@ pub(crate) struct Edit {
     effect: Effect,
 }
 
+impl Editors {
+    /// Begins an operation, and enters its effect in the ledger.
+    fn edit(&mut self, client: usize, key: &'static str, action: Action<Update>) -> Edit {
+        let editor = &mut self.clients[client];
+        let is_blind = !editor.session.has_context(key.as_bytes());
+        let read = &editor.keys.entry(key).or_default().read;
+        let cancelling = |cancels: Numbers| Effect { adds: None, cancels, is_blind };
+
+        let effect = match action {
+            Action::Update(Update::Add(Part::Register, number)) => {
+                Effect { adds: Some(number), ..cancelling(read.clone()) }
+            }
+            Action::Update(Update::Add(_, number)) => {
+                Effect { adds: Some(number), ..Effect::default() }
+            }
+            Action::Update(Update::Remove(_, target)) => {
+                cancelling(read.iter().copied().filter(|it| operand(*it) == target).collect())
+            }
+            Action::Update(Update::Clear(_)) | Action::Delete => cancelling(read.clone()),
+            _ => Effect::default(),
+        };
+        self.ledgers.entry(key).or_default().begin(&effect);
+        Edit { key, action, effect }
+    }
+
+    /// Checks the value of a response.
+    fn check_value(
+        &mut self,
+        client: usize,
+        edit: &Edit,
+        value: Document,
+    ) -> Result<(), Violation> {
+        let key = edit.key;
+        let wrong = |rule, why| {
+            Violation::new(rule, format!("client {client} sees {key} as {value}: {why}"))
+        };
+        let known = self.clients[client].keys.entry(key).or_default();
+        let ledger = self.ledgers.entry(key).or_default();
+        ledger.respond(known, &edit.effect, value.numbers()).map_err(|why| wrong(RULE, why))?;
+        value.check(self.part).map_err(|why| wrong(RULE, why))?;
+
+        self.responses += 1;
+        let previous = self.latest.entry(key).or_default();
+        if self.responses.is_multiple_of(RESPONSES_PER_SAMPLE) {
+            value.check_deltas(operand(self.responses)).map_err(|why| wrong("delta", why))?;
+            if let Some(merged) = value.check_merge(key, previous)? {
+                let [ours, they_removed] = value.difference(previous, &merged);
+                let [theirs, we_removed] = previous.difference(&value, &merged);
+                self.situations.add(ADDITIONS, u64::from(!ours.is_disjoint(&theirs)));
+
+                let is_contested =
+                    !ours.is_disjoint(&they_removed) || !theirs.is_disjoint(&we_removed);
+                self.situations.add(ADDITION_AND_REMOVAL, u64::from(is_contested));
+            }
+        }
+        *previous = value;
+        Ok(())
+    }
+}
+
 impl Dialogue for Editors {
     type Process = Store;
     type Operation = Edit;
@@ -152,7 +215,7 @@ impl Dialogue for Editors {
     const SETTLING: Option<Duration> = Some(SETTLING);
 
     fn operations_after_heal(_: usize) -> u64 {
-        3
+        1
     }
 
     fn begin(
@@ -163,36 +226,25 @@ impl Dialogue for Editors {
     ) -> Result<Edit, Violation> {
         let Drawn { kind, key } = self.commands.draw(10, KEYS.len() as u64, cx);
         let key = KEYS[key as usize];
-        let (part, editor) = (self.part, &mut self.clients[client]);
-        let ledger = self.ledgers.entry(key).or_default();
-        let has_context = editor.session.has_context(key.as_bytes());
-        let read = &editor.keys.entry(key).or_default().read;
+        let has_context = self.clients[client].session.has_context(key.as_bytes());
+        let part = self.part;
+        let next = self.ledgers.entry(key).or_default().next;
 
-        // A recent addition, which the client may or may not have read.
-        let target = ledger.next.saturating_sub(1 + cx.choose(6));
-        let cancelling = |cancels| Effect { adds: None, cancels, is_blind: !has_context };
         // A blind operation weakens the check, so a client without a context mostly reads.
         let kind = if has_context || cx.choose(8) == 7 { kind } else { 0 };
-        let (action, effect) = match (kind, part.remove(target), part.clear()) {
-            (0 | 1, ..) => (Action::Get, Effect::default()),
-            (2 | 3, Some(remove), _) => {
-                let selected = read.iter().filter(|it| part.are_removed_together(**it, target));
-                (Action::Update(remove), cancelling(selected.copied().collect()))
+        let action = match kind {
+            0 | 1 => Action::Get,
+            2 | 3 if part != Part::Register => {
+                // That of a recent addition, which the client may or may not have read.
+                let target = operand(next.saturating_sub(cx.choose(4)));
+                Action::Update(Update::Remove(part, target))
             }
-            (4, _, Some(clear)) => (Action::Update(clear), cancelling(read.clone())),
+            4 if part != Part::Register => Action::Update(Update::Clear(part)),
             // Only a context shows that the cluster version with resets is in force.
-            (5, ..) if has_context => (Action::Delete, cancelling(read.clone())),
-            _ => {
-                let replaces = part == Part::Register;
-                let effect = if replaces { cancelling(read.clone()) } else { Effect::default() };
-                (
-                    Action::Update(part.add(ledger.next)),
-                    Effect { adds: Some(ledger.next), ..effect },
-                )
-            }
+            5 if has_context => Action::Delete,
+            _ => Action::Update(Update::Add(part, next)),
         };
-        ledger.begin(&effect);
-        Ok(Edit { key, action, effect })
+        Ok(self.edit(client, key, action))
     }
 
     fn request(&mut self, client: usize, id: RequestId, edit: &mut Edit) -> Request<Update> {
@@ -227,23 +279,19 @@ impl Dialogue for Editors {
                 return Err(Violation::new("answers", detail));
             }
         };
-        if edit.action == Action::Delete {
-            let outcome = if value.is_some() { "update survives a delete" } else { "key deleted" };
-            self.situations.add(outcome, 1);
-        }
+        self.clients[client].session = session;
 
-        let editor = &mut self.clients[client];
-        editor.session = session;
-        let known = editor.keys.entry(edit.key).or_default();
         let ledger = self.ledgers.entry(edit.key).or_default();
         ledger.end(&edit.effect, End::Executed);
+        self.situations.add(REMOVALS, u64::from(ledger.cancels_again(&edit.effect)));
+        if edit.action == Action::Delete && value.is_some() {
+            self.situations.add(SURVIVOR, 1);
+        } else if edit.action == Action::Delete {
+            self.situations.add("key deleted", 1);
+            self.situations.add(DELETE_AND_UPDATE, u64::from(ledger.has_survivor()));
+        }
 
-        let document = value.unwrap_or_default();
-        let checked =
-            numbers(&document).and_then(|shown| ledger.respond(known, &edit.effect, shown));
-        checked.map(|()| Answer::Done).map_err(|why| {
-            Violation::new(RULE, format!("client {client} sees {} as {document}: {why}", edit.key))
-        })
+        self.check_value(client, edit, value.unwrap_or_default()).map(|()| Answer::Done)
     }
 
     fn repetition(edit: &Edit) -> Repetition {
@@ -260,5 +308,34 @@ impl Dialogue for Editors {
         let end = if is_in_doubt { End::Unknown } else { End::Failed };
         self.ledgers.entry(edit.key).or_default().end(&edit.effect, end);
         Ok(())
+    }
+}
+
+impl Load for Editors {
+    const KINDS: &[Kind] = &[Kind::Read, Kind::Write, Kind::Delete];
+
+    fn is_ready(&self, client: usize, kind: Kind) -> bool {
+        let key = KEYS[LOADED_KEY as usize];
+        kind == Kind::Read || self.clients[client].session.has_context(key.as_bytes())
+    }
+
+    fn begin_load(
+        &mut self,
+        client: usize,
+        kind: Kind,
+        _: &mut WorkloadContext<'_, Store>,
+    ) -> Result<Edit, Violation> {
+        let key = KEYS[LOADED_KEY as usize];
+        let next = self.ledgers.entry(key).or_default().next;
+        let action = match kind {
+            Kind::Read => Action::Get,
+            Kind::Write => Action::Update(Update::Add(self.part, next)),
+            Kind::Delete => Action::Delete,
+        };
+        Ok(self.edit(client, key, action))
+    }
+
+    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<String> {
+        super::lag(cx)
     }
 }

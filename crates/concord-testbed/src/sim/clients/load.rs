@@ -1,0 +1,233 @@
+//! Progress under continuing load, for the clients of the stores.
+//!
+//! Silent clients would hide a timer that traffic restarts. So when the faults end, the nodes get
+//! requests in turn, of every kind. A request is retried only at its own node. All use
+//! [`LOADED_KEY`], so that they cannot repair the other keys.
+//!
+//! | state | condition | next state |
+//! |---|---|---|
+//! | faults | they end | load |
+//! | load | each node has completed each kind of request, and no replica lags | the last operations of [`Clients`] |
+//! | load | [`DURATION_MAX`] has passed | violation of `progress-under-load` |
+//!
+//! The load of one run in [`RUNS_PER_LONG_LOAD`] is *long*: it lasts at least [`LONG`], and also
+//! waits for purges, whose retransmissions may be seconds apart.
+
+use std::time::Duration;
+
+use simulator::{Cluster, Violation, Workload, WorkloadContext};
+use transport::{Ends, NodeId, Process, Recover, Time};
+
+use super::{Busy, Clients, Dialogue, SETTLED};
+
+/// The number of the key that the load reads and writes.
+pub(crate) const LOADED_KEY: u64 = 0;
+
+/// The time between two requests to one node: less than any timer for retransmission or
+/// anti-entropy.
+const ROUND: Duration = Duration::from_millis(40);
+/// Bounds the rate of requests in clusters of more than eight nodes.
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+/// Per 25 clients. It leaves time to settle before the simulator's own deadline.
+const DURATION_MAX: Duration = Duration::from_secs(20);
+const LONG: Duration = Duration::from_millis(500);
+const RUNS_PER_LONG_LOAD: u64 = 16;
+
+/// The timer of the next request.
+const TICK: u64 = SETTLED - 1;
+
+/// A kind of request.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Kind {
+    Read,
+    Write,
+    Delete,
+}
+
+/// A dialogue that can continue its load after the faults.
+pub(crate) trait Load: Dialogue {
+    /// The requests that every node must complete.
+    const KINDS: &[Kind];
+
+    /// Whether the client can make such a request. Otherwise it reads.
+    fn is_ready(&self, _client: usize, _: Kind) -> bool {
+        true
+    }
+
+    /// Begins an operation on [`LOADED_KEY`].
+    fn begin_load(
+        &mut self,
+        client: usize,
+        kind: Kind,
+        cx: &mut WorkloadContext<'_, Self::Process>,
+    ) -> Result<Self::Operation, Violation>;
+
+    /// Describes a replica that has not caught up.
+    fn lag(cx: &WorkloadContext<'_, Self::Process>) -> Option<String>;
+
+    /// A key without load whose tombstone every replica holds.
+    fn purgeable(_: &WorkloadContext<'_, Self::Process>) -> Option<&'static str> {
+        None
+    }
+}
+
+/// What the limits of a run allow the load to expect.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Expectations {
+    /// Every key fits. Otherwise a final rejection also completes a write.
+    pub(crate) has_room: bool,
+    pub(crate) has_purges: bool,
+}
+
+/// Clients whose load continues until the cluster has made progress.
+pub(crate) struct LoadedClients<D: Load> {
+    pub(crate) inner: Clients<D>,
+    expectations: Expectations,
+    since: Time,
+    is_long: bool,
+    /// The number of turns that nodes have had.
+    turns: usize,
+    /// For each node, the position of its next request in the cycle of kinds.
+    positions: Vec<usize>,
+    /// The requests that have not completed yet.
+    missing: Vec<(NodeId, Kind)>,
+}
+
+impl<D: Load> LoadedClients<D> {
+    pub(crate) const fn new(inner: Clients<D>, expectations: Expectations) -> Self {
+        Self {
+            inner,
+            expectations,
+            since: Time::ZERO,
+            is_long: false,
+            turns: 0,
+            positions: Vec::new(),
+            missing: Vec::new(),
+        }
+    }
+
+    fn tick(&mut self, cx: &mut WorkloadContext<'_, D::Process>) -> Result<(), Violation> {
+        let elapsed = cx.now().since(self.since);
+        let duration_max = DURATION_MAX * self.inner.clients.len().div_ceil(25) as u32;
+        match self.obstacle(cx) {
+            None if !self.is_long || elapsed >= LONG => {
+                self.inner.is_under_load = false;
+                self.inner.on_heal(cx);
+                Ok(())
+            }
+            Some(obstacle) if elapsed >= duration_max => {
+                let detail = format!("{duration_max:?} after the last fault, {obstacle}");
+                Err(Violation::new("progress-under-load", detail))
+            }
+            _ => {
+                cx.set_timer(PAUSE_MIN.max(ROUND / self.positions.len() as u32), TICK);
+                self.send_next(cx)
+            }
+        }
+    }
+
+    /// The reason why the load must continue.
+    fn obstacle(&self, cx: &WorkloadContext<'_, D::Process>) -> Option<String> {
+        if let Some(lag) = D::lag(cx) {
+            return Some(lag);
+        }
+        if let Some((node, kind)) = self.missing.first() {
+            return Some(format!("{node} has completed no {kind:?} of k{LOADED_KEY}"));
+        }
+        let key = D::purgeable(cx).filter(|_| self.is_long && self.expectations.has_purges)?;
+        Some(format!("n0 has not purged {key}, whose tombstone every node holds"))
+    }
+
+    fn send_next(&mut self, cx: &mut WorkloadContext<'_, D::Process>) -> Result<(), Violation> {
+        let Clients { clients, dialogue, .. } = &mut self.inner;
+        let Some(number) = clients.iter().position(|client| client.busy.is_none()) else {
+            return Ok(());
+        };
+        let index = self.turns % self.positions.len();
+        let node = NodeId(index as u32);
+        self.turns += 1;
+
+        // A stalled node must not absorb all clients, which would end the load on the others.
+        if clients.iter().any(|client| client.node == node && client.load().is_some()) {
+            return Ok(());
+        }
+
+        let mut kind = D::KINDS[self.positions[index] % D::KINDS.len()];
+        if dialogue.is_ready(number, kind) {
+            self.positions[index] += 1;
+        } else {
+            kind = Kind::Read;
+        }
+
+        let operation = dialogue.begin_load(number, kind, cx)?;
+        clients[number].node = node;
+        clients[number].busy = Some(Busy::new(operation, Some(kind)));
+        self.inner.ask(number, cx);
+        Ok(())
+    }
+}
+
+impl<D: Load> Workload<D::Process> for LoadedClients<D> {
+    fn start(&mut self, cx: &mut WorkloadContext<'_, D::Process>) {
+        self.inner.is_under_load = true;
+        self.inner.start(cx);
+    }
+
+    fn on_event(
+        &mut self,
+        node: NodeId,
+        event: <D::Process as Process>::Event,
+        cx: &mut WorkloadContext<'_, D::Process>,
+    ) {
+        let number = event.ends().and_then(|id| self.inner.current(id.0));
+        let kind = number.and_then(|number| self.inner.clients[number].load());
+        let before = self.inner.tally;
+        if let Err(Violation { rule, detail }) = self.inner.answered(node, event, cx) {
+            return cx.violate(Violation::new(rule, format!("at {node}, {detail}")));
+        }
+
+        let Some(kind) = kind else { return };
+        let after = self.inner.tally;
+        let may_fail = kind != Kind::Read && !self.expectations.has_room;
+        if after.ok > before.ok || may_fail && after.failed > before.failed {
+            self.missing.retain(|request| *request != (node, kind));
+        }
+    }
+
+    fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, D::Process>) {
+        if timer != TICK {
+            self.inner.on_timer(timer, cx);
+        } else if let Err(violation) = self.tick(cx) {
+            cx.violate(violation);
+        }
+    }
+
+    fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, D::Process>) {
+        self.inner.on_crash(node, cx);
+    }
+
+    fn replace_disk(
+        &mut self,
+        node: NodeId,
+        cluster: &Cluster<'_, D::Process>,
+    ) -> Option<<D::Process as Recover>::Config> {
+        self.inner.replace_disk(node, cluster)
+    }
+
+    fn on_heal(&mut self, cx: &mut WorkloadContext<'_, D::Process>) {
+        self.inner.clients.iter_mut().for_each(|client| client.left = 0);
+        self.since = cx.now();
+        self.is_long = cx.choose(RUNS_PER_LONG_LOAD) == RUNS_PER_LONG_LOAD - 1;
+
+        // The nodes start with different kinds, so that reads and writes alternate.
+        for (index, node) in cx.nodes().enumerate() {
+            self.positions.push(index);
+            self.missing.extend(D::KINDS.iter().map(|&kind| (node, kind)));
+        }
+        cx.set_timer(Duration::ZERO, TICK);
+    }
+
+    fn is_done(&self) -> bool {
+        self.inner.is_done()
+    }
+}

@@ -1,0 +1,55 @@
+//! The keys of the store campaigns, and what each replica holds of them.
+
+use consistency::eventual::{EventualStore, Versions};
+use simulator::Violation;
+
+use crate::sim::clients::LOADED_KEY;
+
+/// Few keys, so that clients conflict; one more than the small limits allow.
+pub(crate) const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
+
+/// The keys that the continuing load leaves alone.
+pub(crate) fn unloaded() -> impl Iterator<Item = &'static str> {
+    KEYS.into_iter().filter(|key| *key != KEYS[LOADED_KEY as usize])
+}
+
+/// Appends each replica's state of the key that a violation names.
+pub(crate) fn with_states<'a, P: 'a>(
+    mut violation: Violation,
+    replicas: impl IntoIterator<Item = &'a P>,
+    state: impl Fn(&P, &str) -> String,
+) -> Violation {
+    if let Some(key) = KEYS.into_iter().find(|key| violation.detail.contains(key)) {
+        for replica in replicas {
+            violation.detail += &format!("; {}", state(replica, key));
+        }
+    }
+    violation
+}
+
+/// Describes two replicas that differ in a key without load. A tombstone equals a purged key.
+pub(crate) fn difference<'a, P: 'a>(
+    mut replicas: impl Iterator<Item = &'a P>,
+    store: impl Fn(&'a P) -> &'a EventualStore,
+    state: impl Fn(&P, &str) -> String,
+) -> Option<String> {
+    let live = |replica, key: &str| -> Option<&Versions> {
+        store(replica).versions(key.as_bytes()).filter(|versions| !versions.is_tombstone())
+    };
+    let first = replicas.next()?;
+    replicas.find_map(|other| {
+        let key = unloaded().find(|key| live(first, key) != live(other, key))?;
+        Some(format!("{key} still differs: {}; {}", state(first, key), state(other, key)))
+    })
+}
+
+/// The siblings and the clock of a key at one replica.
+pub(super) fn state(store: &EventualStore, key: &str) -> String {
+    let node = store.config().id();
+    let Some(versions) = store.versions(key.as_bytes()) else {
+        return format!("{node} has nothing");
+    };
+    let siblings = versions.siblings().iter();
+    let siblings = siblings.map(|it| format!("{} as {}", it.value.escape_ascii(), it.dot));
+    format!("{node} has {{{}}} at {}", Vec::from_iter(siblings).join(", "), versions.context())
+}
