@@ -7,9 +7,7 @@ use alloc::vec::Vec;
 
 use raft_core::{Index, Raft, RecoverError};
 use replica::{EventOf, Plan, Replica};
-use transport::{
-    Context, Founding, Input, LimitError, Limits, Process, Recover, Rules, Standing, Stored, Time,
-};
+use transport::{Context, Input, Process, Recover, Stored, Time};
 
 use crate::{Applied, Ask, Command, Config, Event, Machine, Refusal, Reply, Request};
 
@@ -87,7 +85,9 @@ impl Process for Kv {
     type Request = Request;
     type Event = Event;
     type Record = raft_core::Record<Command>;
-    const RULES: u32 = Replica::<Machine>::RULES;
+
+    // The store has its own requests and events, and none of them admits a node.
+    transport::forward_process!(0: Replica<Machine>, except shut_down, change_request, change_outcome);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if let Input::Request(request) = &input
@@ -99,24 +99,8 @@ impl Process for Kv {
         self.0.step_within(input, cx);
     }
 
-    fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
-        self.0.fit(limits)
-    }
-
     fn shut_down(&mut self, queued: Vec<Request>, cx: &mut Context<'_, Self>) {
         self.0.shut_down_within(queued, cx);
-    }
-
-    fn rules(&self) -> Rules {
-        self.0.rules()
-    }
-
-    fn standing(&self) -> Standing {
-        self.0.standing()
-    }
-
-    fn founding(&self) -> Founding {
-        self.0.founding()
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -220,11 +204,19 @@ impl Recover for Kv {
     type Error = RecoverError;
 
     fn recover(config: &Config, records: Vec<Stored<Self::Record>>) -> Result<Self, RecoverError> {
+        Self::recover_from(config, &mut raft_core::Record::checkpoint_first(records).into_iter())
+    }
+
+    fn recover_from(
+        config: &Config,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, RecoverError> {
         let snapshots = config.snapshots;
         let mut replica = replica::Config::new(config.raft().clone(), Machine::new(config));
         if config.waits_for_initial_members {
             replica = replica.wait_for_initial_members();
         }
-        Replica::recover(&replica.snapshots(snapshots.entries, snapshots.bytes), records).map(Self)
+        Replica::recover_from(&replica.snapshots(snapshots.entries, snapshots.bytes), records)
+            .map(Self)
     }
 }

@@ -22,8 +22,8 @@ use redis_commands::internal::V5;
 use replica::{Readiness, Routed};
 use transport::environment::{Change, Peers};
 use transport::{
-    Bytes, Context, Ends, Founding, Input, LimitError, Limits, NodeId, Process, Recover, RequestId,
-    Rules, Standing, Stored, Time,
+    Bytes, Context, Ends, Input, Limits, NodeId, Process, Recover, RequestId, Standing, Stored,
+    Time,
 };
 
 use crate::{Calls, Command, Endpoint, Machine, Member, News};
@@ -443,7 +443,11 @@ impl Process for Node {
     type Request = Request;
     type Event = Event;
     type Record = raft_core::Record<Command>;
-    const RULES: u32 = Routed::<Service>::RULES;
+
+    transport::forward_process!(
+        routed: Routed<Service>,
+        except fit_messages, shut_down, standing, peers, change_request, change_outcome
+    );
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if Self::relays(&input, cx) {
@@ -476,17 +480,9 @@ impl Process for Node {
         }
     }
 
-    fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
-        self.routed.fit(limits)
-    }
-
     /// Requests and replies are byte strings, which always decode: only their size is checked.
     fn fit_messages(&mut self, limits: Limits<Message>) {
         self.routed.fit_messages(limits.verified_by(|_| Ok(())));
-    }
-
-    fn rules(&self) -> Rules {
-        self.routed.rules()
     }
 
     fn shut_down(&mut self, queued: Vec<Request>, cx: &mut Context<'_, Self>) {
@@ -497,10 +493,6 @@ impl Process for Node {
     /// The cluster ID of the log is compared as well: it is the only one that nodes of earlier releases know.
     fn standing(&self) -> Standing {
         Standing { cluster: self.machine().rules().1, ..self.routed.standing() }
-    }
-
-    fn founding(&self) -> Founding {
-        self.routed.founding()
     }
 
     fn peers(&self) -> Option<Peers> {

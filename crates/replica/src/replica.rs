@@ -42,8 +42,8 @@ use core::time::Duration;
 use raft_core::{Command as _, Index, Outcome, Raft, Record, SnapshotSchedule, Term, Turn};
 use transport::sorted::SortedSet;
 use transport::{
-    Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, RequestId,
-    Rules, Standing, Time, Token,
+    Context, Effect, Effects, Founding, Input, Limits, NodeId, Process, RequestId, Rules, Standing,
+    Time, Token,
 };
 
 use crate::message::{Fate, MessageOf, Origin, Wire};
@@ -503,7 +503,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) {
         let mut effects = mem::take(&mut self.effects);
-        cx.nested(&mut effects, |cx| self.raft.step(input, cx));
+        cx.nested_sharing(&mut effects, |cx| self.raft.step(input, cx));
         self.carry_out(effects, cx);
     }
 
@@ -702,12 +702,15 @@ impl<M: Machine, W: Wire<M>> Process for Replica<M, W> {
     type Record = Record<M::Command>;
     const RULES: u32 = M::RULES;
 
+    // Admitting a node needs addresses, which only the process around a replica has.
+    transport::forward_process!(
+        raft: Raft<M::Command>,
+        except RULES, fit_messages, shut_down, rules, standing, founding, change_request,
+        change_outcome
+    );
+
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         self.step_within(input, cx);
-    }
-
-    fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
-        self.raft.fit(limits)
     }
 
     fn fit_messages(&mut self, limits: Limits<W>) {

@@ -40,8 +40,8 @@ use replica::comparison::Comparisons;
 use replica::{MessageOf, Routed};
 use transport::environment::{Change, Peers};
 use transport::{
-    Context, Effect, Effects, Ended, Ends, Founding, Input, LimitError, NodeId, Process, Recover,
-    RequestId, Rules, Standing, Stored, Time, Token,
+    Context, Effect, Effects, Ended, Ends, Input, NodeId, Process, Recover, RequestId, Rules,
+    Standing, Stored, Time, Token,
 };
 
 use crate::application::Kind;
@@ -113,7 +113,7 @@ impl Server {
     fn step_replica(&mut self, input: Input<Inner>, cx: &mut Cx<'_>) {
         self.note_exposure();
         let mut effects = mem::take(&mut self.effects);
-        cx.nested(&mut effects, |cx| self.replica.step(input, cx));
+        cx.nested_sharing(&mut effects, |cx| self.replica.step(input, cx));
         self.note_exposure();
         for effect in effects.drain() {
             match effect {
@@ -190,6 +190,12 @@ impl Process for Server {
     type Event = Event;
     type Record = Record<Entry>;
 
+    // The supported cluster version is a setting of the service, not a constant.
+    transport::forward_process!(
+        replica: Inner,
+        except RULES, shut_down, rules, standing, peers, change_request, change_outcome
+    );
+
     fn step(&mut self, input: Input<Self>, cx: &mut Cx<'_>) {
         if self.is_halted {
             if let Input::Request(request) = input {
@@ -249,14 +255,6 @@ impl Process for Server {
         }
     }
 
-    fn fit(&mut self, limits: transport::Limits<Self::Record>) -> Result<(), LimitError> {
-        self.replica.fit(limits)
-    }
-
-    fn fit_messages(&mut self, limits: transport::Limits<Self::Message>) {
-        self.replica.fit_messages(limits);
-    }
-
     fn shut_down(&mut self, queued: Vec<Request>, cx: &mut Cx<'_>) {
         self.give_up_all(cx);
         for request in queued {
@@ -284,10 +282,6 @@ impl Process for Server {
         } else {
             standing
         }
-    }
-
-    fn founding(&self) -> Founding {
-        self.replica.founding()
     }
 
     fn peers(&self) -> Option<Peers> {

@@ -26,13 +26,15 @@ mod session;
 mod weigh;
 pub use weigh::{Shallow, Weigh};
 
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 use core::{fmt, mem};
 
+use transport::wrapper::{self, Verifier};
 use transport::{
-    Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored,
-    Time, Token,
+    Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
+    Token,
 };
 
 use self::session::{Arrival, Outgoing, Position, Session};
@@ -41,6 +43,7 @@ use crate::config::sorted;
 use crate::incarnation::{
     DRAWN, Incarnation, NUMBER_MAX, WRAP_BYTES_MAX, count_of, drawn_after, is_number,
 };
+use crate::recovery::Order;
 
 /// A wrapper that provides reliable FIFO channels over a network that loses, duplicates, delays and
 /// reorders messages.
@@ -79,6 +82,7 @@ use crate::incarnation::{
 pub struct Fifo<P: Process, W = Shallow> {
     process: P,
     effects: Effects<P>,
+    verifier: VerifierOf<P>,
     incarnation: Incarnation,
     /// Indexed by peer.
     sessions: Vec<Session<P::Message>>,
@@ -91,6 +95,9 @@ pub struct Fifo<P: Process, W = Shallow> {
     counts: FifoCounts,
     weigh: PhantomData<fn() -> W>,
 }
+
+/// An alias, so that derived traits put no bounds on the inner record.
+type VerifierOf<P> = Verifier<FifoRecord<<P as Process>::Record>>;
 
 impl<P: Process<Message: Clone>> Fifo<P> {
     /// Wraps a new process. Use [`Recover`] for one that may have records.
@@ -119,6 +126,7 @@ where
         Ok(Self {
             process,
             effects: Effects::new(),
+            verifier: Verifier::NONE,
             incarnation,
             sessions: peers.into_iter().map(Session::new).collect(),
             window: config.window,
@@ -170,13 +178,13 @@ where
     }
 
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {
-        let mut effects = mem::take(&mut self.effects);
-        cx.nested(&mut effects, |cx| self.process.step(input, cx));
-
         // Every record repeats the incarnation, because a checkpoint may delete the record that
         // began it.
         let incarnation = self.incarnation.number;
         let stored = |record| FifoRecord { incarnation, record: Some(record) };
+
+        let mut effects = mem::take(&mut self.effects);
+        cx.nested_wrapping(&mut effects, self.verifier, stored, |cx| self.process.step(input, cx));
         for effect in effects.drain() {
             match effect {
                 Effect::Send { to, message, after } => self.send(to, message, after, cx),
@@ -459,7 +467,7 @@ where
     type Event = FifoEvent<P::Event>;
     type Record = FifoRecord<P::Record>;
 
-    const RULES: u32 = P::RULES;
+    transport::forward_process!(process: P, except fit, fit_messages, shut_down, change_outcome);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if self.incarnation.token.is_none() {
@@ -513,22 +521,23 @@ where
     }
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
+        self.verifier = Verifier::new(&limits);
         let limits = limits.inside(WRAP_BYTES_MAX);
         self.message_bytes_max = self.message_bytes_max.min(limits.bytes_max());
         self.process.fit(limits)
     }
 
-    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
-        cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
-        for effect in self.effects.drain() {
-            if let Effect::Emit { event, after } = effect {
-                cx.emit_after(FifoEvent::Process(event), after);
-            }
-        }
+    fn fit_messages(&mut self, limits: Limits<Self::Message>) {
+        self.process.fit_messages(limits.inside(WRAP_BYTES_MAX));
     }
 
-    fn rules(&self) -> Rules {
-        self.process.rules()
+    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
+        wrapper::shut_down(&mut self.process, queued, FifoEvent::Process, cx);
+    }
+
+    fn change_outcome(event: &Self::Event) -> Option<Result<NodeId, String>> {
+        let FifoEvent::Process(event) = event else { return None };
+        P::change_outcome(event)
     }
 }
 
@@ -544,15 +553,33 @@ where
         config: &Self::Config,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error> {
-        let incarnation = Incarnation::after(&records, |record| record.incarnation)
-            .map_err(|token| SnapshotError::ForeignRecord { token })?;
+        Self::rebuild(config, &mut records.into_iter(), Order::Any)
+    }
 
-        let own = |Stored { token, record }: Stored<Self::Record>| {
-            record.record.map(|record| Stored { token, record })
-        };
-        let records = records.into_iter().filter_map(own).collect();
-        let process = P::recover(&config.process, records).map_err(SnapshotError::Process)?;
-        Self::begin_incarnation(process, config, incarnation)
+    fn recover_from(
+        config: &Self::Config,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, Self::Error> {
+        Self::rebuild(config, records, Order::CheckpointFirst)
+    }
+}
+
+impl<P: Recover<Message: Clone>, W: Weigh<P::Message>> Fifo<P, W> {
+    fn rebuild(
+        config: &FifoConfig<P::Config>,
+        records: &mut dyn Iterator<Item = Stored<FifoRecord<P::Record>>>,
+        order: Order,
+    ) -> Result<Self, SnapshotError<P::Error>> {
+        let mut numbers = Vec::new();
+        let records = records.map(|Stored { token, record }| {
+            numbers.push((token, record.incarnation));
+            Stored { token, record: record.record }
+        });
+        let process = order.recover(&config.process, records);
+
+        let incarnation =
+            Incarnation::after(numbers).map_err(|token| SnapshotError::ForeignRecord { token })?;
+        Self::begin_incarnation(process.map_err(SnapshotError::Process)?, config, incarnation)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use transport::{Stored, Token};
+use transport::Token;
 
 /// The largest accepted incarnation, session, snapshot or event number: 2⁴⁸.
 ///
@@ -64,14 +64,9 @@ impl Incarnation {
         Self { number: 1, token: None, durable: Token::NONE }
     }
 
-    /// The incarnation after those in the records.
-    pub(crate) fn after<R>(
-        records: &[Stored<R>],
-        number_of: impl Fn(&R) -> u64,
-    ) -> Result<Self, Token> {
+    /// The incarnation after those in the records, of which `numbers` has one entry each.
+    pub(crate) fn after(mut numbers: Vec<(Token, u64)>) -> Result<Self, Token> {
         // A checkpoint may precede the older records that it keeps.
-        let mut numbers: Vec<(Token, u64)> =
-            records.iter().map(|stored| (stored.token, number_of(&stored.record))).collect();
         numbers.sort_by_key(|&(token, _)| token);
 
         let mut incarnation = Self::first();
@@ -109,8 +104,8 @@ mod tests {
 
     #[test]
     fn a_checkpoint_may_precede_the_records_of_an_earlier_incarnation() {
-        let stored = |(token, record)| Stored { token: Token(token), record };
-        let after = |log: [(u64, u64); 2]| Incarnation::after(&log.map(stored), |&number| number);
+        let entry = |(token, number)| (Token(token), number);
+        let after = |log: [(u64, u64); 2]| Incarnation::after(log.map(entry).into());
         let next = Incarnation { number: 3, token: None, durable: Token(9) };
         assert_eq!(after([(9, 2), (4, 1)]), Ok(next));
         assert_eq!(after([(4, 2), (9, 1)]), Err(Token(9)));

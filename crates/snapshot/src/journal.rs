@@ -4,11 +4,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::mem;
 
-use transport::environment::Peers;
-use transport::{
-    Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, Recover, Rules,
-    Standing, Stored, Time,
-};
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, Stored, Time};
 
 use crate::Recorder;
 
@@ -131,7 +127,7 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
     type Event = P::Event;
     type Record = P::Record;
 
-    const RULES: u32 = P::RULES;
+    transport::forward_process!(process: P);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let input = match input {
@@ -146,7 +142,7 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
         };
 
         let mut effects = mem::take(&mut self.effects);
-        cx.nested(&mut effects, |cx| self.process.step(input, cx));
+        cx.nested_sharing(&mut effects, |cx| self.process.step(input, cx));
         for effect in effects.drain() {
             if let Effect::Send { to, message, .. } = &effect {
                 self.note(Direction::Sent, *to, message);
@@ -158,37 +154,6 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
 
     fn deadline(&self) -> Option<Time> {
         self.process.deadline()
-    }
-
-    fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
-        self.process.fit(limits)
-    }
-
-    fn fit_messages(&mut self, limits: Limits<Self::Message>) {
-        self.process.fit_messages(limits);
-    }
-
-    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
-        cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
-        for effect in self.effects.drain() {
-            cx.forward(effect);
-        }
-    }
-
-    fn rules(&self) -> Rules {
-        self.process.rules()
-    }
-
-    fn standing(&self) -> Standing {
-        self.process.standing()
-    }
-
-    fn founding(&self) -> Founding {
-        self.process.founding()
-    }
-
-    fn peers(&self) -> Option<Peers> {
-        self.process.peers()
     }
 }
 
@@ -207,6 +172,13 @@ impl<P: Recover<Message: Clone>> Recover for Journaled<P> {
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error> {
         P::recover(config, records).map(Self::new)
+    }
+
+    fn recover_from(
+        config: &Self::Config,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, Self::Error> {
+        P::recover_from(config, records).map(Self::new)
     }
 }
 

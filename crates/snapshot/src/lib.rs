@@ -54,6 +54,8 @@ pub use recorder::{Cloned, Recorder};
 
 mod recording;
 
+mod recovery;
+
 pub mod restore;
 
 mod restored;

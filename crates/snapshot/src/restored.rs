@@ -18,15 +18,16 @@
 //! the next start repeats the restore.
 
 use alloc::vec::Vec;
-use core::fmt;
+use core::{fmt, iter};
 
-use transport::environment::Peers;
+use transport::wrapper::Verifier;
 use transport::{
-    Context, Effect, Effects, Founding, Input, LimitError, Limits, NodeId, Process, Recover, Rules,
-    Standing, Stored, Time, Token,
+    Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
+    Token,
 };
 
 use crate::incarnation::WRAP_BYTES_MAX;
+use crate::recovery::Order;
 
 /// A wrapper that starts a process from its part of a snapshot, on a disk that must be empty.
 ///
@@ -63,11 +64,15 @@ use crate::incarnation::WRAP_BYTES_MAX;
 pub struct Restored<P: Process> {
     process: P,
     effects: Effects<P>,
+    verifier: VerifierOf<P>,
     /// The recorded state and messages, until the node has started from them.
     start: Option<Start<P::Record, P::Message>>,
     /// The token of the completion mark.
     gate: Token,
 }
+
+/// An alias, so that derived traits put no bounds on the inner record.
+type VerifierOf<P> = Verifier<RestoredRecord<<P as Process>::Record>>;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Start<R, M> {
@@ -135,6 +140,10 @@ pub struct RestoredRecord<R> {
 }
 
 impl<R> RestoredRecord<R> {
+    const fn of(record: R) -> Self {
+        Self { is_complete: true, record: Some(record) }
+    }
+
     const fn is_beginning(&self) -> bool {
         !self.is_complete && self.record.is_none()
     }
@@ -154,7 +163,9 @@ impl<P: Process> Restored<P> {
     }
 
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {
-        cx.nested(&mut self.effects, |cx| self.process.step(input, cx));
+        cx.nested_wrapping(&mut self.effects, self.verifier, RestoredRecord::of, |cx| {
+            self.process.step(input, cx);
+        });
         for effect in self.effects.drain() {
             cx.forward(lifted(effect, true, self.gate));
         }
@@ -175,7 +186,7 @@ impl<P: Process> Restored<P> {
 
         // The recorded messages were sent before the cut, so they precede every new message.
         let process = &mut self.process;
-        cx.nested(&mut self.effects, |cx| {
+        cx.nested_wrapping(&mut self.effects, self.verifier, RestoredRecord::of, |cx| {
             process.step(Input::Start, cx);
             for (from, message) in start.messages {
                 process.step(Input::Message { from, message }, cx);
@@ -221,7 +232,7 @@ impl<P: Process> Process for Restored<P> {
     type Event = P::Event;
     type Record = RestoredRecord<P::Record>;
 
-    const RULES: u32 = P::RULES;
+    transport::forward_process!(process: P, except fit, shut_down);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let is_start = matches!(input, Input::Start);
@@ -248,11 +259,8 @@ impl<P: Process> Process for Restored<P> {
     }
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
+        self.verifier = Verifier::new(&limits);
         self.process.fit(limits.inside(WRAP_BYTES_MAX))
-    }
-
-    fn fit_messages(&mut self, limits: Limits<Self::Message>) {
-        self.process.fit_messages(limits);
     }
 
     fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
@@ -260,22 +268,6 @@ impl<P: Process> Process for Restored<P> {
         for effect in self.effects.drain() {
             cx.forward(lifted(effect, true, self.gate));
         }
-    }
-
-    fn rules(&self) -> Rules {
-        self.process.rules()
-    }
-
-    fn standing(&self) -> Standing {
-        self.process.standing()
-    }
-
-    fn founding(&self) -> Founding {
-        self.process.founding()
-    }
-
-    fn peers(&self) -> Option<Peers> {
-        self.process.peers()
     }
 }
 
@@ -288,8 +280,38 @@ where
 
     fn recover(
         config: &Self::Config,
-        mut records: Vec<Stored<Self::Record>>,
+        records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error> {
+        Self::rebuild(config, records, &mut iter::empty(), Order::Any)
+    }
+
+    fn recover_from(
+        config: &Self::Config,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, Self::Error> {
+        // The records of the restore itself count only if it was completed, so they are buffered.
+        let mut records = records.fuse().peekable();
+        let mut head = Vec::from_iter(records.next());
+        head.extend(iter::from_fn(|| records.next_if(|stored| !stored.record.is_complete)));
+        head.extend(records.next());
+
+        // Until the process writes a checkpoint, the log begins with the configured records, and
+        // those may be in log order.
+        let has_checkpoint = head.first().is_some_and(|stored| stored.record.is_complete);
+        let is_ordered = has_checkpoint || config.records.len() <= 1;
+        let order = if is_ordered { Order::CheckpointFirst } else { Order::Any };
+        Self::rebuild(config, head, &mut records, order)
+    }
+}
+
+impl<P: Recover<Message: Clone, Record: Clone>> Restored<P> {
+    /// `records` reach at least to the completion mark, if there is one, and `rest` follows them.
+    fn rebuild(
+        config: &RestoredConfig<P::Config, P::Record, P::Message>,
+        mut records: Vec<Stored<RestoredRecord<P::Record>>>,
+        rest: &mut dyn Iterator<Item = Stored<RestoredRecord<P::Record>>>,
+        order: Order,
+    ) -> Result<Self, P::Error> {
         // The mark that begins a restore is a checkpoint. In log order, the records of an
         // interrupted restore may still precede it.
         let beginnings = records.iter().filter(|stored| stored.record.is_beginning());
@@ -297,11 +319,10 @@ where
         records.retain(|stored| stored.token >= begun);
 
         let is_complete = records.iter().any(|stored| stored.record.is_complete);
-        let (start, records) = if is_complete {
-            let own = |Stored { token, record }: Stored<Self::Record>| {
-                record.record.map(|record| Stored { token, record })
-            };
-            (None, records.into_iter().filter_map(own).collect())
+        let (start, process) = if is_complete {
+            let all = records.into_iter().chain(rest);
+            let own = all.map(|Stored { token, record }| Stored { token, record: record.record });
+            (None, order.recover(&config.process, own)?)
         } else {
             // The process must recover with the tokens that `begin` will assign: those after the
             // records of an earlier start and a mark.
@@ -309,19 +330,19 @@ where
             let mut token = newest.next();
             let stored = |record: &P::Record| {
                 token = token.next();
-                let record = record.clone();
-                Stored { token, record }
+                Stored { token, record: Some(record.clone()) }
             };
-            let stored = config.records.iter().map(stored).collect();
+            let process = order.recover(&config.process, config.records.iter().map(stored))?;
 
             let start =
                 Start { records: config.records.clone(), messages: config.messages.clone() };
-            (Some(start), stored)
+            (Some(start), process)
         };
 
         Ok(Self {
-            process: P::recover(&config.process, records)?,
+            process,
             effects: Effects::new(),
+            verifier: Verifier::NONE,
             start,
             gate: Token::NONE,
         })

@@ -26,21 +26,25 @@
 //! snapshot's.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 use core::mem;
 
+use transport::environment::Change;
+use transport::wrapper::{self, Verifier};
 use transport::{
     Context, Effect, EffectOf, Effects, Input, LimitError, Limits, NodeId, Process, Recover,
-    RequestId, Rules, Stored, Time, Token, weakness,
+    RequestId, Stored, Time, Token, weakness,
 };
 
 use crate::collection::{Collections, UnexpectedReport, Verdict};
 use crate::config::sorted;
 use crate::incarnation::{Incarnation, NUMBER_MAX, WRAP_BYTES_MAX, is_number};
 use crate::recording::{Ended, Recordings, UnexpectedMarker};
+use crate::recovery::Order;
 use crate::waiting::{Pending, Waiting};
 use crate::{
     AbortReason, Cloned, GlobalSnapshot, Recorder, Report, SnapshotConfig, SnapshotError,
@@ -82,6 +86,7 @@ const RETRIES: u64 = 16;
 pub struct Snapshotting<P: Process, R: Recorder<P> = Cloned> {
     process: P,
     effects: Effects<P>,
+    verifier: VerifierOf<P>,
     node: NodeId,
     members: Vec<NodeId>,
     senders: Vec<NodeId>,
@@ -124,6 +129,9 @@ pub struct SnapshotCounts {
     pub messages_outside: u64,
 }
 
+/// An alias, so that derived traits put no bounds on the inner record.
+type VerifierOf<P> = Verifier<SnapshotRecord<<P as Process>::Record>>;
+
 type Message<P, R> = SnapshotMessage<<P as Process>::Message, <R as Recorder<P>>::State>;
 type Outcome<P, R> =
     Result<GlobalSnapshot<<R as Recorder<P>>::State, <P as Process>::Message>, AbortReason>;
@@ -156,6 +164,7 @@ where
         Ok(Self {
             process,
             effects: Effects::new(),
+            verifier: Verifier::NONE,
             node: config.node,
             receivers: sorted(&config.receivers),
             timeout_ns: config.timeout_ns,
@@ -223,8 +232,11 @@ where
     }
 
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {
+        let incarnation = self.incarnation.number;
+        let stored = |record| SnapshotRecord { incarnation, record: Some(record) };
+
         let mut effects = mem::take(&mut self.effects);
-        cx.nested(&mut effects, |cx| self.process.step(input, cx));
+        cx.nested_wrapping(&mut effects, self.verifier, stored, |cx| self.process.step(input, cx));
         for effect in effects.drain() {
             cx.forward(self.lifted(effect));
         }
@@ -537,7 +549,9 @@ where
     type Event = Event<P, R>;
     type Record = SnapshotRecord<P::Record>;
 
-    const RULES: u32 = P::RULES;
+    transport::forward_process!(
+        process: P, except fit, fit_messages, shut_down, change_request, change_outcome
+    );
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if self.incarnation.token.is_none() {
@@ -601,7 +615,12 @@ where
     }
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
+        self.verifier = Verifier::new(&limits);
         self.process.fit(limits.inside(WRAP_BYTES_MAX))
+    }
+
+    fn fit_messages(&mut self, limits: Limits<Self::Message>) {
+        self.process.fit_messages(limits.inside(WRAP_BYTES_MAX));
     }
 
     /// Completes the requests of the inner process. An open `Take` gets no event, as in a crash.
@@ -612,16 +631,16 @@ where
         };
         let queued = queued.into_iter().filter_map(inner).collect();
 
-        cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
-        for effect in self.effects.drain() {
-            if let Effect::Emit { event, after } = effect {
-                cx.emit_after(SnapshotEvent::Process(event), after);
-            }
-        }
+        wrapper::shut_down(&mut self.process, queued, SnapshotEvent::Process, cx);
     }
 
-    fn rules(&self) -> Rules {
-        self.process.rules()
+    fn change_request(&self, change: &Change) -> Option<Self::Request> {
+        self.process.change_request(change).map(SnapshotRequest::Process)
+    }
+
+    fn change_outcome(event: &Self::Event) -> Option<Result<NodeId, String>> {
+        let SnapshotEvent::Process(event) = event else { return None };
+        P::change_outcome(event)
     }
 }
 
@@ -637,15 +656,33 @@ where
         config: &Self::Config,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error> {
-        let incarnation = Incarnation::after(&records, |record| record.incarnation)
-            .map_err(|token| SnapshotError::ForeignRecord { token })?;
+        Self::rebuild(config, &mut records.into_iter(), Order::Any)
+    }
 
-        let own = |Stored { token, record }: Stored<Self::Record>| {
-            record.record.map(|record| Stored { token, record })
-        };
-        let records = records.into_iter().filter_map(own).collect();
-        let process = P::recover(&config.process, records).map_err(SnapshotError::Process)?;
-        Self::begin_incarnation(process, config, incarnation)
+    fn recover_from(
+        config: &Self::Config,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, Self::Error> {
+        Self::rebuild(config, records, Order::CheckpointFirst)
+    }
+}
+
+impl<P: Recover<Message: Clone>, R: Recorder<P, State: Clone>> Snapshotting<P, R> {
+    fn rebuild(
+        config: &SnapshotConfig<P::Config>,
+        records: &mut dyn Iterator<Item = Stored<SnapshotRecord<P::Record>>>,
+        order: Order,
+    ) -> Result<Self, SnapshotError<P::Error>> {
+        let mut numbers = Vec::new();
+        let records = records.map(|Stored { token, record }| {
+            numbers.push((token, record.incarnation));
+            Stored { token, record: record.record }
+        });
+        let process = order.recover(&config.process, records);
+
+        let incarnation =
+            Incarnation::after(numbers).map_err(|token| SnapshotError::ForeignRecord { token })?;
+        Self::begin_incarnation(process.map_err(SnapshotError::Process)?, config, incarnation)
     }
 }
 

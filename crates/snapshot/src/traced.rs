@@ -5,12 +5,13 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use clocks::VectorClock;
+use transport::wrapper::Verifier;
 use transport::{
-    Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored,
-    Time,
+    Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
 };
 
 use crate::incarnation::WRAP_BYTES_MAX;
+use crate::recovery::Order;
 use crate::tracer::Tracer;
 use crate::{Stamped, StampedRecord, TraceError, TraceEvent, TraceKind};
 
@@ -43,8 +44,12 @@ use crate::{Stamped, StampedRecord, TraceError, TraceEvent, TraceKind};
 pub struct Traced<P: Process> {
     process: P,
     effects: Effects<P>,
+    verifier: VerifierOf<P>,
     tracer: Tracer,
 }
+
+/// An alias, so that derived traits put no bounds on the inner record.
+type VerifierOf<P> = Verifier<StampedRecord<<P as Process>::Record>>;
 
 /// The configuration of the tracer, and that of the inner process.
 ///
@@ -82,7 +87,12 @@ impl<P: Process> Traced<P> {
     ///
     /// [`TraceError::NotAMember`], [`TraceError::Members`].
     pub fn new<C>(process: P, config: &TracedConfig<C>) -> Result<Self, TraceError> {
-        Ok(Self { process, effects: Effects::new(), tracer: Tracer::new(config)? })
+        Ok(Self {
+            process,
+            effects: Effects::new(),
+            verifier: Verifier::NONE,
+            tracer: Tracer::new(config)?,
+        })
     }
 
     /// Removes and returns the events kept so far, in order.
@@ -136,6 +146,11 @@ impl<P: Process> Traced<P> {
     pub const fn events_uncounted(&self) -> u64 {
         self.tracer.events_uncounted
     }
+
+    fn stamp_bytes_max(&self) -> usize {
+        // A variable-length counter takes at most ten bytes.
+        WRAP_BYTES_MAX + 10 * self.members().len()
+    }
 }
 
 impl<P: Process> Process for Traced<P> {
@@ -144,7 +159,7 @@ impl<P: Process> Process for Traced<P> {
     type Event = P::Event;
     type Record = StampedRecord<P::Record>;
 
-    const RULES: u32 = P::RULES;
+    transport::forward_process!(process: P, except fit, fit_messages);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let tracer = &mut self.tracer;
@@ -167,7 +182,14 @@ impl<P: Process> Process for Traced<P> {
         tracer.count(kind);
         tracer.reserve(cx);
 
-        cx.nested(&mut self.effects, |cx| self.process.step(input, cx));
+        let stored = |record| StampedRecord {
+            clock: tracer.clock.clone(),
+            number_max: 0,
+            record: Some(record),
+        };
+        cx.nested_wrapping(&mut self.effects, self.verifier, stored, |cx| {
+            self.process.step(input, cx);
+        });
         for effect in self.effects.drain() {
             cx.forward(tracer.stamped::<P>(effect));
         }
@@ -178,21 +200,12 @@ impl<P: Process> Process for Traced<P> {
     }
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
-        // A variable-length counter takes at most ten bytes.
-        self.process.fit(limits.inside(WRAP_BYTES_MAX + 10 * self.members().len()))
+        self.verifier = Verifier::new(&limits);
+        self.process.fit(limits.inside(self.stamp_bytes_max()))
     }
 
-    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
-        cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
-        for effect in self.effects.drain() {
-            if let Effect::Emit { event, after } = effect {
-                cx.emit_after(event, after);
-            }
-        }
-    }
-
-    fn rules(&self) -> Rules {
-        self.process.rules()
+    fn fit_messages(&mut self, limits: Limits<Self::Message>) {
+        self.process.fit_messages(limits.inside(self.stamp_bytes_max()));
     }
 }
 
@@ -204,15 +217,38 @@ impl<P: Recover> Recover for Traced<P> {
         config: &Self::Config,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error> {
-        let mut tracer = Tracer::new(config)?;
-        tracer.restore(&records)?;
+        Self::rebuild(config, &mut records.into_iter(), Order::Any)
+    }
 
-        let own = |Stored { token, record }: Stored<Self::Record>| {
-            record.record.map(|record| Stored { token, record })
-        };
-        let records = records.into_iter().filter_map(own).collect();
-        let process = P::recover(&config.process, records).map_err(TraceError::Process)?;
-        Ok(Self { process, effects: Effects::new(), tracer })
+    fn recover_from(
+        config: &Self::Config,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, Self::Error> {
+        Self::rebuild(config, records, Order::CheckpointFirst)
+    }
+}
+
+impl<P: Recover> Traced<P> {
+    fn rebuild(
+        config: &TracedConfig<P::Config>,
+        records: &mut dyn Iterator<Item = Stored<StampedRecord<P::Record>>>,
+        order: Order,
+    ) -> Result<Self, TraceError<P::Error>> {
+        let mut tracer = Tracer::new(config)?;
+        let mut number_max = 0;
+        let mut replayed = Ok(());
+        let records = records.map_while(|Stored { token, record }| {
+            number_max = number_max.max(record.number_max);
+            replayed = tracer.replay(token, &record);
+            replayed.is_ok().then_some(Stored { token, record: record.record })
+        });
+        let process = order.recover(&config.process, records);
+
+        // A foreign record ends the log early, so it explains any error of the inner process.
+        replayed?;
+        tracer.resume_after(number_max)?;
+        let process = process.map_err(TraceError::Process)?;
+        Ok(Self { process, effects: Effects::new(), verifier: Verifier::NONE, tracer })
     }
 }
 

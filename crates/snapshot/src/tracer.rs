@@ -32,7 +32,7 @@
 use alloc::vec::Vec;
 
 use clocks::{ClockError, VectorClock};
-use transport::{Context, Effect, EffectOf, NodeId, Process, Stored, Token};
+use transport::{Context, Effect, EffectOf, NodeId, Process, Token};
 
 use crate::incarnation::NUMBER_MAX;
 use crate::spares::Spares;
@@ -92,23 +92,24 @@ impl Tracer {
         })
     }
 
-    /// Rule 5: rebuilds the clock from the records that survived.
-    pub(crate) fn restore<R, E>(
+    /// Rule 5: adds the clock of a record that survived.
+    pub(crate) fn replay<R, E>(
         &mut self,
-        records: &[Stored<StampedRecord<R>>],
+        token: Token,
+        record: &StampedRecord<R>,
     ) -> Result<(), TraceError<E>> {
-        let mut number_max = 0;
-        for Stored { token, record } in records {
-            let foreign = TraceError::ForeignRecord { token: *token };
-            let is_counted = record.number_max <= NUMBER_MAX && is_in_range(&record.clock);
-            if !is_counted || record.number_max < record.clock.get(self.slot) {
-                return Err(foreign);
-            }
-
-            self.clock.merge(&record.clock).map_err(|_| foreign)?;
-            number_max = number_max.max(record.number_max);
+        let foreign = TraceError::ForeignRecord { token };
+        let is_counted = record.number_max <= NUMBER_MAX && is_in_range(&record.clock);
+        if !is_counted || record.number_max < record.clock.get(self.slot) {
+            return Err(foreign);
         }
 
+        self.clock.merge(&record.clock).map_err(|_| foreign)?;
+        Ok(())
+    }
+
+    /// Rule 5: ends the recovery with the greatest reservation in the records.
+    pub(crate) fn resume_after<E>(&mut self, number_max: u64) -> Result<(), TraceError<E>> {
         // Peers may have seen any reserved number, including those of steps that wrote no record.
         // So the node continues after the whole reservation.
         let mut counters = self.clock.as_slice().to_vec();

@@ -5,9 +5,14 @@ use core::fmt;
 use core::time::Duration;
 
 use crate::keepalive::{Mark, Owner};
+use crate::wrapper::Verifier;
 use crate::{
-    Choose, Effect, EffectOf, Effects, NodeId, Process, StepMonitor, Time, Token, Warning,
+    Choose, Effect, EffectOf, Effects, EncodingError, Limits, NodeId, Process, StepMonitor, Time,
+    Token, Warning,
 };
+
+/// Checks the encoding of a record inside the records of all wrappers around its process.
+type VerifyWrapped<'a, R> = &'a dyn Fn(R) -> Result<(), EncodingError>;
 
 /// The environment as a process sees it during one step.
 ///
@@ -54,6 +59,7 @@ pub struct Context<'a, P: Process> {
     warnings: Option<&'a mut Vec<Warning>>,
     monitor: Option<&'a dyn StepMonitor>,
     owner: Owner,
+    verify: Option<VerifyWrapped<'a, P::Record>>,
 }
 
 impl<'a, P: Process> Context<'a, P> {
@@ -64,7 +70,7 @@ impl<'a, P: Process> Context<'a, P> {
         choices: &'a mut dyn Choose,
         effects: &'a mut Effects<P>,
     ) -> Self {
-        Self { now, wall, choices, effects, warnings: None, monitor: None, owner: 0 }
+        Self { now, wall, choices, effects, warnings: None, monitor: None, owner: 0, verify: None }
     }
 
     /// Collects the [warnings](Self::warn) of this step in `warnings`. Without this call they are
@@ -199,6 +205,21 @@ impl<'a, P: Process> Context<'a, P> {
         self.effects.advance(newest);
     }
 
+    /// Checks that `record` could be decoded again, with the `limits` from [`Process::fit`], and in
+    /// the form in which the wrappers around this process would store it.
+    ///
+    /// # Errors
+    ///
+    /// The record must not be stored.
+    pub fn verify(
+        &self,
+        limits: &Limits<P::Record>,
+        record: P::Record,
+    ) -> Result<(), EncodingError> {
+        limits.verify(&record)?;
+        self.verify.map_or(Ok(()), |verify| verify(record))
+    }
+
     /// Steps an inner process on behalf of a *wrapper*, a process that contains another.
     ///
     /// The inner process shares this context's clocks and random choices. Its effects are collected
@@ -207,13 +228,53 @@ impl<'a, P: Process> Context<'a, P> {
     ///
     /// To keep tokens in order, the wrapper must persist its own records either before this call or
     /// after forwarding the drained effects, never in between.
+    ///
+    /// A wrapper that stores the inner records uses [`nested_sharing`](Self::nested_sharing) or
+    /// [`nested_wrapping`](Self::nested_wrapping), which also pass on the encoding check.
     pub fn nested<Q: Process>(
         &mut self,
         inner: &mut Effects<Q>,
         step: impl FnOnce(&mut Context<'_, Q>),
     ) {
         inner.continue_from(self.effects);
-        self.step_in(inner, self.owner, step);
+        self.step_in(inner, self.owner, None, step);
+    }
+
+    /// Like [`nested`](Self::nested), for a wrapper that has the record type of the inner process.
+    pub fn nested_sharing<Q: Process<Record = P::Record>>(
+        &mut self,
+        inner: &mut Effects<Q>,
+        step: impl FnOnce(&mut Context<'_, Q>),
+    ) {
+        inner.continue_from(self.effects);
+        self.step_in(inner, self.owner, self.verify, step);
+    }
+
+    /// Like [`nested`](Self::nested), for a wrapper that stores each inner record in one of its
+    /// own. If the inner process [verifies](Self::verify) a record, `verifier` checks the result of
+    /// `wrap`.
+    pub fn nested_wrapping<Q: Process>(
+        &mut self,
+        inner: &mut Effects<Q>,
+        verifier: Verifier<P::Record>,
+        wrap: impl Fn(Q::Record) -> P::Record,
+        step: impl FnOnce(&mut Context<'_, Q>),
+    ) {
+        let verify = self.checks(verifier);
+        inner.continue_from(self.effects);
+        self.step_in(inner, self.owner, Some(&|record| verify(wrap(record))), step);
+    }
+
+    /// The check of `verifier`, followed by those of the wrappers around this process.
+    pub(crate) fn checks(
+        &self,
+        verifier: Verifier<P::Record>,
+    ) -> impl Fn(P::Record) -> Result<(), EncodingError> + use<'a, P> {
+        let outer = self.verify;
+        move |record| {
+            verifier.0.map_or(Ok(()), |verify| verify(&record))?;
+            outer.map_or(Ok(()), |verify| verify(record))
+        }
     }
 
     /// Like [`nested`](Self::nested), for one of several processes that share this node's log but
@@ -224,18 +285,20 @@ impl<'a, P: Process> Context<'a, P> {
         inner: &mut Effects<Q>,
         group: u64,
         newest: Token,
+        verify: Option<VerifyWrapped<'_, Q::Record>>,
         step: impl FnOnce(&mut Context<'_, Q>),
     ) {
         inner.share(newest, self.effects.taken_to());
         // Groups inside groups get different owners too.
         let owner = self.owner.rotate_left(32) ^ group.wrapping_add(1);
-        self.step_in(inner, owner, step);
+        self.step_in(inner, owner, verify, step);
     }
 
     fn step_in<Q: Process>(
         &mut self,
         inner: &mut Effects<Q>,
         owner: Owner,
+        verify: Option<VerifyWrapped<'_, Q::Record>>,
         step: impl FnOnce(&mut Context<'_, Q>),
     ) {
         step(&mut Context {
@@ -246,6 +309,7 @@ impl<'a, P: Process> Context<'a, P> {
             warnings: self.warnings.as_deref_mut(),
             monitor: self.monitor,
             owner,
+            verify,
         });
         self.effects.adopt_marks(inner);
     }

@@ -17,6 +17,9 @@
 //!    node has discarded the group's durable state, such as its votes. A tombstone of a few bytes
 //!    remains for each closed group.
 //!
+//! Each group has its own members, so the node as a whole has no
+//! [cluster identity](Process::standing), and admits no nodes. The program decides whom to dial.
+//!
 //! ```
 //! # use core::convert::Infallible;
 //! # use transport::{Context, Input, Process, Recover, Stored, Time};
@@ -65,6 +68,7 @@ use alloc::vec::Vec;
 use core::{fmt, mem};
 
 use crate::limits::Verify;
+use crate::wrapper::Verifier;
 use crate::{Context, Disk, Effect, Effects, INPUTS_PER_WAKE, Input, LimitError, Limits};
 use crate::{NodeId, Process, Recover, Rules, Time, Token};
 
@@ -90,6 +94,7 @@ pub struct Groups<P: Recover> {
     slots: Places,
     weigh: fn(&P::Record) -> usize,
     verify: Verify<P::Record>,
+    verifier: Verifier<Record<P::Record>>,
     /// The latest token of each step in which a group wrote, until the group is notified that it is
     /// durable.
     unsynced: VecDeque<(Token, GroupId)>,
@@ -105,6 +110,7 @@ pub struct Groups<P: Recover> {
     effects: Effects<P>,
     /// For groups that are opened later.
     limits: Option<Limits<P::Record>>,
+    message_limits: Option<Limits<P::Message>>,
     /// The newest of all groups.
     rules: Rules,
     ignored: u64,
@@ -187,9 +193,16 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
     }
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
+        self.verifier = Verifier::new(&limits);
         let limits = limits.inside(RECORD_BYTES).verified_by(self.verify);
         self.limits = Some(limits);
         self.members.values_mut().try_for_each(|member| member.process.fit(limits))
+    }
+
+    fn fit_messages(&mut self, limits: Limits<Self::Message>) {
+        let limits = limits.inside(RECORD_BYTES);
+        self.message_limits = Some(limits);
+        self.members.values_mut().for_each(|member| member.process.fit_messages(limits));
     }
 
     fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
@@ -208,7 +221,7 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
         for (&group, member) in &mut self.members {
             let queued = asked.remove(&group).unwrap_or_default();
             let shut_down = |cx: &mut Context<'_, P>| member.process.shut_down(queued, cx);
-            cx.nested_apart(&mut self.effects, group.0, member.newest, shut_down);
+            cx.nested_apart(&mut self.effects, group.0, member.newest, None, shut_down);
             for effect in self.effects.drain() {
                 if let Effect::Emit { event, after } = effect {
                     cx.emit_after(Event::Told { group, event }, after);
@@ -269,6 +282,9 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         if let Some(limits) = self.limits {
             process.fit(limits).map_err(|error| Refusal::Config { reason: error.to_string() })?;
         }
+        if let Some(limits) = self.message_limits {
+            process.fit_messages(limits);
+        }
         self.members.insert(group, Member::recovered(process, Disk::new()));
         Ok(true)
     }
@@ -278,7 +294,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
             if let Some(due) = member.due {
                 self.due.remove(&due);
             }
-            cx.nested_apart(&mut self.effects, group.0, member.newest, |cx| {
+            cx.nested_apart(&mut self.effects, group.0, member.newest, None, |cx| {
                 cx.withdraw_keepalives()
             });
             self.closed.insert(group);
@@ -330,7 +346,10 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         };
         let (before, is_wake) = (member.newest, matches!(input, Input::Wake));
         let mut effects = mem::take(&mut self.effects);
-        cx.nested_apart(&mut effects, group.0, before, |cx| member.process.step(input, cx));
+        let checks = cx.checks(self.verifier);
+        let verify = |record| checks(Record::Log { group, record });
+        let step = |cx: &mut Context<'_, P>| member.process.step(input, cx);
+        cx.nested_apart(&mut effects, group.0, before, Some(&verify), step);
         self.rules = self.rules.max(member.process.rules());
         for effect in effects.drain() {
             let (token, record, keep_from) = match effect {

@@ -112,6 +112,8 @@ pub use weakness::weakness;
 #[doc(hidden)]
 pub use weakness::with_weakness;
 
+pub mod wrapper;
+
 #[cfg(feature = "serde")]
 #[doc(no_inline)]
 pub use serde;

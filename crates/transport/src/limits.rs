@@ -20,7 +20,7 @@ pub struct Limits<R> {
     bytes_max: usize,
     is_chosen: bool,
     measure: Option<fn(&R) -> usize>,
-    verify: Option<Verify<R>>,
+    pub(crate) verify: Option<Verify<R>>,
 }
 
 /// A conflict between an explicit limit of a process and an explicit limit of its environment.
@@ -73,6 +73,9 @@ impl<R> Limits<R> {
     }
 
     /// The limits for an inner process, whose messages and records the wrapper enlarges by `bytes`.
+    ///
+    /// They neither measure nor verify, because those functions take the wrapper's type.
+    /// [`Context::nested_wrapping`](crate::Context::nested_wrapping) passes the encoding check on.
     #[must_use]
     pub const fn inside<Q>(&self, bytes: usize) -> Limits<Q> {
         let bytes_max = self.bytes_max.saturating_sub(bytes);
@@ -98,7 +101,8 @@ impl<R> Limits<R> {
     }
 
     /// Checks that a record can be decoded again. An environment that does not encode accepts every
-    /// record.
+    /// record. In a step, prefer [`Context::verify`](crate::Context::verify), which also works
+    /// inside a wrapper.
     ///
     /// # Errors
     ///

@@ -65,7 +65,8 @@ pub const INPUTS_PER_WAKE: usize = 256;
 ///    [`StepMonitor`](crate::StepMonitor) retransmits the messages that the process has marked with
 ///    [`Context::keep_alive`], so that peers can distinguish a busy node from a failed one.
 ///
-/// [`Gate`](crate::Gate) implements rules 2 and 7 for one node.
+/// [`Gate`](crate::Gate) implements rules 2 and 7 for one node. A process that contains another
+/// [forwards](crate::wrapper) all provided items to it.
 ///
 /// # Example
 ///
@@ -148,7 +149,7 @@ pub trait Process: Sized {
     /// Like [`fit`](Self::fit), but with functions that measure and verify messages.
     ///
     /// Implement it if messages carry application values that appear in no record. A wrapper with
-    /// the same message type forwards the call.
+    /// another message type forwards only the size limit.
     fn fit_messages(&mut self, limits: Limits<Self::Message>) {
         let _ = limits;
     }

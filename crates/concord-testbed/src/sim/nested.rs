@@ -19,6 +19,6 @@ pub(crate) fn step<W, P>(
         Input::Durable(token) => Input::Durable(token),
         Input::Wake => Input::Wake,
     };
-    cx.nested(effects, |cx| inner.step(input, cx));
+    cx.nested_sharing(effects, |cx| inner.step(input, cx));
     effects.drain().for_each(|effect| cx.forward(effect));
 }

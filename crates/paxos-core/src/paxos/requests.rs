@@ -75,7 +75,7 @@ impl<V: Value> Waiting<V> {
 impl<V: Value> Paxos<V> {
     pub(super) fn on_request(&mut self, request: Request<V>, cx: &mut Context<'_, Self>) {
         let due = cx.now().plus_nanos(self.config.patience_ns);
-        let (id, want) = match self.admit(request) {
+        let (id, want) = match self.admit(request, cx) {
             Ok((id, want)) => (id, want),
             Err(event) => return cx.emit_early(event),
         };
@@ -92,7 +92,11 @@ impl<V: Value> Paxos<V> {
     }
 
     /// Returns the state of a new pending request, or the event that completes it immediately.
-    fn admit(&self, request: Request<V>) -> Result<(RequestId, Want<V>), Event<V>> {
+    fn admit(
+        &self,
+        request: Request<V>,
+        cx: &Context<'_, Self>,
+    ) -> Result<(RequestId, Want<V>), Event<V>> {
         let id = request.id();
         if let Some(decided) = self.decided() {
             let is_own = matches!(&request, Request::Propose { value, .. } if value == decided);
@@ -123,7 +127,7 @@ impl<V: Value> Paxos<V> {
             Request::Propose { id, value } => {
                 // This is the last chance to reject the value: once accepted, it must be reported
                 // in every promise.
-                if let Err(refusal) = self.sizer.check(&value, self.config.value_bytes_max) {
+                if let Err(refusal) = self.sizer.check(&value, self.config.value_bytes_max, cx) {
                     let request = Request::Propose { id, value };
                     return Err(Event::Refused { request, refusal });
                 }

@@ -7,9 +7,9 @@
 
 use core::hash::{Hash, Hasher};
 
-use transport::{Limits, NodeId};
+use transport::{Context, Limits, NodeId};
 
-use crate::{Ballot, Proposal, Record, Refusal, Value};
+use crate::{Ballot, Paxos, Proposal, Record, Refusal, Value};
 
 /// How much larger than a `State` record a message can be: by a nonce and a tag.
 const MESSAGE_EXTRA_BYTES: usize = 16;
@@ -26,7 +26,12 @@ impl<V: Value> Sizer<V> {
     }
 
     /// Checks that every record and message with this value keeps the limits, and can be decoded.
-    pub(super) fn check(&self, value: &V, weight_bytes_max: usize) -> Result<(), Refusal> {
+    pub(super) fn check(
+        &self,
+        value: &V,
+        weight_bytes_max: usize,
+        cx: &Context<'_, Paxos<V>>,
+    ) -> Result<(), Refusal> {
         within(value.weight_bytes(), weight_bytes_max)?;
         let Some(limits) = &self.0 else {
             return Ok(());
@@ -36,7 +41,7 @@ impl<V: Value> Sizer<V> {
         let ballot = Ballot { round: Ballot::ROUND_MAX, node: NodeId(u32::MAX) };
         let accepted = Some(Proposal { ballot, value: value.clone() });
         let record = Record::State { promised: ballot, accepted };
-        limits.verify(&record).map_err(Refusal::Undecodable)?;
+        cx.verify(limits, record.clone()).map_err(Refusal::Undecodable)?;
 
         let Some(bytes) = limits.measure(&record) else {
             return Ok(());

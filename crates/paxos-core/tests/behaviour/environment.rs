@@ -2,6 +2,7 @@
 
 use paxos_core::{Config, Event, Message, Paxos, Refusal, Request, Value};
 use transport::environment::EncodingError;
+use transport::groups::{self, GroupId, Groups};
 use transport::{Driver, Effect, LimitError, Limits, NodeId, Process, Recover, RequestId, Time};
 
 use crate::common::majority;
@@ -106,4 +107,18 @@ fn a_shutdown_completes_every_request_and_rejects_no_value_that_was_sent() {
     let rejected = |id| Event::Refused { request: propose(id), refusal: Refusal::Stopped };
     let expected = [Event::Unknown { id: RequestId(1) }, rejected(2), rejected(3)];
     assert_eq!(node.shut_down(vec![propose(3)], Time::ZERO).events, expected);
+}
+
+#[test]
+fn wrapped_node_rejects_an_undecodable_value() {
+    let group = GroupId(1);
+    let config = groups::Config::new([(group, config())]);
+    let mut node = Driver::<Groups<Paxos<u64>>>::recover(NodeId(0), &config, vec![], 1).unwrap();
+    node.fit(Limits::new(BYTES_MAX).verified_by(|_| Err(EncodingError::Mismatch))).unwrap();
+
+    let request = Request::Propose { id: RequestId(1), value: 7 };
+    node.request(groups::Request::Ask { group, request: request.clone() }, Time::ZERO).unwrap();
+
+    let event = Event::Refused { request, refusal: Refusal::Undecodable(EncodingError::Mismatch) };
+    assert_eq!(node.shut_down(vec![], Time::ZERO).events, [groups::Event::Told { group, event }]);
 }

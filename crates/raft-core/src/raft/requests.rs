@@ -161,7 +161,7 @@ impl<T: Command> Raft<T> {
             return self.gather(id, command, bytes, cx);
         }
 
-        match self.sizer.weigh_command(command) {
+        match self.sizer.weigh_command(command, cx) {
             Some((command, Ok(bytes))) => self.gather(id, command, bytes, cx),
             Some((command, Err(refusal))) => {
                 self.refuse(Request::Propose { id, command }, refusal, cx);

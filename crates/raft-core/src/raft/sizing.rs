@@ -9,10 +9,10 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::hash::{Hash, Hasher};
 
-use transport::Limits;
+use transport::{Context, Limits};
 
 use crate::config::OVERHEAD_BYTES;
-use crate::{Batch, Command, Index, Record, Refusal};
+use crate::{Batch, Command, Index, Raft, Record, Refusal};
 
 /// Measures records. It belongs to the environment, so `Eq` and `Hash` ignore it.
 pub(super) struct Sizer<T>(Option<Limits<Record<T>>>);
@@ -33,10 +33,14 @@ impl<T> Sizer<T> {
 impl<T: Command> Sizer<T> {
     /// Returns the command with its weight, or with the reason why it cannot be stored. `None` if
     /// the environment kept a clone, which no correct one does.
-    pub(super) fn weigh_command(self, command: T) -> Option<(T, Result<usize, Refusal>)> {
+    pub(super) fn weigh_command(
+        self,
+        command: T,
+        cx: &Context<'_, Raft<T>>,
+    ) -> Option<(T, Result<usize, Refusal>)> {
         Batch::inspect(command, |batch| {
             if let Some(limits) = self.0.filter(|_| T::VERIFY_ENCODING) {
-                limits.verify(&Record::Append(batch.clone())).map_err(Refusal::Undecodable)?;
+                cx.verify(&limits, Record::Append(batch.clone())).map_err(Refusal::Undecodable)?;
             }
             Ok(self.weigh(batch).weight_bytes())
         })
@@ -44,7 +48,11 @@ impl<T: Command> Sizer<T> {
 
     /// Returns the commands of a snapshot, with a rejection if one cannot be decoded or exceeds the
     /// frame size.
-    pub(super) fn weigh_all(self, commands: Vec<T>) -> (Vec<T>, Option<Refusal>) {
+    pub(super) fn weigh_all(
+        self,
+        commands: Vec<T>,
+        cx: &Context<'_, Raft<T>>,
+    ) -> (Vec<T>, Option<Refusal>) {
         let Some(limits) = self.0 else {
             return (commands, None);
         };
@@ -53,7 +61,7 @@ impl<T: Command> Sizer<T> {
         let mut heaviest = 0;
         let mut undecodable = None;
         let commands = commands.into_iter().filter_map(|command| {
-            let (command, weight) = self.weigh_command(command)?;
+            let (command, weight) = self.weigh_command(command, cx)?;
             match weight {
                 Ok(bytes) => heaviest = heaviest.max(bytes),
                 Err(refusal) => undecodable = Some(refusal),

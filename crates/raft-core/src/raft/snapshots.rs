@@ -145,7 +145,7 @@ impl<T: Command> Raft<T> {
 
         // A snapshot that cannot be read back or sent must not replace the log.
         let sizer = self.sizer;
-        let (mut commands, refusal) = sizer.weigh_all(commands);
+        let (mut commands, refusal) = sizer.weigh_all(commands, cx);
         if let Some(refusal) = refusal {
             let why = format_args!("no snapshot was taken, so the log keeps growing: {refusal}");
             cx.warn(Warning::new("snapshot-rejected", why));

@@ -275,7 +275,7 @@ impl<T: Command> Raft<T> {
             let why = format_args!("{position} is not an applied entry of the log, or has changed");
             return self.reject_view(at, &why, cx);
         };
-        let (mut commands, refusal) = self.sizer.weigh_all(commands);
+        let (mut commands, refusal) = self.sizer.weigh_all(commands, cx);
         if let Some(refusal) = refusal {
             return self.reject_view(at, &refusal, cx);
         }

@@ -142,7 +142,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                     self.reset_clock(cx);
                 }
                 let mut effects = mem::take(&mut self.effects);
-                cx.nested(&mut effects, |cx| self.raft.report_snapshot(report, cx));
+                cx.nested_sharing(&mut effects, |cx| self.raft.report_snapshot(report, cx));
                 self.carry_out(effects, cx);
             }
             if cx.should_yield() {

@@ -13,12 +13,13 @@ use core::fmt;
 use core::hash::{Hash, Hasher};
 
 use thiserror::Error;
-use transport::environment::{Founding, Peers, Rules, Standing};
+use transport::wrapper::Verifier;
 use transport::{Context, Effects, Input, LimitError, Limits, Process, Recover, Stored, Time};
 
 use super::{Restored, RestoredConfig, RestoredRecord};
 use crate::SnapshotId;
 use crate::incarnation::WRAP_BYTES_MAX;
+use crate::recovery::Order;
 
 /// A wrapper that starts a process from its part of a snapshot, and rejects a disk that another
 /// restore has used.
@@ -57,6 +58,7 @@ pub struct CheckedRestore<P: Process> {
     id: RestoreId,
     process: Restored<P>,
     effects: Effects<Restored<P>>,
+    verifier: Verifier<CheckedRecord<P::Record>>,
 }
 
 /// The identity of one restore of a cluster.
@@ -118,19 +120,6 @@ impl<P: Process> CheckedRestore<P> {
     pub fn into_process(self) -> P {
         self.process.into_process()
     }
-
-    /// Calls the inner wrapper, and adds the ID to its records.
-    fn call(
-        &mut self,
-        cx: &mut Context<'_, Self>,
-        call: impl FnOnce(&mut Restored<P>, &mut Context<'_, Restored<P>>),
-    ) {
-        cx.nested(&mut self.effects, |cx| call(&mut self.process, cx));
-        for effect in self.effects.drain() {
-            let checked = |record| CheckedRecord { id: self.id, record };
-            cx.forward(effect.map(|message| message, |event| event, checked));
-        }
-    }
 }
 
 impl<P: Process> Process for CheckedRestore<P> {
@@ -139,7 +128,7 @@ impl<P: Process> Process for CheckedRestore<P> {
     type Event = P::Event;
     type Record = CheckedRecord<P::Record>;
 
-    const RULES: u32 = P::RULES;
+    transport::forward_process!(process: Restored<P>, except fit);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let input = match input {
@@ -149,7 +138,14 @@ impl<P: Process> Process for CheckedRestore<P> {
             Input::Durable(token) => Input::Durable(token),
             Input::Wake => Input::Wake,
         };
-        self.call(cx, |process, cx| process.step(input, cx));
+
+        let checked = |record| CheckedRecord { id: self.id, record };
+        cx.nested_wrapping(&mut self.effects, self.verifier, checked, |cx| {
+            self.process.step(input, cx);
+        });
+        for effect in self.effects.drain() {
+            cx.forward(effect.map(|message| message, |event| event, checked));
+        }
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -157,31 +153,8 @@ impl<P: Process> Process for CheckedRestore<P> {
     }
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
+        self.verifier = Verifier::new(&limits);
         self.process.fit(limits.inside(WRAP_BYTES_MAX))
-    }
-
-    fn fit_messages(&mut self, limits: Limits<Self::Message>) {
-        self.process.fit_messages(limits);
-    }
-
-    fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
-        self.call(cx, |process, cx| process.shut_down(queued, cx));
-    }
-
-    fn rules(&self) -> Rules {
-        self.process.rules()
-    }
-
-    fn standing(&self) -> Standing {
-        self.process.standing()
-    }
-
-    fn founding(&self) -> Founding {
-        self.process.founding()
-    }
-
-    fn peers(&self) -> Option<Peers> {
-        self.process.peers()
     }
 }
 
@@ -196,18 +169,35 @@ where
         config: &Self::Config,
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, Self::Error> {
-        let mut ids = records.iter().map(|stored| stored.record.id);
-        if let Some(found) = ids.find(|&id| id != config.id) {
+        Self::rebuild(config, &mut records.into_iter(), Order::Any)
+    }
+
+    fn recover_from(
+        config: &Self::Config,
+        records: &mut dyn Iterator<Item = Stored<Self::Record>>,
+    ) -> Result<Self, Self::Error> {
+        Self::rebuild(config, records, Order::CheckpointFirst)
+    }
+}
+
+impl<P: Recover<Message: Clone, Record: Clone>> CheckedRestore<P> {
+    fn rebuild(
+        config: &CheckedConfig<P::Config, P::Record, P::Message>,
+        records: &mut dyn Iterator<Item = Stored<CheckedRecord<P::Record>>>,
+        order: Order,
+    ) -> Result<Self, CheckedError<P::Error>> {
+        let mut foreign = None;
+        let records = records.map_while(|Stored { token, record }| {
+            foreign = (record.id != config.id).then_some(record.id);
+            foreign.is_none().then_some(Stored { token, record: Some(record.record) })
+        });
+        let process = order.recover(&config.part, records);
+
+        if let Some(found) = foreign {
             return Err(CheckedError::UsedDisk { found, expected: config.id });
         }
-
-        let inner = |Stored { token, record }: Stored<Self::Record>| Stored {
-            token,
-            record: record.record,
-        };
-        let records = records.into_iter().map(inner).collect();
-        let process = Restored::recover(&config.part, records).map_err(CheckedError::Process)?;
-        Ok(Self { id: config.id, process, effects: Effects::new() })
+        let process = process.map_err(CheckedError::Process)?;
+        Ok(Self { id: config.id, process, effects: Effects::new(), verifier: Verifier::NONE })
     }
 }
 
@@ -217,7 +207,7 @@ where
     Restored<P>: Clone,
 {
     fn clone(&self) -> Self {
-        Self { id: self.id, process: self.process.clone(), effects: self.effects.clone() }
+        Self { process: self.process.clone(), effects: self.effects.clone(), ..*self }
     }
 }
 

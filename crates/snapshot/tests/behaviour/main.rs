@@ -8,6 +8,7 @@ mod causality;
 mod crashes;
 mod exhaustive;
 mod fifo;
+mod forwarding;
 mod goldens;
 mod gossip;
 mod limits;

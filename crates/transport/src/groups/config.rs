@@ -12,7 +12,7 @@ use crate::{EncodingError, Recover};
 /// | field | default | change it when |
 /// |---|---|---|
 /// | `weigh` | each record counts as 32 bytes | records are larger, which is nearly always |
-/// | `verify` | no record is checked | records contain your own serde types: pass `Bincode::verify` |
+/// | `verify` | only the environment checks records | it does not, and records contain your own serde types: pass `Bincode::verify` |
 /// | `log_bytes` | 64 MiB | the log uses too much disk space (lower it), or compaction costs too much (raise it) |
 ///
 /// The log grows to at most about three times the peak size of the live records, or 1.6 ×
@@ -47,8 +47,8 @@ impl<P: Recover> Config<P> {
     }
 
     /// Sets the function with which the groups check that a record can be decoded again: see
-    /// [`Limits::verify`](crate::Limits::verify). The environment cannot provide it, because it
-    /// sees only the records of all groups together.
+    /// [`Limits::verify`](crate::Limits::verify). [`Context::verify`](crate::Context::verify)
+    /// applies the environment's check as well.
     #[must_use]
     pub const fn verify(mut self, verify: fn(&P::Record) -> Result<(), EncodingError>) -> Self {
         self.verify = verify;

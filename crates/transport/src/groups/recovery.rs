@@ -6,6 +6,7 @@ use core::error::Error;
 
 use super::log::{Kind, Places, Slot};
 use super::{Config, GroupId, Groups, Member, Record};
+use crate::wrapper::Verifier;
 use crate::{Disk, Effects, Recover, Rules, Stored, Token};
 
 /// An error in recovering the groups of a node. `E` is the recovery error of the inner processes.
@@ -111,6 +112,7 @@ where
             slots: log,
             weigh: config.weigh,
             verify: config.verify,
+            verifier: Verifier::NONE,
             unsynced: VecDeque::new(),
             durable_to,
             due: BTreeMap::new(),
@@ -118,6 +120,7 @@ where
             is_hasty: false,
             effects: Effects::resume(durable_to),
             limits: None,
+            message_limits: None,
             rules: Rules::default(),
             ignored: 0,
         };

@@ -140,7 +140,7 @@ impl Node {
             return step(self, cx);
         }
         let mut effects = Effects::<Self>::new();
-        cx.nested(&mut effects, |cx| step(self, cx));
+        cx.nested_sharing(&mut effects, |cx| step(self, cx));
         let own = |event: &Event| {
             let number = event.ends()?.0.checked_sub(OWN_IDS)?;
             (number < 1 << 48).then_some(number)

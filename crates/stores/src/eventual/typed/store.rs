@@ -31,10 +31,7 @@ use core::time::Duration;
 use clocks::Dot;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{
-    Bytes, Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored,
-    Time,
-};
+use transport::{Bytes, Context, Effects, Input, NodeId, Process, Recover, Rules, Stored, Time};
 
 use super::outcome::Outcome;
 use super::stability::{self, Stability, TOKEN_WRITES_MAX, Write};
@@ -339,7 +336,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         cx: &mut Context<'_, Self>,
         step: impl FnOnce(&mut EventualStore, &mut Context<'_, EventualStore>),
     ) {
-        cx.nested(&mut self.outbox, |cx| step(&mut self.store, cx));
+        cx.nested_sharing(&mut self.outbox, |cx| step(&mut self.store, cx));
         for effect in self.outbox.drain() {
             cx.forward(effect.map(Message::Store, Event::Warning, |record| record));
         }
@@ -418,6 +415,13 @@ impl<T: Crdt + DeserializeOwned + Serialize> Process for CrdtStore<T> {
 
     const RULES: u32 = VERSION;
 
+    // The store's size estimates leave room for the tag of `Message::Store`. It implements none of
+    // the items that take a message, a request or an event.
+    transport::forward_process!(
+        store: EventualStore,
+        except RULES, rules, fit_messages, shut_down, change_request, change_outcome
+    );
+
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
             Input::Request(request) => self.on_request(request, cx),
@@ -443,11 +447,6 @@ impl<T: Crdt + DeserializeOwned + Serialize> Process for CrdtStore<T> {
         let times =
             [self.store.deadline(), self.waiting.next_alarm(), self.stability.ask_at, offer_at];
         times.into_iter().flatten().min()
-    }
-
-    fn fit(&mut self, limits: Limits<Record>) -> Result<(), LimitError> {
-        // The store's estimates leave room for the tag of `Message::Store`.
-        self.store.fit(limits)
     }
 
     fn rules(&self) -> Rules {

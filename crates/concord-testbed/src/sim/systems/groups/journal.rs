@@ -9,8 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use transport::groups::{self, Groups, Request};
 use transport::{
-    Context, Describe, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Rules, Stored,
-    Summary, Time,
+    Context, Describe, Effects, Input, NodeId, Process, Recover, Stored, Summary, Time,
 };
 
 use crate::sim::nested;
@@ -101,7 +100,8 @@ impl Process for Node {
     type Request = Request<u64, JournalConfig>;
     type Event = groups::Event<Report, u64>;
     type Record = groups::Record<Values>;
-    const RULES: u32 = Journals::RULES;
+
+    transport::forward_process!(0: Journals);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         nested::step(&mut self.0, &mut self.1, input, cx);
@@ -109,14 +109,6 @@ impl Process for Node {
 
     fn deadline(&self) -> Option<Time> {
         self.0.deadline()
-    }
-
-    fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
-        self.0.fit(limits)
-    }
-
-    fn rules(&self) -> Rules {
-        self.0.rules()
     }
 }
 

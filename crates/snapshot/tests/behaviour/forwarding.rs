@@ -1,0 +1,212 @@
+//! The generic wrappers forward the environment's calls to the inner process, and return its
+//! results.
+//!
+//! The expected calls are read from the definitions of `Process` and `Recover`. So a new provided
+//! item fails the test until `forwarded` observes it through every wrapper.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::convert::{Infallible, identity};
+use std::iter;
+use std::rc::Rc;
+
+use snapshot::fifo::{Fifo, FifoConfig};
+use snapshot::restore::{CheckedConfig, CheckedRestore, RestoreId, Restored, RestoredConfig};
+use snapshot::trace::{Traced, TracedConfig};
+use snapshot::verify::Journaled;
+use snapshot::{SnapshotConfig, SnapshotId, SnapshotRequest, Snapshotting};
+use transport::environment::{Change, EncodingError, Founding, Peers, Rules, Standing};
+use transport::groups::{self, GroupId, Groups};
+use transport::{
+    Context, Driver, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored,
+    Time,
+};
+
+const ID: NodeId = NodeId(1);
+
+/// What has reached the inner process.
+#[derive(Default)]
+struct Calls {
+    limits: Cell<Option<Limits<u8>>>,
+    message_limits: Cell<Option<Limits<u8>>>,
+    encoding_error: Cell<Option<EncodingError>>,
+    streamed: Cell<Vec<u8>>,
+}
+
+/// A process in which no provided item has its default.
+#[derive(Clone, Default)]
+struct Probe(Rc<Calls>);
+
+impl Process for Probe {
+    type Message = u8;
+    type Request = NodeId;
+    type Event = NodeId;
+    type Record = u8;
+
+    const RULES: u32 = 7;
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        if let Input::Start | Input::Request(_) = input {
+            let limits = self.0.limits.get();
+            self.0.encoding_error.set(limits.and_then(|limits| cx.verify(&limits, 0).err()));
+            cx.persist(1);
+            cx.persist(2);
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        None
+    }
+
+    fn fit(&mut self, limits: Limits<u8>) -> Result<(), LimitError> {
+        self.0.limits.set(Some(limits));
+        let error = LimitError { limit: "message", bytes: 1_000, bytes_max: limits.bytes_max() };
+        if error.bytes > error.bytes_max { Err(error) } else { Ok(()) }
+    }
+
+    fn fit_messages(&mut self, limits: Limits<u8>) {
+        self.0.message_limits.set(Some(limits));
+    }
+
+    fn shut_down(&mut self, queued: Vec<NodeId>, cx: &mut Context<'_, Self>) {
+        queued.into_iter().for_each(|node| cx.emit_early(node));
+    }
+
+    fn rules(&self) -> Rules {
+        Rules { stated: 7, begun: 6 }
+    }
+
+    fn standing(&self) -> Standing {
+        Standing { cluster: 5, ..Standing::default() }
+    }
+
+    fn founding(&self) -> Founding {
+        Founding::new(vec![ID], vec![ID], false)
+    }
+
+    fn peers(&self) -> Option<Peers> {
+        Some(Peers::new(vec![], Some(ID), true))
+    }
+
+    fn change_request(&self, _: &Change) -> Option<NodeId> {
+        Some(ID)
+    }
+
+    fn change_outcome(&node: &NodeId) -> Option<Result<NodeId, String>> {
+        Some(Ok(node))
+    }
+}
+
+impl Recover for Probe {
+    type Config = Self;
+    type Error = Infallible;
+
+    fn recover(probe: &Self, _: Vec<Stored<u8>>) -> Result<Self, Infallible> {
+        Ok(probe.clone())
+    }
+
+    fn recover_from(
+        probe: &Self,
+        records: &mut dyn Iterator<Item = Stored<u8>>,
+    ) -> Result<Self, Infallible> {
+        probe.0.streamed.set(records.map(|stored| stored.record).collect());
+        Ok(probe.clone())
+    }
+}
+
+/// The items of both traits that a wrapper could leave at their defaults.
+fn provided_items() -> BTreeSet<&'static str> {
+    let mut lines = include_str!("../../../transport/src/process.rs").lines();
+    let mut items = BTreeSet::new();
+    while lines.any(|line| line.starts_with("pub trait ")) {
+        for line in lines.by_ref().take_while(|&line| line != "}") {
+            let item = line.strip_prefix("    fn ").or(line.strip_prefix("    const "));
+            items.extend(item.and_then(|item| item.split(['(', '<', ':']).next()));
+        }
+    }
+
+    // The compiler requires the first three, and `resume` only calls `recover`.
+    for item in ["step", "deadline", "recover", "resume"] {
+        assert!(items.remove(item), "`{item}` was not found");
+    }
+    items
+}
+
+/// Runs a wrapped probe from its first start to a restart, and returns the items that reached it.
+fn forwarded<W: Recover>(
+    config: impl Fn(Probe) -> W::Config,
+    request: impl Fn(NodeId) -> W::Request,
+) -> BTreeSet<&'static str> {
+    let probe = Probe::default();
+    let config = config(probe.clone());
+    let new = || W::recover(&config, vec![]).unwrap();
+    let mut items = BTreeSet::new();
+    let mut check = |item, is_forwarded: bool| items.extend(is_forwarded.then_some(item));
+
+    let rejects_limit = new().fit(Limits::new(999)).is_err();
+    let mut driver = Driver::new(ID, new(), Effects::new(), 1);
+    driver.fit(Limits::new(2_000).verified_by(|_| Err(EncodingError::Mismatch))).unwrap();
+    assert!(driver.request(request(ID), Time::ZERO).is_ok());
+    let has_size = |limits: Limits<u8>| (1_600..=2_000).contains(&limits.bytes_max());
+    let verifies = probe.0.encoding_error.get() == Some(EncodingError::Mismatch);
+    check("fit", rejects_limit && verifies && probe.0.limits.get().is_some_and(has_size));
+    check("fit_messages", probe.0.message_limits.get().is_some_and(has_size));
+
+    let wrapper = driver.process();
+    check("RULES", W::RULES == Probe::RULES);
+    check("rules", wrapper.rules() == probe.rules());
+    check("standing", wrapper.standing() == probe.standing());
+    check("founding", wrapper.founding() == probe.founding());
+    check("peers", wrapper.peers() == probe.peers());
+    check("change_request", wrapper.change_request(&Change::Remove(ID)).is_some());
+
+    let mut log = Vec::new();
+    for effect in iter::from_fn(|| driver.next_effect().unwrap()) {
+        if let Effect::Persist { token, record } | Effect::Checkpoint { token, record, .. } = effect
+        {
+            log.push(Stored { token, record });
+        }
+    }
+    driver.durable(log.last().unwrap().token, Time::ZERO).unwrap();
+    let events = driver.shut_down(vec![request(ID)], Time::ZERO).events;
+    check("shut_down", events.len() == 1);
+    check("change_outcome", events.first().and_then(W::change_outcome) == Some(Ok(ID)));
+
+    W::recover_from(&config, &mut log.into_iter()).unwrap();
+    check("recover_from", probe.0.streamed.take() == [1, 2, 1, 2]);
+    items
+}
+
+#[test]
+fn every_wrapper_forwards_every_provided_item() {
+    type Stack = Fifo<Snapshotting<Journaled<Traced<CheckedRestore<Probe>>>>>;
+
+    let traced = |probe| TracedConfig::new(ID, [ID], probe);
+    let fifo = |probe| FifoConfig::new(ID, [ID], probe);
+    let snapshots = |probe| SnapshotConfig::new(ID, [ID], probe);
+    let restored = |process| RestoredConfig { process, records: vec![], messages: vec![] };
+    let snapshot = SnapshotId { initiator: ID, incarnation: 1, number: 1 };
+    let id = RestoreId { snapshot, generation: 1 };
+    let checked = |probe| CheckedConfig { id, part: restored(probe) };
+    let stack = |probe| {
+        let traced = TracedConfig::new(ID, [ID], checked(probe));
+        FifoConfig::new(ID, [ID], SnapshotConfig::new(ID, [ID], traced))
+    };
+
+    let all = provided_items();
+    assert_eq!(forwarded::<Journaled<Probe>>(identity, identity), all);
+    assert_eq!(forwarded::<Traced<Probe>>(traced, identity), all);
+    assert_eq!(forwarded::<Fifo<Probe>>(fifo, identity), all);
+    assert_eq!(forwarded::<Snapshotting<Probe>>(snapshots, SnapshotRequest::Process), all);
+    assert_eq!(forwarded::<Restored<Probe>>(restored, identity), all);
+    assert_eq!(forwarded::<CheckedRestore<Probe>>(checked, identity), all);
+    assert_eq!(forwarded::<Stack>(stack, SnapshotRequest::Process), all);
+
+    // Groups have no common membership, and keep their live records in memory anyway.
+    let per_group =
+        ["standing", "founding", "peers", "change_request", "change_outcome", "recover_from"];
+    let group = GroupId(1);
+    let config = |probe| groups::Config::new([(group, probe)]);
+    let request = |request| groups::Request::Ask { group, request };
+    assert_eq!(forwarded::<Groups<Probe>>(config, request), &all - &per_group.into());
+}
