@@ -9,6 +9,8 @@ use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
+use raft_core::transport::codec::{Bincode, Framing};
+
 use super::node::Failure;
 
 const NODES: usize = 3;
@@ -48,8 +50,9 @@ fn kill_and_restart(directory: &Path) -> Result<(), Failure> {
     // A crash in the middle of a write leaves the beginning of a frame.
     let torn = nodes[0].id;
     drop(nodes);
-    let beginning = &fs::read(&logs[torn])?[..10];
-    File::options().append(true).open(&logs[torn])?.write_all(beginning)?;
+    let mut frame = Vec::new();
+    Framing::new(Bincode, 64).encode("never acknowledged", &mut frame)?;
+    File::options().append(true).open(&logs[torn])?.write_all(&frame[..10])?;
     println!("all nodes are killed, and the log of n{torn} ends with a torn write");
 
     let mut nodes = start_all()?;

@@ -1,4 +1,4 @@
-//! Raft over UDP with a log file: a replicated list of lines that survives a crash of all nodes.
+//! Raft over UDP with a log file: a replicated `tail` that survives a crash of all nodes.
 //!
 //! `cargo run -p raft-core --features codec --example udp` starts three processes, kills them, and
 //! checks what they recover.
@@ -11,10 +11,12 @@
 //! $ cargo run -p raft-core --features codec --example udp -- 0 n0.log 7000 7001 7002
 //! ```
 //!
-//! The node proposes each line of its input, and prints the outcome and every committed line.
+//! The node proposes each line of its input, and prints the outcome and every committed line. Its
+//! state is the latest 100 lines, and snapshots keep its log bounded.
 
 mod demo;
 mod log;
+mod machine;
 mod node;
 mod socket;
 
@@ -23,11 +25,13 @@ use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::mpsc;
+use std::time::Duration;
 use std::{env, io, thread};
 
 use raft_core::transport::{NodeId, RequestId};
-use raft_core::{Config, Event, Outcome, Raft, Request};
+use raft_core::{Batch, Config, Event, Outcome, Raft, Request};
 
+use machine::Tail;
 use node::Failure;
 use socket::Socket;
 
@@ -47,7 +51,7 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Runs one node until its input ends.
+/// Runs one node until its input has ended and every line has an outcome.
 fn serve(id: &str, log: &Path, ports: &[String]) -> Result<(), Failure> {
     let id = NodeId(id.parse().map_err(|_| USAGE)?);
     let mut members = BTreeMap::new();
@@ -56,14 +60,22 @@ fn serve(id: &str, log: &Path, ports: &[String]) -> Result<(), Failure> {
         members.insert(NodeId(index), SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     }
     let address = *members.get(&id).ok_or(USAGE)?;
-    let config = Config::new(id, members.keys().copied())?;
     let bound = UdpSocket::bind(address).map_err(|error| format!("{address}: {error}"))?;
+
+    // The timeout allows for a busy machine. UDP has no flow control, so the appends in flight must
+    // fit into a follower's receive buffer.
+    let config = Config::new(id, members.keys().copied())?
+        .election_timeout(Duration::from_millis(500))?
+        .appends_in_flight_max(8)?;
     let socket = Socket::new(id, bound, members);
 
     let (client, requests) = mpsc::sync_channel(64);
     let waker = socket.waker()?;
     thread::spawn(move || {
-        for (number, command) in (1..).zip(io::stdin().lines().map_while(Result::ok)) {
+        for (number, line) in (1..).zip(io::stdin().lines()) {
+            let Ok(command) = line.inspect_err(|error| eprintln!("line {number}: {error}")) else {
+                break;
+            };
             if client.send(Request::Propose { id: RequestId(number), command }).is_err() {
                 break;
             }
@@ -73,21 +85,31 @@ fn serve(id: &str, log: &Path, ports: &[String]) -> Result<(), Failure> {
         waker.wake();
     });
 
-    node::run::<Raft<String>>(&config, log, socket, &requests, print_event)
+    let mut tail = Tail::new();
+    node::run::<Raft<String>>(&config, log, socket, &requests, |event| {
+        print_event(&event);
+        tail.on_event(&event)
+    })
 }
 
-/// The state machine. After a restart, it receives all committed lines again.
-fn print_event(event: Event<String>) {
+/// After a restart, the lines of the latest snapshot are restored, and later ones applied again.
+fn print_event(event: &Event<String>) {
     match event {
         Event::Committed(batch) => {
             batch.entries().iter().for_each(|line| println!("applied: {line}"));
+        }
+        Event::Restore { commands, .. } => {
+            let lines = commands.batches().flat_map(Batch::entries);
+            lines.for_each(|line| println!("restored: {line}"));
         }
         Event::Proposed { outcome: Outcome::Committed { .. }, .. } => println!("ok"),
         Event::Proposed { outcome: Outcome::Lost { .. }, .. } => println!("error: not committed"),
         Event::Proposed { outcome: Outcome::Unknown { .. }, .. } => {
             println!("error: the outcome is unknown");
         }
-        Event::Refused { refusal, .. } => println!("error: {refusal}"),
+        Event::Refused { request: Request::Propose { .. }, refusal, .. } => {
+            println!("error: {refusal}")
+        }
         Event::Leader { leader: Some(leader), .. } => println!("leader: {leader}"),
         _ => {}
     }

@@ -8,6 +8,7 @@ use std::io::{self, ErrorKind};
 use std::marker::PhantomData;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Wake, Waker};
 use std::time::Duration;
 
@@ -23,6 +24,9 @@ pub(crate) const MESSAGE_BYTES_MAX: u32 = 8_192;
 
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, MESSAGE_BYTES_MAX);
 
+/// The most datagrams that one receive skips, so that stray traffic cannot delay the timers.
+const SKIPPED_MAX: usize = 64;
+
 /// One node's socket, for messages of the type `M`.
 pub(crate) struct Socket<M> {
     node: NodeId,
@@ -30,6 +34,8 @@ pub(crate) struct Socket<M> {
     members: BTreeMap<NodeId, SocketAddr>,
     outgoing: Vec<u8>,
     incoming: Vec<u8>,
+    /// A waker was used since the last wait began.
+    is_woken: Arc<AtomicBool>,
     message: PhantomData<M>,
 }
 
@@ -42,7 +48,15 @@ impl<M> Socket<M> {
     ) -> Self {
         // Larger than any datagram, so none is truncated.
         let incoming = vec![0; 1 << 16];
-        Self { node, socket, members, outgoing: Vec::new(), incoming, message: PhantomData }
+        Self {
+            node,
+            socket,
+            members,
+            outgoing: Vec::new(),
+            incoming,
+            is_woken: Arc::default(),
+            message: PhantomData,
+        }
     }
 
     /// The node that owns the socket.
@@ -52,26 +66,31 @@ impl<M> Socket<M> {
 
     /// Returns a handle with which another thread ends the current or next wait for a message.
     pub(crate) fn waker(&self) -> io::Result<Waker> {
-        let doorbell =
-            Doorbell { socket: self.socket.try_clone()?, own: self.socket.local_addr()? };
+        let doorbell = Doorbell {
+            socket: self.socket.try_clone()?,
+            own: self.socket.local_addr()?,
+            is_woken: Arc::clone(&self.is_woken),
+        };
         Ok(Arc::new(doorbell).into())
     }
 }
 
 impl<M: DeserializeOwned> Socket<M> {
-    /// Takes one datagram. One that is no message of a member ends the wait, like a timeout.
-    fn receive(&mut self) -> Result<Option<Envelope<M>>, ReceiveError> {
-        let (length, sender) = match self.socket.recv_from(&mut self.incoming) {
-            Ok(received) => received,
-            Err(error) if is_harmless(&error) => return Ok(None),
-            Err(error) => return Err(error.into()),
-        };
-        let Some((&source, _)) = self.members.iter().find(|(_, address)| **address == sender)
-        else {
-            return Ok(None);
-        };
-        let message = FRAMING.decode(&self.incoming[..length]).ok();
-        Ok(message.map(|message| Envelope { source, target: self.node, message }))
+    /// Returns the first message of a member among the next `datagrams_max` datagrams.
+    fn receive(&mut self, datagrams_max: usize) -> Result<Option<Envelope<M>>, ReceiveError> {
+        for _ in 0..datagrams_max {
+            let (length, sender) = match self.socket.recv_from(&mut self.incoming) {
+                Ok(received) => received,
+                Err(error) if is_harmless(&error) => break,
+                Err(error) => return Err(error.into()),
+            };
+            if let Some((&source, _)) = self.members.iter().find(|(_, address)| **address == sender)
+                && let Ok(message) = FRAMING.decode(&self.incoming[..length])
+            {
+                return Ok(Some(Envelope { source, target: self.node, message }));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -111,17 +130,20 @@ impl<M: DeserializeOwned + Serialize> Transport for Socket<M> {
 
     fn try_receive(&mut self) -> Result<Option<Envelope<M>>, ReceiveError> {
         self.socket.set_nonblocking(true)?;
-        self.receive()
+        self.receive(SKIPPED_MAX)
     }
 
     fn receive_timeout(&mut self, timeout: Duration) -> Result<Option<Envelope<M>>, ReceiveError> {
-        // A socket rejects a timeout of zero.
-        if timeout.is_zero() {
+        // The datagram of an earlier wake-up may have been skipped or lost, so the flag decides. A
+        // socket also rejects a timeout of zero.
+        if self.is_woken.swap(false, Ordering::AcqRel) || timeout.is_zero() {
             return self.try_receive();
         }
+
+        // Any datagram ends the wait, because it may be a wake-up.
         self.socket.set_nonblocking(false)?;
         self.socket.set_read_timeout(Some(timeout))?;
-        self.receive()
+        self.receive(1)
     }
 }
 
@@ -136,11 +158,15 @@ fn is_harmless(error: &io::Error) -> bool {
 struct Doorbell {
     socket: UdpSocket,
     own: SocketAddr,
+    is_woken: Arc<AtomicBool>,
 }
 
 impl Wake for Doorbell {
     fn wake(self: Arc<Self>) {
-        // If the receive buffer is full, the datagram is lost, but then the node is not waiting.
-        let _ = self.socket.send_to(&[], self.own);
+        // One datagram per wait is enough, and more would crowd out the peers' messages. If the
+        // receive buffer is full, the datagram is lost, but then the node is not waiting.
+        if !self.is_woken.swap(true, Ordering::AcqRel) {
+            let _ = self.socket.send_to(&[], self.own);
+        }
     }
 }
