@@ -7,7 +7,8 @@
 //! 2. Read its records with [`Rescue::plan`], and show [`loss`](Rescue::loss) to the operator.
 //! 3. Append the records of [`accept_loss`](Rescue::accept_loss) to its write-ahead log, and start
 //!    it.
-//! 4. Start the other survivors. They follow it if membership changes are enabled.
+//! 4. Start the other survivors that the plan [`admits`](Rescue::admits). They follow it if
+//!    membership changes are enabled.
 //!
 //! **Never restart a lost voter with its old data.** The lost voters may still form a quorum of the
 //! old configuration and elect a second leader.

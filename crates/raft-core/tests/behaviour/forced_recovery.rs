@@ -27,6 +27,20 @@ fn applied_entries_cannot_be_discarded() {
     assert!(rescue.before(Index(3)).is_some());
 }
 
+// Figure 8: node 2 has applied 2@2, which node 1 lacks although its last position is greater.
+#[test]
+fn survivor_with_lost_entry_is_not_admitted() {
+    let net = Net::with_logs(4, &[&[1, 3], &[1, 2], &[]]);
+    let chosen = plan(&net, Index(0)).unwrap();
+    let other = |applied| {
+        let config = net.node(2).config().clone().last_applied(Index(applied));
+        Rescue::plan(&config, net.disk(2).durable().to_vec(), members(&[1], &[])).unwrap()
+    };
+
+    assert!(chosen.admits(&other(1)));
+    assert!(!chosen.admits(&other(2)));
+}
+
 /// Node 1 has three uncommitted entries on disk. The others have committed another one at index 2.
 fn with_stale_entries() -> Net {
     let mut net = Net::with(3, |config| config.kept_bytes_max(0));
