@@ -192,11 +192,11 @@ impl Campaign {
     }
 
     /// The required situations that never occurred. Applies only to a full-size campaign with all
-    /// faults and at least three nodes.
+    /// faults, at least three nodes, and at least the default load.
     pub(crate) fn missed_situations(&self, scenario: &Scenario) -> Vec<&'static str> {
         let system = scenario.protocol.entry();
         let is_due =
-            self.seeds >= system.seeds && scenario.faults == Faults::Swarm && scenario.nodes >= 3;
+            self.seeds >= system.seeds && scenario.faults == Faults::Swarm && scenario.nodes >= 3 && scenario.clients >= super::CLIENTS && scenario.operations >= super::OPERATIONS;
         scenario.situations().filter(|it| is_due && !self.situations.contains(it)).collect()
     }
 }
