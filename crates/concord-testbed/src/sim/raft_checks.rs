@@ -16,7 +16,7 @@ mod leaders;
 mod rounds;
 
 use raft_core::invariants::{InvariantChecker, InvariantViolation};
-use raft_core::{Command, Index, Members, Message, QuorumSystem, Raft, Record};
+use raft_core::{Command, Index, Members, Message, QuorumSystem, Raft, Record, Verdict};
 use simulator::{Cluster, Simulated, Violation};
 use transport::NodeId;
 use transport::sorted::SortedMap;
@@ -42,8 +42,8 @@ pub(crate) struct RaftChecks<P, T> {
     leaders: Leaders,
     rounds: Rounds,
     disk_checks: DiskChecks<P>,
-    /// The index that each node had applied when it last sent a part of a snapshot.
-    sent_snapshots: SortedMap<NodeId, Index>,
+    /// The index that each node had applied when it last had to keep entries for a peer.
+    retained: SortedMap<NodeId, Index>,
 }
 
 impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> {
@@ -54,7 +54,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
             leaders: Leaders::default(),
             rounds: Rounds::default(),
             disk_checks: DiskChecks::new(),
-            sent_snapshots: SortedMap::new(),
+            retained: SortedMap::new(),
         }
     }
 
@@ -65,10 +65,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         message: &Message<T>,
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
-        if let (Message::InstallSnapshot { .. }, Some(sender)) = (message, cluster.process(from)) {
-            self.sent_snapshots.insert(from, (self.raft)(sender).applied());
-        }
-
+        self.note_retention(from, to, message, cluster);
         self.rounds.on_message(from, to, message)?;
         self.leaders.on_message(from, to, message, cluster.now());
         self.acknowledgements.on_message(from, to, message, self.raft, cluster)
@@ -122,6 +119,25 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         cluster.nodes().try_for_each(|node| self.is_bounded(node, entries_max, cluster))
     }
 
+    /// Notes the two documented reasons to keep entries behind a snapshot: a transfer, and with
+    /// external snapshots a responsive follower that lacks them.
+    fn note_retention(&mut self, from: NodeId, to: NodeId, message: &Message<T>, cluster: &Cluster<'_, P>) {
+        let raft = |node| cluster.process(node).map(self.raft);
+        let keeper = match *message {
+            Message::InstallSnapshot { .. } => raft(from),
+            Message::AppendReply { verdict: Verdict::Matched { index }, .. } => {
+                raft(to).filter(|leader| {
+                    leader.config().has_external_snapshots()
+                        && leader.snapshot().is_some_and(|it| index < it.position().index)
+                })
+            }
+            _ => None,
+        };
+        if let Some(keeper) = keeper {
+            self.retained.insert(keeper.config().id(), keeper.applied());
+        }
+    }
+
     /// If every node crashed now, a quorum would recover every committed entry.
     fn committed_is_durable(
         &mut self,
@@ -143,9 +159,9 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         };
         let base = raft.log().base().index;
 
-        // A node keeps the entries after a snapshot that it sends, until its next snapshot.
-        let sent = self.sent_snapshots.get(&node).copied().unwrap_or_default();
-        let entries = raft.applied().0.saturating_sub(base.max(sent).0);
+        // Entries that were kept for a peer stay until the next snapshot.
+        let retained = self.retained.get(&node).copied().unwrap_or_default();
+        let entries = raft.applied().0.saturating_sub(base.max(retained).0);
         let records = cluster.durable(node).iter().map(|stored| &stored.record);
         let obsolete = records.filter(|it| matches!(it, Record::Append(it) if it.last() <= base));
 

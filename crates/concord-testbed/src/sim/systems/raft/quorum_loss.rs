@@ -197,10 +197,10 @@ impl QuorumLoss {
 
         let compared = self.compared.insert(node, raft.commit()).unwrap_or_default();
         for index in (compared.max(log.base().index).next().0..=raft.commit().0).map(Index) {
-            let found = (log.term_at(index), log.command(index));
-            let expected = (self.history.term_at(index), self.history.command(index));
-            if found != expected {
-                let detail = format!("{node} commits {found:?} at {index}, and not {expected:?}");
+            if log.term_at(index) != self.history.term_at(index) || log.command(index) != self.history.command(index) {
+                let found = describe_entry(log, index);
+                let expected = describe_entry(&self.history, index);
+                let detail = format!("{node} commits {found} at {index}, in place of {expected}");
                 return Err(violation(detail));
             }
         }
@@ -224,6 +224,14 @@ impl QuorumLoss {
             }
         }
         Ok(())
+    }
+}
+
+fn describe_entry(log: &Log<Command>, index: Index) -> String {
+    match (log.term_at(index), log.command(index).flatten()) {
+        (Some(term), Some(command)) => format!("{command:?} of {term}"),
+        (Some(term), None) => format!("an entry of {term}"),
+        (None, _) => "nothing".to_owned(),
     }
 }
 
