@@ -121,7 +121,13 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
 
     /// Notes the two documented reasons to keep entries behind a snapshot: a transfer, and with
     /// external snapshots a responsive follower that lacks them.
-    fn note_retention(&mut self, from: NodeId, to: NodeId, message: &Message<T>, cluster: &Cluster<'_, P>) {
+    fn note_retention(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &Message<T>,
+        cluster: &Cluster<'_, P>,
+    ) {
         let raft = |node| cluster.process(node).map(self.raft);
         let keeper = match *message {
             Message::InstallSnapshot { .. } => raft(from),

@@ -195,8 +195,11 @@ impl Campaign {
     /// faults, at least three nodes, and at least the default load.
     pub(crate) fn missed_situations(&self, scenario: &Scenario) -> Vec<&'static str> {
         let system = scenario.protocol.entry();
-        let is_due =
-            self.seeds >= system.seeds && scenario.faults == Faults::Swarm && scenario.nodes >= 3 && scenario.clients >= super::CLIENTS && scenario.operations >= super::OPERATIONS;
+        let is_due = self.seeds >= system.seeds
+            && scenario.faults == Faults::Swarm
+            && scenario.nodes >= 3
+            && scenario.clients >= super::CLIENTS
+            && scenario.operations >= super::OPERATIONS;
         scenario.situations().filter(|it| is_due && !self.situations.contains(it)).collect()
     }
 }

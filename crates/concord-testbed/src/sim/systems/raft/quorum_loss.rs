@@ -197,7 +197,9 @@ impl QuorumLoss {
 
         let compared = self.compared.insert(node, raft.commit()).unwrap_or_default();
         for index in (compared.max(log.base().index).next().0..=raft.commit().0).map(Index) {
-            if log.term_at(index) != self.history.term_at(index) || log.command(index) != self.history.command(index) {
+            if log.term_at(index) != self.history.term_at(index)
+                || log.command(index) != self.history.command(index)
+            {
                 let found = describe_entry(log, index);
                 let expected = describe_entry(&self.history, index);
                 let detail = format!("{node} commits {found} at {index}, in place of {expected}");
