@@ -117,8 +117,11 @@ pub const V5: u32 = 5;
 /// Cluster version 6: Lua has the global `server`, as in Valkey.
 pub(crate) const V6: u32 = 6;
 
+/// Cluster version 7: a NaN in Lua has the same bytes on every processor.
+pub(crate) const V7: u32 = 7;
+
 /// The newest cluster version that this build knows.
-pub const NEWEST: u32 = V6;
+pub const NEWEST: u32 = V7;
 
 /// The error reply to a command that needs a later cluster version than the one in force.
 pub const NOT_BEGUN: Error =

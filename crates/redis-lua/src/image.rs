@@ -43,7 +43,7 @@ struct Cache {
 /// What belongs to a sealed heap.
 #[derive(Debug)]
 pub(super) struct Image {
-    chunk: Chunk,
+    pub(super) chunk: Chunk,
     pub(super) globals: Id,
     /// The metatable of strings.
     pub(super) strings: Id,

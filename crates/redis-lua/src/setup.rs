@@ -47,6 +47,7 @@ pub struct Chunk {
     text_len: usize,
     /// A second global name for the library of the host.
     pub(super) alias: Option<&'static str>,
+    pub(super) has_canonical_nan: bool,
 }
 
 impl Chunk {
@@ -54,7 +55,14 @@ impl Chunk {
     pub fn compile(name: &str, text: &[u8], dialect: Dialect) -> Result<Self, String> {
         let code = compiler::compile(name, text, dialect)?;
         let constants = count_constants(&code);
-        Ok(Self { code, dialect, constants, text_len: text.len(), alias: None })
+        Ok(Self {
+            code,
+            dialect,
+            constants,
+            text_len: text.len(),
+            alias: None,
+            has_canonical_nan: false,
+        })
     }
 
     /// Gives the library of the host a second global name. It must precede the first run of the
@@ -62,6 +70,13 @@ impl Chunk {
     #[must_use]
     pub fn with_alias(self, alias: Option<&'static str>) -> Self {
         Self { alias, ..self }
+    }
+
+    /// Gives every NaN the same bytes, whichever processor has computed it. It must precede the
+    /// first run of the chunk.
+    #[must_use]
+    pub fn with_canonical_nan(self, has_canonical_nan: bool) -> Self {
+        Self { has_canonical_nan, ..self }
     }
 
     /// An estimate of its memory.

@@ -31,6 +31,21 @@ impl Vm<'_> {
         if at < arguments.count { self.stack[arguments.at + at] } else { Value::Nil }
     }
 
+    /// The bits of a number, wherever a script can see them. The processor chooses the sign and the
+    /// payload of a NaN, so all become the one that x86-64 computes for `0/0`.
+    fn double_bits(&self, number: f64) -> u64 {
+        if self.hides_bits_of(number) { 0xFFF8_0000_0000_0000 } else { number.to_bits() }
+    }
+
+    /// The same in single precision.
+    fn float_bits(&self, number: f64) -> u32 {
+        if self.hides_bits_of(number) { 0xFFC0_0000 } else { (number as f32).to_bits() }
+    }
+
+    const fn hides_bits_of(&self, number: f64) -> bool {
+        number.is_nan() && self.image.chunk.has_canonical_nan
+    }
+
     /// Returns the arguments from index `from` on.
     #[inline]
     pub fn rest(&self, arguments: Arguments, from: usize) -> &[Value] {

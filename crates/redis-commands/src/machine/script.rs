@@ -23,7 +23,7 @@ use redis_lua::{CHUNK, Chunk, Dialect, Run, Stop, Value, Vm};
 
 use super::keyspace::Keyspace;
 use super::table::{CommandSpec, NONE, write};
-use super::{Args, Done, Error, OUT_OF_MEMORY, SYNTAX, V3, V4, V5, V6, is, number};
+use super::{Args, Done, Error, OUT_OF_MEMORY, SYNTAX, V3, V4, V5, V6, V7, is, number};
 use crate::Replies;
 use budget::{Budget, Failure};
 use commands::Commands;
@@ -77,21 +77,22 @@ const fn dialect(version: u32) -> Dialect {
 }
 
 /// How many forms a compiled source can have: see [`form`].
-const FORMS: usize = 3;
+const FORMS: usize = 4;
 
 /// Cluster versions with the same form compile a source alike, and may share its chunk.
 const fn form(version: u32) -> usize {
     match version {
         ..V5 => 0,
         V5 => 1,
-        V6.. => 2,
+        V6 => 2,
+        V7.. => 3,
     }
 }
 
 /// Compiles a script or a library as this cluster version does.
 fn compile_chunk(name: &str, text: &[u8], version: u32) -> Result<Chunk, String> {
     let chunk = Chunk::compile(name, text, dialect(version))?;
-    Ok(chunk.with_alias((version >= V6).then_some("server")))
+    Ok(chunk.with_alias((version >= V6).then_some("server")).with_canonical_nan(version >= V7))
 }
 
 /// Splits the keys of a script from its other arguments.

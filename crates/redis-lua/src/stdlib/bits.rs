@@ -22,7 +22,7 @@ pub(crate) const FUNCTIONS: &[(&str, Native)] = &[
 fn bits(vm: &mut Vm<'_>, arguments: Arguments, at: usize) -> Run<u32> {
     // The sum has the number, rounded, in its lowest bits.
     let sum = vm.number_argument(arguments, at)? + 6_755_399_441_055_744.0;
-    Ok(sum.to_bits() as u32)
+    Ok(vm.double_bits(sum) as u32)
 }
 
 fn give(vm: &mut Vm<'_>, bits: u32) -> Run<usize> {

@@ -39,7 +39,7 @@ fn write(vm: &mut Vm<'_>, value: Value, depth: usize, out: &mut Vec<u8>) -> Run<
     vm.reserve(out.len())?;
     match value {
         Value::Bool(is) => out.push(if is { 0xC3 } else { 0xC2 }),
-        Value::Number(number) => write_number(number, out),
+        Value::Number(number) => write_number(vm, number, out),
         Value::Text(text) => {
             let len = vm.heap.bytes(text).len();
             vm.spend_bytes(len)?;
@@ -98,7 +98,7 @@ fn write_len(len: usize, forms: [(usize, u8); 3], long: u8, out: &mut Vec<u8>) {
     }
 }
 
-fn write_number(number: f64, out: &mut Vec<u8>) {
+fn write_number(vm: &Vm<'_>, number: f64, out: &mut Vec<u8>) {
     let whole = number as i64;
     if whole as f64 != number || whole == i64::MAX {
         if f64::from(number as f32) == number {
@@ -106,7 +106,7 @@ fn write_number(number: f64, out: &mut Vec<u8>) {
             out.extend_from_slice(&(number as f32).to_be_bytes());
         } else {
             out.push(0xCB);
-            out.extend_from_slice(&number.to_be_bytes());
+            out.extend_from_slice(&vm.double_bits(number).to_be_bytes());
         }
         return;
     }

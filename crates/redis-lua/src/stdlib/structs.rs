@@ -124,8 +124,14 @@ fn pack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
                 }
                 continue;
             }
-            b'f' => (vm.number_argument(arguments, at)? as f32).to_le_bytes().to_vec(),
-            b'd' => vm.number_argument(arguments, at)?.to_le_bytes().to_vec(),
+            b'f' => {
+                let number = vm.number_argument(arguments, at)?;
+                vm.float_bits(number).to_le_bytes().to_vec()
+            }
+            b'd' => {
+                let number = vm.number_argument(arguments, at)?;
+                vm.double_bits(number).to_le_bytes().to_vec()
+            }
             _ => {
                 let number = vm.number_argument(arguments, at)?;
                 let whole = if number < 0.0 { number as i64 } else { number as u64 as i64 };

@@ -14,6 +14,7 @@ mod long_steps;
 mod lua;
 mod members;
 mod memory;
+mod platforms;
 mod random_scripts;
 mod rules;
 mod scripts;
