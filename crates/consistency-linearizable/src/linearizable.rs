@@ -12,6 +12,8 @@ mod replay;
 mod search;
 mod shrink;
 mod tally;
+mod tied;
+mod ties;
 
 pub(crate) use attempt::Attempt;
 pub use fast::order_of_events;

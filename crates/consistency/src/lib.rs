@@ -103,7 +103,7 @@ pub use model::{
 pub use properties::{
     Converged, ConvergedKey, Element, ElementFate, Fault, Faults, FinalAnswer, STALENESS_STEPS_MAX,
     StaleEvidence, Staleness, Visibility, Workload, convergence, final_answers, staleness,
-    verify_staleness, visibility, visibility_with_final_reads,
+    verify_staleness, visibility, visibility_in_history, visibility_with_final_reads,
 };
 #[doc(hidden)]
 pub use report::{page, space_time};

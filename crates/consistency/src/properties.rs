@@ -14,7 +14,8 @@ pub use crate::staleness::{
 };
 
 pub use crate::visibility::{
-    Element, ElementFate, Visibility, visibility, visibility_with_final_reads,
+    Element, ElementFate, Visibility, visibility, visibility_in_history,
+    visibility_with_final_reads,
 };
 
 pub use crate::workload::{Fault, Faults, Workload};

@@ -10,6 +10,9 @@
 //! - it is **lost** if a read without it was called after it was known, and none with it later;
 //! - otherwise no read determines its status, and it is **unread**.
 //!
+//! In a history that was sorted by timestamp, several processes may call their last reads at the
+//! same time. Any of them may be the last of all, so an element that one contains is visible.
+//!
 //! A *final* read is taken after the replicas had time to converge. An element is also lost if a final read lacks it although
 //! its add had returned before that read was called, whatever later reads of other replicas contain.
 //!
@@ -23,11 +26,11 @@
 
 use alloc::vec::Vec;
 
-use crate::indexed::IndexedMap;
+use crate::indexed::{IndexedMap, IndexedSet};
 use crate::order::{Arrange, set_of};
 use crate::{
-    Completion, Moment, NotCheckable, Operation, OperationId, SetCall, SetInput, SetOutput, Value,
-    intern::Interner,
+    Completion, History, Moment, NotCheckable, Operation, OperationId, ProcessId, SetCall,
+    SetInput, SetOutput, Value, intern::Interner,
 };
 
 /// The status of each element of an eventually consistent set. See [`visibility`].
@@ -165,6 +168,38 @@ pub fn visibility_with_final_reads(
     history: &[Operation<SetInput, SetOutput>],
     final_reads: &[OperationId],
 ) -> Result<Visibility, NotCheckable> {
+    check(history, final_reads, false)
+}
+
+/// As [`visibility_with_final_reads`], for the `operations` of a parsed history. That knows its
+/// final reads, and whether calls with equal timestamps have an order.
+///
+/// # Errors
+/// As [`visibility`].
+///
+/// ```
+/// use consistency::{Format, Set, parse, visibility_in_history};
+///
+/// let text = br#"{"client":0,"f":"add","value":7,"start":0,"end":1}
+/// {"client":1,"f":"read","value":[7],"start":2,"end":3}
+/// {"client":2,"f":"read","value":[],"start":2,"end":3}"#;
+/// let history = parse(text, Format::JsonLines)?;
+/// let found = visibility_in_history(&history, &history.operations(&Set)?)?;
+/// assert_eq!(found.holds(), Some(true));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn visibility_in_history(
+    history: &History,
+    operations: &[Operation<SetInput, SetOutput>],
+) -> Result<Visibility, NotCheckable> {
+    check(operations, &history.final_operations(), history.is_sorted_by_time())
+}
+
+fn check(
+    history: &[Operation<SetInput, SetOutput>],
+    final_reads: &[OperationId],
+    is_sorted_by_time: bool,
+) -> Result<Visibility, NotCheckable> {
     let final_reads = set_of(final_reads.iter().copied());
     let mut keys: IndexedMap<&Option<Value>, Timelines<'_>> = IndexedMap::new();
     let mut reads = Vec::new();
@@ -179,8 +214,15 @@ pub fn visibility_with_final_reads(
                 if let Completion::Ok { at, output } = completion
                     && let SetOutput::Values(values) = output
                 {
-                    let (call, end) = (operation.call, *at);
-                    let read = Read { id, call, end, values, is_final: final_reads.contains(&id) };
+                    let read = Read {
+                        id,
+                        process: operation.process,
+                        call: operation.call,
+                        end: *at,
+                        tick: operation.call.time_ns.filter(|_| is_sorted_by_time),
+                        values,
+                        is_final: final_reads.contains(&id),
+                    };
                     reads.push((&operation.input.key, read));
                 }
             }
@@ -209,8 +251,11 @@ pub fn visibility_with_final_reads(
 /// A read of a whole set.
 struct Read<'a> {
     id: OperationId,
+    process: ProcessId,
     call: Moment,
     end: Moment,
+    /// The timestamp of the call, if only that orders it among the calls of other processes.
+    tick: Option<u64>,
     values: &'a [Value],
     is_final: bool,
 }
@@ -224,6 +269,9 @@ struct Timelines<'a> {
     /// The elements that every final read so far had to contain, and did.
     owed: Option<Vec<u32>>,
     reads_count: u32,
+    /// The tick of the last read, and the processes whose last read has it too.
+    last_tick: Option<u64>,
+    last_readers: IndexedSet<ProcessId>,
 }
 
 struct Timeline {
@@ -235,6 +283,8 @@ struct Timeline {
     missed_finally: Option<OperationId>,
     /// The call of the last read that contains it.
     seen: Option<u64>,
+    /// Whether a read that contains it may be the last of all, whatever its position is.
+    is_seen_last: bool,
     /// The last read without it, and its call.
     missed: Option<(OperationId, Moment)>,
     /// The number of the last visited read that contains it.
@@ -249,6 +299,8 @@ impl Default for Timelines<'_> {
             never_missed: None,
             owed: None,
             reads_count: 0,
+            last_tick: None,
+            last_readers: IndexedSet::new(),
         }
     }
 }
@@ -268,6 +320,7 @@ impl<'a> Timelines<'a> {
                 acknowledged: None,
                 missed_finally: None,
                 seen: None,
+                is_seen_last: false,
                 missed: None,
                 read: 0,
             });
@@ -284,6 +337,9 @@ impl<'a> Timelines<'a> {
     fn read(&mut self, read: &Read<'a>) -> Option<&'a Value> {
         self.reads_count = self.reads_count.saturating_add(1);
         let count = self.reads_count;
+        let may_be_last = read.tick.is_some_and(|tick| tick == *self.last_tick.get_or_insert(tick))
+            && self.last_readers.insert(read.process);
+
         let mut stranger = None;
         for value in read.values {
             // All adds have their numbers by now.
@@ -294,6 +350,7 @@ impl<'a> Timelines<'a> {
             };
             element.read = count;
             element.seen.get_or_insert(read.call.position);
+            element.is_seen_last |= may_be_last;
             element.is_known(read.end);
         }
         let all = 0..self.elements.len() as u32;
@@ -358,7 +415,7 @@ impl Timeline {
         };
         let missed = self.missed.filter(|(_, at)| at.position > known.position);
         match (self.seen, missed) {
-            (Some(seen), Some((_, missed))) if seen > missed.position => {
+            (Some(seen), Some((_, missed))) if seen > missed.position || self.is_seen_last => {
                 let delay = |from, until: u64| until.saturating_add(1).saturating_sub(from);
                 let delay_ns = known.time_ns.zip(missed.time_ns);
                 let delay_ns = delay_ns.map(|(from, until)| delay(from, until));

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use consistency::report::Report;
-use consistency::{History, Set, visibility_with_final_reads};
+use consistency::{History, Set, visibility_in_history};
 
 use super::finding::Finding;
 use super::models::ModelName;
@@ -15,8 +15,7 @@ const PROPERTY: &str = "nothing lost";
 pub(super) fn decide(title: &str, history: &History) -> Result<Finding, BadInput> {
     let start = Instant::now();
     let operations = history.operations(&Set).map_err(BadInput::new)?;
-    let found = visibility_with_final_reads(&operations, &history.final_operations())
-        .map_err(BadInput::new)?;
+    let found = visibility_in_history(history, &operations).map_err(BadInput::new)?;
     let seconds = start.elapsed().as_secs_f64();
     let lines = |position| history.line(position);
     let report = Report::visibility(title, &operations, &found, &lines);

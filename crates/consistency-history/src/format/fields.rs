@@ -244,7 +244,6 @@ pub(super) fn taken(
     let is_whole = is_json && *memory.are_whole.get_or_insert_with(|| whole::is_whole(fields));
     fields.note(is_json, is_whole, memory);
     if is_whole {
-        let process = process.unwrap_or_default();
         return whole::taken(cursor, fields, line, process, is_transaction, memory);
     }
     let Some(kind) = &fields.kind else {

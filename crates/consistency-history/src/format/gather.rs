@@ -16,7 +16,7 @@ use super::taken::Part;
 use crate::indexed::IndexedMap;
 use crate::{
     Error, EventKind, Moment, OperationId, ProcessId,
-    history::in_time::Clock,
+    history::in_time::{Clock, Layout},
     transactions::{Builder, Ending, MicroOperation, Transactions},
 };
 
@@ -157,10 +157,9 @@ impl Gatherer {
         Ok(())
     }
 
-    /// `is_indexed` says that the events have indices, which give their order.
-    pub(super) fn finish(mut self, is_indexed: bool) -> Result<Transactions, Error> {
-        let has_fallen =
-            !is_indexed && self.clock.has_fallen().map_err(|line| Error::TimeFalls { line })?;
+    pub(super) fn finish(mut self, layout: Layout) -> Result<Transactions, Error> {
+        let needs_sorting =
+            self.clock.needs_sorting(layout).map_err(|line| Error::TimeFalls { line })?;
         let open = core::mem::take(&mut self.open).into_values();
         for open in open.chain(self.unnamed.take()) {
             let ending = Ending::Indeterminate;
@@ -168,7 +167,7 @@ impl Gatherer {
         }
         let mut history = self.builder.finish();
         history.settle_kinds()?;
-        if has_fallen {
+        if needs_sorting {
             history.sort_by_time();
         }
         Ok(history)

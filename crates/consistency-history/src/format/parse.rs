@@ -12,8 +12,9 @@ use crate::{Error, History};
 ///
 /// Events must be in the order in which they happened. An `index`, if present, must increase.
 /// Without one, decreasing timestamps indicate a concatenation of several logs, and the events are
-/// sorted by timestamp ([`History::is_sorted_by_time`]). Operations whose endpoints have equal
-/// timestamps are then concurrent.
+/// sorted by timestamp ([`History::is_sorted_by_time`]). Whole operations, with a `start` and an
+/// `end`, are always sorted. Operations of different processes whose endpoints have equal
+/// timestamps are then concurrent, and each process keeps its own order.
 ///
 /// # Errors
 /// [`Error::Parse`] or [`Error::Transaction`] with the location, [`Error::TimeFalls`], or a pairing

@@ -21,7 +21,7 @@ use super::{
     sessions,
     taken::{Read, Sink, Taken, only_events},
 };
-use crate::{Error, Event};
+use crate::{Error, Event, history::in_time::Layout};
 
 /// The number of bytes that are buffered before they are parsed.
 const PIECE_BYTES: usize = 1 << 20;
@@ -36,7 +36,8 @@ const PROMPT_BYTES: usize = 4096;
 /// A streaming parser that passes each event of a history of single operations to a callback.
 ///
 /// It buffers at most one incomplete element, of at most 64 MiB. Every byte costs O(1), for any
-/// chunk size.
+/// chunk size. Events arrive in the order of the file. That is not real-time order for whole
+/// operations or concatenated logs, which [`RecordedReader`] sorts.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -431,8 +432,13 @@ impl State {
     }
 
     const fn read(&self) -> Read {
-        let is_indexed = self.is_in_order || self.stage.last_index.is_some();
-        Read { skipped: self.skipped, is_indexed }
+        let layout = match self.memory.are_whole {
+            _ if self.is_in_order => Layout::Indexed,
+            Some(true) => Layout::WholeOperations,
+            _ if self.stage.last_index.is_some() => Layout::Indexed,
+            _ => Layout::Events,
+        };
+        Read { skipped: self.skipped, layout }
     }
 
     /// Reads all complete elements. Returns the number of bytes consumed.

@@ -92,10 +92,9 @@ impl Events {
     pub(super) fn finish(self, read: Read) -> Result<History, Error> {
         let (table, lines) = (self.table, self.lines);
         let Some(selection) = self.selection else {
-            return History::from_file(table, lines, read.skipped, read.is_indexed);
+            return History::from_file(table, lines, read.skipped, read.layout);
         };
-        let clock = if read.is_indexed { Clock::default() } else { selection.clock };
-        History::from_part(table, lines, read.skipped, clock)
+        History::from_part(table, lines, read.skipped, selection.clock, read.layout)
     }
 }
 
@@ -213,7 +212,7 @@ impl Gathering {
             Self::Nothing { .. } => Events::default().finish(read).map(Recorded::Operations),
             Self::Operations(events) => events.finish(read).map(Recorded::Operations),
             Self::Transactions(gatherer) => {
-                gatherer.finish(read.is_indexed).map(Recorded::Transactions)
+                gatherer.finish(read.layout).map(Recorded::Transactions)
             }
             Self::Timeless(gatherer) => gatherer.finish().map(Recorded::Transactions),
         }

@@ -5,7 +5,7 @@ use alloc::{boxed::Box, vec::Vec};
 use super::{found::Found, memory::Memory};
 use crate::{
     Error, Event, EventKind, ProcessId,
-    history::Marks,
+    history::{Marks, in_time::Layout},
     transactions::{Ending, MicroOperation},
 };
 
@@ -78,8 +78,7 @@ pub(super) struct Numbered {
 pub(super) struct Read {
     /// The number of skipped events or lines.
     pub(super) skipped: u64,
-    /// Whether an event had an index, so that their order is that of the file.
-    pub(super) is_indexed: bool,
+    pub(super) layout: Layout,
 }
 
 /// Takes the pieces of a file.

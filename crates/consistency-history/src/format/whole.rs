@@ -24,12 +24,12 @@ pub(super) fn is_whole(fields: &Fields<'_>) -> bool {
     fields.start.is_some() && fields.end.is_some() && !is_call
 }
 
-/// The call and the completion of a whole operation.
+/// The call and the completion of a whole operation. Only a transaction may lack a process.
 pub(super) fn taken(
     cursor: &Cursor<'_>,
     fields: &Fields<'_>,
     line: u64,
-    process: ProcessId,
+    process: Option<ProcessId>,
     is_transaction: bool,
     memory: &mut Memory,
 ) -> Result<Taken, Error> {
@@ -71,7 +71,6 @@ pub(super) fn taken(
         let part = |kind, time_ns, memory: &mut Memory| {
             let held = if kind == EventKind::Ok { result.or(value) } else { value.or(result) };
             let steps = steps(cursor, fields.offset, held, kind, memory)?;
-            let process = Some(process);
             Ok::<_, Error>(Taken::Part(Part { line, process, kind, steps, time_ns: Some(time_ns) }))
         };
         let call = part(EventKind::Invoke, called, memory)?;
@@ -97,7 +96,7 @@ pub(super) fn taken(
     let error = fields.error.as_ref().filter(|_| has_error);
     let error = error.map(|error| error.remark(cursor, &mut memory.texts));
     let call = Event {
-        process,
+        process: process.unwrap_or_default(),
         kind: EventKind::Invoke,
         function,
         key,

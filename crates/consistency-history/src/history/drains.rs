@@ -5,6 +5,7 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use super::{
     Event, EventKind, Function, History,
     calls::{Placed, gathered},
+    in_time::Layout,
     keys::asks,
 };
 use crate::{Error, ProcessId, Value};
@@ -64,15 +65,21 @@ impl History {
                 _ => alloc::vec![None; left],
             };
             let end = if end_event.is_some() { end } else { call };
-            let is_alone = end == call.saturating_add(1);
+            let is_alone = self.position(end) == self.position(call).saturating_add(1);
+            let mut time_ns = event.time_ns;
             for value in taken {
                 let mut process = event.process;
                 if !is_alone || value.is_none() {
                     process = ProcessId(next_process);
                     next_process = next_process.saturating_add(1);
                 }
-                let invoke =
-                    Event { process, function: take.clone(), value: Value::Nil, ..event.clone() };
+                let invoke = Event {
+                    process,
+                    function: take.clone(),
+                    value: Value::Nil,
+                    time_ns,
+                    ..event.clone()
+                };
                 // Events of one place keep the order in which they are added.
                 let at = if is_alone { end } else { call };
                 placed.push((at as u64, line(call), invoke.clone()));
@@ -80,6 +87,10 @@ impl History {
                     let answer =
                         Event { kind: EventKind::Ok, value, time_ns: it.time_ns, ..invoke };
                     placed.push((end as u64, line(end), answer));
+                    if is_alone && self.is_sorted_by_time() {
+                        // The next take of this process must not be sorted before this completion.
+                        time_ns = it.time_ns;
+                    }
                 }
             }
         }
@@ -91,7 +102,7 @@ impl History {
         }
         let (table, lines) = gathered(placed)?;
         if self.is_sorted_by_time() {
-            Self::sorted_by_time(&table, lines, self.skipped())
+            Self::sorted_by_time(&table, lines, self.skipped(), Layout::Events)
         } else {
             Self::from_lines(table, lines, self.skipped())
         }

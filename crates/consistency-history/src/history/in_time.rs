@@ -1,9 +1,9 @@
-//! Ordering by timestamp, for files that concatenate the logs of several recorders.
+//! Ordering by timestamp, for whole operations and for the concatenated logs of several recorders.
 //!
-//! If events have an index, or timestamps never decrease, file order is real-time order. Otherwise
-//! the file is a concatenation of logs, and the events are sorted by timestamp. At equal
-//! timestamps, invocations precede completions, so those operations are concurrent. If an event has
-//! no timestamp, the file is rejected.
+//! Whole operations are always sorted, because their lines cannot show which were concurrent. For
+//! separate events, file order is real-time order if they have an index, or if timestamps never
+//! decrease. Otherwise they are sorted too, and the file is rejected if one has no timestamp.
+//! [`positions`](super::positions) has the rule for equal timestamps.
 
 use alloc::vec::Vec;
 
@@ -14,7 +14,17 @@ use super::{
     table::EventTable,
 };
 use crate::Error;
-use crate::order::Arrange;
+
+/// What determines the real-time order of a file.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Layout {
+    /// The order of the events, whatever their timestamps are.
+    Indexed,
+    /// The order of the events, unless their timestamps decrease.
+    Events,
+    /// The timestamps. Each invocation is directly followed by its completion.
+    WholeOperations,
+}
 
 /// The first event whose time is below that of an earlier one.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,34 +50,34 @@ impl Clock {
     ///
     /// # Errors
     /// The line at which the time falls, if some event has none.
-    pub(crate) const fn has_fallen(self) -> Result<bool, u64> {
-        match self.fall {
-            Some(line) if self.is_absent => Err(line),
-            fall => Ok(fall.is_some()),
+    pub(crate) const fn needs_sorting(self, layout: Layout) -> Result<bool, u64> {
+        match (layout, self.fall) {
+            (Layout::Indexed, _) | (Layout::Events, None) => Ok(false),
+            (_, Some(line)) if self.is_absent => Err(line),
+            _ => Ok(!self.is_absent),
         }
     }
 }
 
 impl History {
-    /// The history of the events of a file. `is_indexed` says that they have indices, which give their order.
+    /// The history of the events of a file.
     pub(crate) fn from_file(
         table: EventTable,
         lines: Lines,
         skipped: u64,
-        is_indexed: bool,
+        layout: Layout,
     ) -> Result<Self, Error> {
         let (table, lines) = with_calls(table, lines)?;
         let mut clock = Clock::default();
-        let timed = if is_indexed { 0 } else { table.len() };
+        let timed = if layout == Layout::Indexed { 0 } else { table.len() };
         for place in 0..timed {
             clock.tick(table.time_ns(place), place as u64);
         }
         let line = |place: u64| lines.get(place as usize).unwrap_or(0);
-        let has_fallen = clock.has_fallen();
-        if !has_fallen.map_err(|place| Error::TimeFalls { line: line(place) })? {
+        if !clock.needs_sorting(layout).map_err(|place| Error::TimeFalls { line: line(place) })? {
             return Self::from_lines(table, lines, skipped);
         }
-        Self::sorted_by_time(&table, lines, skipped)
+        Self::sorted_by_time(&table, lines, skipped, layout)
     }
 
     /// The history of some events of a file. The clock has seen all of them.
@@ -76,10 +86,10 @@ impl History {
         lines: Lines,
         skipped: u64,
         clock: Clock,
+        layout: Layout,
     ) -> Result<Self, Error> {
-        let has_fallen = clock.has_fallen();
-        if has_fallen.map_err(|line| Error::TimeFalls { line })? {
-            Self::sorted_by_time(&table, lines, skipped)
+        if clock.needs_sorting(layout).map_err(|line| Error::TimeFalls { line })? {
+            Self::sorted_by_time(&table, lines, skipped, layout)
         } else {
             Self::from_lines(table, lines, skipped)
         }
@@ -90,16 +100,23 @@ impl History {
         table: &EventTable,
         lines: Lines,
         skipped: u64,
+        layout: Layout,
     ) -> Result<Self, Error> {
-        let mut places: Vec<usize> = (0..table.len()).collect();
-        places.arrange_by_key(|place| table.time_ns(*place));
+        let timed = table.heads().enumerate().map(|(place, (process, kind))| {
+            let time_ns = table.time_ns(place);
+            let is_end = kind != EventKind::Invoke;
+            let partner = (layout == Layout::WholeOperations).then_some(place ^ 1);
+            let spans_ticks = partner.is_some_and(|partner| table.time_ns(partner) != time_ns);
+            let time_ns = time_ns.unwrap_or(0);
+            Timed { time_ns, process, number: place as u32, is_end, spans_ticks }
+        });
+        let mut timed: Vec<Timed> = timed.collect();
+        let positions = Positions::sort(&mut timed);
+        let places: Vec<usize> = timed.iter().map(|event| event.number as usize).collect();
+        drop(timed);
+
         let line = |place: &usize| lines.get(*place).unwrap_or(0);
         let lines = Lines::in_any_order(places.iter().map(line).collect());
-        let timed = (0..).zip(&places).map(|(number, place)| {
-            let is_end = table.kind(*place) != Some(EventKind::Invoke);
-            (table.time_ns(*place).unwrap_or(0), is_end, number)
-        });
-        let positions = Positions::new(&timed.collect::<Vec<Timed>>());
         let mut sorted = EventTable::of(places.iter().filter_map(|place| table.event(*place)))?;
         for (number, place) in places.iter().enumerate() {
             sorted.mark(number, table.marks(*place));
@@ -120,8 +137,8 @@ mod tests {
         for (line, time) in [(1, Some(4)), (2, Some(4)), (3, Some(2))] {
             clock.tick(time, line);
         }
-        assert_eq!(clock.has_fallen(), Ok(true));
+        assert_eq!(clock.needs_sorting(Layout::Events), Ok(true));
         clock.tick(None, 4);
-        assert_eq!(clock.has_fallen(), Err(3));
+        assert_eq!(clock.needs_sorting(Layout::Events), Err(3));
     }
 }

@@ -1,9 +1,34 @@
-//! Mapping between events and their positions after sorting by timestamp.
+//! The positions of events that are ordered by timestamp.
+//!
+//! A *tick* is the set of events with one timestamp. Within it, the operations of different
+//! processes are concurrent, and each process keeps its own order. A tick has three sections:
+//!
+//! 1. the first event of each process, if that is an invocation;
+//! 2. the *ties*: a completion, and the next invocation of the same process;
+//! 3. the last event of each process, if that is a completion.
+//!
+//! If only one process has ties, this order is exact. The ties of several processes fit no total
+//! order of events, so all their invocations get positions before all their completions. Checkers
+//! recognize such a tie by its process and its timestamp.
+//!
+//! Invariant: within a tick, no completion precedes an invocation of another process.
 
 use alloc::{vec, vec::Vec};
 
-/// One event: its time, whether it completes an operation, and its number in the file.
-pub(crate) type Timed = (u64, bool, u32);
+use crate::ProcessId;
+use crate::order::Arrange;
+
+/// An event with a timestamp.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timed {
+    pub(crate) time_ns: u64,
+    pub(crate) process: ProcessId,
+    /// Its index in the file.
+    pub(crate) number: u32,
+    pub(crate) is_end: bool,
+    /// Whether the other event of its operation is known to lie in another tick.
+    pub(crate) spans_ticks: bool,
+}
 
 /// The positions of events that were sorted by time.
 #[derive(Clone, Debug)]
@@ -13,19 +38,37 @@ pub(crate) struct Positions {
     events: Vec<u32>,
 }
 
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+enum Section {
+    First,
+    Ties,
+    Last,
+}
+
 impl Positions {
-    /// O(n log n).
-    pub(crate) fn new(events: &[Timed]) -> Self {
-        let mut sorted = events.to_vec();
-        sorted.sort_unstable();
-        let mut of_event = vec![0; events.len()];
-        for (position, (_, _, number)) in (0..).zip(&sorted) {
-            if let Some(place) = of_event.get_mut(*number as usize) {
-                *place = position;
+    /// Sorts the events of a file, so that those of each process are in their own order. The result
+    /// refers to them by their new indices. O(n log n).
+    pub(crate) fn sort(timed: &mut [Timed]) -> Self {
+        timed.sort_unstable_by_key(|event| (event.time_ns, event.process, event.number));
+
+        let mut events: Vec<u32> = Vec::with_capacity(timed.len());
+        for tick in timed.chunk_by_mut(|one, other| one.time_ns == other.time_ns) {
+            let indices = events.len() as u32..;
+            if tick.len() > 1 && sort_tick(tick) > 1 {
+                for is_end in [false, true] {
+                    let all = tick.iter().zip(indices.clone());
+                    events.extend(all.filter(|(event, _)| event.is_end == is_end).map(|it| it.1));
+                }
+            } else {
+                events.extend(indices.take(tick.len()));
             }
         }
-        let events = sorted.into_iter().map(|(_, _, number)| number);
-        Self { of_event, events: events.collect() }
+
+        let mut of_event = vec![0; events.len()];
+        for (position, event) in (0..).zip(&events) {
+            of_event[*event as usize] = position;
+        }
+        Self { of_event, events }
     }
 
     pub(crate) fn position(&self, event: usize) -> u64 {
@@ -38,14 +81,66 @@ impl Positions {
     }
 }
 
+/// Sorts a tick, which is grouped by process, into its sections. They keep the order of the file,
+/// which is often the true one and so guides a search. Returns the number of processes with ties.
+fn sort_tick(tick: &mut [Timed]) -> usize {
+    let mut sorted = Vec::with_capacity(tick.len());
+    let mut tied_count = 0;
+    for own in tick.chunk_by_mut(|one, other| one.process == other.process) {
+        // Whatever the lines say, an operation from an earlier tick is the first of its process,
+        // and one that lasts until a later tick is the last.
+        let numbers: Vec<u32> = own.iter().map(|event| event.number).collect();
+        own.arrange_by_key(|event| match (event.spans_ticks, event.is_end) {
+            (true, true) => Section::First,
+            (false, _) => Section::Ties,
+            (true, false) => Section::Last,
+        });
+
+        let mut has_ties = false;
+        for (index, (event, number)) in own.iter().zip(numbers).enumerate() {
+            let section = match event.is_end {
+                false if index == 0 => Section::First,
+                true if index == own.len() - 1 => Section::Last,
+                _ => Section::Ties,
+            };
+            has_ties |= section == Section::Ties;
+            sorted.push((section, number, *event));
+        }
+        tied_count += usize::from(has_ties);
+    }
+
+    sorted.arrange_by_key(|(section, number, _)| (*section, *number));
+    for (slot, (.., event)) in tick.iter_mut().zip(sorted) {
+        *slot = event;
+    }
+    tied_count
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// The numbers of the events of one tick, by position. An event is a process and `is_end`.
+    fn by_position(events: &[(u64, bool)]) -> Vec<u32> {
+        let timed = (0..).zip(events).map(|(number, &(process, is_end))| Timed {
+            time_ns: 5,
+            process: ProcessId(process),
+            number,
+            is_end,
+            spans_ticks: false,
+        });
+        let mut timed: Vec<Timed> = timed.collect();
+        let positions = Positions::sort(&mut timed);
+        positions.events.iter().map(|event| timed[*event as usize].number).collect()
+    }
+
     #[test]
-    fn operations_that_touch_in_one_tick_are_concurrent() {
-        // A process ends one operation and calls the next within the tick 5.
-        let events = [(5, true, 0), (5, false, 1), (7, true, 2), (1, false, 3)];
-        assert_eq!(Positions::new(&events).of_event, [2, 1, 3, 0]);
+    fn a_single_tie_keeps_its_order() {
+        assert_eq!(by_position(&[(1, true), (0, true), (0, false), (2, false)]), [3, 1, 2, 0]);
+    }
+
+    #[test]
+    fn ties_of_two_processes_overlap() {
+        assert_eq!(by_position(&[(0, true), (0, false), (1, true), (1, false)]), [1, 3, 0, 2]);
     }
 }

@@ -26,9 +26,9 @@ type Place = (Option<Value>, Value);
 /// The answers about one element of a set.
 struct Element {
     /// The first call of an operation that saw it.
-    seen: usize,
+    seen: u64,
     /// The first return of an operation that changed it.
-    changed: usize,
+    changed: u64,
     /// The reads that have it.
     reads: usize,
     is_missed: bool,
@@ -37,7 +37,7 @@ struct Element {
 
 impl Default for Element {
     fn default() -> Self {
-        let (seen, changed) = (usize::MAX, usize::MAX);
+        let (seen, changed) = (u64::MAX, u64::MAX);
         Self { seen, changed, reads: 0, is_missed: false, is_removed: false }
     }
 }
@@ -88,7 +88,10 @@ impl History {
     /// The returns of takes whose value no operation had begun to put in.
     fn taken_before_they_were_put(&self) -> Vec<u32> {
         let (mut put, mut taken) = (IndexedSet::<Place>::new(), Vec::new());
-        for (place, event) in self.table.iter().enumerate() {
+        for position in 0..self.table.len() {
+            let sorted = self.sorted.as_ref();
+            let place = sorted.and_then(|it| it.event(position as u64)).unwrap_or(position);
+            let Some(event) = self.table.event(place) else { continue };
             match event.kind {
                 EventKind::Invoke if !asks(&event.function) => {
                     put.insert((event.key, event.value));
@@ -103,6 +106,7 @@ impl History {
                 _ => {}
             }
         }
+        taken.sort_unstable();
         taken
     }
 
@@ -114,7 +118,7 @@ impl History {
             let (Some(call), answer) = self.answered(call_place, end_place) else {
                 continue;
             };
-            let (call_place, end_place) = (call_place as usize, end_place as usize);
+            let [called, ended] = [call_place, end_place].map(|it| self.position(it as usize));
             if call.function == Function::Read {
                 let Some(Value::List(values)) = answer.map(|it| it.value) else {
                     continue;
@@ -124,7 +128,7 @@ impl History {
                 for value in IndexedSet::from_iter(values.iter().cloned()) {
                     let element = elements.entry((call.key.clone(), value)).or_default();
                     element.reads = element.reads.saturating_add(1);
-                    element.seen = element.seen.min(call_place);
+                    element.seen = element.seen.min(called);
                 }
                 continue;
             }
@@ -139,12 +143,12 @@ impl History {
                 _ => None,
             };
             match was_there {
-                Some(true) => element.seen = element.seen.min(call_place),
+                Some(true) => element.seen = element.seen.min(called),
                 Some(false) => element.is_missed = true,
                 None => {}
             }
             if !is_question && answer.value != Value::Bool(false) {
-                element.changed = element.changed.min(end_place);
+                element.changed = element.changed.min(ended);
             }
         }
         let elements = elements.into_iter();

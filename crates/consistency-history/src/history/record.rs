@@ -289,8 +289,9 @@ impl History {
         self.lines.get(sorted.map_or(Some(place), |sorted| sorted.event(position))?)
     }
 
-    /// Whether the events were sorted by timestamp, because the file is a concatenation of several
-    /// logs.
+    /// Whether the events were sorted by timestamp, because the file has whole operations, or is a
+    /// concatenation of several logs. Only [`History::operations`] then shows which operations with
+    /// equal timestamps are concurrent: no list of events can.
     #[must_use]
     pub const fn is_sorted_by_time(&self) -> bool {
         self.sorted.is_some()
@@ -349,12 +350,13 @@ impl History {
         Ok(Self { table, lines, pairs, skipped, ..Self::default() })
     }
 
+    /// The position in real time of the event with this index.
+    pub(super) fn position(&self, place: usize) -> u64 {
+        self.sorted.as_ref().map_or(place as u64, |sorted| sorted.position(place))
+    }
+
     fn moment(&self, place: usize, event: &Event) -> Moment {
-        let sorted = self.sorted.as_ref();
-        Moment {
-            position: sorted.map_or(place as u64, |sorted| sorted.position(place)),
-            time_ns: event.time_ns,
-        }
+        Moment { position: self.position(place), time_ns: event.time_ns }
     }
 
     pub(super) fn refuse(

@@ -9,6 +9,7 @@ use crate::{
     Error, Event, EventKind, Function, History, NotCheckable, OperationId, Value,
     history::{
         Lines,
+        in_time::Layout,
         positions::{Positions, Timed},
         table::EventTable,
     },
@@ -98,13 +99,15 @@ impl Transactions {
             events.push((call.position, false, line, invoke));
             events.push((end.position, true, line, event(kind, end.time_ns)));
         }
-        if !self.is_sorted_by_time() {
+        let layout =
+            if self.is_sorted_by_time() { Layout::WholeOperations } else { Layout::Indexed };
+        if layout == Layout::Indexed {
             events.arrange_by_key(|(position, is_end, ..)| (*position, *is_end));
         }
         let lines = events.iter().map(|(_, _, line, _)| *line);
         let lines = Lines::in_any_order(lines.collect());
         let table = EventTable::of(events.into_iter().map(|(.., event)| event))?;
-        History::from_file(table, lines, 0, !self.is_sorted_by_time())
+        History::from_file(table, lines, 0, layout)
     }
 
     /// The same history with each transaction in a separate session. O(size of the history).
@@ -118,19 +121,24 @@ impl Transactions {
     /// Puts the transactions in the order of their times, which every event has.
     pub(crate) fn sort_by_time(&mut self) {
         let mut timed: Vec<Timed> = Vec::new();
-        let mut add = |time: Option<u64>, is_end| {
-            timed.push((time.unwrap_or(0), is_end, timed.len() as u32));
-        };
         for header in self.headers() {
-            add(header.call.time_ns, false);
-            add(header.end_time_ns.or(header.call.time_ns), true);
+            let process = self.process(header.session);
+            let call_ns = header.call.time_ns.unwrap_or(0);
+            let end_ns = header.end_time_ns.unwrap_or(call_ns);
+            let spans_ticks = call_ns != end_ns;
+            for (time_ns, is_end) in [(call_ns, false), (end_ns, true)] {
+                let number = timed.len() as u32;
+                timed.push(Timed { time_ns, process, number, is_end, spans_ticks });
+            }
         }
-        let positions = Positions::new(&timed);
-        self.reorder(&|transaction| {
-            let call = positions.position(transaction.saturating_mul(2));
-            let end = positions.position(transaction.saturating_mul(2).saturating_add(1));
-            (call, end)
-        });
+
+        let positions = Positions::sort(&mut timed);
+        let mut by_number = vec![0; timed.len()];
+        for (index, event) in timed.into_iter().enumerate() {
+            by_number[event.number as usize] = positions.position(index);
+        }
+        drop(positions);
+        self.reorder(&|transaction| (by_number[2 * transaction], by_number[2 * transaction + 1]));
     }
 }
 

@@ -256,8 +256,8 @@ impl Transactions {
         self.lines.get(id.0)
     }
 
-    /// Whether the transactions were sorted by timestamp, because the file is a concatenation of
-    /// several logs.
+    /// Whether the transactions were sorted by timestamp, because the file has one on each line, or
+    /// is a concatenation of several logs.
     #[must_use]
     pub const fn is_sorted_by_time(&self) -> bool {
         self.is_sorted_by_time

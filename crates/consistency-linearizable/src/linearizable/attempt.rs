@@ -62,7 +62,7 @@ impl<'h, M: Model> Shrinker<'_, 'h, M> {
             core.iter().filter_map(|place| self.partition.required.get(*place).copied()).collect();
         let rest = self.rest(core);
         let key = self.partition.key.clone();
-        Partition::new(self.model, key, required, rest)
+        Partition::new(self.model, key, required, rest, self.partition.ties.clone())
     }
 
     /// All updates outside `core` (ascending), as indeterminate ones. Those called after the whole core had returned

@@ -40,6 +40,7 @@ use super::{
     partition::Partition,
     search::{Outcome, Search},
     shrink,
+    ties::Ties,
 };
 use crate::{
     Model, Notation, Operation, OperationId, Shape,
@@ -220,7 +221,9 @@ pub fn order_of_events<M: Notation>(
     let id = |row: u32| Some(OperationId(columns.row(row)?.id as usize));
     let mut ids = Vec::with_capacity(order.len());
     ids.extend(order.into_iter().filter_map(id));
-    Some(ids)
+
+    let ties = || Ties::in_call_order(typed, members.iter().map(|member| *member as usize));
+    (!typed.history.is_sorted_by_time() || ties().allow(&ids)).then_some(ids)
 }
 
 /// The evidence that the search derives from the conflicting operations alone. `None` when the search does not agree.

@@ -19,6 +19,7 @@ use super::{
     partition::Partition,
     search::{Outcome, Search},
 };
+use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::{Model, OperationId};
 
@@ -185,12 +186,18 @@ impl<'a, 'h, M: Model> Grower<'a, 'h, M> {
     fn follow(&mut self, line: &mut Line<M>) -> Vec<usize> {
         let mut misplaced = Vec::new();
         let mut latest_call = 0;
+        let mut latest_of_chain: IndexedMap<usize, u64> = IndexedMap::new();
         let mut state = self.model.initial(&self.partition.key);
         for item in line.items.iter().filter_map(|index| self.items.get(*index)) {
             let heard = self.model.step(&state, item.input, item.output);
+            let is_overtaken = self.partition.ties.link(item.id).is_some_and(|link| {
+                let latest = latest_of_chain.entry(link.chain).or_default();
+                *latest = link.call.max(*latest);
+                link.call < *latest
+            });
             let is_forgotten = |place: &usize| self.core.binary_search(place).is_err();
             if let Some(place) = item.place.filter(is_forgotten)
-                && (heard.is_none() || item.end < latest_call)
+                && (heard.is_none() || item.end < latest_call || is_overtaken)
             {
                 misplaced.push(place);
             }
@@ -219,10 +226,13 @@ impl<'a, 'h, M: Model> Grower<'a, 'h, M> {
             return true;
         };
         let placed = |place: &usize| self.items.get(*place);
-        let is_before = |place: &usize| {
-            placed(place).is_some_and(|it| it.output.is_some() && it.end < item.call)
+        let precedes = |one: &Item<'h, M>, other: &Item<'h, M>| {
+            one.end < other.call || self.partition.ties.precedes(one.id, other.id)
         };
-        let is_behind = |place: &usize| placed(place).is_some_and(|it| item.end < it.call);
+        let is_before = |place: &usize| {
+            placed(place).is_some_and(|it| it.output.is_some() && precedes(it, item))
+        };
+        let is_behind = |place: &usize| placed(place).is_some_and(|it| precedes(item, it));
         let all = &line.items;
         let low = all.iter().rposition(is_before).map_or(0, |at| at.saturating_add(1));
         let high = all.iter().position(is_behind).unwrap_or(all.len());

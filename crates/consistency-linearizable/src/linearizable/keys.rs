@@ -9,9 +9,13 @@ use super::{
     partition::Partition,
     search::{Outcome, Search},
     shrink, tally,
+    ties::{LineOrder, Ties},
 };
 use crate::indexed::IndexedMap;
 use crate::{Model, Operation, OperationId, Shape};
+
+/// Bounds the search for an order under a guess at the ties, which may be wrong.
+const GUESS_STEPS_PER_OPERATION: u64 = 1_000;
 
 /// The algorithm that decided a key.
 ///
@@ -208,16 +212,7 @@ impl<M: Model> Keys<'_, M> {
         let Some((key, operations)) = self.keys.get(index) else {
             return Checked::combine([]);
         };
-        let fast = match self.model.shape() {
-            Some(shape) if !self.is_by_search => {
-                let (model, history) = (self.model, self.history);
-                fast::decide(model, history, key, operations, limits, keep_going)
-                    .map(|decision| (decision, Method::Fast(shape)))
-            }
-            _ => None,
-        };
-        let (decision, method) = fast
-            .unwrap_or_else(|| (self.search(key, operations, limits, keep_going), Method::Search));
+        let (decision, method) = self.decide(key, operations, None, limits, keep_going);
         let (verdict, methods) = match decision {
             Decision::Holds(order) => {
                 let orders = [(key.clone(), order)].into();
@@ -234,25 +229,80 @@ impl<M: Model> Keys<'_, M> {
         Checked { verdict, methods }
     }
 
-    fn search(
+    /// Tries the algorithms from the cheapest on. `steps_max` bounds the general search.
+    fn decide(
         &self,
         key: &M::Key,
         operations: &[OperationId],
+        steps_max: Option<u64>,
         limits: &Limits,
         keep_going: &mut dyn FnMut() -> bool,
-    ) -> Decision<M::Key> {
-        let partition = Partition::of(self.model, self.history, key, operations);
+    ) -> (Decision<M::Key>, Method) {
+        let Self { model, history, .. } = *self;
+        let ties = Ties::of::<M>(history, operations);
+        let keeps_ties = |decision: &Decision<M::Key>| match decision {
+            Decision::Holds(order) => ties.allow(order),
+            Decision::Violated(_) | Decision::Unknown(_) => true,
+        };
+
+        if !self.is_by_search {
+            if let Some(shape) = model.shape()
+                && let Some(decision) =
+                    fast::decide(model, history, key, operations, limits, keep_going)
+                && keeps_ties(&decision)
+            {
+                return (decision, Method::Fast(shape));
+            }
+            if let Some(decided) = self.guess(key, operations, &ties, limits, keep_going) {
+                return decided;
+            }
+        }
+
+        let partition = Partition::of(model, history, key, operations);
         if !self.is_by_search {
             let search = &mut |steps_max, keep_going: &mut dyn FnMut() -> bool| {
                 self.search_within(&partition, Some(steps_max), limits, keep_going)
             };
-            if let Some(decision) =
-                tally::decide(self.model, &partition, limits, keep_going, search)
-            {
-                return decision;
+            let decision = tally::decide(model, &partition, limits, keep_going, search);
+            if let Some(decision) = decision.filter(keeps_ties) {
+                return (decision, Method::Search);
             }
         }
-        self.search_within(&partition, None, limits, keep_going)
+        (self.search_within(&partition, steps_max, limits, keep_going), Method::Search)
+    }
+
+    /// Looks for a linearization in which ties are resolved as the order of the lines suggests.
+    /// With the right guess, a history is about as easy to check as with an exact clock.
+    fn guess(
+        &self,
+        key: &M::Key,
+        operations: &[OperationId],
+        ties: &Ties,
+        limits: &Limits,
+        keep_going: &mut dyn FnMut() -> bool,
+    ) -> Option<(Decision<M::Key>, Method)> {
+        if ties.is_empty() {
+            return None;
+        }
+        let copy_bytes = operations.len() * size_of::<Operation<M::Input, M::Output>>();
+        let bytes_max = limits.bytes_max.checked_sub(copy_bytes)?;
+        let limits = &Limits { bytes_max, shrink_steps_max: 0, ..*limits };
+        let steps_max = Some(operations.len() as u64 * GUESS_STEPS_PER_OPERATION);
+        let all: Vec<OperationId> = (0..operations.len()).map(OperationId).collect();
+
+        [LineOrder::Returns, LineOrder::Calls].into_iter().find_map(|guess| {
+            // The copy has no ties, so it makes no guesses of its own.
+            let history = &ties.separate(self.history, operations, guess)?;
+            let copy = Keys { model: self.model, history, keys: Vec::new(), is_by_search: false };
+            match copy.decide(key, &all, steps_max, limits, keep_going) {
+                (Decision::Holds(order), method) => {
+                    let order = order.into_iter().map(|id| operations[id.0]).collect();
+                    Some((Decision::Holds(order), method))
+                }
+                stopped @ (Decision::Unknown(UnknownReason::Interrupted), _) => Some(stopped),
+                (Decision::Violated(_) | Decision::Unknown(_), _) => None,
+            }
+        })
     }
 
     fn search_within(

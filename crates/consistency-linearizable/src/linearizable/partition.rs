@@ -2,6 +2,7 @@
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
+use super::ties::Ties;
 use crate::order::Arrange;
 use crate::{Completion, Model, Operation, OperationId, Role, Shape, intern::Interner};
 
@@ -33,6 +34,7 @@ pub(super) struct Partition<'a, M: Model> {
     /// Sorted by call.
     pub(super) required: Vec<Required<'a, M>>,
     pub(super) optional: Vec<Optional<'a, M>>,
+    pub(super) ties: Ties,
 }
 
 impl<M: Model> Clone for Required<'_, M> {
@@ -72,7 +74,7 @@ impl<'a, M: Model> Partition<'a, M> {
                 }
             }
         }
-        Self::new(model, key.clone(), required, loose)
+        Self::new(model, key.clone(), required, loose, Ties::of::<M>(history, operations))
     }
 
     /// The operations on one part of the state ([`Model::part`]).
@@ -81,6 +83,7 @@ impl<'a, M: Model> Partition<'a, M> {
         let optional = self.optional.iter();
         Self {
             key: self.key.clone(),
+            ties: self.ties.clone(),
             required: required.filter(|operation| model.part(operation.input) == part).collect(),
             optional: optional
                 .filter(|optional| model.part(optional.input) == part)
@@ -97,24 +100,27 @@ impl<'a, M: Model> Partition<'a, M> {
         key: M::Key,
         mut required: Vec<Required<'a, M>>,
         mut loose: Vec<Loose<'a, M>>,
+        ties: Ties,
     ) -> Self {
         required.arrange_by_key(|operation| (operation.call, operation.id));
         loose.arrange_by_key(|(call, id, _)| (*call, *id));
         forget_unseen_writes(model, &required, &mut loose);
-        let mut classes: Interner<&M::Input> = Interner::new();
+        let mut classes: Interner<(&M::Input, Option<OperationId>)> = Interner::new();
         let mut optional: Vec<Optional<'a, M>> = Vec::new();
         for (call, id, input) in loose {
             // It has no known output and changes nothing.
             if model.is_pure(input, None) {
                 continue;
             }
-            let class = classes.intern(input) as usize;
+            // One that must follow an operation of its chain cannot be swapped with others.
+            let tied = ties.link(id).map(|_| id);
+            let class = classes.intern((input, tied)) as usize;
             match optional.get_mut(class) {
                 Some(known) => known.members.push((call, id)),
                 None => optional.push(Optional { input, members: [(call, id)].into() }),
             }
         }
-        Self { key, required, optional }
+        Self { key, required, optional, ties }
     }
 }
 

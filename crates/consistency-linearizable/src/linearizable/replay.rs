@@ -1,12 +1,13 @@
 //! Verifier for linearizations. It shares no code with the search.
 
 use super::Linearization;
-use crate::indexed::IndexedSet;
-use crate::{Completion, Error, Model, Operation, OperationId, source::Source};
+use crate::indexed::{IndexedMap, IndexedSet};
+use crate::{Completion, Error, Model, Moment, Operation, OperationId, ProcessId, source::Source};
 
 /// Verifies a linearization against the definition: no operation appears twice, no failed one
 /// appears, every one that returned ok appears, real-time order is respected, and the model allows
-/// every output. O(n log n) and one model step per operation.
+/// every output. An operation also follows one of its process that returned at the timestamp of its
+/// call. O(n log n) and one model step per operation.
 ///
 /// # Errors
 /// The first `Witness..` error of [`Error`] that applies.
@@ -49,6 +50,7 @@ pub fn replay_source<M: Model>(
         let is_first_order_of_key = keys.insert(key);
         let mut state = model.initial(key);
         let mut latest_call = 0;
+        let mut latest_of_process: IndexedMap<ProcessId, (Moment, OperationId)> = IndexedMap::new();
         for &id in order {
             let (Some(operation), Some(placed)) =
                 (history.operation(id.0), is_placed.get_mut(id.0))
@@ -68,6 +70,21 @@ pub fn replay_source<M: Model>(
                 return Err(Error::WitnessOrder { operation: id });
             }
             latest_call = latest_call.max(operation.call.position);
+
+            if operation.call.time_ns.is_some() {
+                let own = (operation.call, id);
+                let latest = latest_of_process.entry(operation.process).or_insert(own);
+                let (call, called) = *latest;
+                if call.position <= operation.call.position {
+                    *latest = own;
+                } else if let Completion::Ok { at, .. } = operation.completion
+                    && at.time_ns == call.time_ns
+                    && call.position < at.position
+                {
+                    return Err(Error::WitnessProcessOrder { operation: called });
+                }
+            }
+
             state = model
                 .step(&state, &operation.input, operation.completion.output())
                 .ok_or(Error::WitnessIllegal { operation: id })?;

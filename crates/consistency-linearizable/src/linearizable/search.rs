@@ -3,7 +3,7 @@
 //! *Required* operations returned successfully; *optional* ones are indeterminate (their outcome is
 //! unknown). The search *places* operations, that is, appends them to the linearization. It is
 //! depth-first, with an explicit stack. An operation can be placed next if no unplaced required
-//! operation returned before its call.
+//! operation returned before its call, or precedes it in a chain ([`super::ties`]).
 //!
 //! Each pruning rule below preserves completeness: if a pruned configuration leads to a
 //! linearization, so does an explored configuration that has at most as many operations left to
@@ -21,6 +21,8 @@
 //!    ([`super::memo`]).
 //! 6. *Lookahead*: if every update that can precede a read only extends the state, and the state is
 //!    not a prefix of the result of that read, the configuration is pruned ([`super::lookahead`]).
+//! 7. *Stranded value*: with ties, a configuration is pruned if its last update keeps an unplaced
+//!    read or take from its value ([`super::tied`]).
 //!
 //! The search succeeds when all required operations are placed. Optional ones never have to be.
 
@@ -31,8 +33,9 @@ use super::{
     Limits, UnknownReason,
     memo::{Configuration, Memo},
     partition::Partition,
+    tied::Tied,
 };
-use crate::{Model, OperationId, intern::Interner};
+use crate::{Model, OperationId, Shape, intern::Interner};
 
 pub(crate) enum Outcome {
     Holds(Vec<OperationId>),
@@ -52,6 +55,8 @@ pub(crate) struct Stuck {
 
 /// Steps for an explanation without looking ahead.
 const PLAIN_STEPS: u64 = 100_000;
+/// How many of the last placed operations are searched for a value that a push would bury.
+const BURIED_FRAMES_MAX: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Choice {
@@ -106,6 +111,7 @@ pub(super) struct Search<'a, M: Model> {
     earliest_end: u64,
     /// For an object that some updates only extend.
     ahead: Option<Ahead<M::State>>,
+    tied: Tied,
     best: Best,
 }
 
@@ -153,6 +159,7 @@ impl<'a, M: Model> Search<'a, M> {
             ready: Vec::new(),
             earliest_end: u64::MAX,
             ahead: Ahead::new(model, partition),
+            tied: Tied::new(model, partition),
             best: Best::default(),
         }
     }
@@ -160,7 +167,7 @@ impl<'a, M: Model> Search<'a, M> {
     /// Longest valid order that is judged by the next operation alone. A search that looks ahead abandons orders that
     /// could go on for a while.
     pub(super) fn stuck_at_once(self, stuck: Stuck, keep_going: &mut dyn FnMut() -> bool) -> Stuck {
-        if self.ahead.is_none() {
+        if self.ahead.is_none() && !self.tied.looks_ahead() {
             return stuck;
         }
         let steps_max = self.steps.saturating_add(PLAIN_STEPS);
@@ -168,6 +175,8 @@ impl<'a, M: Model> Search<'a, M> {
         drop(self);
         let mut plain = Self::new(model, partition, limits, Some(steps_max));
         plain.ahead = None;
+        plain.tied.readers.clear();
+        plain.tied.takes.clear();
         match plain.run(keep_going) {
             Outcome::Violated(stuck) => stuck,
             _ => Stuck { horizon: stuck.horizon, ..plain.so_far() },
@@ -249,7 +258,7 @@ impl<'a, M: Model> Search<'a, M> {
         }
         let stuck = &mut self.best.stuck;
         stuck.horizon = stuck.horizon.max(self.earliest_end);
-        if let Some(end) = self.missed_read() {
+        if let Some(end) = self.missed_read().or_else(|| self.stranded_value()) {
             // It was judged by a read that may be called later.
             let stuck = &mut self.best.stuck;
             stuck.horizon = stuck.horizon.max(end);
@@ -306,6 +315,64 @@ impl<'a, M: Model> Search<'a, M> {
         (!self.model.is_beginning(state, &read.state)).then_some(read.end)
     }
 
+    /// The return of an unplaced read or take that cannot get its value after the last update.
+    fn stranded_value(&self) -> Option<u64> {
+        if !self.tied.looks_ahead() {
+            return None;
+        }
+        let required = &self.partition.required;
+        let is_read = |choice: &Choice| match choice {
+            Choice::Required(index) => required[*index as usize].is_pure,
+            Choice::Optional(_) => false,
+        };
+        let update = match self.frames.iter().map(|frame| frame.choice).rfind(|it| !is_read(it)) {
+            Some(Choice::Required(index)) => Some(index),
+            Some(Choice::Optional(_)) => return None,
+            None => None,
+        };
+        let stranded = match self.tied.readers.get(&update) {
+            Some(readers) => *readers.iter().find(|read| !self.is_placed(**read))?,
+            None => self.blocked_take(update?)?,
+        };
+        Some(required[stranded as usize].end)
+    }
+
+    /// An unplaced take whose value lies behind that of the last insert, but must leave before it.
+    fn blocked_take(&self, insert: u32) -> Option<u32> {
+        let Partition { required, ties, .. } = self.partition;
+        let own = self.tied.takes.get(&insert)?.map(|take| &required[take as usize]);
+        let earlier_take = |other: u32| {
+            let index = self.tied.takes.get(&other)?.filter(|take| !self.is_placed(*take))?;
+            let take = &required[index as usize];
+            own.is_none_or(|own| take.end < own.call || ties.precedes(take.id, own.id))
+                .then_some(index)
+        };
+
+        if self.model.shape() == Some(Shape::Stack) {
+            let mut recent = self.frames.iter().rev().take(BURIED_FRAMES_MAX);
+            return recent.find_map(|frame| match frame.choice {
+                Choice::Required(index) => earlier_take(index),
+                Choice::Optional(_) => None,
+            });
+        }
+        let end = required[insert as usize].end;
+        let unplaced = self.missing.iter().copied().chain(self.next..required.len() as u32);
+        unplaced.take_while(|index| required[*index as usize].call <= end).find_map(earlier_take)
+    }
+
+    fn is_placed(&self, index: u32) -> bool {
+        index < self.next && self.missing.binary_search(&index).is_err()
+    }
+
+    /// Whether an unplaced operation precedes this choice in its chain.
+    fn is_held_back(&self, choice: Choice) -> bool {
+        let before = match choice {
+            Choice::Required(index) => self.tied.before_required.get(index as usize),
+            Choice::Optional(class) => self.tied.before_optional.get(class as usize),
+        };
+        matches!(before, Some(Some(before)) if !self.is_placed(*before))
+    }
+
     fn untried(&mut self) -> &mut Untried {
         match self.frames.last_mut() {
             Some(frame) => &mut frame.after,
@@ -331,7 +398,9 @@ impl<'a, M: Model> Search<'a, M> {
             };
             self.untried().class = class.saturating_add(1);
             let next = optional.members.get(self.taken_of(class) as usize);
-            if next.is_some_and(|(call, _)| *call <= untried.earliest_end) {
+            if next.is_some_and(|(call, _)| *call <= untried.earliest_end)
+                && !self.is_held_back(Choice::Optional(class))
+            {
                 return Ok(Some(Choice::Optional(class)));
             }
             self.count_step(keep_going)?;
@@ -360,7 +429,9 @@ impl<'a, M: Model> Search<'a, M> {
                 break;
             }
             earliest_end = earliest_end.min(operation.end);
-            self.ready.push(index);
+            if !self.is_held_back(Choice::Required(index)) {
+                self.ready.push(index);
+            }
         }
         self.earliest_end = earliest_end;
     }

@@ -9,7 +9,7 @@ use alloc::{format, vec::Vec};
 use super::{Faults, PlainOperation};
 use crate::indexed::{IndexedMap, IndexedSet};
 use crate::order::Arrange;
-use crate::{Completion, Function, OperationId, Value};
+use crate::{Completion, Function, OperationId, ProcessId, Value};
 
 /// The writes of one key.
 #[derive(Default)]
@@ -18,6 +18,10 @@ struct Writes<'a> {
     called: IndexedMap<&'a Value, (u64, usize)>,
     /// The returns, ascending, each with its value and operation.
     returned: Vec<(u64, &'a Value, usize)>,
+    /// The last return of each process so far.
+    last: IndexedMap<ProcessId, (u64, &'a Value, usize)>,
+    /// By operation: the previous return of its process, if equal timestamps put it after the call.
+    tied: IndexedMap<usize, (u64, &'a Value, usize)>,
 }
 
 /// O(n log n) for n operations and values read.
@@ -29,8 +33,14 @@ pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
         }
         let (value, call) = (&operation.input.value, operation.call.position);
         let writes = keys.entry(&operation.input.key).or_default();
+        if let Some(last) = writes.last.get(&operation.process).filter(|(end, ..)| *end > call) {
+            writes.tied.insert(place, *last);
+        }
         match &operation.completion {
-            Completion::Ok { at, .. } => writes.returned.push((at.position, value, place)),
+            Completion::Ok { at, .. } => {
+                writes.returned.push((at.position, value, place));
+                writes.last.insert(operation.process, (at.position, value, place));
+            }
             Completion::Info { .. } => {}
             Completion::Fail { .. } => continue,
         }
@@ -48,14 +58,17 @@ pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
             continue;
         };
         let calls = values.iter().filter_map(|value| writes.called.get(value));
-        let Some((last_call, later)) = calls.max() else {
+        let Some((last_call, later)) = calls.clone().max() else {
             continue;
         };
         let before = writes.returned.partition_point(|(end, ..)| end < last_call);
         let before = writes.returned.get(..before).unwrap_or_default();
         let seen = IndexedSet::from_iter(values.iter());
         let mut missing = before.iter().filter(|(_, value, _)| !seen.contains(value));
-        let Some((_, value, earlier)) = missing.next() else {
+        let tied = calls.filter_map(|(_, later)| Some((writes.tied.get(later)?, later)));
+        let mut tied = tied.filter(|((_, value, _), _)| !seen.contains(value));
+        let first = missing.next().map(|earlier| (earlier, later)).or_else(|| tied.next());
+        let Some(((_, value, earlier), later)) = first else {
             continue;
         };
         let others = missing.count();

@@ -112,20 +112,38 @@ pub(super) fn bounds(operations: &[PlainOperation], found: &mut Faults) {
     }
     moments.arrange_by_key(|(position, is_end, _)| (*position, *is_end));
     let mut counters: IndexedMap<&Option<Value>, Span> = IndexedMap::new();
-    let mut returned: IndexedMap<usize, Sum> = IndexedMap::new();
+    let mut processes: IndexedMap<(&Option<Value>, ProcessId), Span> = IndexedMap::new();
+    let mut reads: IndexedMap<usize, OpenRead> = IndexedMap::new();
     for (_, is_end, place) in moments {
         let Some(operation) = operations.get(place) else {
             continue;
         };
         let span = counters.entry(&operation.input.key).or_default();
+        let own = processes.entry((&operation.input.key, operation.process)).or_default();
         match (added(operation), is_end) {
-            (Some(number), false) => span.called.add(number),
-            (Some(number), true) => span.returned.add(number),
-            (None, false) => drop(returned.insert(place, span.returned)),
+            (Some(number), false) => {
+                for span in [span, own] {
+                    span.called.add(number);
+                    if operation.completion.output().is_some() {
+                        span.successful.add(number);
+                    }
+                }
+            }
+            (Some(number), true) => {
+                span.returned.add(number);
+                own.returned.add(number);
+            }
+            // At equal timestamps, the positions of a read may overlap those of its process's adds.
+            // These count by program order instead.
+            (None, false) => {
+                let before = span.returned.replacing(own.returned, own.successful);
+                reads.insert(place, OpenRead { before, own_called: own.called });
+            }
             (None, true) => {
-                let before = returned.remove(&place).unwrap_or_default();
-                let low = before.positive.saturating_add(span.called.negative);
-                let high = span.called.positive.saturating_add(before.negative);
+                let OpenRead { before, own_called } = reads.remove(&place).unwrap_or_default();
+                let called = span.called.replacing(own.called, own_called);
+                let low = before.positive.saturating_add(called.negative);
+                let high = called.positive.saturating_add(before.negative);
                 let Some(read) = answer(operation) else {
                     continue;
                 };
@@ -145,7 +163,17 @@ pub(super) fn bounds(operations: &[PlainOperation], found: &mut Faults) {
 #[derive(Default)]
 struct Span {
     called: Sum,
+    /// Those that were called, and have returned successfully or will.
+    successful: Sum,
     returned: Sum,
+}
+
+/// The adds at the call of a read.
+#[derive(Default)]
+struct OpenRead {
+    /// Those that it must include.
+    before: Sum,
+    own_called: Sum,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -158,6 +186,13 @@ impl Sum {
     fn add(&mut self, number: i64) {
         let part = if number < 0 { &mut self.negative } else { &mut self.positive };
         *part = part.saturating_add(number.into());
+    }
+
+    const fn replacing(self, old: Self, new: Self) -> Self {
+        Self {
+            positive: self.positive - old.positive + new.positive,
+            negative: self.negative - old.negative + new.negative,
+        }
     }
 }
 

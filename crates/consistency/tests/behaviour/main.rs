@@ -6,6 +6,7 @@ mod arguments;
 mod causal;
 #[cfg(feature = "stores")]
 mod causal_sessions;
+mod coarse_clocks;
 mod common;
 mod fast;
 mod faults;
