@@ -391,7 +391,7 @@ fn settle(outcome: Done, call: Args<'_>, out: &mut Replies<'_>) {
 
 /// Splits `numkeys key ... rest` into the keys and the rest.
 fn numbered_keys(args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Error> {
-    let count = number(args[0]).ok().and_then(|count| usize::try_from(count).ok());
+    let count = number(args[0]).ok().and_then(natural);
     let count = count.filter(|&count| count > 0).ok_or("ERR numkeys should be greater than 0")?;
     args[1..].split_at_checked(count).ok_or(SYNTAX)
 }
@@ -408,9 +408,20 @@ fn counted(options: Args<'_>) -> Result<usize, Error> {
     if rest.is_empty() { Ok(count) } else { Err(SYNTAX) }
 }
 
+/// A count or an index, saturated: nothing in memory is that long, so a command has the same result
+/// with every pointer width.
+fn saturated(number: u64) -> usize {
+    usize::try_from(number).unwrap_or(usize::MAX)
+}
+
+/// The same for a signed number. `None`: it is negative.
+fn natural(number: i64) -> Option<usize> {
+    u64::try_from(number).ok().map(saturated)
+}
+
 /// A number of elements.
 fn positive(argument: &[u8]) -> Result<usize, Error> {
-    let count = number(argument).ok().and_then(|count| usize::try_from(count).ok());
+    let count = number(argument).ok().and_then(natural);
     count.ok_or("ERR value is out of range, must be positive")
 }
 

@@ -38,7 +38,12 @@ impl Meter {
     /// Charges steps in both dialects.
     #[inline]
     pub(super) const fn spend(&mut self, steps: usize) -> Run<()> {
-        match self.left.steps.checked_sub(steps as u64) {
+        self.spend_long(steps as u64)
+    }
+
+    #[inline]
+    const fn spend_long(&mut self, steps: u64) -> Run<()> {
+        match self.left.steps.checked_sub(steps) {
             Some(left) => {
                 self.left.steps = left;
                 Ok(())
@@ -103,6 +108,12 @@ impl super::Vm<'_> {
     #[inline]
     pub const fn spend(&mut self, steps: usize) -> Run<()> {
         self.heap.meter.spend(steps)
+    }
+
+    /// As [`spend`](Self::spend), for a count that may exceed 32 bits.
+    #[inline]
+    pub const fn spend_long(&mut self, steps: u64) -> Run<()> {
+        self.heap.meter.spend_long(steps)
     }
 
     /// Charges for bytes that are read or written.

@@ -46,6 +46,11 @@ pub fn whole(number: f64) -> i64 {
     if is_inside { number as i64 } else { i64::MIN }
 }
 
+/// A count or an index, saturated: nothing in memory is that long, whatever the pointer width is.
+pub(crate) fn saturated(number: u64) -> usize {
+    usize::try_from(number).unwrap_or(usize::MAX)
+}
+
 /// What it costs to write a number: with a fraction, much more than without one.
 pub(crate) fn steps(number: f64) -> usize {
     if is_short(number) { 1 } else { 60 }

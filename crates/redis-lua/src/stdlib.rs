@@ -50,7 +50,7 @@ impl Vm<'_> {
     #[inline]
     pub fn rest(&self, arguments: Arguments, from: usize) -> &[Value] {
         let end = arguments.at + arguments.count;
-        &self.stack[(arguments.at + from).min(end)..end]
+        &self.stack[arguments.at.saturating_add(from).min(end)..end]
     }
 
     /// Pushes the single result of a native function.

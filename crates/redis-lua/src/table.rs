@@ -102,7 +102,11 @@ impl Table {
     }
 
     pub(super) fn get_number(&self, number: usize) -> Value {
-        match self.array.get(number.wrapping_sub(1)) {
+        self.get_long_number(number as u64)
+    }
+
+    pub(super) fn get_long_number(&self, number: u64) -> Value {
+        match self.array.get(super::number::saturated(number.wrapping_sub(1))) {
             Some(value) => *value,
             None if self.numbers == 0 => Value::Nil,
             None => self.get(number_key(number as f64), Value::Number(number as f64)),

@@ -1,6 +1,6 @@
 //! Key positions: which arguments of a command are keys.
 
-use super::{CommandSpec, is, stream};
+use super::{CommandSpec, is, saturated, stream};
 
 /// Commands that say how many keys they have, and where they say so. `EVAL script 2 a b` has its keys after the number.
 const COUNTED: &[(&str, usize)] = &[
@@ -46,7 +46,7 @@ impl CommandSpec {
         let plain = (first..=last.min(len - 1)).step_by(step).filter(|&place| place > 0);
         let counted = COUNTED.iter().find(|(name, _)| *name == self.name);
         let counted = counted.and_then(|&(_, at)| {
-            let count: usize = std::str::from_utf8(call.get(at)?).ok()?.parse().ok()?;
+            let count = saturated(std::str::from_utf8(call.get(at)?).ok()?.parse().ok()?);
             Some(at + 1..len.min(at.saturating_add(1).saturating_add(count)))
         });
         let read = self.name.starts_with("XREAD").then(|| stream::first_key(call)).flatten();

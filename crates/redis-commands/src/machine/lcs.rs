@@ -3,7 +3,7 @@
 use super::keyspace::Keyspace;
 use super::meter::REPLY;
 use super::table::{CommandSpec, TWO, read};
-use super::{Args, Done, SYNTAX, V3, VALUE_BYTES_MAX, is, number};
+use super::{Args, Done, SYNTAX, V3, VALUE_BYTES_MAX, is, natural, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[read("LCS", -3, TWO, lcs).since(V3)];
@@ -24,7 +24,7 @@ fn lcs(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             () if is(option, "IDX") => wants_matches = true,
             () if is(option, "WITHMATCHLEN") => has_lens = true,
             () if is(option, "MINMATCHLEN") => {
-                len_min = usize::try_from(number(options.next().ok_or(SYNTAX)?)?).unwrap_or(0);
+                len_min = natural(number(options.next().ok_or(SYNTAX)?)?).unwrap_or(0);
             }
             () => return Err(SYNTAX),
         }

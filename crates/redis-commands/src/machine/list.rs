@@ -10,7 +10,7 @@ use super::notifications::classes::LIST;
 use super::strings::range;
 use super::table::{CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V3, WRONG_COUNT, is, number, positive};
+use super::{Args, Done, Error, SYNTAX, V3, WRONG_COUNT, is, number, positive, saturated};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -183,7 +183,7 @@ fn lpos(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     }
     let most = if len_max == 0 { usize::MAX } else { len_max };
     let wanted = count.map_or(1, |count| if count == 0 { usize::MAX } else { count });
-    let skipped = rank.unsigned_abs() as usize - 1;
+    let skipped = saturated(rank.unsigned_abs() - 1);
     let places = match keys.value::<List>(args[1])? {
         Some(list) => {
             list.places(args[2], rank > 0, (skipped.saturating_add(wanted), most), &keys.meter)?
@@ -330,7 +330,7 @@ fn ltrim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 fn lrem(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let count = number(args[2])?;
-    let most = if count == 0 { usize::MAX } else { count.unsigned_abs() as usize };
+    let most = if count == 0 { usize::MAX } else { saturated(count.unsigned_abs()) };
     let removed = match keys.value::<List>(args[1])? {
         Some(_) => keys.change_metered(args[1], |list: &mut List, meter| {
             let mut places = list.places(args[3], count >= 0, (most, usize::MAX), meter)?;

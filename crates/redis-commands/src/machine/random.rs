@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::keyspace::Keyspace;
 use super::meter::SEARCH;
-use super::{Error, number};
+use super::{Error, number, saturated};
 
 /// Elements that may come again have so many bytes together at most.
 const REPEATED_BYTES_MAX: usize = 64 << 20;
@@ -33,7 +33,7 @@ pub(super) fn elements<T>(
     get: impl Fn(usize) -> (T, usize),
 ) -> Result<Vec<T>, Error> {
     if count >= 0 {
-        return Ok(places(keys, count as usize, len)?
+        return Ok(places(keys, saturated(count as u64), len)?
             .into_iter()
             .map(|place| get(place).0)
             .collect());

@@ -1,7 +1,7 @@
 //! The arguments and the reply of `SCAN` and its relatives.
 
 use super::meter::{Meter, VISIT};
-use super::{Args, Error, SYNTAX, glob, is, number};
+use super::{Args, Error, SYNTAX, glob, is, natural, number};
 use crate::Replies;
 
 pub(super) struct Scan<'a> {
@@ -27,8 +27,8 @@ impl<'a> Scan<'a> {
             match () {
                 () if is(option[0], "MATCH") => scan.pattern = option[1],
                 () if is(option[0], "COUNT") => {
-                    let count = usize::try_from(number(option[1])?);
-                    scan.count = count.ok().filter(|&count| count > 0).ok_or(SYNTAX)?;
+                    let count = natural(number(option[1])?);
+                    scan.count = count.filter(|&count| count > 0).ok_or(SYNTAX)?;
                 }
                 () if has_types && is(option[0], "TYPE") => scan.kind = Some(option[1]),
                 () => return Err(SYNTAX),

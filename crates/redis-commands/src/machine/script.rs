@@ -23,7 +23,7 @@ use redis_lua::{CHUNK, Chunk, Dialect, Run, Stop, Value, Vm};
 
 use super::keyspace::Keyspace;
 use super::table::{CommandSpec, NONE, write};
-use super::{Args, Done, Error, OUT_OF_MEMORY, SYNTAX, V3, V4, V5, V6, V7, is, number};
+use super::{Args, Done, Error, OUT_OF_MEMORY, SYNTAX, V3, V4, V5, V6, V7, is, natural, number};
 use crate::Replies;
 use budget::{Budget, Failure};
 use commands::Commands;
@@ -97,7 +97,7 @@ fn compile_chunk(name: &str, text: &[u8], version: u32) -> Result<Chunk, String>
 
 /// Splits the keys of a script from its other arguments.
 fn split_keys(count: i64, args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Error> {
-    let count = usize::try_from(count).map_err(|_| "ERR Number of keys can't be negative")?;
+    let count = natural(count).ok_or("ERR Number of keys can't be negative")?;
     args.split_at_checked(count).ok_or("ERR Number of keys can't be greater than number of args")
 }
 

@@ -11,7 +11,7 @@ use super::notifications::classes::SET;
 use super::scan::{self, Scan};
 use super::table::{ALL, CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V3, is, number, random};
+use super::{Args, Done, Error, SYNTAX, V3, is, natural, number, random};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -467,7 +467,7 @@ fn sintercard(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     for option in options.chunks(2) {
         match option {
             [word, most] if is(word, "LIMIT") => {
-                let most = number(most).ok().and_then(|most| usize::try_from(most).ok());
+                let most = number(most).ok().and_then(natural);
                 limit = most.ok_or("ERR LIMIT can't be negative")?;
             }
             _ => return Err(SYNTAX),

@@ -11,7 +11,7 @@
 use std::ops::RangeInclusive;
 
 use super::notifications::classes::{format_event_classes, parse_event_classes};
-use super::{Args, number};
+use super::{Args, number, saturated};
 use crate::eviction::Memory;
 use crate::{CallsBuilder, Eviction, Replies};
 
@@ -28,11 +28,12 @@ pub struct Settings {
     /// The classes of `notify-keyspace-events`. `None`: never set, and all events are sent.
     pub(crate) event_classes: Option<u16>,
     /// `maxmemory`. `None`: never set.
-    bytes_max: Option<usize>,
+    bytes_max: Option<u64>,
     /// `maxmemory-policy`. `None`: never set.
     eviction: Option<Eviction>,
     /// The options of the last leader that wrote `LIMIT`.
-    leader_options: Memory,
+    leader_bytes_max: u64,
+    leader_eviction: Eviction,
 }
 
 impl Default for Settings {
@@ -42,7 +43,8 @@ impl Default for Settings {
             event_classes: None,
             bytes_max: None,
             eviction: None,
-            leader_options: Memory::default(),
+            leader_bytes_max: 0,
+            leader_eviction: Memory::default().eviction,
         }
     }
 }
@@ -101,7 +103,8 @@ impl Settings {
         match call {
             [b"LIMIT", bytes, name] => {
                 if let (Some(bytes_max), Ok(eviction)) = (size(bytes), policy(name)) {
-                    self.leader_options = Memory { bytes_max, eviction };
+                    self.leader_bytes_max = bytes_max;
+                    self.leader_eviction = eviction;
                 }
             }
             [b"SETTING", b"event-classes", bits] => {
@@ -115,25 +118,25 @@ impl Settings {
     /// The memory limit under a leader with these options.
     pub fn memory(&self, options: Memory) -> Memory {
         Memory {
-            bytes_max: self.bytes_max.unwrap_or(options.bytes_max),
+            bytes_max: self.bytes_max.map_or(options.bytes_max, saturated),
             eviction: self.eviction.unwrap_or(options.eviction),
         }
     }
 
     /// The memory limit that the machine enforces.
     pub fn memory_in_force(&self) -> Memory {
-        self.memory(self.leader_options)
+        let bytes_max = saturated(self.leader_bytes_max);
+        self.memory(Memory { bytes_max, eviction: self.leader_eviction })
     }
 
     /// Appends the call with which a leader puts its options in force.
     pub fn write_limit(options: Memory, calls: &mut CallsBuilder) {
-        let bytes = options.bytes_max.to_string();
-        calls.push([&b"LIMIT"[..], bytes.as_bytes(), options.eviction.name().as_bytes()]);
+        push_limit(options.bytes_max as u64, options.eviction, calls);
     }
 
     /// Appends the calls of a snapshot. They include defaults, so that a later release may change those.
     pub(super) fn write(&self, calls: &mut CallsBuilder) {
-        Self::write_limit(self.leader_options, calls);
+        push_limit(self.leader_bytes_max, self.leader_eviction, calls);
         // The letters of `CONFIG GET` omit a class.
         let classes = self.event_classes.map(|bits| ("event-classes", bits.to_string()));
         for (name, value) in self.limits().chain(classes) {
@@ -158,6 +161,10 @@ impl Settings {
     }
 }
 
+fn push_limit(bytes_max: u64, eviction: Eviction, calls: &mut CallsBuilder) {
+    calls.push([&b"LIMIT"[..], bytes_max.to_string().as_bytes(), eviction.name().as_bytes()]);
+}
+
 fn policy(name: &[u8]) -> Result<Eviction, String> {
     Eviction::from_name(&String::from_utf8_lossy(name).to_lowercase()).ok_or_else(|| {
         let names: Vec<&str> = Eviction::names().collect();
@@ -166,7 +173,7 @@ fn policy(name: &[u8]) -> Result<Eviction, String> {
 }
 
 /// Bytes as Redis reads them: `100`, `5k`, `5kb`, `2gb`.
-fn size(value: &[u8]) -> Option<usize> {
+fn size(value: &[u8]) -> Option<u64> {
     let text = std::str::from_utf8(value).ok()?.to_lowercase();
     let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
     let unit = match &text[digits.len()..] {
@@ -179,8 +186,7 @@ fn size(value: &[u8]) -> Option<usize> {
         "gb" => 1 << 30,
         _ => return None,
     };
-    let bytes = digits.parse::<u64>().ok()?.checked_mul(unit)?;
-    Some(usize::try_from(bytes).unwrap_or(usize::MAX))
+    digits.parse::<u64>().ok()?.checked_mul(unit)
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use super::notifications::classes::LIST;
 use super::set::Set;
 use super::table::{CommandSpec, ONE, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V3, V4, V5, is, number};
+use super::{Args, Done, Error, SYNTAX, V3, V4, V5, is, natural, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -102,7 +102,7 @@ impl<'a> Order<'a> {
             }
         }
         if let Some((start, count)) = self.limit {
-            let start = usize::try_from(start).unwrap_or(0).min(elements.len());
+            let start = natural(start).unwrap_or(0).min(elements.len());
             elements.drain(..start);
             elements.truncate(usize::try_from(count).unwrap_or(usize::MAX));
         }

@@ -7,7 +7,7 @@ use super::meter::Meter;
 use super::notifications::classes::{GENERIC, STRING};
 use super::table::{ALL, CommandSpec, ONE, PAIRS, read, write};
 use super::{
-    Args, Done, Error, SYNTAX, TOO_LONG, V3, V5, VALUE_BYTES_MAX, WRONG_COUNT, is, number,
+    Args, Done, Error, SYNTAX, TOO_LONG, V3, V5, VALUE_BYTES_MAX, WRONG_COUNT, is, natural, number,
 };
 use crate::Replies;
 
@@ -302,7 +302,7 @@ fn append(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 fn setrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let offset = usize::try_from(number(args[2])?).map_err(|_| "ERR offset is out of range")?;
+    let offset = natural(number(args[2])?).ok_or("ERR offset is out of range")?;
     if args[3].is_empty() {
         return strlen(keys, &args[..2], out);
     }

@@ -2,6 +2,7 @@
 
 use super::{Native, RESULTS_MAX};
 use crate::heap::Value;
+use crate::number::saturated;
 use crate::vm::{Arguments, Run, Stop, Vm};
 use crate::{CHUNK, compiler};
 
@@ -59,7 +60,7 @@ fn next_number(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
     let number = vm.integer_argument(arguments, 1)? + 1;
     vm.surcharge(1)?;
-    let value = vm.heap.tables[table as usize].get_number(number as usize);
+    let value = vm.heap.tables[table as usize].get_long_number(number as u64);
     if value.is_nil() {
         return vm.give(Value::Nil);
     }
@@ -97,7 +98,7 @@ fn error(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let level = vm.optional_integer(arguments, 1, 1)?;
     if let (Value::Text(_) | Value::Number(_), 1..) = (value, level) {
         let is_inside = vm.is_called_inside && level == 1;
-        let place = if is_inside { None } else { vm.place(level as usize) };
+        let place = if is_inside { None } else { vm.place(saturated(level as u64)) };
         let mut text = place.unwrap_or_default().into_bytes();
         text.extend(vm.shown(value));
         return Err(Stop::Error(vm.new_text(text)?));
@@ -277,7 +278,7 @@ fn select(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     if from < 1 {
         return Err(vm.wrong_argument(0, "index out of range"));
     }
-    let given = vm.rest(arguments, from as usize).to_vec();
+    let given = vm.rest(arguments, saturated(from as u64)).to_vec();
     vm.stack.extend_from_slice(&given);
     Ok(given.len())
 }
@@ -356,7 +357,7 @@ fn unpack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let len = vm.heap.len(table) as i64;
     let first = vm.optional_integer(arguments, 1, 1)?;
     let last = vm.optional_integer(arguments, 2, len)?;
-    let count = last.saturating_sub(first).saturating_add(1).max(0) as usize;
+    let count = saturated(last.saturating_sub(first).saturating_add(1).max(0) as u64);
     if count >= RESULTS_MAX {
         return Err(vm.fail("too many results to unpack"));
     }

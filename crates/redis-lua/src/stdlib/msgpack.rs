@@ -2,6 +2,7 @@
 
 use super::{Native, RESULTS_MAX};
 use crate::heap::{SLOT_BYTES, Value};
+use crate::number::saturated;
 use crate::table::Table;
 use crate::vm::{Arguments, Run, Stop, Vm};
 
@@ -11,7 +12,7 @@ pub(crate) const FUNCTIONS: &[(&str, Native)] = &[
     ("unpack_limit", |vm, arguments| {
         let limit = vm.integer_argument(arguments, 1)?;
         let offset = vm.optional_integer(arguments, 2, 0)?;
-        unpack(vm, arguments, usize::try_from(limit).unwrap_or(RESULTS_MAX), offset, true)
+        unpack(vm, arguments, u64::try_from(limit).map_or(RESULTS_MAX, saturated), offset, true)
     }),
     ("unpack_one", |vm, arguments| {
         let offset = vm.optional_integer(arguments, 1, 0)?;

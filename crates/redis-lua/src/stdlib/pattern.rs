@@ -45,7 +45,7 @@ impl<'a> Matcher<'a> {
         let before = vm.steps_left();
         (self.left, self.is_legacy) = (before, vm.is_legacy());
         let outcome = self.matches(at, 0);
-        vm.spend((before - self.left) as usize)?;
+        vm.spend_long(before - self.left)?;
         outcome.map_err(|fault| match fault {
             Error::Pattern(text) => {
                 vm.heap.meter.surcharge(self.pattern.len() / 8);

@@ -2,7 +2,9 @@
 
 use super::pattern::{Capture, Matcher};
 use super::{Native, RESULTS_MAX, format};
+use crate::STEP_BYTES;
 use crate::heap::{Id, Value};
+use crate::number::saturated;
 use crate::texts::Text;
 use crate::vm::{Arguments, Run, Vm};
 
@@ -80,11 +82,12 @@ fn char(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 
 fn rep(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let text = vm.text_argument(arguments, 0)?;
-    let times = vm.integer_argument(arguments, 1)?.max(0) as usize;
+    let times = vm.integer_argument(arguments, 1)?.max(0) as u64;
+    let bytes = times.saturating_mul(text.len() as u64);
     // The steps are paid before any memory is taken.
-    vm.spend_bytes(text.len().saturating_mul(times))?;
-    vm.reserve(text.len().saturating_mul(times).saturating_mul(2))?;
-    vm.give_text(text.repeat(if text.is_empty() { 0 } else { times }))
+    vm.spend_long(bytes / STEP_BYTES as u64)?;
+    vm.reserve(saturated(bytes.saturating_mul(2)))?;
+    vm.give_text(text.repeat(if text.is_empty() { 0 } else { saturated(times) }))
 }
 
 /// Gives the captures of a match, or all of it where there are none.
@@ -160,7 +163,7 @@ fn find_plain(vm: &mut Vm<'_>, text: &[u8], part: &[u8]) -> Run<Option<usize>> {
         vm.surcharge(next.unwrap_or(text.len() - at) / 16)?;
         let Some(next) = next else { break };
         at += next;
-        vm.spend(1 + part.len() / crate::STEP_BYTES)?;
+        vm.spend(1 + part.len() / STEP_BYTES)?;
     }
     Ok(None)
 }

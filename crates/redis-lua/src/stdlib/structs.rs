@@ -2,6 +2,7 @@
 
 use super::Native;
 use crate::heap::{SLOT_BYTES, Value};
+use crate::number::saturated;
 use crate::vm::{Arguments, Run, Vm};
 
 pub(crate) const FUNCTIONS: &[(&str, Native)] =
@@ -11,16 +12,16 @@ pub(crate) const FUNCTIONS: &[(&str, Native)] =
 struct Format<'a> {
     rest: &'a [u8],
     is_big: bool,
-    align: usize,
+    align: u64,
 }
 
-/// A field and its size.
+/// A field and its size. A format can name sizes beyond 32 bits on every platform.
 #[derive(Clone, Copy, Debug)]
 struct Field {
     letter: u8,
-    size: usize,
+    size: u64,
     /// Bytes before it.
-    gap: usize,
+    gap: u64,
 }
 
 impl<'a> Format<'a> {
@@ -29,18 +30,17 @@ impl<'a> Format<'a> {
         Ok(Self { rest: text, is_big: false, align: 1 })
     }
 
-    fn number(&mut self, default: usize) -> usize {
+    fn number(&mut self, default: u64) -> u64 {
         let count = self.rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
         let (digits, after) = self.rest.split_at(count);
         self.rest = after;
-        let add = |sum: usize, digit: &u8| {
-            sum.saturating_mul(10).saturating_add(usize::from(digit - b'0'))
-        };
+        let add =
+            |sum: u64, digit: &u8| sum.saturating_mul(10).saturating_add(u64::from(digit - b'0'));
         if count == 0 { default } else { digits.iter().fold(0, add) }
     }
 
     /// The next field, which begins at a place; `None`: the format is over.
-    fn next(&mut self, vm: &mut Vm<'_>, at: usize) -> Run<Option<Field>> {
+    fn next(&mut self, vm: &mut Vm<'_>, at: u64) -> Run<Option<Field>> {
         while let Some((&letter, after)) = self.rest.split_first() {
             vm.spend(1)?;
             self.rest = after;
@@ -87,7 +87,7 @@ impl<'a> Format<'a> {
 
 fn size(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let text = vm.text_argument(arguments, 0)?;
-    let (mut format, mut size) = (Format::new(vm, &text)?, 0_usize);
+    let (mut format, mut size) = (Format::new(vm, &text)?, 0_u64);
     while let Some(field) = format.next(vm, size)? {
         if field.letter == b's' || field.letter == b'c' && field.size == 0 {
             let option = if field.letter == b's' { "s" } else { "c0" };
@@ -101,9 +101,9 @@ fn size(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 fn pack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let text = vm.text_argument(arguments, 0)?;
     let (mut format, mut out, mut at) = (Format::new(vm, &text)?, Vec::new(), 0);
-    while let Some(field) = format.next(vm, out.len())? {
+    while let Some(field) = format.next(vm, out.len() as u64)? {
         vm.reserve(out.len())?;
-        out.resize(out.len() + field.gap, 0);
+        out.resize(out.len() + field.gap as usize, 0);
         at += 1;
         let mut bytes = match field.letter {
             b'x' => {
@@ -113,7 +113,7 @@ fn pack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             }
             b's' | b'c' => {
                 let text = vm.text_argument(arguments, at)?;
-                let size = if field.size == 0 { text.len() } else { field.size };
+                let size = if field.size == 0 { text.len() } else { saturated(field.size) };
                 if text.len() < size {
                     return Err(vm.wrong_argument(at, "string too short"));
                 }
@@ -136,7 +136,7 @@ fn pack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
                 let number = vm.number_argument(arguments, at)?;
                 let whole = if number < 0.0 { number as i64 } else { number as u64 as i64 };
                 let mut bytes = whole.to_le_bytes().to_vec();
-                bytes.resize(field.size, if number < 0.0 { 0xFF } else { 0 });
+                bytes.resize(field.size as usize, if number < 0.0 { 0xFF } else { 0 });
                 bytes
             }
         };
@@ -152,7 +152,7 @@ fn pack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 fn unpack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let (text, data) = (vm.text_argument(arguments, 0)?, vm.text_argument(arguments, 1)?);
     let start = vm.optional_integer(arguments, 2, 1)?;
-    let Ok(mut at) = usize::try_from(start.saturating_sub(1)) else {
+    let Ok(mut at) = u64::try_from(start.saturating_sub(1)) else {
         return Err(vm.wrong_argument(2, "offset must be 1 or greater"));
     };
     let mut format = Format::new(vm, &text)?;
@@ -166,9 +166,9 @@ fn unpack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             let Some(Value::Number(len)) = len else {
                 return Err(vm.fail("format 'c0' needs a previous size"));
             };
-            field.size = len as usize;
+            field.size = len as u64;
         }
-        let rest = data.get(at..).unwrap_or_default();
+        let rest = data.get(saturated(at)..).unwrap_or_default();
         if field.letter == b's' {
             let len = rest.iter().position(|&byte| byte == 0);
             vm.surcharge(len.unwrap_or(rest.len()) / 16)?;
@@ -176,10 +176,10 @@ fn unpack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
                 return Err(vm.fail("unfinished string in data"));
             };
             vm.give_text(&rest[..len])?;
-            at += len + 1;
+            at += len as u64 + 1;
             continue;
         }
-        let Some(bytes) = rest.get(..field.size) else {
+        let Some(bytes) = rest.get(..saturated(field.size)) else {
             return Err(vm.wrong_argument(1, "data string too short"));
         };
         at += field.size;

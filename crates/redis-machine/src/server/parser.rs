@@ -94,7 +94,8 @@ impl Parser {
         let Some(len) = self.number(input, "invalid bulk length")? else {
             return Ok(false);
         };
-        let len = usize::try_from(len).map_err(|_| "ERR Protocol error: invalid bulk length")?;
+        let len = u64::try_from(len).map_err(|_| "ERR Protocol error: invalid bulk length")?;
+        let len = usize::try_from(len).unwrap_or(usize::MAX);
         if len > VALUE_BYTES_MAX {
             let text = "ERR Protocol error: invalid bulk length, a value has at most";
             return Err(format!("{text} {VALUE_BYTES_MAX} bytes"));

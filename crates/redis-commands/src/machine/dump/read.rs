@@ -16,7 +16,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::super::meter::{Meter, SEARCH};
-use super::super::{V4, V5, VALUE_BYTES_MAX};
+use super::super::{V4, V5, VALUE_BYTES_MAX, saturated};
 use super::lists::{self, ELEMENT};
 use super::ziplist::ziplist;
 
@@ -132,7 +132,7 @@ impl<'a, 'm> Reader<'a, 'm> {
 
     /// A number that is written as a length.
     pub(in super::super) fn number(&mut self) -> Option<u64> {
-        self.len()?.ok().map(|number| number as u64)
+        self.long_len()?.ok()
     }
 
     fn take(&mut self, len: usize) -> Option<&'a [u8]> {
@@ -147,12 +147,16 @@ impl<'a, 'm> Reader<'a, 'm> {
 
     /// A length, or the number of an encoding.
     fn len(&mut self) -> Option<Result<usize, u8>> {
+        Some(self.long_len()?.map(saturated))
+    }
+
+    fn long_len(&mut self) -> Option<Result<u64, u8>> {
         let [first] = self.array()?;
         Some(match first >> 6 {
             0 => Ok(first.into()),
-            1 => Ok(usize::from(first & 63) << 8 | usize::from(self.array::<1>()?[0])),
-            2 if first == 0x80 => Ok(u32::from_be_bytes(self.array()?) as usize),
-            2 if first == 0x81 => Ok(usize::try_from(u64::from_be_bytes(self.array()?)).ok()?),
+            1 => Ok(u64::from(first & 63) << 8 | u64::from(self.array::<1>()?[0])),
+            2 if first == 0x80 => Ok(u32::from_be_bytes(self.array()?).into()),
+            2 if first == 0x81 => Ok(u64::from_be_bytes(self.array()?)),
             3 => Err(first & 63),
             _ => return None,
         })
@@ -178,7 +182,7 @@ impl<'a, 'm> Reader<'a, 'm> {
 
     /// Elements of so many strings each, after their number.
     fn texts(&mut self, width: usize) -> Option<Vec<Text<'a>>> {
-        let count = self.len()?.ok()?.checked_mul(width)?;
+        let count = self.number()?.checked_mul(width as u64)?;
         (0..count).map(|_| self.text()).collect()
     }
 

@@ -14,7 +14,7 @@
 //! Memory is full if no such key is left. Before version 5 the leader decides alone, with the calls `EVICT key...` and `FULL`.
 
 use super::super::table::CommandSpec;
-use super::super::{Args, hash, number};
+use super::super::{Args, hash, number, saturated};
 use super::{BUCKETS, Entry, Keyspace, WALL, bucket};
 use crate::Eviction;
 
@@ -37,7 +37,7 @@ impl<'a> Evictor<'a> {
     pub(in crate::machine) fn offer(&mut self, arguments: &[&'a [u8]]) {
         if let [index, backlog, keys @ ..] = arguments {
             self.chosen_at = number(index).unwrap_or_default() as u64;
-            self.backlog_bytes = number(backlog).unwrap_or_default() as usize;
+            self.backlog_bytes = saturated(number(backlog).unwrap_or_default() as u64);
             self.candidates = keys.iter().rev().copied().collect();
         }
     }

@@ -83,7 +83,7 @@ fn execute(vm: &mut Vm<'_>, arguments: Arguments) -> Run<Result<Value, &'static 
     let protocol = vm.state.protocol;
     let steps_left = vm.steps_left();
     match vm.host.call(&mut words, &mut out, protocol, steps_left) {
-        Ok(steps) => vm.spend(usize::try_from(steps).unwrap_or(usize::MAX))?,
+        Ok(steps) => vm.spend_long(steps)?,
         Err(text) => return Ok(Err(text)),
     }
     vm.spend_bytes(out.len())?;

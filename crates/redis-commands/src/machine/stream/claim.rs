@@ -4,7 +4,7 @@ use redis_types::stream::group::Pending;
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{Meter, SEARCH, VISIT};
-use super::super::{Args, Done, Error, SYNTAX, is, number};
+use super::super::{Args, Done, Error, SYNTAX, is, natural, number};
 use super::{DELIVERY_STEPS, Id, Stream, groups, notify, wall_ms, write_entry};
 use crate::Replies;
 
@@ -181,9 +181,10 @@ pub(super) fn xautoclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
     while let Some((word, rest)) = options.split_first() {
         options = match rest {
             [most, rest @ ..] if is(word, "COUNT") => {
-                let most = number(most).ok().and_then(|most| usize::try_from(most).ok());
+                let most = number(most).ok();
                 count = most
                     .filter(|most| (1..=COUNT_MAX).contains(most))
+                    .and_then(natural)
                     .ok_or("ERR COUNT must be > 0")?;
                 rest
             }
@@ -226,4 +227,4 @@ pub(super) fn xautoclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
 }
 
 /// The greatest `COUNT` of Redis, whose ids take 16 bytes.
-const COUNT_MAX: usize = i64::MAX as usize / 16;
+const COUNT_MAX: i64 = i64::MAX / 16;

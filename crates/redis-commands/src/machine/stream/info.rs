@@ -96,7 +96,8 @@ fn info(keys: &Keyspace, stream: &Stream, args: Args<'_>, out: &mut Replies<'_>)
     integer("radix-tree-nodes", blocks + 1, out);
     id("last-generated-id", stream.last, out);
     id("max-deleted-entry-id", stream.deleted, out);
-    integer("entries-added", stream.added as usize, out);
+    word("entries-added", out);
+    out.integer(stream.added as i64);
     id("recorded-first-entry-id", stream.first(), out);
     let Some(shown) = shown else {
         integer("groups", stream.groups().len(), out);
@@ -198,7 +199,8 @@ fn consumers(keys: &Keyspace, group: &Group, out: &mut Replies<'_>) -> Done {
         word("name", out);
         keys.meter.bulk(consumer.name, out)?;
         integer("pending", group.pending_len_of(consumer.number), out);
-        integer("idle", keys.now_ms().saturating_sub(consumer.seen_ms) as usize, out);
+        word("idle", out);
+        out.integer(keys.now_ms().saturating_sub(consumer.seen_ms) as i64);
     }
     Ok(())
 }

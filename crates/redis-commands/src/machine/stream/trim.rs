@@ -1,7 +1,7 @@
 //! The options `MAXLEN` and `MINID` of `XADD` and `XTRIM`.
 
 use super::super::values::Kind;
-use super::super::{Args, Error, is, number};
+use super::super::{Args, Error, is, natural, number};
 use super::{Id, Stream};
 
 /// The options as far as they were read.
@@ -38,16 +38,16 @@ impl Trim {
                 self.is_rough = has_sign && args[1] == b"~";
                 let threshold = args[1 + usize::from(has_sign)];
                 self.keep = Some(if is_len {
-                    let len = usize::try_from(number(threshold)?);
-                    Keep::Last(len.map_err(|_| "ERR The MAXLEN argument must be >= 0.")?)
+                    let len = natural(number(threshold)?);
+                    Keep::Last(len.ok_or("ERR The MAXLEN argument must be >= 0.")?)
                 } else {
                     Keep::From(Id::parse(threshold, 0)?)
                 });
                 Ok(2 + usize::from(has_sign))
             }
             [word, limit, ..] if is(word, "LIMIT") => {
-                let limit = usize::try_from(number(limit)?);
-                self.limit = Some(limit.map_err(|_| "ERR The LIMIT argument must be >= 0.")?);
+                let limit = natural(number(limit)?);
+                self.limit = Some(limit.ok_or("ERR The LIMIT argument must be >= 0.")?);
                 Ok(2)
             }
             _ => Ok(0),

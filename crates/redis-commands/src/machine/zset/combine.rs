@@ -8,7 +8,7 @@ use super::super::notifications::classes::ZSET;
 use super::super::set::Set;
 use super::super::sort::charge_sorting;
 use super::super::values::Kind as _;
-use super::super::{Args, Done, Error, SYNTAX, is, number};
+use super::super::{Args, Done, Error, SYNTAX, is, natural, number};
 use super::{SortedSet, score, scored};
 use crate::Replies;
 
@@ -74,7 +74,7 @@ impl<'a> Call<'a> {
         first: usize,
         out: &mut Replies<'_>,
     ) -> Result<Option<Self>, Error> {
-        let count = usize::try_from(number(args[first])?).unwrap_or(0);
+        let count = natural(number(args[first])?).unwrap_or(0);
         if count == 0 {
             let name = String::from_utf8_lossy(args[0]).to_lowercase();
             out.error(&format!("ERR at least 1 input key is needed for '{name}' command"));
@@ -194,7 +194,7 @@ impl Options {
                 }
                 () if is_counted && args.len() > 0 && is(word, "LIMIT") => {
                     let limit = args.next().and_then(|limit| number(limit).ok());
-                    let limit = limit.and_then(|limit| usize::try_from(limit).ok());
+                    let limit = limit.and_then(natural);
                     let limit = limit.ok_or("ERR LIMIT can't be negative")?;
                     options.limit = if limit == 0 { usize::MAX } else { limit };
                 }

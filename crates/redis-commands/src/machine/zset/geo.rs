@@ -6,7 +6,7 @@ use super::super::keyspace::Keyspace;
 use super::super::meter::{Meter, SEARCH};
 use super::super::notifications::classes::ZSET;
 use super::super::sort::charge_sorting;
-use super::super::{Args, Done, Error, SYNTAX, is, number};
+use super::super::{Args, Done, Error, SYNTAX, is, natural, number};
 use super::{NOT_A_FLOAT, Rule, SortedSet, put, score};
 use crate::Replies;
 
@@ -200,7 +200,7 @@ impl<'a> Search<'a> {
                 let can_store = matches!(name, b"GEORADIUS" | b"GEORADIUSBYMEMBER");
                 match () {
                     () if is(word, "COUNT") => {
-                        let count = usize::try_from(number(value)?).ok().filter(|&count| count > 0);
+                        let count = natural(number(value)?).filter(|&count| count > 0);
                         self.count = Some(count.ok_or("ERR COUNT must be > 0")?);
                     }
                     () if can_store && (is(word, "STORE") || is(word, "STOREDIST")) => {
