@@ -7,7 +7,8 @@
 //!
 //! # Invariants
 //!
-//! - *Atomic*: a file has its old or its complete new content, also after a crash.
+//! - *Atomic*: a file has its old or its complete new content, also after a crash (but see
+//!   [`write_result`]).
 //! - *Isolated*: each writer has a temporary file of its own. Of concurrent writers, the last wins.
 //! - *Unobtrusive*: a replaced file keeps its mode, and symbolic links to it stay links.
 
@@ -71,7 +72,9 @@ impl Output {
     /// Those of the file system. The path then has its old or its new content.
     pub fn commit(mut self) -> io::Result<()> {
         let Some(Rename { temporary, target }) = &self.rename else {
-            return sync_if_supported(&self.file);
+            // Each system has its own error for the fsync of a pipe or terminal.
+            let is_stored = self.file.metadata().is_ok_and(|it| is_storage(it.file_type()));
+            return if is_stored { sync_if_supported(&self.file) } else { Ok(()) };
         };
         self.file.sync_all()?;
         fs::rename(temporary, target)?;
@@ -83,6 +86,15 @@ impl Output {
             Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(()),
             directory => sync_if_supported(&directory?),
         }
+    }
+
+    /// Makes the new content visible, without an fsync.
+    fn publish(mut self) -> io::Result<()> {
+        if let Some(Rename { temporary, target }) = &self.rename {
+            fs::rename(temporary, target)?;
+        }
+        self.rename = None;
+        Ok(())
     }
 }
 
@@ -118,6 +130,7 @@ pub fn replace(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> 
 
 /// Writes a result that can be computed again, such as a report. Unlike [`replace`], it overwrites
 /// a file that cannot be replaced: one in a read-only directory, or one mounted into a container.
+/// It needs no fsync, which some network file systems reject, so a power loss may damage it.
 ///
 /// # Errors
 ///
@@ -125,7 +138,11 @@ pub fn replace(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> 
 pub fn write_result(path: &Path, content: &[u8]) -> io::Result<()> {
     use ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
 
-    match replace(path, content, Readers::Anyone) {
+    let replaced = Output::create(path, Readers::Anyone).and_then(|mut output| {
+        output.write_all(content)?;
+        output.publish()
+    });
+    match replaced {
         Err(error)
             if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | ResourceBusy) =>
         {
@@ -231,7 +248,15 @@ fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Pipes, terminals, and the directories of some network file systems have no fsync.
+fn is_storage(kind: fs::FileType) -> bool {
+    #[cfg(unix)]
+    if std::os::unix::fs::FileTypeExt::is_block_device(&kind) {
+        return true;
+    }
+    kind.is_file()
+}
+
+/// Virtual files, and the directories of some network file systems, have no fsync.
 fn sync_if_supported(file: &File) -> io::Result<()> {
     match file.sync_all() {
         Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => {

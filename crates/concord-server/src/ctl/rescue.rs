@@ -148,12 +148,15 @@ fn copy_files(data: &Path, target: &Path) -> io::Result<()> {
         if entry.file_type()?.is_file() && entry.file_name() != "lock" {
             let file = target.join(entry.file_name());
             fs::copy(entry.path(), &file)?;
-            File::open(file)?.sync_all()?;
+            // Windows syncs only a file that is open for writing.
+            File::options().read(true).write(cfg!(windows)).open(file)?.sync_all()?;
         }
     }
-    // The copy must survive a crash before the original changes.
-    for directory in target.ancestors().take(2) {
-        File::open(directory)?.sync_all()?;
+    // The copy must survive a crash before the original changes. Windows cannot open a directory.
+    if cfg!(unix) {
+        for directory in target.ancestors().take(2) {
+            File::open(directory)?.sync_all()?;
+        }
     }
     Ok(())
 }
