@@ -31,6 +31,8 @@ const TARGETS_MAX: usize = 256;
 const REJECTIONS_MAX: usize = 64;
 /// How often lookups and writes on other threads are polled.
 const THREAD_POLL: Duration = Duration::from_millis(2);
+/// How soon a failed `accept` is repeated, for example while no file descriptor is left.
+const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
 pub(crate) struct SharedSockets {
     sockets: Mutex<Sockets>,
@@ -46,6 +48,8 @@ pub(crate) struct Sockets {
     poll: Poll,
     events: Events,
     listener: mio::net::TcpListener,
+    /// Whether connections may be queued. The listener has no further event until it would block.
+    has_callers: bool,
     tls: Option<Tls>,
     connections: BTreeMap<ConnectionId, Connection>,
     targets: BTreeMap<String, Target>,
@@ -145,6 +149,7 @@ impl Sockets {
             poll,
             events: Events::with_capacity(1_024),
             listener,
+            has_callers: false,
             tls,
             connections: BTreeMap::new(),
             targets: BTreeMap::new(),
@@ -223,7 +228,8 @@ impl Sockets {
             self.connections.values().any(|it| matches!(it.socket, Socket::Resolving));
         let threads = (is_resolving || self.directory.is_writing()).then_some(THREAD_POLL);
         let timers = self.lifecycle.deadline().map(|deadline| deadline.since(self.time(now)));
-        threads.into_iter().chain(timers).min()
+        let accept = self.has_callers.then_some(ACCEPT_RETRY);
+        threads.into_iter().chain(timers).chain(accept).min()
     }
 
     /// Waits for events. [`take_events`](Self::take_events) must follow.
@@ -241,10 +247,9 @@ impl Sockets {
         self.lifecycle.tick(self.time(Instant::now()), wall());
         self.act();
 
-        let mut has_callers = false;
         let mut handshakes = Vec::new();
         for event in &self.events {
-            has_callers |= event.token() == LISTENER;
+            self.has_callers |= event.token() == LISTENER;
             let id = ConnectionId(event.token().0 as u64);
             if let Some(connection) = self.connections.get_mut(&id) {
                 connection.on_event(event);
@@ -252,7 +257,7 @@ impl Sockets {
             }
         }
 
-        if has_callers {
+        if self.has_callers {
             self.accept(&mut handshakes);
         }
         for id in handshakes {
@@ -434,7 +439,10 @@ impl Sockets {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 // A connection that ended before it was accepted is no fault of the listener.
                 Err(error) if error.kind() == ErrorKind::ConnectionAborted => continue,
-                Err(_) => return,
+                Err(error) => {
+                    self.has_callers = error.kind() != ErrorKind::WouldBlock;
+                    return;
+                }
             };
             if self.connections.values().filter(|it| it.address.is_none()).count() >= INBOUND_MAX {
                 continue;

@@ -12,7 +12,7 @@ mod responses;
 pub(super) mod sockets;
 mod startup;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::io::ErrorKind;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -36,6 +36,8 @@ use startup::{Progress, StartupQueue};
 const LEADERLESS_MAX: Duration = Duration::from_secs(10);
 /// How often to retry what the node could not take yet.
 const EARLY_PAUSE: Duration = Duration::from_millis(10);
+/// The most reads of one socket in a row. That of a fast client might never block.
+const READS_MAX: usize = 16;
 
 const TLS_ONLY: &[u8] = b"-ERR This port takes connections with TLS only\r\n";
 
@@ -52,6 +54,8 @@ struct EventLoop {
     cut_off_at: Option<Instant>,
     /// Connections that another one has changed.
     woken: Vec<usize>,
+    /// Connections that have yielded before their socket was drained, and so get no further event.
+    unread: BTreeSet<usize>,
     /// Requests that end waits, while the node is too busy to take them. One for each connection, and one for its end.
     unsent: VecDeque<Request>,
     shared: Shared,
@@ -70,6 +74,7 @@ impl EventLoop {
             reserve: Reserve::default(),
             cut_off_at: None,
             woken: Vec::new(),
+            unread: BTreeSet::new(),
             unsent: VecDeque::new(),
             shared,
         }
@@ -149,6 +154,7 @@ impl EventLoop {
 
     /// Does everything that a connection can do now.
     fn advance(&mut self, at: usize) {
+        let mut reads = 0;
         loop {
             let Some(Some(connection)) = self.connections.get_mut(at) else {
                 return;
@@ -161,7 +167,13 @@ impl EventLoop {
                     Ok(true) | Err(_) => Next::Close,
                     // Commands have arrived that waited for the client to read.
                     Ok(false) if was_full && connection.is_ready() => continue,
+                    Ok(false) if connection.wants_input() && reads == READS_MAX => {
+                        self.unread.insert(at);
+                        Next::Rest
+                    }
                     Ok(false) if connection.wants_input() => {
+                        // A pipe in memory does not grow while the loop runs.
+                        reads += usize::from(matches!(connection.stream, Socket::Tcp(_)));
                         match connection.read(&mut self.scratch) {
                             Ok(()) => continue,
                             // It may read on, and gets the rest of its replies.

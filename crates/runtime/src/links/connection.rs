@@ -123,12 +123,15 @@ impl Connection {
     ) -> io::Result<bool> {
         let Socket::Connected(stream) = &mut self.socket else { return Ok(false) };
         loop {
-            let is_abandoned = || match stream.socket().peek(&mut [0]) {
+            let has_ended = || match stream.socket().peek(&mut [0]) {
                 Ok(count) => count == 0,
                 Err(error) => {
                     !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted)
                 }
             };
+            // Without epoll or kqueue, each `WouldBlock` causes another writable event. Peeking at
+            // a drained socket would then spin.
+            let is_abandoned = || stream.is_readable() && has_ended();
             if self.reader.offer(|bytes| consume(bytes, is_abandoned())) > 0 {
                 return Ok(true);
             }

@@ -34,8 +34,6 @@ pub struct Stream<S = mio::net::TcpStream> {
     socket: S,
     session: Option<Box<Session>>,
     is_readable: bool,
-    /// The other side sends nothing more, so that its end can be read after the last bytes.
-    is_ending: bool,
 }
 
 impl<S: Read + Write> Stream<S> {
@@ -75,7 +73,7 @@ impl<S: Read + Write> Stream<S> {
 
     fn new(socket: S, session: Option<io::Result<Session>>) -> io::Result<Self> {
         let session = session.transpose()?.map(Box::new);
-        Ok(Self { socket, session, is_readable: true, is_ending: false })
+        Ok(Self { socket, session, is_readable: true })
     }
 
     /// The socket, for its options.
@@ -84,8 +82,8 @@ impl<S: Read + Write> Stream<S> {
     }
 
     /// Reads from the socket once, through `scratch`, and appends the plain text to `out`. Returns
-    /// the number of bytes read from the socket: 0 at its end, or after the TLS closing alert. If
-    /// `scratch` was filled, there may be more.
+    /// the number of bytes read from the socket: 0 at its end, or after the TLS closing alert. There
+    /// may be more, even if `scratch` was not filled.
     ///
     /// # Errors
     ///
@@ -111,7 +109,6 @@ impl<S: Read + Write> Stream<S> {
             read => read?,
         };
         let taken = session.take(&scratch[..count], out);
-        self.is_ending |= session.has_ended();
         // The other side waits for the next step of the handshake, or learns why it was rejected.
         let flushed = session.flush(&mut self.socket);
         taken?;
@@ -149,7 +146,6 @@ impl Stream {
     /// Records a readiness event of this socket.
     pub fn on_event(&mut self, event: &mio::event::Event) {
         self.is_readable |= event.is_readable() || event.is_read_closed();
-        self.is_ending |= event.is_read_closed();
     }
 
     /// Enables TCP keepalive and a user timeout, so that the connection fails when the other side
@@ -241,10 +237,9 @@ impl Stream {
     pub fn read_chunk(&mut self, scratch: &mut [u8], out: &mut Vec<u8>) -> io::Result<()> {
         match self.receive(scratch, out) {
             Ok(0) => Err(ErrorKind::UnexpectedEof.into()),
-            Ok(count) => {
-                // Less than asked for: the next try would find nothing but the end, and that has an event of its own
-                // unless it came together with these bytes.
-                self.is_readable = count == scratch.len() || self.is_ending;
+            // Even after a short read: mio guarantees another event only after `WouldBlock`.
+            Ok(_) => {
+                self.is_readable = true;
                 Ok(())
             }
             Err(error) if error.kind() == ErrorKind::Interrupted => Ok(()),

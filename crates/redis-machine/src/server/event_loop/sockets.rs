@@ -28,6 +28,8 @@ const FIRST: usize = 2;
 const LEAVE_MAX: Duration = Duration::from_secs(2);
 /// How long an idle connection outlasts a client that has vanished, or a silent network.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
+/// How soon a failed `accept` is repeated. Another thread may free a file descriptor.
+const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
 /// An event loop on TCP sockets.
 pub(in crate::server) struct SocketLoop {
@@ -64,9 +66,12 @@ impl SocketLoop {
         while !mailbox.is_closed.load(Ordering::SeqCst) {
             alarm.arm();
             let has_answers = !self.event_loop.answers().is_empty();
-            let has_work = has_answers || mailbox.is_closed.load(Ordering::SeqCst);
+            let has_work = has_answers
+                || !self.event_loop.unread.is_empty()
+                || mailbox.is_closed.load(Ordering::SeqCst);
             let timeout = if has_work { Some(Duration::ZERO) } else { self.event_loop.timeout() };
-            let polled = self.poll.poll(&mut events, timeout);
+            let retry = self.is_queue_open.then_some(ACCEPT_RETRY);
+            let polled = self.poll.poll(&mut events, timeout.into_iter().chain(retry).min());
             alarm.disarm();
             if polled.is_err_and(|error| error.kind() != ErrorKind::Interrupted) {
                 return;
@@ -75,6 +80,9 @@ impl SocketLoop {
             std::mem::swap(&mut *self.event_loop.answers(), &mut answers);
             self.event_loop.take_early();
             answers.drain(..).for_each(|event| self.event_loop.on_event(event));
+            for at in std::mem::take(&mut self.event_loop.unread) {
+                self.event_loop.advance(at);
+            }
             for event in &events {
                 match event.token() {
                     WAKER => {}
