@@ -1,11 +1,10 @@
 //! Offline access to a write-ahead log: locking, reading, and appending for repairs.
 
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::num::NonZeroU64;
 use std::path::Path;
 use std::sync::Arc;
 
-use fs4::FileExt;
 use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, NodeId, Stored, Token};
 
@@ -149,13 +148,14 @@ impl std::fmt::Debug for StoppedLog {
     }
 }
 
-/// Locks the data directory until the file is closed.
+/// Locks the data directory until the file is closed. On Unix, every release uses `flock`.
 pub(crate) fn lock(folder: &Path) -> Result<File, Error> {
     let file = crate::files::create_private(&folder.join("lock"));
     let folder = folder.display().to_string();
     let file = file.map_err(Error::io(format!("lock {folder}")))?;
-    match FileExt::try_lock(&file) {
+    match file.try_lock() {
         Ok(()) => Ok(file),
-        Err(_) => Err(Error::Locked { folder }),
+        Err(TryLockError::WouldBlock) => Err(Error::Locked { folder }),
+        Err(TryLockError::Error(error)) => Err(Error::io(format!("lock {folder}"))(error)),
     }
 }

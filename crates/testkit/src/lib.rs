@@ -10,3 +10,5 @@ mod random;
 pub use random::Random;
 
 pub mod resp;
+
+pub mod sockets;

@@ -50,6 +50,8 @@ impl Drop for Process {
 /// offsets from it. The ports of different candidates must not overlap, and must not be ephemeral.
 #[must_use]
 pub fn reserve_port(candidates: &[u16], offsets: &[u16]) -> u16 {
+    crate::sockets::raise_file_limit();
+
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let reserve = |port: u16| {
         // The UDP port of the same number is a lock among processes, also while a node is down.
