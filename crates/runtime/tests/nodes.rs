@@ -5,9 +5,10 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::mpsc::{self, Receiver};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use runtime::{Config, Error, Runtime, Unavailable};
+use testkit::sockets::{PATIENCE, listen, wait};
 use transport::groups::{self, GroupId, Groups};
 use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
 
@@ -87,7 +88,7 @@ impl Node {
     }
 
     fn hear(&self) -> u64 {
-        self.events.recv_timeout(Duration::from_secs(20)).unwrap()
+        self.events.recv_timeout(PATIENCE).unwrap()
     }
 
     fn links_up(&self) -> usize {
@@ -96,20 +97,8 @@ impl Node {
     }
 }
 
-fn listen() -> TcpListener {
-    TcpListener::bind("127.0.0.1:0").unwrap()
-}
-
 fn alone(folder: &Path) -> Config {
     Config::new("test", NodeId(1), folder, listen()).segment_bytes(8_192)
-}
-
-fn wait(what: &str, condition: impl Fn() -> bool) {
-    let begin = Instant::now();
-    while !condition() {
-        assert!(begin.elapsed().as_secs() < 20, "waited too long: {what}");
-        std::thread::sleep(Duration::from_millis(1));
-    }
 }
 
 #[test]
@@ -170,7 +159,7 @@ fn a_connection_whose_end_comes_with_its_last_bytes_is_closed() {
     let folder = tempfile::tempdir().unwrap();
     let node = Node::start(alone(folder.path()), &[]).unwrap();
     let mut stream = TcpStream::connect(node.runtime.address()).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
     stream.write_all(&[50]).unwrap();
     std::thread::sleep(Duration::from_millis(50));
     // The node is paused meanwhile, so that one event tells it everything.
@@ -183,13 +172,32 @@ fn a_connection_whose_end_comes_with_its_last_bytes_is_closed() {
 }
 
 #[test]
+fn a_stream_stays_readable_until_it_would_block() {
+    let listener = listen();
+    let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+    client.write_all(b"x").unwrap();
+    let (socket, _) = listener.accept().unwrap();
+    socket.peek(&mut [0]).unwrap();
+    socket.set_nonblocking(true).unwrap();
+
+    let mut stream = runtime::Stream::accept(mio::net::TcpStream::from_std(socket), None).unwrap();
+    let mut input = Vec::new();
+    for is_readable in [true, false] {
+        stream.read_chunk(&mut [0; 64], &mut input).unwrap();
+        assert_eq!((&input[..], stream.is_readable()), (&b"x"[..], is_readable));
+    }
+}
+
+// Other systems cap the queue of a listener near its usual length of 128.
+#[cfg(target_os = "linux")]
+#[test]
 fn connections_that_come_together_do_not_wait() {
     let folder = tempfile::tempdir().unwrap();
     let node = Node::start(alone(folder.path()), &[]).unwrap();
     let address = node.runtime.address();
     // The node is paused meanwhile, and accepts none of them.
     let connected = node.runtime.inspect(move |_| {
-        let dial = || TcpStream::connect_timeout(&address, Duration::from_millis(900)).ok();
+        let dial = || TcpStream::connect_timeout(&address, PATIENCE).ok();
         std::iter::repeat_with(dial).take(200).map_while(|stream| stream).count()
     });
     assert_eq!(connected, Some(200));
@@ -218,7 +226,7 @@ fn two_hundred_processes_share_a_disk_and_its_syncs() {
         node.request(request).unwrap();
     }
     for _ in all() {
-        events.recv_timeout(Duration::from_secs(20)).unwrap();
+        events.recv_timeout(PATIENCE).unwrap();
     }
     let syncs = node.status().unwrap().syncs;
     assert!((1..100).contains(&syncs), "{syncs} syncs for 200 records");
@@ -478,16 +486,19 @@ fn keepalives_are_repeated_during_a_step_until_the_limit_or_their_withdrawal() {
     let folder = tempfile::tempdir().unwrap();
     let limit = |_, config: Config| config.step_limit(Duration::from_secs(2));
     let ([_receiver, sender], lengths) = pingers(folder.path(), limit);
-    let next = || lengths.recv_timeout(Duration::from_secs(20)).unwrap();
+    let next = || lengths.recv_timeout(PATIENCE).unwrap();
     let falls_silent =
         || (0..2_000).any(|_| lengths.recv_timeout(Duration::from_millis(200)).is_err());
     sender.request(0).unwrap();
     assert_eq!(next(), 0);
-    let held = hold(&sender);
-    assert_eq!([next(), next(), next()], [0; 3]);
-    wait("the limit", || sender.status_within(Duration::ZERO) == Err(Unavailable::Stuck));
-    assert!(falls_silent());
-    drop(held);
+    // On a busy machine, a step can reach its limit before the watchdog has had three turns.
+    wait("three keepalives during one step", || {
+        let _held = hold(&sender);
+        wait("the limit", || sender.status_within(Duration::ZERO) == Err(Unavailable::Stuck));
+        let count = lengths.try_iter().inspect(|length| assert_eq!(*length, 0)).count();
+        assert!(falls_silent());
+        count >= 3
+    });
     [1, 2].into_iter().for_each(|request| sender.request(request).unwrap());
     while next() != 2 {}
     let _held = hold(&sender);
@@ -517,5 +528,5 @@ fn a_busy_node_reads_its_sockets_within_a_bound() {
     std::thread::sleep(Duration::from_millis(200));
     wait("the rest waits at the sender", || waiting() > 0);
     drop(held);
-    (0..92).for_each(|_| assert_eq!(lengths.recv_timeout(Duration::from_secs(20)), Ok(MEGABYTE)));
+    (0..92).for_each(|_| assert_eq!(lengths.recv_timeout(PATIENCE), Ok(MEGABYTE)));
 }

@@ -3,11 +3,12 @@
 use std::convert::Infallible;
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use runtime::{Config, Error, Notice, Runtime, StoppedLog};
+use testkit::sockets::{self, PATIENCE, listen};
 use transport::{Bincode, Context, Framing, Input, NodeId, Process, Recover, Rules, Stored, Time};
 
 /// Stores each number of its clients, and sends its peers how many it has.
@@ -81,10 +82,6 @@ impl Recover for Counter {
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
 
-fn listen() -> TcpListener {
-    TcpListener::bind("127.0.0.1:0").unwrap()
-}
-
 fn start(folder: &Path, id: NodeId, peer: (NodeId, SocketAddr)) -> Runtime<Counter> {
     Runtime::start(config(folder, id, peer), &vec![peer.0], |()| {}).unwrap()
 }
@@ -95,12 +92,9 @@ fn config(folder: &Path, id: NodeId, (peer, address): (NodeId, SocketAddr)) -> C
     config.peer(peer, address).segment_bytes(4_096)
 }
 
+#[track_caller]
 fn wait(condition: impl Fn() -> bool) {
-    let begin = Instant::now();
-    while !condition() {
-        assert!(begin.elapsed().as_secs() < 20, "waited too long");
-        std::thread::sleep(Duration::from_millis(1));
-    }
+    sockets::wait("a condition", condition);
 }
 
 fn is_linked(node: &Runtime<Counter>) -> bool {
@@ -656,7 +650,7 @@ fn a_link_that_closes_on_a_message_that_cannot_be_decoded_says_why() {
     let (mut stream, _) = greet(&node, &frame(&hello));
     stream.write_all(&frame(&(7_u64, Vec::<u8>::new(), "a new field"))).unwrap();
     let reason = "12 trailing bytes".to_owned();
-    let notice = notices.recv_timeout(Duration::from_secs(20));
+    let notice = notices.recv_timeout(PATIENCE);
     assert_eq!(notice, Ok(Notice::UndecodableMessage { peer: TWO, reason }));
     node.stop().unwrap();
     assert_eq!(notices.iter().collect::<Vec<_>>(), [Notice::Exited(Ok(()))]);
@@ -712,7 +706,7 @@ fn a_copy_of_a_running_node_waits_and_both_sides_warn() {
     wait(|| heard(&one) == Some(1));
 
     let second = start(&copies, TWO, (ONE, one.address()));
-    let mut texts = [(); 2].map(|()| warnings.recv_timeout(Duration::from_secs(20)).unwrap());
+    let mut texts = [(); 2].map(|()| warnings.recv_timeout(PATIENCE).unwrap());
     texts.sort();
     assert!(texts[0].starts_with("duplicate-node: another process runs as node 2"), "{texts:?}");
     assert!(texts[1].starts_with("duplicate-node: two processes run as node 2"), "{texts:?}");

@@ -7,13 +7,14 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver};
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd,
 };
 use runtime::{Config, Error, Runtime, Stream, Tls, TlsClient};
 use tempfile::TempDir;
+use testkit::sockets::{PATIENCE, listen, wait};
 use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
 
 /// Sends each request to all peers, and emits what it receives.
@@ -98,7 +99,7 @@ struct Node {
 impl Node {
     /// A node that knows one peer.
     fn start(id: u32, tls: Option<Tls>, peer: SocketAddr) -> Self {
-        Self::listen(id, tls, peer, TcpListener::bind("127.0.0.1:0").unwrap())
+        Self::listen(id, tls, peer, listen())
     }
 
     fn listen(id: u32, tls: Option<Tls>, peer: SocketAddr, listener: TcpListener) -> Self {
@@ -126,14 +127,6 @@ impl Node {
 
     fn refused(&self) -> u64 {
         self.runtime.status().unwrap().refused
-    }
-}
-
-fn wait(what: &str, mut condition: impl FnMut() -> bool) {
-    let begin = Instant::now();
-    while !condition() {
-        assert!(begin.elapsed().as_secs() < 20, "waited too long: {what}");
-        std::thread::sleep(Duration::from_millis(1));
     }
 }
 
@@ -191,7 +184,7 @@ fn refusal(listening: Option<Tls>, dialling: Option<Tls>) -> (String, u64) {
 fn messages_of_any_length_arrive_in_order_over_tls() {
     let authority = Authority::new("ours");
     let tls = authority.tls();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = listen();
     let address = listener.local_addr().unwrap();
     let one = Node::start(1, Some(tls.clone()), address);
     let two = Node::listen(2, Some(tls), one.runtime.address(), listener);
@@ -203,7 +196,7 @@ fn messages_of_any_length_arrive_in_order_over_tls() {
             node.runtime.request((number, len)).unwrap();
         }
         for (number, len) in (0..).zip(lens) {
-            let event = other.events.recv_timeout(Duration::from_secs(20));
+            let event = other.events.recv_timeout(PATIENCE);
             assert_eq!(event, Ok((number, len)));
         }
         assert_eq!(node.refused(), 0);
@@ -233,7 +226,7 @@ impl Reader {
     /// A connection that has brought so many frames.
     fn greeted(listener: &TcpListener, tls: &Tls, frames: usize) -> Self {
         let (socket, _) = listener.accept().unwrap();
-        let patience = Some(Duration::from_secs(10));
+        let patience = Some(PATIENCE);
         socket.set_read_timeout(patience).unwrap();
         let mut reader =
             Self { stream: Stream::accept(socket, Some(tls)).unwrap(), input: Vec::new() };
@@ -259,7 +252,7 @@ impl Reader {
 #[test]
 fn the_last_message_does_not_wait_for_another_one() {
     let tls = Authority::new("ours").tls();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = listen();
     let address = listener.local_addr().unwrap();
     let node = Node::start(1, Some(tls.clone()), address);
     let mut reader = Reader::accept(&listener, &tls);
@@ -373,7 +366,7 @@ fn the_end_of_a_certificate_is_known_and_a_new_one_replaces_it() {
 fn a_client_is_understood_however_its_bytes_arrive() {
     let authority = Authority::new("ours");
     let tls = authority.tls();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = listen();
     let socket = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     let slow = Slow(socket);
     let trusted = TlsClient::read(authority.file("ca.pem")).unwrap();
@@ -400,9 +393,9 @@ fn a_client_is_understood_however_its_bytes_arrive() {
 fn the_closing_alert_is_the_end_although_the_socket_is_open() {
     let authority = Authority::new("ours");
     let tls = authority.tls();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = listen();
     let socket = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-    socket.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
+    socket.set_read_timeout(Some(PATIENCE)).unwrap();
     let trusted = TlsClient::read(authority.file("ca.pem")).unwrap();
     let mut client = Stream::connect(socket, Some(&trusted), "127.0.0.1").unwrap();
 
@@ -414,7 +407,7 @@ fn the_closing_alert_is_the_end_although_the_socket_is_open() {
     let mut stream = Stream::accept(socket, Some(&tls)).unwrap();
     let (mut events, mut input) = (mio::Events::with_capacity(8), Vec::new());
     let mut read_on = |stream: &mut Stream, input: &mut Vec<u8>| {
-        poll.poll(&mut events, Some(Duration::from_secs(5))).unwrap();
+        poll.poll(&mut events, Some(PATIENCE)).unwrap();
         assert!(!events.is_empty(), "no event, and no end after {input:?}");
         events.iter().for_each(|event| stream.on_event(event));
         while stream.is_readable() {

@@ -62,14 +62,13 @@ fn the_script_records_a_history_that_holds() {
     });
     let here = folder("record");
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/record.py");
-    let recorded = python
-        .arg(script)
-        .args([&*address, "--seconds", "2", "--rate", "100"])
-        .output()
-        .expect("python3 runs");
-    assert!(recorded.status.success(), "{recorded:?}");
-    let text = String::from_utf8(recorded.stdout).expect("text");
-    assert!(text.contains(r#""type": "info""#), "a write lost its connection: {text}");
+    python.arg(script).args([&*address, "--seconds", "2", "--rate", "100", "--timeout", "60"]);
+    // On a busy machine, a run may end before any write has lost its connection.
+    let text = testkit::process::wait_for("an indeterminate write", || {
+        let recorded = python.output().expect("python3 runs");
+        assert!(recorded.status.success(), "{recorded:?}");
+        String::from_utf8(recorded.stdout).ok().filter(|text| text.contains(r#""type": "info""#))
+    });
     std::fs::write(here.join("run.jsonl"), text).expect("a file");
     let ran = concord(&here, &["check", "run.jsonl"]);
     assert!(ran.code == 0 && ran.out.contains("model kv"), "{ran:?}");

@@ -6,6 +6,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use std::net::TcpListener;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
+use testkit::sockets::listen;
 use transport::{Bytes, NodeId, RequestId};
 
 struct Served<T: Command> {
@@ -22,7 +23,7 @@ where
     fn new(count: u32, change: impl Fn(runtime::Config) -> runtime::Config) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let ids: Vec<NodeId> = (1..=count).map(NodeId).collect();
-        let listeners = ids.iter().map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
+        let listeners = ids.iter().map(|_| listen());
         let listeners: Vec<TcpListener> = listeners.collect();
         let addresses: Vec<_> = listeners.iter().map(|it| it.local_addr().unwrap()).collect();
         let (sender, events) = channel();
@@ -134,7 +135,7 @@ fn limits_that_a_program_set_itself_and_that_contradict_each_other_are_refused()
     let folder = tempfile::tempdir().unwrap();
     let one = NodeId(1);
     let start = |command_bytes_max, message_bytes_max| {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let listener = listen();
         let config = runtime::Config::new("served", one, folder.path(), listener);
         let config = config.message_bytes_max(message_bytes_max);
         let raft = Config::new(one, [one]).unwrap().command_bytes_max(command_bytes_max).unwrap();

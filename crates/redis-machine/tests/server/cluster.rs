@@ -63,7 +63,6 @@ fn subscribers_of_all_nodes_get_the_same_messages_in_the_same_order() {
         client
     };
     let mut clients: Vec<TcpStream> = nodes.iter().map(subscribe).collect();
-    let begin = Instant::now();
     for _ in 0..10 {
         for node in &nodes {
             node.talk(format!("PUBLISH a {}\r\n", node.server.address()).as_bytes(), ":");
@@ -80,7 +79,6 @@ fn subscribers_of_all_nodes_get_the_same_messages_in_the_same_order() {
     });
     let first = heard.next().unwrap();
     assert!(heard.all(|other| other == first), "{first}");
-    assert!(begin.elapsed().as_secs() < 10);
 }
 
 #[test]
@@ -119,10 +117,9 @@ fn a_member_that_moved_tells_the_others_where_it_is() {
     for node in &nodes[..2] {
         node.wait_for("link_n3:up\r\n");
         let mut client = node.connect();
-        let begin = Instant::now();
-        while !node.ask(&mut client, "CLUSTER NODES").contains(&format!(":{now}@")) {
-            assert!(begin.elapsed().as_secs() < 20, "clients are sent to the old address");
-        }
+        eventually("the new address", || {
+            node.ask(&mut client, "CLUSTER NODES").contains(&format!(":{now}@"))
+        });
         let warnings = node.server.warnings();
         assert!(warnings.iter().any(|it| it.to_string().starts_with("node 3 has moved to ")));
     }

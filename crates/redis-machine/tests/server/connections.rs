@@ -107,6 +107,7 @@ fn info_has_what_tools_read() {
         "total_connections_received",
         "instantaneous_ops_per_sec",
         "uptime_in_seconds",
+        #[cfg(target_os = "linux")]
         "used_cpu_user",
     ] {
         let value = text.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));

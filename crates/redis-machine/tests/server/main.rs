@@ -2,11 +2,12 @@
 #![cfg(feature = "server")]
 
 use std::io::{BufReader, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
-use std::time::{Duration, Instant};
+use std::net::{Shutdown, TcpStream};
+use std::time::Duration;
 
 use redis_machine::{Member, NodeConfig, Server, ServerConfig};
 use testkit::resp::{Body, Frame};
+use testkit::sockets::{PATIENCE, listen, wait as eventually};
 use transport::NodeId;
 
 mod cluster;
@@ -51,33 +52,20 @@ fn serve_beside(others: &[Member], password: Option<&str>, clients_max: usize) -
     Served { server: server.unwrap(), _folder: folder }
 }
 
-fn listen() -> TcpListener {
-    TcpListener::bind("127.0.0.1:0").unwrap()
-}
-
 /// The response to an HTTP request.
 fn get(address: std::net::SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
     stream.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
     response
 }
 
-/// Waits until a condition holds.
-fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
-    let begin = Instant::now();
-    while !holds() {
-        assert!(begin.elapsed().as_secs() < 30, "timed out: {what}");
-        std::thread::sleep(Duration::from_millis(5));
-    }
-}
-
 impl Served {
     fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(self.server.address()).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
         stream
     }
 
@@ -98,11 +86,7 @@ impl Served {
 
     /// Waits until `INFO` has this text.
     fn wait_for(&self, text: &str) {
-        let begin = Instant::now();
-        while !self.info("").contains(text) {
-            assert!(begin.elapsed().as_secs() < 20, "{text} in {}", self.info(""));
-            std::thread::sleep(Duration::from_millis(1));
-        }
+        eventually(text, || self.info("").contains(text));
     }
 
     /// Waits until the newest cluster version is in force.
@@ -171,11 +155,7 @@ fn a_member_without_an_address_is_dialled_once_it_has_one() {
     let peer_address = peer.local_addr().unwrap();
     for (id, expected) in [(3, &[3][..]), (2, &[3, 2])] {
         served.server.introduce(Member { id: NodeId(id), peer_address, ..absent });
-        let begin = Instant::now();
-        while dialled().len() < expected.len() {
-            assert!(begin.elapsed().as_secs() < 20, "node {id} is not dialled");
-            std::thread::sleep(Duration::from_millis(1));
-        }
+        eventually("the dial", || dialled().len() >= expected.len());
         assert_eq!(dialled(), expected.iter().copied().map(NodeId).collect::<Vec<_>>());
     }
 }
@@ -247,10 +227,7 @@ fn a_web_page_cannot_write() {
     );
     let served = serve(Some("secret"), 10);
     served.connect().write_all(b"POST / HTTP/1.1\r\n").unwrap();
-    let begin = Instant::now();
-    while served.server.warnings().is_empty() {
-        assert!(begin.elapsed().as_secs() < 20, "no warning");
-    }
+    eventually("a warning", || !served.server.warnings().is_empty());
 }
 
 #[test]
@@ -280,10 +257,7 @@ fn one_client_too_many_is_told_so() {
     }
     served.talk(b"", "-ERR max number of clients reached\r\n");
     drop(clients);
-    let begin = Instant::now();
-    while served.connect().write_all(b"PING\r\n").is_err() {
-        assert!(begin.elapsed().as_secs() < 20);
-    }
+    eventually("a free slot", || served.connect().write_all(b"PING\r\n").is_ok());
 }
 
 #[test]
@@ -293,16 +267,13 @@ fn short_connections_leave_no_place_taken() {
         // A rejected client has its reply, and its turn is over.
         let _ = served.connect().write_all(b"\r\n");
     }
-    let begin = Instant::now();
     let answers = || {
         let mut client = served.connect();
         let mut reply = [0; 7];
         let asked = client.write_all(b"PING\r\n").and_then(|()| client.read_exact(&mut reply));
         asked.is_ok() && reply == *b"+PONG\r\n"
     };
-    while !answers() {
-        assert!(begin.elapsed().as_secs() < 5, "the places of clients that left are taken");
-    }
+    eventually("the slots of the clients that have left", answers);
 }
 
 #[test]
@@ -331,9 +302,12 @@ fn a_client_that_does_not_read_delays_nobody() {
             break;
         }
     }
-    let begin = Instant::now();
     served.talk(b"PING\r\nSTRLEN big\r\n", "+PONG\r\n:60000\r\n");
-    assert!(begin.elapsed().as_secs() < 5);
+
+    // The server has produced only what its buffers hold.
+    let statistics = served.info("stats");
+    let hits = statistics.lines().find_map(|line| line.strip_prefix("keyspace_hits:")).unwrap();
+    assert!(hits.parse::<u32>().unwrap() < 5_000, "{hits}");
 }
 
 #[test]
@@ -343,13 +317,7 @@ fn health_and_metrics_are_served() {
     let listener = listen();
     let address = listener.local_addr().unwrap();
     served.server.observe(listener).unwrap();
-    let get = |path: &str| {
-        let mut stream = TcpStream::connect(address).unwrap();
-        write!(stream, "GET {path} HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
-        let mut text = String::new();
-        stream.read_to_string(&mut text).unwrap();
-        text
-    };
+    let get = |path| get(address, path);
     assert!(get("/health").ends_with("{\"health\":\"true\"}\n"));
     let metrics = get("/metrics");
     for line in ["etcd_server_is_leader 1", "concord_keys 1"] {

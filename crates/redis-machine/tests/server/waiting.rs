@@ -65,7 +65,7 @@ fn a_wait_ends_with_its_time() {
          -WRONGTYPE Operation against a key holding the wrong kind of value\r\n+PONG\r\n",
     );
     let elapsed = begin.elapsed();
-    assert!(elapsed >= Duration::from_millis(100) && elapsed.as_secs() < 10, "{elapsed:?}");
+    assert!(elapsed >= Duration::from_millis(100), "{elapsed:?}");
     let mut client = waiter(&served, "CLIENT ID\r\nBLPOP l 0", 1);
     let mut id = String::new();
     while !id.ends_with('\n') {

@@ -1,6 +1,5 @@
 //! The same machine in every environment.
 
-use std::net::TcpListener;
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use raft_core::Index;
 use replica::{Event, Machine, Replica, Request, Routed};
 use runtime::Runtime;
 use simulator::{Specification, Trial};
+use testkit::sockets::{PATIENCE, listen};
 use transport::cluster::Cluster;
 use transport::groups::{self, GroupId, Groups};
 use transport::{Choose, Describe, Ends, RequestId};
@@ -114,7 +114,7 @@ fn queues_share_a_log() {
 fn a_cluster_with_sockets_and_disks_survives_a_restart() {
     let data = tempfile::tempdir().unwrap();
     for life in 1..=2 {
-        let listeners = IDS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
+        let listeners = IDS.map(|_| listen());
         let addresses = listeners.each_ref().map(|listener| listener.local_addr().unwrap());
         let (sender, events) = mpsc::channel();
         let nodes = IDS.into_iter().zip(listeners).map(|(id, listener)| {
@@ -128,9 +128,8 @@ fn a_cluster_with_sockets_and_disks_survives_a_restart() {
         });
         let nodes: Vec<_> = nodes.collect();
         nodes[1].request(request(1, Ask::Push(7))).unwrap();
-        let answer =
-            std::iter::repeat_with(|| events.recv_timeout(Duration::from_secs(10)).unwrap())
-                .find(|event| event.ends().is_some());
+        let answer = std::iter::repeat_with(|| events.recv_timeout(PATIENCE).unwrap())
+            .find(|event| event.ends().is_some());
         assert_eq!(answer, Some(Event::Done { id: RequestId(1), reply: life }));
         for node in nodes {
             node.stop().unwrap();

@@ -1,6 +1,6 @@
 //! Nodes on the loopback address with data directories, for the tests that need the crate `runtime`.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
@@ -10,10 +10,10 @@ use replica::{Config, Event, EventOf, Machine, Request, Routed};
 use runtime::{Error, Notice, Runtime};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use testkit::sockets::listen;
 use transport::{Ends, NodeId, RequestId};
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
-pub(crate) const STEP_LIMIT: Duration = Duration::from_secs(4);
 pub(crate) const MESSAGE_BYTES_MAX: usize = 64 << 10;
 
 /// A value that can be stored and sent.
@@ -28,7 +28,10 @@ pub(crate) trait Service:
 impl<M: Machine<Request: Data, Command: Data, Reply: Data> + Clone + Send + 'static> Service for M {}
 
 /// The data directories of some nodes.
-pub(crate) struct Site(tempfile::TempDir);
+pub(crate) struct Site {
+    data: tempfile::TempDir,
+    step_limit: Duration,
+}
 
 pub(crate) struct Node<M: Service> {
     pub(crate) id: NodeId,
@@ -45,11 +48,15 @@ pub(crate) fn raft(id: u32, voters: &[u32]) -> raft_core::Config {
 
 impl Site {
     pub(crate) fn new() -> Self {
-        Self(tempfile::tempdir().unwrap())
+        Self::with_step_limit(PATIENCE)
+    }
+
+    pub(crate) fn with_step_limit(step_limit: Duration) -> Self {
+        Self { data: tempfile::tempdir().unwrap(), step_limit }
     }
 
     pub(crate) fn directory(&self, id: u32) -> PathBuf {
-        self.0.path().join(id.to_string())
+        self.data.path().join(id.to_string())
     }
 
     /// Starts nodes that know each other's addresses, and those of the `running` ones.
@@ -58,7 +65,7 @@ impl Site {
         configs: [Config<M>; N],
         running: &[&Node<M>],
     ) -> [Node<M>; N] {
-        let configs = configs.map(|config| (config, TcpListener::bind("127.0.0.1:0").unwrap()));
+        let configs = configs.map(|config| (config, listen()));
         let new =
             configs.iter().map(|(it, listener)| (it.raft().id(), listener.local_addr().unwrap()));
         let old = running.iter().map(|node| (node.id, node.runtime.address()));
@@ -69,7 +76,7 @@ impl Site {
             let links = runtime::Config::new("test", id, self.directory(id.0), listener)
                 .segment_bytes(1 << 16)
                 .message_bytes_max(MESSAGE_BYTES_MAX as u32)
-                .step_limit(STEP_LIMIT)
+                .step_limit(self.step_limit)
                 .on_notice(move |notice| drop(notify.send(notice)));
             let links =
                 peers.iter().fold(links, |links, &(peer, address)| links.peer(peer, address));

@@ -9,7 +9,7 @@ use replica::{Config, Event, Machine, Plan, Request};
 use runtime::{Error, Notice, Unavailable};
 use transport::{Ends, RequestId, Time};
 
-use crate::served::{Node, PATIENCE, STEP_LIMIT, Site, raft, roles, wait};
+use crate::served::{Node, PATIENCE, Site, raft, roles, wait};
 
 /// A request from this number on is a read. The rest of the number is the milliseconds that it takes.
 const READ: u64 = 1 << 20;
@@ -93,10 +93,15 @@ fn a_slow_command_causes_no_election_and_other_clients_wait() {
     let nodes = site.start([1, 2, 3].map(config), &[]);
     let [leader, follower] = roles(&nodes, &0);
     let before = term(leader);
-    submit(leader, &[2_500]);
+    submit(leader, &[HANGS]);
     warning(leader, "long-step");
     assert_eq!(leader.runtime.inspect_within(Duration::ZERO, |_| ()), Err(Unavailable::Busy));
-    assert!(matches!(follower.ask(0), Event::Done { .. }));
+
+    // The step outlasts the election timeout and the patience of this request.
+    submit(follower, &[0]);
+    std::thread::sleep(Duration::from_millis(2_500));
+    machine.is_released.store(true, Ordering::Relaxed);
+    assert!(next_is_done(follower));
     assert!(next_is_done(leader));
     assert_eq!(nodes.each_ref().map(term), [before; 3]);
 }
@@ -130,7 +135,8 @@ fn the_limit_holds_for_each_read_of_a_round() {
 
 #[test]
 fn an_entry_that_hangs_is_named_and_the_node_is_stuck_at_the_limit() {
-    let (site, machine) = (Site::new(), Sleeper::default());
+    const STEP_LIMIT: Duration = Duration::from_secs(4);
+    let (site, machine) = (Site::with_step_limit(STEP_LIMIT), Sleeper::default());
     let [node] = site.start([config(1, &[1], &machine)], &[]);
     submit(&node, &[HANGS]);
     let text = warning(&node, "step-beyond-limit");

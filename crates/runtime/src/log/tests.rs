@@ -303,7 +303,9 @@ fn the_first_failed_sync_ends_the_log() {
 #[test]
 fn a_full_disk_is_noticed_before_it_happens_and_acknowledges_nothing() {
     let disk = new_disk();
-    let (log, _) = open(&disk).unwrap();
+    let (mut log, _) = open(&disk).unwrap();
+    // A thread that makes the next segment would race with the writes that fill the present one.
+    log.spare.forgo_thread();
     disk.set_bytes_max(Some(SEGMENT_BYTES as usize + 100));
     let mut writer = Writer::start(log, || {}).unwrap();
     let mut token = 0;
@@ -311,8 +313,6 @@ fn a_full_disk_is_noticed_before_it_happens_and_acknowledges_nothing() {
         token += 1;
         writer.push(&mut frames([token], None));
         wait(|| writer.progress().durable() >= Token(token));
-        // The thread that makes the next segment has to notice it before the present one is full.
-        std::thread::sleep(std::time::Duration::from_millis(5));
     }
     // The present segment has room for more.
     writer.push(&mut frames([token + 1], None));

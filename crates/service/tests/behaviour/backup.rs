@@ -1,7 +1,6 @@
 //! Backups, restores and forced recovery, on real sockets and data directories.
 
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -9,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use service::{
     Backup, BackupError, Config, Context, Error, Failure, Node, OnDisk, Reason, Replicated, Service,
 };
+use testkit::sockets::listen;
 
 use crate::by_name::Pods;
 use crate::journal::{File, Journal};
@@ -219,7 +219,7 @@ fn initial_members_with_different_backups_or_none_found_no_cluster() {
 fn a_sole_initial_member_that_has_lost_its_disk_yields_to_its_cluster() {
     let (cluster, backup) = (Cluster::new(1), fixture("backup-1-memory.bin"));
     let start = |id| Node::<Sums<2>>::start(cluster.config(id).restore(&backup)).unwrap();
-    let third = TcpListener::bind("127.0.0.1:0").unwrap();
+    let third = listen();
     let address = format!("localhost:{}", third.local_addr().unwrap().port());
     let config = Config::new("test", 2, &address, cluster.data.path().join("2"));
     let config = config.initial_members([(0, cluster.address(0))]).listener(third);

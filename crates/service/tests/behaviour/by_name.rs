@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use service::{Config, Context, Error, Failure, Node, Reason, Service};
 use tempfile::TempDir;
+use testkit::sockets::listen;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -27,10 +28,7 @@ pub(crate) struct Pods(pub(crate) TempDir, [TcpListener; 4]);
 
 impl Pods {
     pub(crate) fn new() -> Self {
-        Self(
-            tempfile::tempdir().unwrap(),
-            [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").unwrap()),
-        )
+        Self(tempfile::tempdir().unwrap(), [(); 4].map(|()| listen()))
     }
 
     pub(crate) fn config(&self, pod: usize) -> Config {

@@ -6,13 +6,14 @@ use std::pin::pin;
 use std::sync::mpsc;
 use std::task::{self, Waker};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use service::{Config, Context, Error, Failure, Node, Reason, Service};
 use tempfile::TempDir;
+use testkit::sockets::{PATIENCE, listen};
 
-const PATIENCE: Duration = Duration::from_secs(45);
+pub(crate) use testkit::sockets::wait;
 
 #[derive(Default, Deserialize, Serialize)]
 struct Store<const VERSION: u32 = 1> {
@@ -63,7 +64,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn new(size: u32) -> Self {
-        let listeners = (0..=size).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
+        let listeners = (0..=size).map(|_| listen()).collect();
         Self { data: tempfile::tempdir().unwrap(), listeners }
     }
 
@@ -81,14 +82,6 @@ impl Cluster {
 
     fn start(&self, id: u32) -> Node<Store> {
         Node::start(self.config(id)).unwrap()
-    }
-}
-
-pub(crate) fn wait(what: &str, mut holds: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < PATIENCE, "waited too long for {what}");
-        thread::sleep(Duration::from_millis(5));
     }
 }
 
@@ -159,7 +152,7 @@ fn a_node_joins_by_name_and_removes_itself() {
 #[test]
 fn added_nodes_restart_without_any_initial_member() {
     let mut cluster = Cluster::new(1);
-    cluster.listeners.push(TcpListener::bind("127.0.0.1:0").unwrap());
+    cluster.listeners.push(listen());
     let start = |id| {
         let config = cluster.config(id).initial_members([(0, cluster.address(0))]);
         Node::<Store>::start(config.snapshot_entries(1_000)).unwrap()

@@ -97,7 +97,7 @@ fn every_command_that_uses_keys_has_a_case() {
 /// No command is free, and none pays for a whole key of which it touches little.
 #[test]
 fn costs_follow_the_work() {
-    let (mut wrong, mut rates) = (Vec::new(), Vec::new());
+    let mut wrong = Vec::new();
     for (work, line) in cases() {
         let (small, large) = (SMALL.run(line, u64::MAX), LARGE.run(line, u64::MAX));
         let is_rejected =
@@ -112,6 +112,17 @@ fn costs_follow_the_work() {
         if small.steps == 0 || grows == (work == Work::Constant) {
             wrong.push(format!("{line}: {} steps, then {}", small.steps, large.steps));
         }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+#[ignore = "measures time, so it needs an idle machine"]
+fn steps_of_all_commands_take_similar_time() {
+    let mut wrong = Vec::new();
+    let mut rates = Vec::new();
+    for (work, line) in cases() {
+        let large = LARGE.run(line, u64::MAX);
         rates.push((large.time_ns / large.steps.max(1), work, line));
     }
     // The speed of the build and of the machine cancels out. A run that was disturbed is repeated.
