@@ -100,6 +100,14 @@ impl Document {
         check_delta("a compaction", map, |map| Some(map.compact(actor)))
     }
 
+    /// Whether this lacks the newest addition of an earlier response, but has one that was not in it.
+    pub(super) fn may_conflict_with(&self, earlier: &Self) -> bool {
+        let ours = &self.0.0;
+        let theirs = &earlier.0.0;
+        ours.iter().next_back() < theirs.iter().next_back()
+            && ours.iter().any(|number| !theirs.contains(number))
+    }
+
     /// Checks the merge of two documents, part by part: a tuple would hide one part's result.
     pub(super) fn check_merge(&self, key: &str, other: &Self) -> Result<Option<Self>, Violation> {
         merges::check(key, &self.0.1, &other.0.1)?;

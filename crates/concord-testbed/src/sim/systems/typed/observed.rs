@@ -24,7 +24,7 @@ use crate::sim::situations::Situations;
 use crate::sim::system::{About, SeedRun, System};
 
 const RULE: &str = "observed-removal";
-/// Merges and deltas are checked for one response in this many.
+/// Deltas, and merges without a likely conflict, are checked for one response in this many.
 const RESPONSES_PER_SAMPLE: u64 = 16;
 
 const ADDITIONS: &str = "concurrent additions of one operand";
@@ -190,17 +190,20 @@ impl Editors {
 
         self.responses += 1;
         let previous = self.latest.entry(key).or_default();
-        if self.responses.is_multiple_of(RESPONSES_PER_SAMPLE) {
+        let is_sampled = self.responses.is_multiple_of(RESPONSES_PER_SAMPLE);
+        if is_sampled {
             value.check_deltas(operand(self.responses)).map_err(|why| wrong("delta", why))?;
-            if let Some(merged) = value.check_merge(key, previous)? {
-                let [ours, they_removed] = value.difference(previous, &merged);
-                let [theirs, we_removed] = previous.difference(&value, &merged);
-                self.situations.add(ADDITIONS, u64::from(!ours.is_disjoint(&theirs)));
+        }
 
-                let is_contested =
-                    !ours.is_disjoint(&they_removed) || !theirs.is_disjoint(&we_removed);
-                self.situations.add(ADDITION_AND_REMOVAL, u64::from(is_contested));
-            }
+        if (is_sampled || value.may_conflict_with(previous))
+            && let Some(merged) = value.check_merge(key, previous)?
+        {
+            let [ours, they_removed] = value.difference(previous, &merged);
+            let [theirs, we_removed] = previous.difference(&value, &merged);
+            self.situations.add(ADDITIONS, u64::from(!ours.is_disjoint(&theirs)));
+
+            let is_contested = !ours.is_disjoint(&they_removed) || !theirs.is_disjoint(&we_removed);
+            self.situations.add(ADDITION_AND_REMOVAL, u64::from(is_contested));
         }
         *previous = value;
         Ok(())
