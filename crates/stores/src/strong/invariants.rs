@@ -253,7 +253,7 @@ impl InvariantChecker {
     /// Checks the claim of `rejoin.rs` when a rejoin ends, before any timestamp is reused.
     fn check_floor(&mut self, store: &Store) -> Result<(), InvariantViolation> {
         let node = store.config().id();
-        let past = self.pasts.entry(node).or_insert_with(Past::default);
+        let past = self.pasts.entry(node).or_default();
         if store.standing() != Standing::Member {
             past.is_rejoining = store.standing() == Standing::Rejoining;
             return Ok(());

@@ -56,7 +56,7 @@
 //!
 //! A node of release 0.1.1 or earlier exchanges the same messages, but raises its own floor in place
 //! of a reservation. The claim covers the loss of its disk only if a peer knows that floor, as it
-//! does after the node's next acknowledged write.
+//! does after the node's next acknowledged write. The rules for purges need a newer leader.
 
 use alloc::vec::Vec;
 
