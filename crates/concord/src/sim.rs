@@ -17,6 +17,7 @@ mod summary;
 mod trace;
 mod weaken;
 
+use std::ops::Range;
 use std::path::PathBuf;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
@@ -36,6 +37,9 @@ use crate::share::Share;
 const NODES: u32 = 5;
 const CLIENTS: u32 = 5;
 const OPERATIONS: u64 = 200;
+
+/// From this number of runs on, a campaign can take a minute without optimization.
+const LONG_CAMPAIGN_RUNS: u64 = 1_000;
 
 /// Tests protocols by deterministic simulation with fault injection.
 ///
@@ -245,28 +249,27 @@ impl Sim {
         let mut reports = Vec::new();
         for &protocol in protocols {
             let scenario = self.setting(protocol);
-            let count = self.seeds.unwrap_or(protocol.entry().seeds);
-            let seeds = match (self.seed, self.shard) {
-                (Some(seed), _) => seed..seed.saturating_add(1),
-                (None, Some(share)) => share.seeds(count),
-                (None, None) => 0..count,
-            };
+            let seeds = self.seeds_of(protocol);
 
             // An invalid list of faults is reported before anything is printed.
             scenario.setup(seeds.start)?;
+            if cfg!(debug_assertions) && reports.is_empty() && self.is_long(protocols) {
+                log!(
+                    "note: this build is unoptimized; `cargo run --release` is over 10 times as fast"
+                );
+            }
             if !self.json && reports.is_empty() {
                 summary::print_opening(protocols, &scenario, self.faults);
                 table.print_header();
             }
 
-            let stops_early = self.weaken.is_some() && self.seeds.is_none() && self.shard.is_none();
-            let campaign = match stops_early {
+            let campaign = match self.stops_early() {
                 true => campaign::run_until_violation(&scenario, seeds)?,
                 false => campaign::run(&scenario, seeds)?,
             };
             let mut report = Report::new(scenario, self.faults, campaign);
             if let Some(share) = self.shard {
-                report.mark_as_shard(share, count)?;
+                report.mark_as_shard(share, self.seed_count(protocol))?;
             }
             if !self.json {
                 table.print_row(&report);
@@ -292,6 +295,38 @@ impl Sim {
             campaign::write_history(report.scenario(), self.seed.unwrap_or(0), file)?;
         }
         Ok(reports.iter().map(Report::ending).fold(Ending::Holds, Ending::max))
+    }
+
+    /// The number of seeds in all shards together.
+    fn seed_count(&self, protocol: Protocol) -> u64 {
+        self.seeds.unwrap_or(protocol.entry().seeds)
+    }
+
+    /// The seeds that this process runs.
+    fn seeds_of(&self, protocol: Protocol) -> Range<u64> {
+        match (self.seed, self.shard) {
+            (Some(seed), _) => seed..seed.saturating_add(1),
+            (None, Some(share)) => share.seeds(self.seed_count(protocol)),
+            (None, None) => 0..self.seed_count(protocol),
+        }
+    }
+
+    /// Whether the campaign ends at its first violation.
+    const fn stops_early(&self) -> bool {
+        self.weaken.is_some() && self.seeds.is_none() && self.shard.is_none()
+    }
+
+    /// Whether the campaign is long enough to suggest a release build.
+    fn is_long(&self, protocols: &[Protocol]) -> bool {
+        let runs = |protocol: &Protocol| {
+            let seeds = self.seeds_of(*protocol);
+            seeds.end - seeds.start
+        };
+
+        // Protocols with slow runs have few seeds by default.
+        let is_full = protocols.iter().any(|protocol| runs(protocol) >= protocol.entry().seeds);
+        let total: u64 = protocols.iter().map(runs).sum();
+        !self.stops_early() && (is_full || total >= LONG_CAMPAIGN_RUNS)
     }
 
     /// Names the options that a scripted run does not use.
@@ -351,5 +386,31 @@ impl Sim {
             weaken: self.weaken.clone().flatten(),
             fixed: None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, Command, FromArgMatches};
+
+    use super::*;
+
+    fn is_long(line: &str) -> bool {
+        let matches = Sim::augment_args(Command::new("sim")).get_matches_from(line.split(' '));
+        let sim = Sim::from_arg_matches(&matches).unwrap();
+        sim.is_long(&sim.protocol.chosen())
+    }
+
+    #[test]
+    fn only_long_campaigns_suggest_a_release_build() {
+        assert!(is_long("sim"));
+        assert!(is_long("sim --seeds 100"));
+        assert!(is_long("sim --protocol redis"));
+        assert!(is_long("sim --weaken votes-twice-in-a-term --seeds 5000"));
+
+        assert!(!is_long("sim --seeds 20"));
+        assert!(!is_long("sim --weaken votes-twice-in-a-term --artefact bug.json"));
+        assert!(!is_long("sim --seed 7000"));
+        assert!(!is_long("sim --seeds 1000 --shard 1/100 --json"));
     }
 }
