@@ -4,23 +4,31 @@
 //! ends with that command's table. Criterion measures the implementations sequentially in
 //! wall-clock time, including one copy of the clock per batch of up to 16 merges. The table is
 //! measured afterwards, in CPU time and in interleaved rounds.
+//!
+//! Without a filter, criterion measures only [`DEFAULT_CONTENDERS`]. A filter selects among all, as
+//! in `cargo bench -- crdts`. The table always has all.
 
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use benches::clocks::{Chain, Changing, Contender, Curve, Effort, Plot, merge};
-use benches::{Error, Options, ended, print_line};
+use benches::{Error, Options, ended, has_filter, print_line};
 use criterion::{AxisScale, BenchmarkId, Criterion, PlotConfiguration, Throughput};
 
+const DEFAULT_CONTENDERS: [&str; 2] = [merge::OURS, merge::HASH_MAP];
+
 fn main() -> ExitCode {
-    let mut criterion = Criterion::default().configure_from_args();
-    merges(&mut criterion);
-    criterion.final_summary();
-    // Test runners and profilers start this program too, and expect only criterion's output.
-    let has = |flag: &str| std::env::args().any(|argument| argument.starts_with(flag));
+    // Test runners and profilers start this program too. They expect every case, and no table.
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let has = |flag: &str| arguments.iter().any(|argument| argument.starts_with(flag));
     let is_measuring =
         has("--bench") && !["--list", "--test", "--profile-time"].into_iter().any(has);
+    let offers_all = !is_measuring || has_filter(&arguments);
+
+    let mut criterion = Criterion::default().configure_from_args();
+    merges(&mut criterion, |it| offers_all || DEFAULT_CONTENDERS.contains(&it.name()));
+    criterion.final_summary();
     ended(if is_measuring { table() } else { Ok(()) })
 }
 
@@ -31,7 +39,7 @@ fn table() -> Result<(), Error> {
     print_line(&curve.table(&plot))
 }
 
-fn merges(criterion: &mut Criterion) {
+fn merges(criterion: &mut Criterion, is_offered: impl Fn(&Contender) -> bool) {
     let mut group = criterion.benchmark_group("vector_clock_merge");
     group
         .warm_up_time(Duration::from_millis(200))
@@ -43,7 +51,7 @@ fn merges(criterion: &mut Criterion) {
         let entries = n as u64;
         group.throughput(Throughput::ElementsAndBytes { elements: entries, bytes: 8 * entries });
         let chain = Chain::new(n, Changing::Half, 1);
-        for mut contender in merge::main_contenders(&chain) {
+        for mut contender in merge::main_contenders(&chain).into_iter().filter(&is_offered) {
             assert_eq!(contender.answer(), chain.end, "{}", contender.name());
             let id = BenchmarkId::new(contender.name(), n);
             group.bench_function(id, |bencher| {

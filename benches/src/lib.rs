@@ -12,7 +12,7 @@ mod measure;
 pub use measure::{Sample, Usage, cpu_ns, measure};
 
 mod options;
-pub use options::Options;
+pub use options::{Options, has_filter};
 
 #[cfg(feature = "suite")]
 mod report;

@@ -1,4 +1,4 @@
-//! The command line that all benchmarks share.
+//! The command line that all benchmarks share, and that of criterion.
 
 use clap::Args;
 
@@ -38,4 +38,50 @@ impl Options {
         let samples = self.samples.unwrap_or(if self.quick { 3 } else { 5 });
         samples as usize
     }
+}
+
+/// The options of criterion that take a value.
+const CRITERION_OPTIONS: &[&str] = &[
+    "-b",
+    "-c",
+    "-s",
+    "--baseline",
+    "--baseline-lenient",
+    "--color",
+    "--colour",
+    "--confidence-level",
+    "--format",
+    "--load-baseline",
+    "--measurement-time",
+    "--noise-threshold",
+    "--nresamples",
+    "--output-format",
+    "--plotting-backend",
+    "--profile-time",
+    "--sample-size",
+    "--save-baseline",
+    "--significance-level",
+    "--warm-up-time",
+];
+
+/// Whether criterion's arguments, without the program name, contain a filter. Criterion neither
+/// reveals its filter nor keeps a default one.
+///
+/// ```
+/// use benches::has_filter;
+/// assert!(has_filter(&["--noplot", "crdts", "--bench"]));
+/// assert!(has_filter(&["--save-baseline=main", "crdts"]));
+/// assert!(!has_filter(&["--save-baseline", "main", "--bench"]));
+/// ```
+#[must_use]
+pub fn has_filter(arguments: &[impl AsRef<str>]) -> bool {
+    let mut arguments = arguments.iter().map(AsRef::as_ref);
+    while let Some(argument) = arguments.next() {
+        if CRITERION_OPTIONS.contains(&argument) {
+            arguments.next();
+        } else if !argument.starts_with('-') {
+            return true;
+        }
+    }
+    false
 }
