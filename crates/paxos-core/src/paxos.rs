@@ -45,7 +45,7 @@ mod rejoining;
 mod requests;
 mod sizing;
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use transport::{
@@ -97,8 +97,8 @@ pub struct Paxos<V> {
     query: Option<Query>,
     /// The random base of query numbers, drawn at the first query since the start.
     first_query: Option<u64>,
-    /// The sender and nonce of the last `Rejoin` request.
-    last_rejoin: Option<(NodeId, u64)>,
+    /// The nonce of each member's last `Rejoin` request.
+    last_rejoins: BTreeMap<NodeId, u64>,
     /// The highest ballot reported by a nack, capped at `ROUNDS_PER_NACK_MAX` rounds ahead.
     preempted_by: Option<Ballot>,
     /// The number of own ballots promised since a peer was last known to have an equally high
@@ -543,7 +543,7 @@ impl<V: Value> Recover for Paxos<V> {
             waiting: VecDeque::new(),
             query: None,
             first_query: None,
-            last_rejoin: None,
+            last_rejoins: BTreeMap::new(),
             preempted_by: None,
             failures: 0,
             attempts: 0,

@@ -154,7 +154,7 @@ impl<V: Value> Paxos<V> {
         // Rule 3: the sender may have promised or accepted this node's ballot and forgotten it, so
         // that ballot must end. A retransmitted request must not preempt ballots that started after
         // the original.
-        if self.last_rejoin.replace((from, number)) != Some((from, number)) {
+        if self.last_rejoins.insert(from, number) != Some(number) {
             self.promise_later_ballot(cx);
             self.give_up_ballot(cx);
         }

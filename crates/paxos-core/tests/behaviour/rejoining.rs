@@ -450,3 +450,19 @@ fn a_lost_disk_is_noticed_by_a_refusal() {
     let value = decided.0;
     assert_eq!(net.events(0).last(), Some(&Event::Learned { value }));
 }
+
+/// Two nodes without their disks retransmit for ever. The other three must still finish a ballot.
+#[test]
+fn retransmissions_of_two_rejoins_preempt_no_ballot() {
+    let mut net = Net::new(5);
+    let retransmit = |net: &mut Net| {
+        for from in [3, 4] {
+            net.hear(0, from, Message::Rejoin { number: 7 });
+        }
+    };
+    retransmit(&mut net);
+    net.propose(0);
+
+    retransmit(&mut net);
+    assert_eq!(net.node(0).phase(), Phase::Preparing);
+}
