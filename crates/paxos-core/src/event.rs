@@ -104,6 +104,8 @@ pub enum Event<V> {
     /// The node has detected that it lost records, and stops participating: see
     /// [`Refusal::RecordsLost`]. Emitted once between restarts, before the pending requests are
     /// rejected.
+    ///
+    /// The stop is not durable. A plain restart would resume voting, and can break agreement.
     RecordsLost {
         /// The ballot of this node that a peer reported, and of which it has no record.
         ballot: Ballot,

@@ -16,6 +16,9 @@ use core::mem::size_of_val;
 /// ```
 pub trait Value: Clone + Eq {
     /// The approximate encoded size of the value in bytes.
+    ///
+    /// The default is its inline size. Override it for a type that contains pointers or `usize`:
+    /// that size ignores heap data, and differs between platforms.
     fn weight_bytes(&self) -> usize {
         size_of_val(self)
     }
