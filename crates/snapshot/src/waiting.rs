@@ -121,11 +121,30 @@ impl Waiting {
     /// Requeues requests whose snapshot hit a concurrency limit, until `begin_at`.
     pub(crate) fn retry(&mut self, requests: impl IntoIterator<Item = Pending>, begin_at: Time) {
         self.requests.extend(requests);
-        self.begin_at = self.begin_at.max(Some(begin_at));
+
+        // A running delay is left alone. The requests meanwhile join the snapshots of others, and
+        // if those keep failing, this node would never begin one of its own.
+        self.begin_at.get_or_insert(begin_at);
     }
 
     pub(crate) fn deadline(&self) -> Option<Time> {
         let joined = self.joined.iter().map(|joined| joined.deadline);
         joined.chain(self.begin_at).min()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn further_failures_do_not_postpone_a_retry() {
+        let pending = |id| Pending { request: RequestId(id), deadline: Time::MAX };
+        let mut waiting = Waiting::new(1);
+        waiting.retry([pending(1)], Time::from_millis(10));
+        waiting.retry([pending(2)], Time::from_millis(19));
+
+        assert_eq!(waiting.take(Time::from_millis(9)), None);
+        assert_eq!(waiting.take(Time::from_millis(10)), Some([1, 2].map(pending).into()));
     }
 }
