@@ -69,6 +69,22 @@ pub struct Restored<P: Process> {
     start: Option<Start<P::Record, P::Message>>,
     /// The token of the completion mark.
     gate: Token,
+    shift: Shift,
+}
+
+/// The difference between the tokens with which the inner process has recovered the recorded state,
+/// and those under which it is stored. An outer wrapper causes it by writing a record first.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+struct Shift {
+    /// The token after the recorded state, as the inner process knows it.
+    end: Token,
+    distance: u64,
+}
+
+impl Shift {
+    fn apply(self, token: Token) -> Token {
+        if token <= self.end { Token(token.0.saturating_add(self.distance)) } else { token }
+    }
 }
 
 /// An alias, so that derived traits put no bounds on the inner record.
@@ -167,7 +183,7 @@ impl<P: Process> Restored<P> {
             self.process.step(input, cx);
         });
         for effect in self.effects.drain() {
-            cx.forward(lifted(effect, true, self.gate));
+            cx.forward(lifted(effect, true, self.gate, self.shift));
         }
     }
 
@@ -183,6 +199,7 @@ impl<P: Process> Restored<P> {
         for record in start.records {
             cx.persist(RestoredRecord { is_complete: false, record: Some(record) });
         }
+        self.shift.distance = cx.last_token().next().0.saturating_sub(self.shift.end.0);
 
         // The recorded messages were sent before the cut, so they precede every new message.
         let process = &mut self.process;
@@ -199,7 +216,7 @@ impl<P: Process> Restored<P> {
         for effect in self.effects.drain() {
             match effect {
                 Effect::Persist { .. } | Effect::Checkpoint { .. } => {
-                    cx.forward(lifted(effect, false, Token::NONE));
+                    cx.forward(lifted(effect, false, Token::NONE, self.shift));
                 }
                 Effect::Send { .. } | Effect::Emit { .. } => others.push(effect),
             }
@@ -207,7 +224,7 @@ impl<P: Process> Restored<P> {
 
         self.gate = cx.persist(mark(true));
         for effect in others {
-            cx.forward(lifted(effect, true, self.gate));
+            cx.forward(lifted(effect, true, self.gate, self.shift));
         }
     }
 }
@@ -217,11 +234,14 @@ fn lifted<M, E, R>(
     effect: Effect<M, E, R>,
     is_complete: bool,
     gate: Token,
+    shift: Shift,
 ) -> Effect<M, E, RestoredRecord<R>> {
     let record = |record| RestoredRecord { is_complete, record: Some(record) };
     let mut effect = effect.map(|message| message, |event| event, record);
-    if let Effect::Send { after, .. } | Effect::Emit { after, .. } = &mut effect {
-        *after = (*after).max(gate);
+    match &mut effect {
+        Effect::Send { after, .. } | Effect::Emit { after, .. } => *after = (*after).max(gate),
+        Effect::Checkpoint { keep_from, .. } => *keep_from = shift.apply(*keep_from),
+        Effect::Persist { .. } => {}
     }
     effect
 }
@@ -266,7 +286,7 @@ impl<P: Process> Process for Restored<P> {
     fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
         cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
         for effect in self.effects.drain() {
-            cx.forward(lifted(effect, true, self.gate));
+            cx.forward(lifted(effect, true, self.gate, self.shift));
         }
     }
 }
@@ -319,6 +339,7 @@ impl<P: Recover<Message: Clone, Record: Clone>> Restored<P> {
         records.retain(|stored| stored.token >= begun);
 
         let is_complete = records.iter().any(|stored| stored.record.is_complete);
+        let mut shift = Shift::default();
         let (start, process) = if is_complete {
             let all = records.into_iter().chain(rest);
             let own = all.map(|Stored { token, record }| Stored { token, record: record.record });
@@ -333,6 +354,7 @@ impl<P: Recover<Message: Clone, Record: Clone>> Restored<P> {
                 Stored { token, record: Some(record.clone()) }
             };
             let process = order.recover(&config.process, config.records.iter().map(stored))?;
+            shift.end = token.next();
 
             let start =
                 Start { records: config.records.clone(), messages: config.messages.clone() };
@@ -345,6 +367,7 @@ impl<P: Recover<Message: Clone, Record: Clone>> Restored<P> {
             verifier: Verifier::NONE,
             start,
             gate: Token::NONE,
+            shift,
         })
     }
 }

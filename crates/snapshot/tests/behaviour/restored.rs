@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 
+use snapshot::fifo::{Fifo, FifoConfig};
 use snapshot::restore::{CheckedError, CheckedRestore, RestoredRecord};
 use snapshot::{
     GlobalSnapshot, Restored, RestoredConfig, SnapshotConfig, SnapshotEvent, SnapshotId,
@@ -241,4 +242,52 @@ fn the_records_of_an_interrupted_restore_do_not_count_in_log_order() {
     let log = (1..).zip(log).map(|(token, record)| Stored { token: Token(token), record });
     let config = RestoredConfig { process: (), records: vec![()], messages: vec![] };
     assert_eq!(Restored::<Count>::recover(&config, log.collect()).unwrap().process().0, 1);
+}
+
+/// A sum with one record for each term. A request replaces that many of them by a checkpoint.
+struct Sum(Vec<Stored<u64>>);
+
+impl Process for Sum {
+    type Message = ();
+    type Request = usize;
+    type Event = ();
+    type Record = u64;
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        if let Input::Request(count) = input {
+            let sum = self.0[..count].iter().map(|stored| stored.record).sum();
+            cx.checkpoint(sum, self.0[count - 1].token.next());
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        None
+    }
+}
+
+impl Recover for Sum {
+    type Config = ();
+    type Error = Infallible;
+
+    fn recover(_: &(), records: Vec<Stored<u64>>) -> Result<Self, Infallible> {
+        Ok(Self(records))
+    }
+}
+
+/// `Fifo` writes a record first, so the restored records get later tokens than the process knows.
+#[test]
+fn checkpoint_replaces_restored_records_inside_a_wrapper() {
+    let node = NodeId(0);
+    let part = RestoredConfig { process: (), records: vec![1, 10, 100], messages: vec![] };
+    let config = |node| FifoConfig::new(node, [node], part.clone());
+
+    for count in 1..=3 {
+        let mut cluster = Cluster::<Fifo<Restored<Sum>>>::new([node], config).start().unwrap();
+        cluster.request(node, count).unwrap();
+        cluster.crash(node, 0).unwrap();
+        cluster.restart(node).unwrap();
+
+        let Sum(terms) = cluster.running(node).unwrap().process().process();
+        assert_eq!(terms.iter().map(|stored| stored.record).sum::<u64>(), 111);
+    }
 }
