@@ -54,7 +54,8 @@ use crate::recovery::Order;
 ///
 /// // The 30 were in transit. All nodes are lost, and new ones take their places.
 /// assert_eq!(snapshot.channel(members[0], members[1]), [30]);
-/// // A bank holds its balance in its configuration, and has no records.
+/// // A bank holds its balance in its configuration, and has no records. So it would lose the 30
+/// // at a restart: the example of `CheckedRestore` has a durable process.
 /// let configs = snapshot.restore(members, |_, bank| (bank.balance(), vec![]))?;
 /// let cluster = Cluster::<Restored<Bank>>::new(members, |node| configs[&node].clone()).start()?;
 /// assert_eq!(members.map(|node| cluster.process(node).unwrap().process().balance()), [70, 130]);

@@ -23,7 +23,7 @@ pub trait Weigh<M> {
 }
 
 /// Estimates a message by its inline size, ignoring heap data. The byte limits are then accurate
-/// only for fixed-size messages.
+/// only for fixed-size messages, and equal on all platforms only without pointers and `usize`.
 ///
 /// ```
 /// use snapshot::fifo::{Shallow, Weigh};

@@ -27,12 +27,48 @@ use crate::recovery::Order;
 /// The node receives the messages that were in transit to it, and then continues as if it had been
 /// interrupted at the cut. Keep its configuration: a restart needs it too.
 ///
+/// **Stop all old nodes and drain the network first.** Messages carry no generation, so one from
+/// before the restore would be delivered as a new one.
+///
+/// The messages in transit are delivered only once, so the process must persist their effects.
+///
 /// ```
-/// use snapshot::bank::Bank;
+/// use std::convert::Infallible;
+///
 /// use snapshot::restore::CheckedRestore;
 /// use snapshot::{GlobalSnapshot, SnapshotId};
 /// use transport::cluster::Cluster;
-/// use transport::{NodeId, Recover};
+/// use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+///
+/// /// A balance, with a record for each deposit.
+/// struct Account(u64);
+///
+/// impl Process for Account {
+///     type Message = u64;
+///     type Request = ();
+///     type Event = ();
+///     type Record = u64;
+///
+///     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+///         if let Input::Message { message: amount, .. } = input {
+///             self.0 += amount;
+///             cx.persist(amount);
+///         }
+///     }
+///
+///     fn deadline(&self) -> Option<Time> {
+///         None
+///     }
+/// }
+///
+/// impl Recover for Account {
+///     type Config = ();
+///     type Error = Infallible;
+///
+///     fn recover(_: &(), records: Vec<Stored<u64>>) -> Result<Self, Infallible> {
+///         Ok(Self(records.iter().map(|stored| stored.record).sum()))
+///     }
+/// }
 ///
 /// let members @ [a, b] = [0, 1].map(NodeId);
 /// let snapshot = GlobalSnapshot {
@@ -40,18 +76,21 @@ use crate::recovery::Order;
 ///     states: [(a, 70), (b, 100)].into(),
 ///     channels: [((a, b), vec![30])].into(),
 /// };
-/// // A bank holds its balance in its configuration, and has no records.
-/// let convert = |_, &balance: &u64| (balance, vec![]);
+/// let convert = |_, &balance: &u64| ((), vec![balance]);
 ///
 /// let configs = snapshot.restore_checked(1, members, convert)?;
 /// let config = |node| configs[&node].clone();
-/// let cluster = Cluster::<CheckedRestore<Bank>>::new(members, config).start()?;
-/// assert_eq!(cluster.running(b)?.process().balance(), 130);
+/// let mut cluster = Cluster::<CheckedRestore<Account>>::new(members, config).start()?;
+/// assert_eq!(cluster.running(b)?.process().0, 130);
+///
+/// cluster.crash(b, 0)?;
+/// cluster.restart(b)?;
+/// assert_eq!(cluster.running(b)?.process().0, 130);
 ///
 /// // A second restore needs empty disks.
 /// let used_disk = cluster.nodes()[&b].disk().durable().to_vec();
 /// let configs = snapshot.restore_checked(2, members, convert)?;
-/// assert!(CheckedRestore::<Bank>::recover(&configs[&b], used_disk).is_err());
+/// assert!(CheckedRestore::<Account>::recover(&configs[&b], used_disk).is_err());
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub struct CheckedRestore<P: Process> {
