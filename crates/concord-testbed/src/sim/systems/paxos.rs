@@ -1,6 +1,7 @@
 //! Simulated system for single-decree Paxos.
 
 mod clients;
+mod conduct;
 mod invariants;
 mod poller;
 
@@ -55,13 +56,14 @@ impl System for Paxos {
         name: "paxos",
         what: "single-decree Paxos: a cluster that agrees on one value",
         promise: "linearizable; all nodes decide the same proposed value, permanently",
-        checked: "agreement, monotonic promises, one value per ballot; a write quorum of disks holds the decision; the clients' history",
+        checked: "agreement, monotonic promises, one value per ballot; the content of each promise, proposal and rejoin; a write quorum of disks holds the decision; the clients' history",
         crates: &["paxos-core"],
         assumes: "",
         gives_up: None,
     };
 
     const CHAOS: Duration = Duration::from_secs(2);
+    const SITUATIONS: &[&str] = conduct::SITUATIONS;
 
     fn faults() -> FaultSet {
         faults_and_lost_disks()
@@ -128,11 +130,12 @@ impl System for Paxos {
         rows::paxos(node)
     }
 
-    fn verdict(outcome: Outcome, asked: Asked, _: Invariants) -> SeedRun {
+    fn verdict(outcome: Outcome, asked: Asked, invariants: Invariants) -> SeedRun {
         let (clients, questions) = asked.finish();
         let (tally, proposals) = clients.finish();
         let mut situations = Situations::of("question in a loop", questions);
         situations.add("return refused", proposals.disks.returns_refused);
+        situations.merge(&invariants.conduct.situations);
         SeedRun { situations, ..proposals.history.check(outcome, tally) }
     }
 }

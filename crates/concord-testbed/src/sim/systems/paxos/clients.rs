@@ -128,7 +128,8 @@ impl Dialogue for Proposals {
             }
             (Event::Undecided { .. }, None) => KvOutput::Value(Value::Nil),
             _ => {
-                let detail = format!("client {client} was answered {event:?} to something else");
+                let request = busy.value.map_or("query".into(), |own| format!("proposal of {own}"));
+                let detail = format!("client {client} received {event:?} for its {request}");
                 return Err(Violation::new("answers", detail));
             }
         };
@@ -156,10 +157,12 @@ impl Dialogue for Proposals {
 
     fn heard(&mut self, node: NodeId, event: &Event<u64>) -> Result<(), Violation> {
         let detail = match event {
-            Event::Learned { .. } if !self.learned.insert(node) => {
-                "learned twice without a restart"
+            Event::Learned { value } if !self.learned.insert(node) => {
+                format!("learned {value}, its second decision without a restart")
             }
-            Event::RecordsLost { .. } => "misses records, though it was told of its lost disk",
+            Event::RecordsLost { ballot } => {
+                format!("has no record of its {ballot}, although every disk loss was declared")
+            }
             _ => return Ok(()),
         };
         Err(Violation::new("answers", format!("{node} {detail}")))

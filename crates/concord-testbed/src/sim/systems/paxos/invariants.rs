@@ -7,19 +7,20 @@
 //! | a node forgets nothing that its disk holds | at every restart |
 //! | every node knows the decision | at the end |
 //!
-//! Validity: a node accepts or decides only a value that some client has proposed. The clients write their
-//! proposals into the ledger.
+//! Validity: a node accepts or decides only a value that some client has proposed. The clients
+//! write their proposals into the ledger. `conduct.rs` has the rules for single steps.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use paxos_core::Paxos;
 use paxos_core::invariants::{
     InvariantChecker, InvariantViolation, decided_is_durable, nothing_forgotten,
 };
+use paxos_core::{Message, Paxos, Phase};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
+use super::conduct::{Conduct, describe};
 use crate::sim::disks::DiskChecks;
 use crate::sim::violations;
 
@@ -29,11 +30,17 @@ pub(crate) struct Invariants {
     ledger: Rc<RefCell<InvariantChecker<u64>>>,
     is_decided: bool,
     disk_checks: DiskChecks<Paxos<u64>>,
+    pub(super) conduct: Conduct,
 }
 
 impl Invariants {
-    pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker<u64>>>) -> Self {
-        Self { ledger, is_decided: false, disk_checks: DiskChecks::new() }
+    pub(crate) fn new(ledger: Rc<RefCell<InvariantChecker<u64>>>) -> Self {
+        Self {
+            ledger,
+            is_decided: false,
+            disk_checks: DiskChecks::new(),
+            conduct: Conduct::default(),
+        }
     }
 
     /// If every node crashed now, a write quorum would recover the decision.
@@ -43,12 +50,28 @@ impl Invariants {
             return Ok(());
         };
         let recovered = self.disk_checks.recovered(cluster)?;
-        decided_is_durable(decided, recovered).map_err(broken)
+        decided_is_durable(decided, recovered).map_err(|error| {
+            broken(&error, &format!("the decision is {decided}; on disk, {}", list(recovered)))
+        })
+    }
+
+    /// The first decision, and the state of the nodes that are up.
+    fn states(&self, cluster: &Cluster<'_, Paxos<u64>>) -> String {
+        let nodes = list(cluster.nodes().filter_map(|node| cluster.process(node)));
+        match self.ledger.borrow().decided() {
+            Some(decided) => format!("the decision is {decided}; {nodes}"),
+            None => nodes,
+        }
     }
 }
 
-fn broken(broken: InvariantViolation) -> Violation {
-    violations::of_rule(broken.rule(), &broken)
+/// The checks of `paxos-core` cannot print values, so `evidence` adds them.
+fn broken(error: &InvariantViolation, evidence: &str) -> Violation {
+    violations::of_rule(error.rule(), &format_args!("{error}: {evidence}"))
+}
+
+fn list<'a>(nodes: impl IntoIterator<Item = &'a Paxos<u64>>) -> String {
+    nodes.into_iter().map(describe).collect::<Vec<_>>().join("; ")
 }
 
 impl Observer<Paxos<u64>> for Invariants {
@@ -58,13 +81,32 @@ impl Observer<Paxos<u64>> for Invariants {
         cluster: &Cluster<'_, Paxos<u64>>,
     ) -> Result<(), Violation> {
         if let Some(paxos) = cluster.process(node) {
-            self.ledger.borrow_mut().observe(paxos).map_err(broken)?;
+            let observed = self.ledger.borrow_mut().observe(paxos);
+            observed.map_err(|error| broken(&error, &self.states(cluster)))?;
+            self.conduct.after_step(paxos, cluster)?;
         }
+
         if (!self.is_decided || cluster.is_thorough()) && self.ledger.borrow().decided().is_some() {
             self.is_decided = true;
             self.check_disks(cluster)?;
         }
         Ok(())
+    }
+
+    fn on_message(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &Message<u64>,
+        cluster: &Cluster<'_, Paxos<u64>>,
+    ) -> Result<(), Violation> {
+        // Polling makes most of the messages, and is not worth a recovery of the disks.
+        if matches!(message, Message::Question { .. } | Message::Answer { .. }) {
+            return Ok(());
+        }
+
+        let disks = self.disk_checks.recovered(cluster)?;
+        self.conduct.check_response(to, message, &disks[from.0 as usize])
     }
 
     fn after_crash(
@@ -81,8 +123,15 @@ impl Observer<Paxos<u64>> for Invariants {
         node: NodeId,
         cluster: &Cluster<'_, Paxos<u64>>,
     ) -> Result<(), Violation> {
-        if let Some(paxos) = cluster.process(node) {
-            nothing_forgotten(paxos, cluster.durable(node)).map_err(broken)?;
+        let Some(paxos) = cluster.process(node) else { return Ok(()) };
+        let log = cluster.durable(node);
+        nothing_forgotten(paxos, log).map_err(|error| {
+            let records: Vec<_> = log.iter().map(|stored| &stored.record).collect();
+            broken(&error, &format!("{}, from {records:?}", describe(paxos)))
+        })?;
+
+        if paxos.phase() == Phase::Rejoining {
+            self.conduct.begin_rejoin(node, self.disk_checks.recovered(cluster)?, cluster);
         }
         Ok(())
     }
@@ -91,7 +140,7 @@ impl Observer<Paxos<u64>> for Invariants {
         for node in cluster.nodes() {
             let paxos = cluster.process(node);
             if paxos.and_then(Paxos::decided) != self.ledger.borrow().decided() {
-                let detail = format!("{node} does not know the decision when all else is over");
+                let detail = format!("{node} never learns the decision: {}", self.states(cluster));
                 return Err(Violation::new("everybody-learns", detail));
             }
         }

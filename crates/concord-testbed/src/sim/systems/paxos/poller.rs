@@ -31,8 +31,8 @@ pub(crate) struct Asked {
     ledger: Rc<RefCell<InvariantChecker<u64>>>,
     answers: Answers,
     has_begun: bool,
-    /// Whether a decision preceded the open question.
-    was_decided: bool,
+    /// The decision that preceded the open question.
+    decided: Option<u64>,
     questions: u64,
 }
 
@@ -46,7 +46,7 @@ impl Asked {
             ledger,
             answers: Answers::default(),
             has_begun: false,
-            was_decided: false,
+            decided: None,
             questions: 0,
         }
     }
@@ -62,7 +62,7 @@ impl Asked {
             return cx.set_timer(PAUSE, TURN);
         }
         self.questions += 1;
-        self.was_decided = self.ledger.borrow().decided().is_some();
+        self.decided = self.ledger.borrow().decided().copied();
         self.answers.asked(id, node);
     }
 
@@ -73,13 +73,13 @@ impl Asked {
         cx: &mut Cx<'_>,
     ) -> Result<(), Violation> {
         self.answers.heard(node, event.ends(), event)?;
-        match event {
-            Event::Decided { .. } => return Ok(()),
-            Event::Undecided { .. } if self.was_decided => {
-                let detail = format!("{node} reports no decision, and one preceded the question");
+        match (event, self.decided) {
+            (Event::Decided { .. }, _) => return Ok(()),
+            (Event::Undecided { .. }, Some(value)) => {
+                let detail = format!("{node} reports no decision, but {value} preceded the query");
                 return Err(Violation::new("linearizability", detail));
             }
-            Event::Undecided { .. } | Event::Refused { .. } => {}
+            (Event::Undecided { .. } | Event::Refused { .. }, _) => {}
             _ => {
                 let detail = format!("{node} answered {event:?} to a question");
                 return Err(Violation::new("answers", detail));
