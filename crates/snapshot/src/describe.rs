@@ -7,6 +7,7 @@ use core::fmt::Debug;
 use transport::{Describe, Summary};
 
 use crate::bank::{Bank, BankEvent, Transfer};
+use crate::restore::{CheckedRestore, Restored};
 use crate::{
     Fifo, FifoEvent, Frame, FrameBody, Journaled, Recorder, SnapshotEvent, SnapshotMessage,
     SnapshotRequest, Snapshotting, Traced, Weigh,
@@ -55,26 +56,35 @@ where
     }
 }
 
-impl<P> Describe for Journaled<P>
-where
-    P: Describe<Message: Clone + Debug, Request: Debug, Event: Debug>,
-{
-    fn message(message: &P::Message) -> String {
-        P::message(message)
-    }
+/// Describes a wrapper that changes no message, request or event.
+macro_rules! describe_as_inner {
+    ($wrapper:ident $(, Message: $bound:ident)?) => {
+        impl<P> Describe for $wrapper<P>
+        where
+            P: Describe<Message: Debug $(+ $bound)?, Request: Debug, Event: Debug>,
+        {
+            fn message(message: &P::Message) -> String {
+                P::message(message)
+            }
 
-    fn request(request: &P::Request) -> String {
-        P::request(request)
-    }
+            fn request(request: &P::Request) -> String {
+                P::request(request)
+            }
 
-    fn event(event: &P::Event) -> Option<String> {
-        P::event(event)
-    }
+            fn event(event: &P::Event) -> Option<String> {
+                P::event(event)
+            }
 
-    fn summary(&self) -> Summary {
-        self.process().summary()
-    }
+            fn summary(&self) -> Summary {
+                self.process().summary()
+            }
+        }
+    };
 }
+
+describe_as_inner!(Journaled, Message: Clone);
+describe_as_inner!(Restored);
+describe_as_inner!(CheckedRestore);
 
 impl<P, R> Describe for Snapshotting<P, R>
 where

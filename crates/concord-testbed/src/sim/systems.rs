@@ -57,7 +57,7 @@ static ENTRIES: [Entry; Protocol::ALL.len()] = [
     Entry::of::<paxos::Paxos>(),
     Entry::of::<strong::Strong>(),
     Entry::of::<eventual::Eventual>(),
-    Entry::of::<snapshot::Snapshot>(),
+    snapshot::ENTRY,
     Entry::of::<redis::Redis>(),
     Entry::of::<typed::Counters>(),
     Entry::of::<typed::Causal>(),

@@ -3,23 +3,39 @@
 mod clients;
 mod invariants;
 mod node;
+mod restore;
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use simulator::{Environment, Fault, FaultSet, Outcome, Settings, Violation};
+use simulator::{Environment, Fault, FaultSet, Outcome, Settings, Tape, Violation};
 use snapshot::{FifoConfig, SnapshotConfig, TracedConfig};
 use transport::{Choose, NodeId, Recover};
 
 use self::clients::Clients;
 use self::invariants::Invariants;
 pub(crate) use self::node::Node;
-use self::node::{BALANCE, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, UNACKNOWLEDGED_MAX};
+use self::node::{BALANCE, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, UNACKNOWLEDGED_MAX, describe};
+use self::restore::{Plan, Restore};
 use crate::error::TestbedError;
-use crate::sim::case::{Case, nanos};
+use crate::sim::case::{Case, Setup, nanos};
 use crate::sim::limits::pick;
 use crate::sim::situations::Situations;
-use crate::sim::system::{About, SeedRun, System};
+use crate::sim::system::{About, Entry, SeedRun, System};
+
+/// One in so many seeds restores a snapshot.
+const SEEDS_PER_RESTORE: u64 = 4;
+
+/// The campaign of both systems.
+pub(super) const ENTRY: Entry = Entry { run, ..Entry::of::<Snapshot>() };
+
+fn run(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedRun, TestbedError> {
+    let Some(plan) = setup.limits.get("restore") else {
+        return (Entry::of::<Snapshot>().run)(case, setup, tape);
+    };
+    let setup = Setup { limits: plan.clone(), ..setup.clone() };
+    (Entry::of::<Restore>().run)(case, &setup, tape)
+}
 
 /// Chandy-Lamport snapshots of banks, over links that are made FIFO.
 pub(crate) struct Snapshot;
@@ -35,6 +51,9 @@ pub(crate) struct Limits {
     timeout_ms: u64,
     #[serde(default = "roomy")]
     unacknowledged_max: usize,
+    /// If present, the seed runs this restore in place of the banks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restore: Option<Plan>,
 }
 
 const fn roomy() -> usize {
@@ -50,14 +69,15 @@ impl System for Snapshot {
     const ABOUT: About = About {
         name: "snapshot",
         what: "Chandy-Lamport snapshots of banks, over links made FIFO",
-        promise: "every completed snapshot is a consistent cut with exact channel states; each terminates once",
-        checked: "vector clocks, channel journals, conservation of money, and marker counts; after a crash or message loss, money and markers only in the final snapshots",
+        promise: "every completed snapshot is a consistent cut with exact channel states; each terminates once; a restore continues from the cut",
+        checked: "vector clocks, channel journals, conservation of money, and marker counts; after a crash or message loss, money and markers only in the final snapshots; restored states and channels at every start",
         crates: &["snapshot", "clocks"],
-        assumes: "torn writes are left out, because its nodes hardly write",
+        assumes: "torn writes are left out, because the banks hardly write, and crashes already interrupt a restore",
         gives_up: None,
     };
 
     const SEEDS: u64 = 1_000;
+    const SITUATIONS: &[&str] = Restore::SITUATIONS;
 
     fn faults() -> FaultSet {
         let mut faults = FaultSet::all();
@@ -77,7 +97,14 @@ impl System for Snapshot {
             } else {
                 UNACKNOWLEDGED_MAX
             },
+            restore: None,
         }
+    }
+
+    /// A restore stands for the loss of all nodes, and adds crashes of its own.
+    fn draw_own_faults(limits: &mut Limits, choices: &mut impl Choose) {
+        let restores = choices.choose(SEEDS_PER_RESTORE) == SEEDS_PER_RESTORE - 1;
+        limits.restore = restores.then(|| Restore::limits(choices));
     }
 
     fn config(
@@ -120,8 +147,10 @@ impl System for Snapshot {
                 cuts.iter().find_map(|cut| Some((cut, invariants.channels(cut, clients.lossy())?)));
             if let Some((cut, broken)) = broken {
                 evidence.push(format!("{} has {:?}", cut.id, cut.channels));
-                outcome.violation =
-                    Some(Violation::new(broken.rule(), format!("{}: {broken}", cut.id)));
+                outcome.violation = Some(Violation::new(
+                    broken.rule(),
+                    format!("{}: {broken}; {}", cut.id, describe(cut)),
+                ));
             } else {
                 outcome.violation = invariants.markers(&clients);
             }

@@ -18,7 +18,7 @@ use snapshot::bank::{BankEvent, Transfer, total};
 use snapshot::{FifoEvent, GlobalSnapshot, SessionEnd, SnapshotEvent, SnapshotRequest, verify_cut};
 use transport::{Ends, NodeId, Process, RequestId, Time};
 
-use super::node::{BALANCE, Cut, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW};
+use super::node::{BALANCE, Cut, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, describe};
 use crate::sim::answers::Answers;
 use crate::sim::case::Case;
 use crate::sim::clients::any_node;
@@ -173,7 +173,7 @@ impl Clients {
         if money == expected {
             return Ok(());
         }
-        let detail = format!("{} holds {money} of {expected}: {cut:?}", cut.id);
+        let detail = format!("{} holds {money} of {expected}: {}", cut.id, describe(cut));
         Err(Violation::new("conservation", detail))
     }
 

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use simulator::{Cluster, Observer, Violation};
-use snapshot::{InvariantViolation, JournalEntry, NodeCut, verify_channels};
+use snapshot::{InvariantViolation, JournalEntry, NodeCut, SnapshotCounts, verify_channels};
 use transport::sorted::SortedMap;
 use transport::{NodeId, Time};
 
@@ -19,11 +19,11 @@ use super::node::{Cut, Money, Node};
 pub(crate) struct Invariants {
     /// Of the nodes that never crashed.
     journals: SortedMap<NodeId, Vec<JournalEntry<Money>>>,
-    markers: Vec<snapshot::SnapshotCounts>,
+    markers: BTreeMap<NodeId, SnapshotCounts>,
     /// How many markers each node has sent since its last restart.
     sent: SortedMap<NodeId, u64>,
-    /// When how many were sent in one step.
-    sendings: Vec<(Time, u64)>,
+    /// When which node sent how many in one step.
+    sendings: Vec<(Time, NodeId, u64)>,
 }
 
 impl Invariants {
@@ -49,27 +49,33 @@ impl Invariants {
     /// before, there is one of each node.
     pub(super) fn markers(&self, clients: &Clients) -> Option<Violation> {
         let nodes = self.markers.len() as u64;
-        if let Some(settled_at) = clients.settled_at() {
-            let last = self.sendings.iter().filter(|(at, _)| *at >= settled_at);
-            let sent: u64 = last.map(|(_, sent)| sent).sum();
-            let expected = nodes * nodes * (nodes - 1);
-            if sent != expected {
-                let detail = format!(
-                    "the last {nodes} snapshots put {sent} markers on channels, not {expected}"
-                );
-                return Some(Violation::new("marker-count", detail));
+        // Several requests may share a snapshot.
+        let begun: u64 = self.markers.values().map(|it| it.snapshots_begun).sum();
+
+        for (&node, counts) in &self.markers {
+            let violation = |what| Some(Violation::new("marker-count", format!("{node} {what}")));
+            let peers = nodes - 1;
+
+            if let Some(settled_at) = clients.settled_at() {
+                let last =
+                    self.sendings.iter().filter(|&&(at, by, _)| at >= settled_at && by == node);
+                let sent: u64 = last.map(|(_, _, sent)| sent).sum();
+                if sent != nodes * peers {
+                    return violation(format!(
+                        "sent {sent} markers to {peers} peers for the last {nodes} snapshots"
+                    ));
+                }
+            }
+
+            let SnapshotCounts { markers_sent: sent, markers_refused, .. } = *counts;
+            if clients.is_known() && (sent != begun * peers || markers_refused > 0) {
+                return violation(format!(
+                    "sent {sent} markers to {peers} peers for {begun} snapshots, and rejected \
+                     {markers_refused}"
+                ));
             }
         }
-        clients.is_known().then_some(())?;
-        // Several requests may share a snapshot.
-        let begun: u64 = self.markers.iter().map(|it| it.snapshots_begun).sum();
-        let expected = begun * nodes * (nodes - 1);
-        let sent: u64 = self.markers.iter().map(|counts| counts.markers_sent).sum();
-        let refused: u64 = self.markers.iter().map(|it| it.markers_refused).sum();
-        let detail = format!(
-            "{begun} snapshots of {nodes} nodes put {sent} markers on channels, not {expected}; {refused} were rejected"
-        );
-        (sent != expected || refused > 0).then(|| Violation::new("marker-count", detail))
+        None
     }
 }
 
@@ -81,7 +87,7 @@ impl Observer<Node> for Invariants {
         let sent = process.process().counts().markers_sent;
         let before = self.sent.insert(node, sent).unwrap_or(0);
         if sent > before {
-            self.sendings.push((cluster.now(), sent - before));
+            self.sendings.push((cluster.now(), node, sent - before));
         }
         let held = process.process().recordings_len();
         let limit = config.process.recordings_max;
@@ -103,7 +109,7 @@ impl Observer<Node> for Invariants {
                 continue;
             };
             let snapshotting = process.process();
-            self.markers.push(snapshotting.counts());
+            self.markers.insert(node, snapshotting.counts());
             let held = (
                 snapshotting.recordings_len(),
                 snapshotting.messages_recorded(),

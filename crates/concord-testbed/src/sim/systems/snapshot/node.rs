@@ -22,3 +22,12 @@ pub(super) const TIMEOUT_MAX: Duration = Duration::from_secs(5);
 pub(super) const UNACKNOWLEDGED_MAX: usize = 65_536;
 /// A link that is cut has so many waiting; in a healed system fewer wait.
 pub(super) const UNACKNOWLEDGED_FEW: usize = 8;
+
+/// The balances of a cut, and its money in transit.
+pub(super) fn describe(cut: &Cut) -> String {
+    let states = cut.states.iter();
+    let balances = states.map(|(node, page)| format!("{} at {node}", page.state.state.balance()));
+    let transfers =
+        cut.messages().map(|(from, to, money)| format!("{} from {from} to {to}", money.message));
+    format!("it records {}", balances.chain(transfers).collect::<Vec<_>>().join(", "))
+}
