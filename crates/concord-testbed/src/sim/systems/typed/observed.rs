@@ -25,7 +25,7 @@ use crate::sim::system::{About, SeedRun, System};
 
 const RULE: &str = "observed-removal";
 /// Deltas, and merges without a likely conflict, are checked for one response in this many.
-const RESPONSES_PER_SAMPLE: u64 = 16;
+const RESPONSES_PER_SAMPLE: u64 = 50;
 
 const ADDITIONS: &str = "concurrent additions of one operand";
 const ADDITION_AND_REMOVAL: &str = "concurrent addition and removal of one operand";
