@@ -47,7 +47,7 @@ fn prefix<T: Command>(commands: &[T], entries_max: usize, bytes_max: usize, each
 /// Raft needs only a command's *weight*, an estimate of its encoded size, to bound messages and
 /// records. The default is `size_of_val`, so override it for a type that contains strings, bytes or
 /// lists. An environment that can measure records, such as the `runtime` crate, corrects an
-/// underestimate at the cost of smaller batches.
+/// underestimate at the cost of smaller batches, unless a wrapper changes the record type.
 ///
 /// ```
 /// use raft_core::Command;

@@ -80,6 +80,7 @@ impl<T: Command> Rescue<T> {
     ///
     /// The records are inconsistent, or lack an entry that the application's database has applied.
     /// `config` must state that with [`Config::last_applied`] or [`Config::external_snapshots`].
+    /// With the former, also call [`verify_applied`](Self::verify_applied).
     pub fn plan(
         config: &Config,
         records: Vec<Stored<Record<T>>>,
@@ -121,6 +122,23 @@ impl<T: Command> Rescue<T> {
             loss: Loss { last: durable.log.last(), certain, lost_voters },
             log: durable.log,
         })
+    }
+
+    /// Checks that the log has the very entry that the application's database applied last.
+    ///
+    /// [`Config::last_applied`] has no term. If a crash has lost the applied entry, a deposed leader
+    /// may have put another one at its index since. External snapshots need no such check.
+    ///
+    /// # Errors
+    ///
+    /// [`RecoverError::StateNotInLog`]: the database would differ from that of every new member.
+    pub fn verify_applied(mut self, state: Position) -> Result<Self, RecoverError> {
+        let is_compacted = state.index < self.log.base().index;
+        if !is_compacted && self.log.term_at(state.index) != Some(state.term) {
+            return Err(RecoverError::StateNotInLog { state });
+        }
+        self.loss.certain = self.loss.certain.max(state.index);
+        Ok(self)
     }
 
     /// Also discards the entry at `index` and all later ones, committed or not. Use it for an entry

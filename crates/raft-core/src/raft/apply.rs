@@ -14,8 +14,8 @@
 //! known to be committed. Its index implies nothing else, because it may be ahead of the durable
 //! log.
 //!
-//! It never contradicts that log, though: delivery pauses while overwritten entries are still on
-//! disk. Forced recovery knows only the index, and would take such an entry for the applied one.
+//! Delivery pauses while overwritten entries are still on disk. After a crash, the index would name
+//! one of them, and a forced recovery could take it for the applied entry.
 
 use transport::{Context, Token};
 

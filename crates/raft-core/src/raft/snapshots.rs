@@ -18,7 +18,8 @@
 //! - A partial snapshot has one [`Source`]. Nodes may order the commands of the same state
 //!   differently, so chunks from two sources cannot be combined. A restart discards a partial
 //!   snapshot, and recovery starts over at each first chunk.
-//! - A rejected chunk ends the local snapshot in progress, and no later one has its index.
+//! - A rejected chunk, or one at another index, ends the local snapshot in progress. No later
+//!   snapshot has its index.
 //! - Installing a snapshot discards the whole log, including an entry at the snapshot's index,
 //!   whose term may differ.
 
@@ -46,7 +47,7 @@ pub(super) struct Snapshots<T> {
     /// slow peer might never receive a complete snapshot.
     sending: Option<Arc<Snapshot<T>>>,
     taking: Option<Draft<T>>,
-    /// The highest index of a local snapshot that a rejection has left incomplete.
+    /// The highest index of a local snapshot that was left incomplete.
     abandoned: Index,
     pub(super) incoming: Option<(Source, Draft<T>)>,
     /// The oldest checkpoint that is not durable yet. A newer one does not replace it, or frequent
@@ -167,11 +168,15 @@ impl<T: Command> Raft<T> {
             return self.refuse(request, Refusal::BadSnapshot, cx);
         };
 
+        // A late chunk of a displaced snapshot would otherwise pass for a whole one.
         let position = Position { term, index };
-        let taking = self.snapshots.taking.take();
-        let mut draft = taking
-            .filter(|draft| draft.snapshot.position == position)
-            .unwrap_or_else(|| Draft::new(position, members.clone()));
+        let snapshots = &mut self.snapshots;
+        if let Some(displaced) = snapshots.taking.take_if(|it| it.snapshot.position != position) {
+            snapshots.abandoned = snapshots.abandoned.max(displaced.snapshot.position.index);
+        }
+
+        let taking = snapshots.taking.take();
+        let mut draft = taking.unwrap_or_else(|| Draft::new(position, members.clone()));
         while !commands.is_empty() {
             let entries_max = self.config.append_entries_max;
             let bytes_max = self.config.append_bytes_max;

@@ -1,7 +1,7 @@
 //! Forced recovery of a survivor with a persistent state machine.
 
 use raft_core::forced_recovery::Rescue;
-use raft_core::{Index, RecoverError};
+use raft_core::{Index, Position, RecoverError, Term};
 
 use crate::common::{Net, members};
 
@@ -25,6 +25,16 @@ fn applied_entries_cannot_be_discarded() {
     let rescue = plan(&net, Index(2)).unwrap();
     assert!(rescue.clone().before(Index(2)).is_none());
     assert!(rescue.before(Index(3)).is_some());
+}
+
+#[test]
+fn applied_entry_of_another_term_is_rejected() {
+    let net = Net::with_logs(2, &[&[1, 2], &[], &[]]);
+    let verify = |state| plan(&net, Index(2)).unwrap().verify_applied(state).map(drop);
+
+    let state = Position { term: Term(3), index: Index(2) };
+    assert_eq!(verify(state), Err(RecoverError::StateNotInLog { state }));
+    assert_eq!(verify(Position { term: Term(2), ..state }), Ok(()));
 }
 
 // Figure 8: node 2 has applied 2@2, which node 1 lacks although its last position is greater.

@@ -152,3 +152,12 @@ fn single_chunk_snapshot_can_be_retried() {
     assert!(!cluster.stores_chunk(1, texts(1, FRAME_BYTES), true));
     assert!(cluster.stores_chunk(1, texts(2, 1), true));
 }
+
+#[test]
+fn late_chunk_of_displaced_snapshot_is_rejected() {
+    let mut cluster = Measured::new();
+    cluster.commit(texts(1, 1));
+    assert!(cluster.stores_chunk(1, texts(1, 1), false));
+    assert!(cluster.stores_chunk(2, texts(1, 1), false));
+    assert!(!cluster.stores_chunk(1, texts(1, 1), true));
+}
