@@ -21,7 +21,7 @@
 //!
 //! Writes can prolong an exchange forever, for example if they fill a range as fast as it is
 //! narrowed. So a partner's *turn* ends after [`TURN_TIMEOUTS`] timeouts. If that interrupts an
-//! exchange, the next one starts at a random key, so that the last keys are compared too.
+//! exchange, the next one jumps to a random key, so that the last keys are compared too.
 //!
 //! If a peer holds versions that exceed a local limit, every exchange would resend them
 //! (freenet/river#485). The replica then suspends anti-entropy with exponential backoff, from 1 to
@@ -41,7 +41,7 @@ pub(super) struct Partner {
     node: Option<NodeId>,
     /// The start of the partner's turn.
     since: Time,
-    /// The end of a turn has interrupted an exchange since this replica last opened one.
+    /// The end of a turn has interrupted an exchange since this replica last responded in one.
     is_interrupted: bool,
     /// The time of the last message from or to the partner.
     last: Time,
@@ -103,7 +103,7 @@ impl Partner {
         now >= self.since.plus_nanos(self.patience_ns(interval_ns).saturating_mul(TURN_TIMEOUTS))
     }
 
-    /// Whether the exchange that this replica opens now should start at a random key.
+    /// Whether the response that this replica sends now should jump to a random key.
     pub(super) fn take_interruption(&mut self) -> bool {
         mem::take(&mut self.is_interrupted)
     }

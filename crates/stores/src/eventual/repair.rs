@@ -31,7 +31,7 @@ impl EventualStore {
         });
     }
 
-    /// Begins an exchange with a randomly chosen peer.
+    /// Begins an exchange with a randomly chosen peer. It has one part, the sum of all keys.
     pub(super) fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
         if self.exchange_at.is_none_or(|due| cx.now() < due) {
             return;
@@ -45,22 +45,20 @@ impl EventualStore {
         let number = usize::try_from(cx.choose(peers as u64)).unwrap_or(0);
         if let Some(peer) = self.config.peer(number) {
             self.partner.open(peer, cx.now());
-            let parts = vec![self.opening(cx)];
+            let span = Span::all();
+            let content = Content::Sum(self.table.total());
+            let parts = vec![Part { span, content }];
             cx.send_after(peer, Message::Compare { parts }, self.newest);
         }
     }
 
-    /// The sum of all keys, or after an interrupted exchange, of those from a random one on.
-    fn opening(&mut self, cx: &mut Context<'_, Self>) -> Part {
-        if self.partner.take_interruption()
-            && let Ok(index) = usize::try_from(cx.choose(self.table.len().max(1) as u64))
-            && let Some((key, _)) = self.table.nth(index)
-        {
-            let span = Span { from: key.clone(), to: None };
-            let content = Content::Sum(self.table.sum(&span).fingerprint);
-            return Part { span, content };
-        }
-        Part { span: Span::all(), content: Content::Sum(self.table.total()) }
+    /// The sum of the keys from a random one on, but not of all: that would open an exchange.
+    fn random_suffix(&self, cx: &mut Context<'_, Self>) -> Option<Part> {
+        let index = usize::try_from(cx.choose(self.table.len().max(1) as u64)).ok()?;
+        let (key, _) = self.table.nth(index)?;
+        let span = Span { from: key.clone(), to: None };
+        let content = Content::Sum(self.table.sum(&span).fingerprint);
+        (!span.is_all()).then_some(Part { span, content })
     }
 
     pub(super) fn on_message(
@@ -254,12 +252,20 @@ impl EventualStore {
         if !self.partner.takes(heard, id, now, interval_ns) {
             return;
         }
-        let exchange::Answer { parts, pages, .. } =
+        let exchange::Answer { mut parts, pages, .. } =
             exchange::answer(&self.table, &self.config, parts);
         if parts.is_empty() && pages.is_empty() {
             return;
         }
         self.partner.answer(heard, now, interval_ns);
+
+        // The jump is a response, because a peer times every comparison but an opening as one.
+        if self.partner.take_interruption()
+            && let Some(suffix) = self.random_suffix(cx)
+        {
+            parts = vec![suffix];
+        }
+
         for page in pages {
             self.send_versions(from, page, true, cx);
         }

@@ -533,7 +533,7 @@ impl Store {
 
 /// Releases up to 0.1.1 raise the counter of a zero floor, whose node need not be a member.
 fn is_raised_floor(timestamp: Timestamp) -> bool {
-    timestamp.node == Timestamp::ZERO.node
+    timestamp.node == Timestamp::ZERO.node && timestamp.counter <= Timestamp::COUNTER_MAX
 }
 
 const fn wanted(request: &Request) -> Wanted {
