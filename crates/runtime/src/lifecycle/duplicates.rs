@@ -8,7 +8,7 @@
 //! | a handshake has another run ID, and the incumbent | verdict |
 //! |---|---|
 //! | has closed its connection, or has been silent for [`SILENCE_MAX`] | [`Verdict::Sole`]: the peer has restarted |
-//! | has sent a pulse at least [`IN_FLIGHT_MAX`] after the first such handshake | [`Verdict::Duplicate`] |
+//! | has sent a pulse at least [`IN_FLIGHT_MAX`] after the first handshake of that run ID | [`Verdict::Duplicate`] |
 //! | otherwise | [`Verdict::Undecided`]: the newcomer dials again |
 
 use std::collections::BTreeMap;
@@ -23,6 +23,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// How long after the exit of a process its last pulse may be read.
 const IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
 
+/// The most newcomers that are timed for one node ID.
+const CHALLENGERS_MAX: usize = 16;
+
 /// The incumbents, at most one for each open connection.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Incumbents(BTreeMap<NodeId, Incumbent>);
@@ -32,8 +35,8 @@ struct Incumbent {
     run: u64,
     connection: ConnectionId,
     heard: Time,
-    /// The run ID of a newcomer, and the time of its first handshake.
-    challenge: Option<(u64, Time)>,
+    /// The time of each newcomer's first handshake, by its run ID.
+    challengers: BTreeMap<u64, Time>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -46,8 +49,8 @@ pub(super) enum Verdict {
 impl Incumbents {
     /// Takes note of a pulse.
     pub(super) fn hear(&mut self, peer: NodeId, run: u64, connection: ConnectionId, now: Time) {
-        let challenge = self.0.get(&peer).and_then(|incumbent| incumbent.challenge);
-        self.0.insert(peer, Incumbent { run, connection, heard: now, challenge });
+        let challengers = self.0.remove(&peer).map(|old| old.challengers).unwrap_or_default();
+        self.0.insert(peer, Incumbent { run, connection, heard: now, challengers });
     }
 
     pub(super) fn close(&mut self, connection: ConnectionId) {
@@ -63,8 +66,15 @@ impl Incumbents {
             return Verdict::Sole;
         }
 
-        incumbent.challenge.take_if(|(challenger, _)| *challenger != run);
-        let (_, since) = *incumbent.challenge.get_or_insert((run, now));
+        // A newcomer displaces only those that have had time for their verdict. Otherwise several
+        // of them would restart each other's wait for ever.
+        let challengers = &mut incumbent.challengers;
+        challengers.retain(|other, since| *other == run || now < *since + SILENCE_MAX);
+        if challengers.len() == CHALLENGERS_MAX && !challengers.contains_key(&run) {
+            return Verdict::Undecided;
+        }
+
+        let since = *challengers.entry(run).or_insert(now);
         if incumbent.heard >= since + IN_FLIGHT_MAX {
             Verdict::Duplicate
         } else {
@@ -96,5 +106,15 @@ mod tests {
         incumbents.hear(PEER, 7, LINK, at(5_000));
         incumbents.close(LINK);
         assert_eq!(incumbents.check(PEER, Some(8), at(5_001)), Verdict::Sole, "a restart");
+    }
+
+    #[test]
+    fn two_alternating_duplicates_are_both_detected() {
+        let mut incumbents = Incumbents::default();
+        for (ms, verdict) in [(0, Verdict::Undecided), (1_000, Verdict::Duplicate)] {
+            let now = Time::from_millis(ms);
+            incumbents.hear(PEER, 7, LINK, now);
+            assert_eq!([8, 9].map(|run| incumbents.check(PEER, Some(run), now)), [verdict; 2]);
+        }
     }
 }
