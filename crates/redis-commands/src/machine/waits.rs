@@ -61,7 +61,7 @@ pub struct LocalNode {
 pub struct Offer {
     pub key: Box<[u8]>,
     pub elements: usize,
-    /// The key's revision, if the client is queued: each change of the key then assigns turns.
+    /// The key's revision, if the client is queued and each change of the key assigns turns.
     pub revision: Option<i64>,
 }
 
@@ -428,7 +428,9 @@ impl Machine {
         demands(call).into_iter().find_map(|(key, demand)| {
             let elements = demand.supply(&self.keys, &key);
             let is_queued = self.keys.waits.clients.contains_key(&client);
-            let revision = is_queued.then(|| self.keys.revision(&key));
+            // Trimming a stream assigns no turns, so it must not restart the wait for a missed one.
+            let assigns_turns = is_queued && !demand.is_of_stream();
+            let revision = assigns_turns.then(|| self.keys.revision(&key));
             (elements > 0).then_some(Offer { key, elements, revision })
         })
     }

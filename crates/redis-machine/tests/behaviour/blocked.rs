@@ -207,6 +207,25 @@ fn the_clients_of_a_failed_node_take_nothing_and_delay_others_once() {
 }
 
 #[test]
+fn trimming_does_not_prolong_a_lost_turn() {
+    let mut clients = Clients::new();
+    let (leader, follower) = (clients.leader(), clients.follower());
+    for id in 1..=8 {
+        clients.ask(&format!("XADD s {id}-1 old entry"));
+    }
+    clients.ask("XGROUP CREATE s g $");
+    clients.block(follower, "XREADGROUP GROUP g lost BLOCK 0 STREAMS s >");
+    let reader = clients.block(leader, "XREADGROUP GROUP g live BLOCK 0 STREAMS s >");
+    clients.cluster.crash(follower, 0).unwrap();
+
+    clients.ask("XADD s 9-1 a b");
+    for len in (1..=8).rev() {
+        clients.ask(&format!("XTRIM s MAXLEN {len}"));
+    }
+    assert_eq!(clients.reply(reader), "s 9-1 a b");
+}
+
+#[test]
 fn a_client_is_woken_after_its_node_has_loaded_a_snapshot() {
     let mut clients = Clients::with(|id| {
         let raft = raft_core::Config::new(id, IDS).unwrap().kept_bytes_max(0);
