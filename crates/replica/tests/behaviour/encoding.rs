@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 
 use raft_core::{Command, Index, Raft};
-use replica::{Config, Event, Machine, Plan, Refusal};
+use replica::{Config, Event, Machine, Plan, Refusal, Request, Routed};
 use runtime::Notice;
 use serde::{Deserialize, Serialize};
-use transport::{EncodingError, Time};
+use transport::codec::Bincode;
+use transport::environment::EncodingError;
+use transport::groups::{self, GroupId, Groups};
+use transport::{Driver, Effect, Limits, NodeId, RequestId, Time};
 
 use crate::served::{MESSAGE_BYTES_MAX, Node, PATIENCE, Site, raft, roles};
 
@@ -152,4 +155,34 @@ fn a_snapshot_that_is_too_large_is_reported() {
     assert_eq!(warning.kind, "snapshot-rejected");
     assert!(warning.message.contains("bytes is larger than"), "{warning}");
     assert_eq!(node.runtime.inspect(|node| node.snapshots()), Some((0, 0)));
+}
+
+#[test]
+fn wrapped_replica_rejects_an_undecodable_command() {
+    let group = GroupId(1);
+    let config = groups::Config::new([(group, Config::new(raft(1, &[1]), Blob::default()))]);
+    let mut node = Driver::<Groups<Routed<Blob>>>::recover(NodeId(1), &config, vec![], 1).unwrap();
+    node.fit(Limits::new(1 << 24).verified_by(Bincode::verify)).unwrap();
+
+    // The node has ten seconds to elect itself.
+    let mut refusals = Vec::new();
+    for second in 0..12 {
+        let now = Time::from_millis(1_000 * second);
+        if second == 10 {
+            let request = Request { id: RequestId(1), ask: Ask::Json(7.into()) };
+            assert!(node.request(groups::Request::Ask { group, request }, now).is_ok());
+        }
+
+        node.wake(now);
+        while let Some(effect) = node.next_effect().unwrap() {
+            if let Effect::Persist { token, .. } = effect {
+                node.durable(token, now).unwrap();
+            } else if let Effect::Emit { event: groups::Event::Told { event, .. }, .. } = effect
+                && let Event::Refused { refusal: Refusal::Raft(refusal), .. } = event
+            {
+                refusals.push(refusal);
+            }
+        }
+    }
+    assert_eq!(refusals, [raft_core::Refusal::Undecodable(EncodingError::NotSelfDescribing)]);
 }
