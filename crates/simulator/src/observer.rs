@@ -84,6 +84,12 @@ pub trait Observer<P: Simulated> {
         let _ = cluster;
         Ok(())
     }
+
+    /// Called at the end of every run, to record the state of the nodes for a report. After a
+    /// `panic` violation, a process may have stopped in the middle of a step.
+    fn after_run(&mut self, cluster: &Cluster<'_, P>) {
+        let _ = cluster;
+    }
 }
 
 impl<P: Simulated> Observer<P> for () {
@@ -123,6 +129,11 @@ impl<P: Simulated, A: Observer<P>, B: Observer<P>> Observer<P> for (A, B) {
     fn at_end(&mut self, cluster: &Cluster<'_, P>) -> Result<(), Violation> {
         self.0.at_end(cluster)?;
         self.1.at_end(cluster)
+    }
+
+    fn after_run(&mut self, cluster: &Cluster<'_, P>) {
+        self.0.after_run(cluster);
+        self.1.after_run(cluster);
     }
 }
 

@@ -115,6 +115,7 @@ pub(crate) fn run_traced<P: Simulated>(
         let detail = text.unwrap_or_else(|| "without a message".to_owned());
         run.world.wire.violate("panic", detail);
     }
+    run.observer.after_run(&Cluster { world: &run.world, configs: &run.configs });
     Ok(run.finish())
 }
 

@@ -69,6 +69,7 @@ pub struct Campaign<'a, P: Simulated, S = ()> {
     /// `Environment::with_plan`, if each seed draws its environment options.
     with_plan: Option<WithPlan<P>>,
     has_retries: bool,
+    timeline_max: Option<usize>,
     operator: Option<Box<dyn Fn() -> Operator<'a, P> + 'a>>,
     comparison: Comparison<'a, P, S>,
 }
@@ -104,8 +105,9 @@ impl<'a, P: Simulated> Campaign<'a, P> {
             environment: Environment::new(),
             with_plan: None,
             has_retries: false,
+            timeline_max: None,
             operator: None,
-            comparison: Comparison { state: None, restored: None },
+            comparison: Comparison { state: None, restored: None, after_run: None },
         }
     }
 
@@ -120,7 +122,8 @@ impl<'a, P: Simulated> Campaign<'a, P> {
     pub fn compare_replicas<S>(self, state: impl Fn(&P) -> S + 'a) -> Campaign<'a, P, S> {
         let Self { nodes, trial, latency, environment, with_plan, has_retries, operator, .. } =
             self;
-        let comparison = Comparison { state: Some(Box::new(state)), restored: None };
+        let after_run = self.comparison.after_run;
+        let comparison = Comparison { state: Some(Box::new(state)), restored: None, after_run };
         Campaign {
             nodes,
             trial,
@@ -128,6 +131,7 @@ impl<'a, P: Simulated> Campaign<'a, P> {
             environment,
             with_plan,
             has_retries,
+            timeline_max: self.timeline_max,
             operator,
             comparison,
         }
@@ -156,6 +160,19 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
     /// [`OPERATOR_TIMER`](crate::OPERATOR_TIMER), and so should its request IDs.
     pub fn operator<W: Workload<P> + 'a>(mut self, new: impl Fn() -> W + 'a) -> Self {
         self.operator = Some(Box::new(move || Box::new(new())));
+        self
+    }
+
+    /// Calls `inspect` for each node at the end of each run, with its process unless it is down. A
+    /// failing seed runs twice.
+    pub fn after_run(mut self, inspect: impl Fn(NodeId, Option<&P>) + 'a) -> Self {
+        self.comparison.after_run = Some(Box::new(inspect));
+        self
+    }
+
+    /// Sets the length of the timeline, in place of the default of [`Settings::timeline_max`].
+    pub const fn timeline_max(mut self, entries: usize) -> Self {
+        self.timeline_max = Some(entries);
         self
     }
 
@@ -227,6 +244,7 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
             let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), faults, chaos_ns);
             let mut settings = Settings { plan, chaos_ns, ..Settings::new(self.nodes.count()) };
             settings.delay = self.latency.unwrap_or(settings.delay);
+            settings.timeline_max = self.timeline_max.unwrap_or(settings.timeline_max);
             settings.check()?;
             let mut environment = self.environment_of(seed, chaos_ns);
             environment.always_yields = compares;

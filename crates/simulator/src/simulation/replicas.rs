@@ -24,11 +24,13 @@ const SHOWN_MAX: usize = 2_000;
 
 type State<'a, P, S> = Box<dyn Fn(&P) -> S + 'a>;
 type Restored<'a, P, S> = Box<dyn Fn(&P, u64) -> S + 'a>;
+type AfterRun<'a, P> = Box<dyn Fn(NodeId, Option<&P>) + 'a>;
 
 /// The user's views of a node. Without `state`, nothing is compared.
 pub(super) struct Comparison<'a, P, S> {
     pub(super) state: Option<State<'a, P, S>>,
     pub(super) restored: Option<Restored<'a, P, S>>,
+    pub(super) after_run: Option<AfterRun<'a, P>>,
 }
 
 pub(super) struct Replicas<'a, P, S> {
@@ -69,7 +71,7 @@ impl<'a, P, S> Replicas<'a, P, S> {
 
 impl<P: Simulated, S: Debug + PartialEq> Observer<P> for Replicas<'_, P, S> {
     fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, P>) -> Result<(), Violation> {
-        let Comparison { state, restored } = self.comparison;
+        let Comparison { state, restored, .. } = self.comparison;
         let (Some(state), Some(process)) = (state, cluster.process(node)) else {
             return Ok(());
         };
@@ -115,6 +117,12 @@ impl<P: Simulated, S: Debug + PartialEq> Observer<P> for Replicas<'_, P, S> {
         let replica = self.replica(node);
         (replica.restarts, replica.applied) = (replica.restarts + 1, 0);
         Ok(())
+    }
+
+    fn after_run(&mut self, cluster: &Cluster<'_, P>) {
+        if let Some(inspect) = &self.comparison.after_run {
+            cluster.nodes().for_each(|node| inspect(node, cluster.process(node)));
+        }
     }
 }
 
