@@ -26,6 +26,9 @@ pub use plan::Plan;
 
 mod process;
 
+mod progress;
+pub use progress::{LOAD_TICK, NodeProgress, ProgressCheck, RequestKind};
+
 mod simulation;
 pub use simulation::Simulation;
 

@@ -35,6 +35,13 @@ impl Simulation {
         Operator::new(Rc::clone(&self.0))
     }
 
+    /// The present state of each host.
+    #[must_use]
+    pub fn host_states(&self) -> Vec<String> {
+        let world = self.0.borrow();
+        (0..world.plan.hosts()).map(|host| world.describe_host(NodeId(host))).collect()
+    }
+
     /// Runs with the faults of a seed, for a caller that needs no other settings.
     ///
     /// # Errors

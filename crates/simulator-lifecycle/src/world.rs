@@ -246,14 +246,18 @@ impl World {
         text += &format!("; the list {kind} is {}", options.addresses().join(","));
 
         for host in self.hosts_of(cluster) {
-            let machine = self.machine(host);
-            let state = match (&machine.process, &machine.exit) {
-                (Some(process), _) => process.describe(),
-                (None, Some(error)) => format!("has exited: {error}"),
-                (None, None) => "is stopped".to_owned(),
-            };
-            text += &format!("\n  {} {state}", self.name(host));
+            text += &format!("\n  {}", self.describe_host(host));
         }
         text
+    }
+
+    pub(crate) fn describe_host(&self, host: NodeId) -> String {
+        let machine = self.machine(host);
+        let state = match (&machine.process, &machine.exit) {
+            (Some(process), _) => process.describe(),
+            (None, Some(error)) => format!("has exited: {error}"),
+            (None, None) => "is stopped".to_owned(),
+        };
+        format!("{} {state}", self.name(host))
     }
 }
