@@ -25,8 +25,7 @@ fn main() -> ExitCode {
         }
         Err(violation) => {
             eprintln!("{}", violation.timeline);
-            let service::Violation { seed, rule, detail, .. } = violation;
-            println!("violation at seed {seed}: {rule}: {detail}");
+            println!("violation at {violation}");
             ExitCode::FAILURE
         }
     }

@@ -131,7 +131,7 @@ impl Hash for Query {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Hash)]
 pub(crate) enum Event {
     /// The final event of a request.
     Ended(RequestId, Result<Bytes, Error>),
@@ -141,6 +141,21 @@ pub(crate) enum Event {
     Status(Box<Status>),
     /// The node must stop. It rejects all further requests.
     Halted(Halt),
+}
+
+/// The timeline of a simulation has a line for each event, so a status is abridged.
+impl fmt::Debug for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Ended(id, result) => write!(f, "Ended({id:?}, {result:?})"),
+            Self::Applied(index) => write!(f, "Applied({index})"),
+            Self::Status(status) => {
+                let Status { readiness, leader, term, commit, .. } = &**status;
+                write!(f, "Status({readiness:?}, leader {leader:?}, term {term}, commit {commit})")
+            }
+            Self::Halted(halt) => write!(f, "Halted({halt:?})"),
+        }
+    }
 }
 
 impl Ends for Event {

@@ -37,8 +37,11 @@ impl Controls {
                 self.read = Some(id);
                 let index = self.applied;
                 let objection = move |machine: &StateMachine| {
-                    let is_early = machine.applied_index() < index;
-                    if is_early { Bytes::from("early") } else { Bytes::default() }
+                    let applied = machine.applied_index();
+                    if applied >= index {
+                        return Bytes::default();
+                    }
+                    format!("waits for entry {index} at entry {applied}").as_str().into()
                 };
                 Operation::ReadStaleAfter(index, Query(Arc::new(objection)))
             }
@@ -60,7 +63,8 @@ impl Controls {
         match event {
             Event::Applied(index) => self.applied = self.applied.max(*index),
             Event::Ended(id, Ok(objection)) if self.read == Some(*id) && !objection.is_empty() => {
-                let detail = format!("{node} has served a stale read before its entry");
+                let objection = objection.escape_ascii();
+                let detail = format!("{node} has served a stale read that {objection}");
                 return Err(Violation::new("stale read", detail));
             }
             Event::Status(status) => {
@@ -69,7 +73,8 @@ impl Controls {
                     self.held_version = None;
                 }
                 if self.held_version.is_some_and(|held| status.version > held) {
-                    let detail = format!("version {} has begun without a request", status.version);
+                    let version = status.version;
+                    let detail = format!("version {version} has begun at {node} without a request");
                     return Err(Violation::new("upgrade", detail));
                 }
 

@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use transport::RequestId;
 
 use super::clients::count_query;
-use super::{Generator, Random, Report, Simulated, Violation};
+use super::{Generator, Random, Report, Simulated, Violation, evidence};
 use crate::application::{Build, Kind};
 use crate::backup::copy_directory;
 use crate::codec::{self, STATE_DEPTH_MAX};
@@ -64,12 +64,17 @@ fn run_build(
         ..Limits::default()
     };
     let program = Program { build, limits, read, writes: RefCell::new(writes), directory };
-    let result = lifecycle::Simulation::new(plan, program).run(seed);
-    let (outcome, _) = result.map_err(|error| inconclusive(error.to_string()))?;
+    let simulation = lifecycle::Simulation::new(plan, program);
+    let (outcome, _) = simulation.run(seed).map_err(|error| inconclusive(error.to_string()))?;
 
     if let Some(violation) = outcome.violation {
-        let violation = Violation::new(seed, &violation.rule, violation.detail);
-        return Err(Violation { timeline: outcome.timeline.to_string(), ..violation });
+        // Some rules describe the hosts of their cluster themselves.
+        let nodes = simulation.host_states();
+        let is_new = |line: &&str| nodes.iter().all(|state| state != line.trim_start());
+        let detail = violation.detail.lines().filter(is_new).collect::<Vec<_>>().join("\n");
+
+        let timeline = evidence::fold(&outcome.timeline);
+        return Err(Violation { seed, rule: violation.rule, detail, timeline, nodes });
     }
     if let Some(reason) = outcome.unknown {
         return Err(inconclusive(reason));

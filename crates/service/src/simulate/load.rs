@@ -13,11 +13,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::Index;
-use replica::Machine as _;
 use simulator::Violation;
 use transport::{NodeId, Time};
 
 use super::operator::Cx;
+use super::progress::snapshot_interval;
 use super::scenario::{SNAPSHOT_ENTRIES, Scenario};
 use super::volume::Volume;
 
@@ -88,14 +88,16 @@ impl<'a> Load<'a> {
         let Some(server) = cx.process(node) else {
             return Ok(());
         };
+        let Some(interval) = snapshot_interval(server) else {
+            return Ok(());
+        };
         let snapshot = server.raft().snapshot().map_or(Index(0), |it| it.position().index);
         let entries = server.raft().log().last().index.0.saturating_sub(snapshot.0);
 
-        // A large state is written less often. Besides the entries since the last snapshot, a node
-        // holds those that wait for the machine, and the writes that are in flight.
-        let interval = SNAPSHOT_ENTRIES.max(server.machine().keys_len().unwrap_or(0) as u64);
+        // Besides the entries since the last snapshot, a node holds those that wait for the
+        // machine, and the writes that are in flight.
         let entries_max = 2 * interval + 4 * SNAPSHOT_ENTRIES + 2 * u64::from(self.clients);
-        if entries <= entries_max || server.machine().snapshot_error().is_some() {
+        if entries <= entries_max {
             return Ok(());
         }
         let detail = format!(

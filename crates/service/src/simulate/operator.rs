@@ -1,28 +1,36 @@
 //! The simulated operator: leadership transfers, membership changes, upgrades and rollbacks.
 //!
-//! It acts at random while there are faults, and completes its work afterwards. Then it probes
-//! each member. It also watches for nodes that halt.
-//! Two halts are legitimate: one after an injected disk error, and that of an
-//! old build which started too late to hold a new version back.
+//! | phase | the operator | ends |
+//! |---|---|---|
+//! | faults | acts at random | with the faults |
+//! | load | changes nothing, and sends reads and writes | when the check of `progress` has passed |
+//! | repair | completes the membership changes and the upgrade | when they are in force |
+//! | probes | sends each member a read and a write | when all have succeeded |
+//!
+//! It also watches for nodes that halt. Two halts are legitimate: one after an injected disk error,
+//! and that of an old build which started too late to hold a new version back.
 
 use std::cell::RefCell;
 use std::time::Duration;
 
 use simulator::{OPERATOR_TIMER, Violation, Workload, WorkloadContext};
+use simulator_lifecycle::{LOAD_TICK, ProgressCheck};
 use transport::{NodeId, RequestId};
 
 use super::controls::Controls;
 use super::load::Load;
-use super::probes::Probes;
+use super::probes::{self, Probes};
 use super::scenario::{Profile, SPARE, Scenario, address};
 use super::timers::Timers;
-use super::{Report, disk, late_view};
+use super::{Report, disk, late_view, progress};
 use crate::application::Build;
 use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::entry::ENTRY_VERSION_FIRST;
 use crate::error::Halt;
 use crate::server::{Event, Operation, Query, Request, Server, Settings};
 use crate::{Failure, Status, Verdict};
+
+const LOAD_TIMER: u64 = OPERATOR_TIMER + 1;
 
 const DOWNTIME: Duration = Duration::from_millis(20);
 
@@ -51,6 +59,8 @@ pub(super) struct Operator<'a> {
     compared: u64,
     load: Option<Load<'a>>,
     controls: Option<Controls>,
+    /// Only during the load after the faults.
+    progress: Option<ProgressCheck<progress::Kind>>,
     /// The query of the probes, which returns the `Timers`.
     timers: Query,
     probes: Option<Probes>,
@@ -82,6 +92,7 @@ impl<'a> Operator<'a> {
             compared: 0,
             load: has_load.then(|| Load::new(&scenario)),
             controls: scenario.uses_controls.then(|| Controls::new(&scenario)),
+            progress: None,
             timers,
             probes: None,
         }
@@ -154,6 +165,20 @@ impl<'a> Operator<'a> {
             self.report.borrow_mut().databases_rolled_back += 1;
         }
         volume.endanger_start(cx);
+    }
+
+    fn continue_load(&mut self, cx: &mut Cx<'_>) {
+        let Some(check) = &mut self.progress else {
+            return;
+        };
+        match progress::tick(check, &self.scenario, || next_id(&mut self.request_count), cx) {
+            Err(violation) => cx.violate(violation),
+            Ok(()) if check.is_done() => {
+                cx.note("every member has caught up under load");
+                self.progress = None;
+            }
+            Ok(()) => cx.set_timer(LOAD_TICK, LOAD_TIMER),
+        }
     }
 
     fn probe(&mut self, cx: &mut Cx<'_>) {
@@ -236,7 +261,14 @@ impl Workload<Server> for Operator<'_> {
         cx.set_timer(Duration::from_millis(400), OPERATOR_TIMER);
     }
 
-    fn on_timer(&mut self, _: u64, cx: &mut Cx<'_>) {
+    fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) {
+        if timer == LOAD_TIMER {
+            return self.continue_load(cx);
+        }
+        if self.progress.is_some() {
+            return cx.set_timer(LOAD_TICK, OPERATOR_TIMER);
+        }
+
         if let Some(change) = self.changes.last().cloned()
             && self.open.is_none()
             && cx.choose(2) == 0
@@ -290,6 +322,9 @@ impl Workload<Server> for Operator<'_> {
             }
             Event::Halted(halt) => self.on_halt(node, halt, cx),
             Event::Ended(id, result) => {
+                if let Some(check) = &mut self.progress {
+                    check.on_response(id, probes::outcome(&result));
+                }
                 if let Some(timers) = self.probes.as_mut().and_then(|it| it.on_ended(id, result)) {
                     self.note_timers(&timers);
                 }
@@ -305,6 +340,9 @@ impl Workload<Server> for Operator<'_> {
     fn on_crash(&mut self, node: NodeId, cx: &mut Cx<'_>) {
         self.crash_volume(node, true, cx);
         self.open.take_if(|(_, asked)| *asked == node);
+        if let Some(check) = &mut self.progress {
+            check.on_crash();
+        }
         if let Some(probes) = &mut self.probes {
             probes.on_crash(node);
         }
@@ -329,8 +367,10 @@ impl Workload<Server> for Operator<'_> {
         }
     }
 
-    fn on_heal(&mut self, _: &mut Cx<'_>) {
+    fn on_heal(&mut self, cx: &mut Cx<'_>) {
         self.scenario.volumes.iter().for_each(|volume| volume.end_faults());
+        self.progress = Some(progress::begin(cx));
+        self.continue_load(cx);
     }
 
     fn reconfigure(&mut self, node: NodeId) -> Option<Settings> {

@@ -1,4 +1,4 @@
-//! The last check of a run: once the faults have ended, every member serves reads and writes.
+//! The last check of a run: after the operator's last change, every member serves reads and writes.
 //!
 //! Clients cannot show this, because they move on to the next node after a timeout.
 
@@ -24,16 +24,13 @@ struct Probe {
     node: NodeId,
     operation: Operation,
     open: Option<RequestId>,
-    last_error: Option<Error>,
+    last_error: Option<String>,
 }
 
 impl Probes {
     pub(super) fn new(members: impl Iterator<Item = NodeId>, query: &Query, now: Time) -> Self {
-        // This write passes through the log, which rejects it. So it is no part of the history.
-        let write =
-            Operation::Write { command: Bytes::default(), required_version: u32::MAX, key: None };
         let probes = members.flat_map(|node| {
-            [write.clone(), Operation::Read(query.clone())].map(|operation| Probe {
+            [rejected_write(), Operation::Read(query.clone())].map(|operation| Probe {
                 node,
                 operation,
                 open: None,
@@ -47,7 +44,7 @@ impl Probes {
     pub(super) fn send(&mut self, mut next_id: impl FnMut() -> RequestId, cx: &mut Cx<'_>) {
         if let Some(probe) = self.probes.first().filter(|_| cx.now() > self.deadline) {
             let kind = if probe.operation.command().is_some() { "write" } else { "read" };
-            let cause = probe.last_error.as_ref().map_or("no response".into(), Error::to_string);
+            let cause = probe.last_error.as_deref().unwrap_or("no response");
             let detail = format!("{} serves no {kind} on a healthy network: {cause}", probe.node);
             return cx.violate(Violation::new("progress", detail));
         }
@@ -66,8 +63,8 @@ impl Probes {
         result: Result<Bytes, Error>,
     ) -> Option<Bytes> {
         let at = self.probes.iter().position(|probe| probe.open == Some(id))?;
-        match result {
-            Ok(_) | Err(Error::NotExecuted(Reason::Version { .. })) => {
+        match outcome(&result) {
+            Ok(()) => {
                 self.probes.remove(at);
                 result.ok()
             }
@@ -87,5 +84,18 @@ impl Probes {
 
     pub(super) fn is_done(&self) -> bool {
         self.probes.is_empty()
+    }
+}
+
+/// A write that passes through the log, which rejects it. So it is no part of the history.
+pub(super) fn rejected_write() -> Operation {
+    Operation::Write { command: Bytes::default(), required_version: u32::MAX, key: None }
+}
+
+/// Whether a read or a [`rejected_write`] was served.
+pub(super) fn outcome(result: &Result<Bytes, Error>) -> Result<(), String> {
+    match result {
+        Ok(_) | Err(Error::NotExecuted(Reason::Version { .. })) => Ok(()),
+        Err(error) => Err(error.to_string()),
     }
 }

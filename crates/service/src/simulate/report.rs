@@ -5,6 +5,8 @@ use std::fmt;
 
 use simulator::FaultCounts;
 
+use super::evidence;
+
 /// What a simulation without a violation has covered. It prints as one line.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
@@ -106,7 +108,6 @@ impl fmt::Display for Report {
 /// A seed for which the service fails. `Debug` prints the same text as `Display`, so that `unwrap`
 /// and `?` in a test are readable.
 #[derive(Clone, Eq, PartialEq, thiserror::Error)]
-#[error("seed {seed}: {rule}: {detail}")]
 #[non_exhaustive]
 pub struct Violation {
     /// The seed.
@@ -115,22 +116,46 @@ pub struct Violation {
     pub rule: String,
     /// The cause and the evidence.
     pub detail: String,
-    /// The faults and requests of the run, in order.
+    /// The faults and requests of the run, in order. Repetitions are folded.
     pub timeline: String,
+    /// The state of each node at the end of the run. The printed violation ends with these lines.
+    pub nodes: Vec<String>,
 }
 
 impl Violation {
     pub(super) fn new(seed: u64, rule: &str, detail: impl Into<String>) -> Self {
-        Self { seed, rule: rule.to_owned(), detail: detail.into(), timeline: String::new() }
+        Self {
+            seed,
+            rule: rule.to_owned(),
+            detail: detail.into(),
+            timeline: String::new(),
+            nodes: Vec::new(),
+        }
     }
 
-    pub(super) fn of(failure: simulator::Failure, difference: Option<String>) -> Self {
+    pub(super) fn of(
+        failure: simulator::Failure,
+        difference: Option<String>,
+        nodes: Vec<String>,
+    ) -> Self {
         let simulator::Violation { rule, mut detail } = failure.violation;
         let difference = difference.filter(|_| rule == "divergence" || rule == "snapshot");
         for line in difference.iter().chain(&failure.operations) {
             detail += &format!("\n  {line}");
         }
-        Self { seed: failure.seed, rule, detail, timeline: failure.outcome.timeline.to_string() }
+        let timeline = evidence::fold(&failure.outcome.timeline);
+        Self { seed: failure.seed, rule, detail, timeline, nodes }
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { seed, rule, detail, nodes, .. } = self;
+        write!(f, "seed {seed}: {rule}: {detail}")?;
+        if !nodes.is_empty() {
+            write!(f, "\nthe nodes at the end:\n  {}", nodes.join("\n  "))?;
+        }
+        Ok(())
     }
 }
 

@@ -183,6 +183,11 @@ impl<'a> Scenario<'a> {
         self.uses_controls && self.previous.is_none()
     }
 
+    /// Whether a node may keep entries for an abandoned transfer until the run ends.
+    pub(super) const fn retains_log(&self) -> bool {
+        self.waits_for_silent_peers && !self.volumes.is_empty()
+    }
+
     pub(super) fn trial(&self) -> Trial {
         let Self { clients, duration: chaos, faults, .. } = *self;
         if self.profile == Profile::Load {

@@ -13,7 +13,7 @@ use super::scenario::{NODES_MAX, Profile, Scenario};
 use super::view::{Candidate, View};
 use super::volume::Volume;
 use super::{Generator, Report, Simulated, Simulation, Violation};
-use super::{backups, difference, empty_directory, runtime_log, triggers};
+use super::{backups, difference, empty_directory, evidence, runtime_log, triggers};
 use crate::application::Kind;
 use crate::codec;
 use crate::server::{Query, Server};
@@ -69,7 +69,12 @@ impl<S: Simulated> Simulation<S> {
         let clients = RefCell::new(Clients::<S>::new(generator, &builds, scenario.has_retries));
         let comparison = RefCell::new(Comparison::<S>::new(scenario, &builds));
         let timers = timers_query(&builds);
-        let campaign = campaign(&scenario).operator(|| {
+        let states = RefCell::new(BTreeMap::new());
+        let campaign = campaign(&scenario).after_run(|node, server| {
+            // A failed run is repeated, and a nondeterministic service may then end elsewhere.
+            states.borrow_mut().entry(node).or_insert_with(|| evidence::describe(node, server));
+        });
+        let campaign = campaign.operator(|| {
             clients.borrow_mut().restart();
             Operator::new(scenario, timers.clone(), &report)
         });
@@ -94,13 +99,14 @@ impl<S: Simulated> Simulation<S> {
         };
 
         let (clients, comparison) = (clients.into_inner(), comparison.into_inner());
+        let nodes = states.into_inner().into_values().collect();
         if let Some((rule, detail)) = clients.unusable.or(comparison.unusable) {
-            return Err(Violation::new(seed, rule, detail));
+            return Err(Violation { nodes, ..Violation::new(seed, rule, detail) });
         }
         let SimulationReport { failure, unknown, operations, faults, .. } =
             result.map_err(|error| inconclusive(error.to_string()))?;
         if let Some(failure) = failure {
-            return Err(Violation::of(*failure, comparison.difference));
+            return Err(Violation::of(*failure, comparison.difference, nodes));
         }
         if let Some((_, reason)) = unknown.into_iter().next() {
             return Err(inconclusive(reason));
@@ -120,6 +126,7 @@ fn campaign<'a>(scenario: &'a Scenario<'_>) -> Campaign<'a, Server> {
 
     let mut campaign = Campaign::open(scenario.nodes(), |node, _| scenario.first(node))
         .trial(scenario.trial())
+        .timeline_max(evidence::RECORDED_MAX)
         .environment(environment.triggers(triggers::detector()));
     if scenario.profile != Profile::Load {
         campaign = campaign.swarm_environment();

@@ -127,6 +127,21 @@ fn an_expiry_by_the_system_clock_is_named() {
 }
 
 #[test]
+fn a_stall_reports_nodes_and_folds_retries() {
+    // No write can complete in this time.
+    let simulation = Simulation::<Bank<CORRECT>>::new().timeout(Duration::from_micros(1));
+    let violation = simulation.clients(1).run(0..1, |_| Command::ChargeAnyone).unwrap_err();
+    assert_names(&violation, "progress", &["of load without faults, n0 has completed no"]);
+
+    assert_eq!(violation.nodes.len(), 3);
+    assert!(violation.nodes.iter().any(|state| state.contains("leader in term")), "{violation}");
+    assert!(violation.to_string().ends_with(&violation.nodes[2]));
+
+    let timeline = violation.timeline;
+    assert!(timeline.contains("lines like earlier ones") && timeline.lines().count() < 400);
+}
+
+#[test]
 fn a_simulation_without_seeds_is_no_success() {
     assert_eq!(simulate::<Bank<CORRECT>>(0, command).unwrap_err().rule, "inconclusive");
 }

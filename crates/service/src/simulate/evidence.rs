@@ -1,0 +1,93 @@
+//! The evidence of a failed run: the final state of each node, and a timeline without repetitions.
+
+use std::collections::BTreeMap;
+
+use raft_core::{Peer, PeerState};
+use simulator::{Timeline, TimelineEntry};
+use transport::NodeId;
+
+use crate::server::Server;
+
+/// The entries that a run records. The load after the faults must not displace them.
+pub(super) const RECORDED_MAX: usize = 100_000;
+
+/// The entries that remain after folding. A longer timeline loses its middle.
+const SHOWN_MAX: usize = 2_000;
+
+/// How often similar entries are shown between two faults or actions of the operator.
+const REPETITIONS_MAX: usize = 2;
+
+/// The final entries, which are never folded because they lead to the violation.
+const FINAL_ENTRIES: usize = 20;
+
+/// The state of a node, in one line.
+pub(super) fn describe(node: NodeId, server: Option<&Server>) -> String {
+    let Some(server) = server else {
+        return format!("{node}: down");
+    };
+
+    let status = server.raft().status();
+    let machine = server.machine();
+    let mut parts = vec![
+        format!("{node}: {} in {}", status.role, status.term),
+        format!("{:?}", server.readiness()),
+        format!("version {} of {}", machine.tables().version(), machine.build().version),
+        format!("compacted {}", server.raft().log().base().index),
+        format!("last {}", status.last),
+        format!("commit {}", status.commit),
+        format!("applied {}", machine.applied_index()),
+    ];
+    parts.extend(server.raft().members().map(|members| format!("members {members}")));
+    parts.extend(status.peers.iter().map(|Peer { id, matched, state, .. }| match state {
+        PeerState::Installing { .. } => format!("sends {id} a snapshot"),
+        _ => format!("{id} matches {matched}"),
+    }));
+    parts.join(", ")
+}
+
+/// Replaces each run of entries that resemble earlier ones by their number.
+pub(super) fn fold(timeline: &Timeline) -> String {
+    let mut entries: Vec<&TimelineEntry> = timeline.entries().collect();
+    let gap = timeline.last.front().filter(|_| timeline.omitted > 0).map(|next| TimelineEntry {
+        at_ns: next.at_ns,
+        text: format!("({} more)", timeline.omitted),
+    });
+    if let Some(gap) = &gap {
+        entries.insert(timeline.first.len(), gap);
+    }
+
+    let mut counts = BTreeMap::<String, usize>::new();
+    let mut marked = Vec::new();
+    for (position, entry) in entries.iter().enumerate() {
+        let pattern = client_pattern(&entry.text);
+        // After a new fault, the same request may have another meaning.
+        if pattern.is_none() && !counts.contains_key(&entry.text) {
+            counts.clear();
+        }
+        let count = counts.entry(pattern.unwrap_or_else(|| entry.text.clone())).or_default();
+        *count += 1;
+
+        let is_final = position + FINAL_ENTRIES >= entries.len();
+        marked.push((*count > REPETITIONS_MAX && !is_final, entry));
+    }
+
+    let mut folded = Timeline::new(SHOWN_MAX);
+    for run in marked.chunk_by(|(first, _), (second, _)| *first && *second) {
+        let (_, first) = run[0];
+        match run.len() {
+            1 => folded.push(first.at_ns, first.text.clone()),
+            len => folded.push(first.at_ns, format!("({len} lines like earlier ones)")),
+        }
+    }
+    folded.to_string()
+}
+
+/// A request or an event without its numbers, except those of its node and its payload.
+fn client_pattern(text: &str) -> Option<String> {
+    let (node, rest) = text.split_once(" is asked ").or_else(|| text.split_once(" tells its "))?;
+    let (head, payload) = match rest.split_once('"') {
+        Some(parts) if rest.contains("RequestId") => parts,
+        _ => (rest, ""),
+    };
+    Some(format!("{node} {}{payload}", head.replace(|it: char| it.is_ascii_digit(), "")))
+}
