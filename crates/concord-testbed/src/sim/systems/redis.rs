@@ -5,6 +5,8 @@
 //! | `features` | what a seed turns on, and the configuration of its nodes |
 //! | `commands` | random commands from the command table, scripts and transactions |
 //! | `clients`, `timers`, `operator` | the phases of a run, its requests, and membership changes and upgrades |
+//! | `load` | the requests between the faults and the repairs |
+//! | `meetings` | the keys on which a feature is active, which clients favour |
 //! | `connections`, `dialogue` | clients that send RESP through the server's connection code |
 //! | `session`, `replies` | the specification of such a connection |
 //! | `model` | one sequential machine that applies the committed log, and the check of each reply against it |
@@ -28,6 +30,8 @@ mod expired_reads;
 mod features;
 mod keys;
 mod leases;
+mod load;
+mod meetings;
 mod messages;
 mod model;
 mod operator;
@@ -99,6 +103,12 @@ impl System for Redis {
 
     fn rows(node: &Node) -> Vec<consistency::space_time::Row> {
         crate::sim::rows::raft(node.raft(), |_| String::new())
+    }
+
+    fn details(node: &Node) -> Option<String> {
+        let members = crate::sim::raft_checks::membership(node.raft());
+        let machine = node.machine();
+        Some(format!("{members}  version {}  applied {}", machine.rules().0, machine.applied()))
     }
 
     fn verdict(outcome: Outcome, _: Clients, replicas: Replicas) -> SeedRun {

@@ -3,6 +3,7 @@
 //! | phase | clients | ends |
 //! |---|---|---|
 //! | faults | send bursts of requests to any nodes, except in the quiet period; blocked ones may leave | with the faults |
+//! | load | read and write without a pause, while the operator changes nothing | when `ProgressCheck` has passed |
 //! | recovery | wait, while the remaining nodes are upgraded and the operator finishes | when old requests and attempts have timed out |
 //! | calm | send a burst, and then nothing for a moment: no client may stay blocked beside its element | after [`CALM_ROUNDS`] |
 //! | contest | in some runs, compete for a lock behind slow steps | after [`BIDS`] |
@@ -15,6 +16,7 @@ use std::time::Duration;
 use raft_core::Index;
 use redis_machine::{Event, Node, NodeConfig, Request};
 use simulator::{Violation, Workload, WorkloadContext};
+use simulator_lifecycle::{LOAD_TICK, ProgressCheck};
 use transport::sorted::SortedMap;
 use transport::{Ends, NodeId, RequestId, Time};
 
@@ -23,6 +25,7 @@ use super::connections::Connections;
 use super::contest::{BID_PAUSE, BIDS, Contest};
 use super::features::Features;
 use super::keys::{Expiry, Key};
+use super::load::{self, Load};
 use super::messages::Messages;
 use super::model::{Kind, Model, tag};
 use super::operator::{FIRST_ID, Operator};
@@ -37,7 +40,7 @@ const RECOVERY: Duration = Duration::from_secs(6);
 const CALM_ROUNDS: u32 = 10;
 /// How long a blocked client may lie beside its element in a healthy cluster.
 const WAKE_MAX: Duration = Duration::from_millis(600);
-/// How long the end may take.
+/// How long a long load or the end may take.
 const END_MAX: Duration = Duration::from_secs(40);
 const BLOCKED_MAX: usize = 6;
 /// The longest interval between two polls.
@@ -56,6 +59,12 @@ const EXPIRY_READS_MAX: u32 = 150;
 #[derive(Clone, Copy)]
 enum Phase {
     Faults,
+    Load {
+        since: Time,
+    },
+    Recovery {
+        since: Time,
+    },
     Calm {
         rounds_left: u32,
     },
@@ -80,7 +89,8 @@ pub(crate) struct Clients {
     focus: Option<(NodeId, Time)>,
     expiry_reads_left: u32,
     phase: Phase,
-    healed_at: Option<Time>,
+    /// Only during the load.
+    progress: Option<ProgressCheck<Load>>,
     operations_left: u64,
     /// The `WATCH` requests whose transactions are not sent yet: the key, and its revision once that is known.
     watching: SortedMap<usize, (&'static str, Option<i64>)>,
@@ -118,7 +128,7 @@ impl Clients {
             focus: None,
             expiry_reads_left: EXPIRY_READS_MAX,
             phase: Phase::Faults,
-            healed_at: None,
+            progress: None,
             operations_left: case.operations,
             watching: SortedMap::new(),
             setting: None,
@@ -141,9 +151,18 @@ impl Clients {
         }
     }
 
+    fn send(&self, kind: Kind, list: Vec<Call>, cx: &mut Cx<'_>) -> Option<usize> {
+        self.send_to(self.target(cx)?, kind, list, cx)
+    }
+
     /// Sends calls with their tag to a node, unless it is down.
-    fn send(&self, kind: Kind, mut list: Vec<Call>, cx: &mut Cx<'_>) -> Option<usize> {
-        let node = self.target(cx)?;
+    fn send_to(
+        &self,
+        node: NodeId,
+        kind: Kind,
+        mut list: Vec<Call>,
+        cx: &mut Cx<'_>,
+    ) -> Option<usize> {
         let (request, model) = (self.next(), &mut *self.model.borrow_mut());
         let (id, now) = (RequestId(request as u64), cx.now());
         if !matches!(kind, Kind::Blocking(_)) {
@@ -162,7 +181,16 @@ impl Clients {
         Some(request)
     }
 
+    /// Lets most requests name a key on which a feature is active, in the runs that do so.
+    fn favour_key(&mut self, cx: &mut Cx<'_>) {
+        let model = self.model.borrow();
+        let favours = self.features.meetings && cx.choose(3) > 0;
+        self.generator.favoured =
+            if favours { model.meetings.draw(&model.keys, cx.now(), cx) } else { None };
+    }
+
     fn send_any(&mut self, cx: &mut Cx<'_>) {
+        self.favour_key(cx);
         let (version, blocked) = {
             let model = self.model.borrow();
             let machine = &model.machine;
@@ -180,7 +208,11 @@ impl Clients {
             self.setting = self.send(Kind::Write, vec![setting], cx);
         }
 
-        let kind = cx.choose(if self.features.drains { 20 } else { 12 });
+        let kind = match self.generator.favoured {
+            // Watches are short, so they need to be frequent to meet another feature.
+            Some(_) if self.features.transactions && cx.choose(8) == 7 => 9,
+            _ => cx.choose(if self.features.drains { 20 } else { 12 }),
+        };
         let may_block = self.features.blocking && blocked < BLOCKED_MAX;
         if self.features.connections && cx.choose(4) > 0 {
             return self.send_on_connection(kind, may_block, cx);
@@ -209,10 +241,11 @@ impl Clients {
         let mut inputs = match kind {
             7 | 8 if self.features.transactions => dialogue::transaction(&self.generator, cx),
             9 if self.features.transactions => {
-                let watch = dialogue::watch(&self.generator, cx);
-                self.connections.send(number, vec![watch], cx);
+                let keys = dialogue::watched_keys(&self.generator, cx);
+                let pause = self.watch_pause(&keys, cx);
+                self.connections.send(number, vec![Input::Watch(keys)], cx);
                 self.connections.reserve(number);
-                return Timer::Multi(number).set(self.watch_pause(cx), cx);
+                return Timer::Multi(number).set(pause, cx);
             }
             10.. if may_block => {
                 let (time, ending) = blocking_time(cx);
@@ -238,14 +271,19 @@ impl Clients {
     }
 
     /// The time from a `WATCH` to its transaction. A long one spans deadlines, snapshots and restarts.
-    fn watch_pause(&self, cx: &mut Cx<'_>) -> Duration {
+    fn watch_pause(&self, keys: &[&str], cx: &mut Cx<'_>) -> Duration {
         let longest_ms = match self.features.long_watches {
             true => *any(&[0, 30, 1_000, 5_000, 15_000 + 1_000 * self.features.quiet_s], cx),
+            false if self.features.meetings => *any(&[0, 100, 500], cx),
             false => *any(&[0, 0, 30], cx),
         };
         let pause_ms = cx.choose(longest_ms + 1);
-        self.model.borrow_mut().situations.add(coverage::LONG_WATCH, (pause_ms >= 1_000).into());
-        Duration::from_millis(pause_ms)
+        let pause = Duration::from_millis(pause_ms);
+
+        let model = &mut *self.model.borrow_mut();
+        model.situations.add(coverage::LONG_WATCH, (pause_ms >= 1_000).into());
+        model.meetings.on_watch(keys, cx.now() + pause);
+        pause
     }
 
     /// `watched`: a key and its revision, or nothing.
@@ -355,10 +393,43 @@ impl Clients {
         Duration::from_nanos(pause_ns) + Duration::from_secs(quiet_s)
     }
 
+    /// Sends the next requests of the load, and returns whether it is over.
+    fn continue_load(&mut self, since: Time, cx: &mut Cx<'_>) -> Result<bool, Violation> {
+        let mut check = self.progress.take().expect("the load has its check");
+        for (node, load) in check.tick(&load::running(&self.features, cx), cx.now())? {
+            let (kind, list) = load.request(self.next(), cx.now());
+            if let Some(request) = self.send_to(node, kind, list, cx) {
+                check.on_request(RequestId(request as u64), node, load);
+            }
+        }
+
+        // Traffic must postpone neither a timeout nor the scan for a blocked client's element.
+        let model = &mut *self.model.borrow_mut();
+        let pending = match self.features.long_load && check.is_done() {
+            true => model.unanswered(since).or_else(|| model.starved()),
+            false => None,
+        };
+        let is_over = match pending {
+            Some(violation) if since + END_MAX < cx.now() => return Err(violation),
+            Some(_) => false,
+            None => check.is_done(),
+        };
+
+        model.is_under_load = !is_over;
+        self.progress = (!is_over).then_some(check);
+        Ok(is_over)
+    }
+
     fn advance_phase(&mut self, cx: &mut Cx<'_>) -> Result<(), Violation> {
         let phase = self.phase;
         self.phase = match phase {
-            Phase::Faults => {
+            Phase::Load { since } if self.continue_load(since, cx)? => {
+                cx.note("every member has caught up under load");
+                cx.nodes().for_each(|node| self.operator.upgrade(node, cx));
+                Phase::Recovery { since: cx.now() }
+            }
+            Phase::Load { .. } => phase,
+            Phase::Recovery { .. } => {
                 Phase::Calm { rounds_left: CALM_ROUNDS * u32::from(self.features.blocking) }
             }
             Phase::Calm { rounds_left: 0 } if self.begin_contest(cx) => {
@@ -380,10 +451,12 @@ impl Clients {
                 Some(violation) if since + END_MAX < cx.now() => return Err(violation),
                 Some(_) => self.phase,
             },
-            Phase::Done => return Ok(()),
+            Phase::Faults | Phase::Done => return Ok(()),
         };
 
         let pause = match self.phase {
+            Phase::Load { .. } => LOAD_TICK,
+            Phase::Recovery { .. } => RECOVERY,
             Phase::Calm { rounds_left: 1.. } => {
                 self.burst(cx);
                 self.burst(cx);
@@ -414,9 +487,9 @@ impl Clients {
 
     fn on_reply(&mut self, request: usize, reply: &[u8], cx: &mut Cx<'_>) -> Result<(), Violation> {
         self.generator.has_budget |= self.setting == Some(request) && reply.starts_with(b"+OK");
-        if let Some((_, revision)) = self.watching.get_mut(&request) {
+        if let Some(&mut (key, ref mut revision)) = self.watching.get_mut(&request) {
             *revision = replies::elements(reply).and_then(|mut it| replies::integer(it.next()?));
-            Timer::Exec(request).set(self.watch_pause(cx), cx);
+            Timer::Exec(request).set(self.watch_pause(&[key], cx), cx);
         }
         match &mut self.contest {
             Some(contest) => contest.on_reply(request, reply, &self.model.borrow(), cx.now()),
@@ -424,23 +497,31 @@ impl Clients {
         }
     }
 
+    fn operate(&mut self, cx: &mut Cx<'_>) {
+        match self.phase {
+            Phase::Faults => {}
+            Phase::Load { .. } => return Timer::Operator.set(LOAD_TICK, cx),
+            Phase::Recovery { since } if cx.now() <= since + RECOVERY / 2 => {}
+            _ => return,
+        }
+
+        let target = self.target(cx).unwrap_or(NodeId(0));
+        let mut pause = self.operator.act(target, &self.model.borrow(), cx);
+        if self.is_quiet(cx.now()) {
+            pause = pause.max(Duration::from_millis(cx.choose(QUIET_ACTION_MS_MAX)));
+        }
+        Timer::Operator.set(pause, cx);
+    }
+
     fn handle_timer(&mut self, timer: Timer, cx: &mut Cx<'_>) -> Result<(), Violation> {
-        let is_over = !matches!(self.phase, Phase::Faults | Phase::Calm { .. });
+        let is_over = matches!(self.phase, Phase::Contest { .. } | Phase::End(..) | Phase::Done);
         match timer {
             Timer::Burst | Timer::Poll | Timer::Expiry if cx.is_healed() => {}
-            Timer::Operator if self.healed_at.is_some_and(|at| at + RECOVERY / 2 < cx.now()) => {}
             Timer::Exec(_) | Timer::Multi(_) if is_over => {}
             Timer::Phase => self.advance_phase(cx)?,
             Timer::Burst => self.burst_under_faults(cx),
             Timer::Send => self.send_any(cx),
-            Timer::Operator => {
-                let target = self.target(cx).unwrap_or(NodeId(0));
-                let mut pause = self.operator.act(target, &self.model.borrow(), cx);
-                if self.is_quiet(cx.now()) {
-                    pause = pause.max(Duration::from_millis(cx.choose(QUIET_ACTION_MS_MAX)));
-                }
-                Timer::Operator.set(pause, cx);
-            }
+            Timer::Operator => self.operate(cx),
             Timer::Poll => self.poll(cx),
             Timer::Expiry => self.await_expiry(cx),
             Timer::SlowDown => {
@@ -482,6 +563,9 @@ impl Clients {
         let Some(id) = event.ends().filter(|id| id.0 < FIRST_ID) else {
             return self.connections.on_event(node, event, &mut self.model.borrow_mut(), cx);
         };
+        if let Some(check) = &mut self.progress {
+            check.on_response(id, load::outcome(&event));
+        }
         if let Event::Done { replies, .. } = &event {
             self.on_reply(id.0 as usize, replies, cx)?;
         }
@@ -494,11 +578,8 @@ impl Clients {
         let progress = |what: String| Some(Violation::new("progress", what));
         let (without_snapshot, is_written) = {
             let model = self.model.borrow();
-            let mut open = model.open.iter().map(|&request| &model.asked[request]);
-            let is_due =
-                |node, kind| !matches!(kind, Kind::Blocking(None)) && model.members.contains(&node);
-            if let Some(asked) = open.find(|it| is_due(it.node, it.kind)) {
-                return progress(format!("a request at {} has no response", asked.node));
+            if let Some(violation) = model.unanswered(Time::MAX) {
+                return Some(violation);
             }
             let members = model.members.iter().filter(|_| self.features.snapshot_entries.is_some());
             let is_old =
@@ -511,13 +592,14 @@ impl Clients {
                 self.send(Kind::Write, vec![call(&["DEL", &"x".repeat(500)])], cx);
             }
             let what = without_snapshot.map(|node| format!("{node} takes no snapshot"));
-            return progress(what.unwrap_or_else(|| "no write is committed".to_owned()));
+            let what = what.as_deref().unwrap_or("no write is committed");
+            return progress(format!("{what} after entry {index}"));
         }
         let model = self.model.borrow();
         let is_behind =
             |node: &&NodeId| model.progress.get(node).is_none_or(|it| it.applied < model.index);
         match model.members.iter().find(is_behind) {
-            Some(node) => progress(format!("{node} does not apply the log")),
+            Some(node) => progress(format!("{node} does not apply entry {}", model.index)),
             None => model.starved(),
         }
     }
@@ -557,6 +639,7 @@ impl Workload<Node> for Clients {
     fn on_crash(&mut self, node: NodeId, _: &mut Cx<'_>) {
         self.messages.forget(node);
         self.connections.on_crash(node);
+        self.progress.iter_mut().for_each(ProgressCheck::on_crash);
         let model = &mut *self.model.borrow_mut();
         for &request in model.open.clone().iter() {
             if model.asked[request].node == node {
@@ -570,11 +653,10 @@ impl Workload<Node> for Clients {
     }
 
     fn on_heal(&mut self, cx: &mut Cx<'_>) {
-        for node in cx.nodes() {
-            self.operator.upgrade(node, cx);
-        }
-        self.healed_at = Some(cx.now());
-        Timer::Phase.set(RECOVERY, cx);
+        let kinds = Load::kinds(&self.features, &self.model.borrow());
+        self.progress = Some(ProgressCheck::new(kinds, cx.now(), cx));
+        self.phase = Phase::Load { since: cx.now() };
+        Timer::Phase.set(Duration::ZERO, cx);
     }
 
     fn is_done(&self) -> bool {

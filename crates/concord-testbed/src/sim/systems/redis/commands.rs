@@ -11,6 +11,7 @@ use simulator::Mix;
 use transport::Choose;
 
 use super::features::{COMMAND_BYTES_MAX, Features};
+use super::keys::Key;
 
 /// A command with its arguments.
 pub(super) type Call = Vec<String>;
@@ -103,6 +104,9 @@ const BLOCKING: [(&str, usize); 9] = [
     ("XREAD BLOCK ? STREAMS K $", 3),
     ("XREADGROUP GROUP g N COUNT N BLOCK ? STREAMS K >", 3),
 ];
+
+/// Commands that bring a second feature to a favoured key, of any type.
+const MOVES: [&str; 4] = ["RENAME K K", "RENAME K K", "RENAMENX K K", "COPY K K REPLACE"];
 
 /// The budget of a script. Scripts do up to a third more than that.
 pub(super) const SCRIPT_STEPS: u64 = 3_000;
@@ -201,6 +205,8 @@ pub(super) struct Generator {
     forms: Vec<&'static Form>,
     /// The mix of `forms` in commands that may write.
     mix: Mix,
+    /// The key that the commands of the next request name, if its type allows.
+    pub(super) favoured: Option<Key>,
     /// The cluster's wall clock, for deadlines that are Unix times.
     pub(super) wall_ms: u64,
     /// Whether [`SCRIPT_STEPS`] is in force. Under a larger budget a script that exceeds it takes too long for a campaign.
@@ -221,7 +227,15 @@ impl Generator {
         let forms = FORMS.iter().filter(is_used);
         let forms = forms.flat_map(|form| std::iter::repeat_n(form, form.weight())).collect();
         let mix = Mix::default();
-        Self { features: features.clone(), types, forms, mix, wall_ms: 0, has_budget: false }
+        Self {
+            features: features.clone(),
+            types,
+            forms,
+            mix,
+            favoured: None,
+            wall_ms: 0,
+            has_budget: false,
+        }
     }
 
     /// Selects the run's favoured commands, so that even a rare one meets a rare state in some runs.
@@ -229,11 +243,27 @@ impl Generator {
         self.mix = Mix::favoured(choices, self.forms.len());
     }
 
+    /// The type of the favoured key, or else any of the run's.
+    fn kind(&self, choices: &mut impl Choose) -> usize {
+        self.favoured.and_then(Key::kind).unwrap_or_else(|| *any(&self.types, choices))
+    }
+
     fn fill(&self, shape: &str, kind: usize, choices: &mut impl Choose) -> Call {
+        // A favoured key and its sibling alternate, so it is either the source or the target.
+        let favoured = self.favoured.filter(|key| key.kind() == Some(kind));
+        let mut favoured = favoured.map(|key| {
+            let keys_len = shape.split(' ').filter(|word| *word == "K").count();
+            let first = key.0 + choices.choose(keys_len.max(1) as u64) as usize;
+            TYPES[kind].0.iter().cycle().skip(first)
+        });
+
         let words = shape.split(' ').map(|word| {
             let options: Vec<&str> = word.split('|').collect();
             match *any(&options, choices) {
-                "K" => (*any(&TYPES[kind].0, choices)).to_owned(),
+                "K" => {
+                    let key = favoured.as_mut().and_then(Iterator::next);
+                    (*key.unwrap_or_else(|| any(&TYPES[kind].0, choices))).to_owned()
+                }
                 "V" if choices.choose(2) == 1 => {
                     let most =
                         if self.features.large_values { COMMAND_BYTES_MAX + 200 } else { 1_500 };
@@ -250,8 +280,8 @@ impl Generator {
 
     /// A command that runs no Lua.
     pub(super) fn plain(&self, choices: &mut impl Choose) -> Call {
-        let kind = *any(&self.types, choices);
-        let shape = match choices.choose(16) {
+        let kind = self.kind(choices);
+        let shape = match choices.choose(if self.favoured.is_some() { 20 } else { 16 }) {
             0..=3 => TYPES[kind].1,
             4 | 5 if self.features.expiry => *any(&["PEXPIRE K T", "PERSIST K"], choices),
             6 | 9 if self.features.messages => "PUBLISH N N",
@@ -260,12 +290,16 @@ impl Generator {
             8 if kind == 0 => "APPEND K N",
             8 if kind == 3 => "XREADGROUP GROUP g N COUNT N STREAMS K >",
             10 if kind == 3 => "XTRIM K MAXLEN N",
+            16 | 17 => *any(&MOVES, choices),
+            // The key often expires while the other feature is still active.
+            18 | 19 if self.features.expiry => "PEXPIRE K 2|20|T|T",
             _ => {
                 let form = self.forms[self.mix.draw(choices, self.forms.len())];
                 let own = self.types.iter().copied().filter(|at| form.types >> at & 1 == 1);
                 // Now and then the key has the wrong type.
                 let is_wrong = choices.choose(16) == 15;
-                let kind = if is_wrong { kind } else { *any(&own.collect::<Vec<_>>(), choices) };
+                let keeps_type = is_wrong || form.types >> kind & 1 == 1;
+                let kind = if keeps_type { kind } else { *any(&own.collect::<Vec<_>>(), choices) };
                 return self.fill(&form.shape, kind, choices);
             }
         };
@@ -274,7 +308,7 @@ impl Generator {
 
     /// A command that only reads.
     pub(super) fn read(&self, choices: &mut impl Choose) -> Call {
-        let kind = *any(&self.types, choices);
+        let kind = self.kind(choices);
         let fits =
             |form: &&&Form| form.spec.access() == Access::Read && form.types >> kind & 1 == 1;
         let forms: Vec<_> = self.forms.iter().filter(fits).collect();
@@ -321,12 +355,19 @@ impl Generator {
 
     /// A command that waits. The machine ignores its timeout, which therefore holds `tag`.
     pub(super) fn blocking(&self, tag: &str, choices: &mut impl Choose) -> Call {
-        let shapes: Vec<_> = BLOCKING.iter().filter(|it| self.types.contains(&it.1)).collect();
+        let mut shapes: Vec<_> = BLOCKING.iter().filter(|it| self.types.contains(&it.1)).collect();
+        let favoured = self.favoured.and_then(Key::kind);
+        if shapes.iter().any(|(_, kind)| Some(*kind) == favoured) {
+            shapes.retain(|(_, kind)| Some(*kind) == favoured);
+        }
         let (shape, kind) = **any(&shapes, choices);
         self.fill(&shape.replace('?', tag), kind, choices)
     }
 
     pub(super) fn key(&self, choices: &mut impl Choose) -> &'static str {
+        if let Some(key) = self.favoured.filter(|_| choices.choose(4) < 3) {
+            return key.name();
+        }
         if self.features.expiry && choices.choose(6) == 5 {
             return LOCKS[choices.choose(2) as usize];
         }

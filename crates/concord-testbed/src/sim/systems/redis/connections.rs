@@ -185,9 +185,8 @@ impl Connections {
         connection.respond(event, submitted, server);
         if connection.is_slow_reader && cx.choose(2) == 1 {
             transfer_soon(number, cx);
-            return connection
-                .submit(server, model, cx)
-                .map(|has_left| self.close_if(has_left, number));
+            let has_left = connection.submit(server, model, cx);
+            return self.settle(number, has_left);
         }
         self.serve(number, model, cx)
     }
@@ -206,15 +205,20 @@ impl Connections {
     ) -> Result<(), Violation> {
         let connection = self.open.get_mut(&number).expect("the caller has found it");
         let server = self.servers.get_mut(&connection.node).expect("it ends with its connections");
-        let has_ended = connection.serve(server, model, cx)?;
-        self.close_if(has_ended, number);
-        Ok(())
+        let has_ended = connection.serve(server, model, cx);
+        self.settle(number, has_ended)
     }
 
-    fn close_if(&mut self, has_ended: bool, number: usize) {
+    /// Forgets a connection that has ended, or names it in its violation.
+    fn settle(&mut self, number: usize, ended: Result<bool, Violation>) -> Result<(), Violation> {
+        let node = self.open.get(&number).expect("the caller has found it").node;
+        let has_ended = ended.map_err(|Violation { rule, detail }| {
+            Violation::new(&rule, format!("connection {number} to {node}: {detail}"))
+        })?;
         if has_ended {
             self.open.remove(&number);
         }
+        Ok(())
     }
 }
 
@@ -250,7 +254,7 @@ impl Connection {
             matches!(self.usage, Usage::Ending | Usage::Leaving) && self.submitted.is_none();
         if is_closed != must_close {
             let what = if is_closed { "closes too early" } else { "stays open after its end" };
-            return Err(Violation::new("pipeline", format!("a connection {what}")));
+            return Err(Violation::new("pipeline", format!("it {what}")));
         }
         if is_closed {
             // After a malformed request the server waits for this.

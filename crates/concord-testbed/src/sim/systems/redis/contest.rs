@@ -9,7 +9,7 @@ use std::time::Duration;
 use raft_core::Term;
 use redis_machine::Node;
 use simulator::{Violation, WorkloadContext};
-use transport::Time;
+use transport::{NodeId, Time};
 
 use super::commands::{Call, call};
 use super::entry::EXACT;
@@ -32,7 +32,7 @@ pub(super) struct Contest {
     begin: Time,
     term: Term,
     pub(super) bids: Vec<usize>,
-    grants: Vec<Time>,
+    grants: Vec<(NodeId, Time)>,
 }
 
 impl Contest {
@@ -76,14 +76,14 @@ impl Contest {
         if !self.bids.contains(&request) || !reply.starts_with(b"+OK") {
             return Ok(());
         }
-        self.grants.push(now);
+        self.grants.push((model.asked[request].node, now));
 
         // Later grants may wait for a member that the slow steps have left behind.
-        let [first, second] = self.grants[..] else { return Ok(()) };
+        let [(one, first), (other, second)] = self.grants[..] else { return Ok(()) };
         let is_undisturbed = model.reads.term() == self.term && model.last_flush < self.begin;
         if is_undisturbed && second.since(first) < LEFT_MIN {
             let what =
-                format!("two clients get a lock of {LEASE_MS} ms, at {first} and at {second}");
+                format!("{one} grants a lock of {LEASE_MS} ms at {first}, {other} at {second}");
             return Err(Violation::new("expired-grant", what));
         }
         Ok(())

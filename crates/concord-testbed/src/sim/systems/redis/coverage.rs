@@ -1,8 +1,11 @@
 //! Coverage counters for rare situations. If one never occurs, the campaign's verdict is unknown.
 
+use super::meetings::PAIRS;
+
 pub(super) const SNAPSHOT: &str = "snapshot";
 pub(super) const SNAPSHOT_INSTALLED: &str = "snapshot installed";
 pub(super) const SNAPSHOT_INTERRUPTED: &str = "snapshot interrupted by a new leader";
+pub(super) const SNAPSHOT_UNDER_LOAD: &str = "snapshot installed under load after the faults";
 pub(super) const CATCH_UP: &str = "catch-up from a peer";
 pub(super) const EVICTION: &str = "eviction";
 pub(super) const EVICTION_BESIDE_WRITE: &str = "eviction beside a write";
@@ -33,10 +36,22 @@ pub(super) const COMPARISON_AFTER_LOAD: &str = "digests compared after a snapsho
 /// Counted, but not required: the run has met a known limit of cluster version 0.
 pub(super) const STOPPED_EARLY: &str = "run stopped at an empty snapshot without log time";
 
-pub(super) const ALL: &[&str] = &[
+/// The required situations: those above, and the features that meet on one key.
+pub(super) const ALL: &[&str] = &{
+    let mut all = [""; LISTED.len() + PAIRS.len()];
+    let mut at = 0;
+    while at < all.len() {
+        all[at] = if at < LISTED.len() { LISTED[at] } else { PAIRS[at - LISTED.len()].2 };
+        at += 1;
+    }
+    all
+};
+
+const LISTED: &[&str] = &[
     SNAPSHOT,
     SNAPSHOT_INSTALLED,
     SNAPSHOT_INTERRUPTED,
+    SNAPSHOT_UNDER_LOAD,
     CATCH_UP,
     EVICTION,
     EVICTION_BESIDE_WRITE,

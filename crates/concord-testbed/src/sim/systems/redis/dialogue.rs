@@ -59,14 +59,14 @@ pub(super) fn long_pipeline() -> Vec<Input> {
     (0..LONG_PIPELINE).map(|number| Input::Plain(call(&["GET", &number.to_string()]))).collect()
 }
 
-pub(super) fn watch(generator: &Generator, choices: &mut impl Choose) -> Input {
-    Input::Watch((0..=choices.choose(2)).map(|_| generator.key(choices)).collect())
+pub(super) fn watched_keys(generator: &Generator, choices: &mut impl Choose) -> Vec<&'static str> {
+    (0..=choices.choose(2)).map(|_| generator.key(choices)).collect()
 }
 
 /// The commands from `MULTI` to the end of the transaction. A further `WATCH` or `UNWATCH` may come first.
 pub(super) fn transaction(generator: &Generator, choices: &mut impl Choose) -> Vec<Input> {
     let mut inputs = match choices.choose(10) {
-        7 | 8 => vec![watch(generator, choices), Input::Multi],
+        7 | 8 => vec![Input::Watch(watched_keys(generator, choices)), Input::Multi],
         9 => vec![Input::Unwatch, Input::Multi],
         _ => vec![Input::Multi],
     };
@@ -76,7 +76,7 @@ pub(super) fn transaction(generator: &Generator, choices: &mut impl Choose) -> V
             18 | 19 => Input::Echo(choices.choose(1_000)),
             20 => invalid(&INVALID, choices),
             21 => invalid(&NOT_QUEUED, choices),
-            22 => watch(generator, choices),
+            22 => Input::Watch(watched_keys(generator, choices)),
             _ => any(&[Input::Multi, Input::Unwatch], choices).clone(),
         });
     }

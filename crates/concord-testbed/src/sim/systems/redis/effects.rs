@@ -28,7 +28,7 @@ pub(super) struct Effects {
     evicts_any_key: bool,
     deadlines: Deadlines,
     watches: Watches,
-    wakeups: Wakeups,
+    pub(super) wakeups: Wakeups,
     /// The keys that the last entry named.
     named: KeySet,
     /// The keys that a client has deleted since their last blocking pop.
@@ -168,7 +168,8 @@ impl Effects {
                     && scores[0] != scores[1]
                     && !old.expires_by(entry.time_ms)
                 {
-                    return Err(format!("changes the score of {member} in {key}"));
+                    let [old, new] = scores.each_ref().map(|score| score.escape_ascii());
+                    return Err(format!("changes the score of {member} in {key}: {old} to {new}"));
                 }
             }
         }
@@ -213,6 +214,7 @@ fn check_rejection(
     if expected == *after || is_evicted {
         Ok(())
     } else {
-        Err("is rejected, but changes the state".to_owned())
+        let difference = after.differences(&expected).join("; ");
+        Err(format!("is rejected, but changes the state: {difference}"))
     }
 }

@@ -10,7 +10,7 @@
 use raft_core::{Index, Role, Term};
 use redis_machine::{Calls, Node};
 use simulator::Violation;
-use transport::Time;
+use transport::{NodeId, Time};
 
 use super::entry::EXACT;
 use super::keys::{Expiry, KeySet, Keys};
@@ -36,6 +36,7 @@ pub(super) struct ExpiredReads {
 /// The circumstances of a read, when it is sent.
 #[derive(Clone, Copy)]
 pub(super) struct Read {
+    node: NodeId,
     term: Term,
     applied: Index,
     keys: KeySet,
@@ -44,6 +45,7 @@ pub(super) struct Read {
 
 /// A reply that is right only before a log time.
 struct Sighting {
+    node: NodeId,
     sent: Time,
     valid_until_ms: i64,
     calls: Calls,
@@ -55,16 +57,21 @@ impl ExpiredReads {
     }
 
     /// `None`: the rule does not cover a read that is sent now.
-    pub(super) fn on_read(&self, calls: &Calls) -> Option<Read> {
+    pub(super) fn on_read(&self, node: NodeId, calls: &Calls) -> Option<Read> {
         let keys = calls.iter().fold(KeySet::default(), |keys, it| keys.union(KeySet::of(&it)));
         let has_ttl = calls.names().any(|name| matches!(name, b"TTL" | b"PTTL"));
-        Some(Read { term: self.term, applied: self.applied?, keys, has_ttl })
+        Some(Read { node, term: self.term, applied: self.applied?, keys, has_ttl })
     }
 
     /// Notes that a read has a reply which is right only before `valid_until_ms`.
     pub(super) fn on_reply(&mut self, read: Read, sent: Time, valid_until_ms: i64, calls: &Calls) {
         if read.term == self.term && valid_until_ms < i64::MAX {
-            self.undecided.push(Sighting { sent, valid_until_ms, calls: calls.clone() });
+            self.undecided.push(Sighting {
+                node: read.node,
+                sent,
+                valid_until_ms,
+                calls: calls.clone(),
+            });
         }
     }
 
@@ -104,11 +111,11 @@ impl ExpiredReads {
 
             let late_ms = earlier_ms.max(stamp_ms - fastest_ms as i64) - sighting.valid_until_ms;
             if late_ms >= 0 {
-                let Sighting { calls, sent, .. } = sighting;
+                let Sighting { node, calls, sent, .. } = sighting;
                 let what = format!("a reply that had been out of date for at least {late_ms} ms");
                 return Err(Violation::new(
                     "expired-read",
-                    format!("`{calls:.40}`, sent at {sent}, has {what}"),
+                    format!("`{calls:.40}`, sent to {node} at {sent}, has {what}"),
                 ));
             }
         }

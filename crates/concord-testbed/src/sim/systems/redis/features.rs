@@ -80,6 +80,10 @@ pub(crate) struct Features {
     pub(super) awaits_expiry: bool,
     /// After the faults, clients compete for a lock behind slow steps.
     pub(super) contest: bool,
+    /// Clients favour keys on which a feature is active.
+    pub(super) meetings: bool,
+    /// The load after the faults also lasts until the earlier requests have ended.
+    pub(super) long_load: bool,
     /// Pauses, if the fault plan has them, usually outlast an election.
     pub(super) long_pauses: bool,
     /// Each step applies at most one entry.
@@ -97,8 +101,10 @@ pub(crate) struct Features {
 impl Features {
     pub(super) fn draw(choices: &mut impl Choose) -> Self {
         let mut one_in = |count| choices.choose(count) == count - 1;
-        let [scripts, transactions, blocking, messages, expiry, transfers] =
-            [2, 2, 2, 4, 2, 2].map(&mut one_in);
+        let [meetings, long_load, messages, transfers] = [2, 8, 4, 2].map(&mut one_in);
+        // Only features that are on can meet.
+        let [scripts, transactions, blocking, expiry] =
+            [(); 4].map(|()| one_in(2) || meetings && one_in(2));
         let [large_values, membership, is_quiet, is_old] = [6, 4, 6, 4].map(&mut one_in);
         let [polls, always_yields, long_pauses] = [4, 6, 2].map(&mut one_in);
         let [connections, long_watches, awaits_expiry, contest] = [2, 2, 2, 4].map(&mut one_in);
@@ -132,6 +138,8 @@ impl Features {
             long_watches,
             awaits_expiry,
             contest,
+            meetings,
+            long_load,
             long_pauses,
             always_yields,
             codec,

@@ -58,6 +58,11 @@ impl Key {
         Self::all().find(|key| key.name().as_bytes() == word)
     }
 
+    /// Its position in [`TYPES`]. `None`: it is a lock.
+    pub(super) fn kind(self) -> Option<usize> {
+        Some(self.0 / 2).filter(|&kind| kind < TYPES.len())
+    }
+
     pub(super) fn name(self) -> &'static str {
         TYPES.get(self.0 / 2).map_or(LOCKS, |(keys, _)| *keys)[self.0 % 2]
     }

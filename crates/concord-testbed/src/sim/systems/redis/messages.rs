@@ -23,13 +23,17 @@ impl Messages {
         for news in news.chunk_by(|one, next| one.entry == next.entry) {
             let entry = news[0].entry;
             let violation =
-                |what| Err(Violation::new("messages", format!("{node} {what} entry {entry}")));
-            if self.by_entry.entry(entry).or_insert_with(|| news.to_vec()) != news {
-                return violation("reports other messages than its peers for");
+                |what| Err(Violation::new("messages", format!("{node} reports {what}")));
+            let first = self.by_entry.entry(entry).or_insert_with(|| news.to_vec());
+            if first != news {
+                return violation(format!("{news:?}, but a peer has reported {first:?}"));
             }
             let before = self.by_entry.range(..entry).next_back().map(|(&entry, _)| entry);
-            if !may_skip && self.last.insert(node, entry).is_some_and(|last| Some(last) != before) {
-                return violation("skips or repeats messages before");
+            if !may_skip
+                && let Some(last) = self.last.insert(node, entry)
+                && Some(last) != before
+            {
+                return violation(format!("entry {entry} after {last}: a gap or a repetition"));
             }
         }
         Ok(())

@@ -22,6 +22,7 @@ use super::entry::{EXACT, Entry, is_preamble};
 use super::expired_reads::{ExpiredReads, Read};
 use super::features::{COMMAND_BYTES_MAX, Features};
 use super::keys::{KeySet, Keys};
+use super::meetings::Meetings;
 use super::replies::is_nothing;
 use super::wakeups::{can_be_served, next_attempt};
 use crate::sim::situations::Situations;
@@ -90,6 +91,9 @@ pub(super) struct Model {
     /// The clients in the log's wait queues, and their requests.
     queued: SortedMap<Bytes, usize>,
     effects: Effects,
+    pub(super) meetings: Meetings,
+    /// Whether the faults have ended, and the repairs have not begun.
+    pub(super) is_under_load: bool,
     has_small_limit: bool,
     pub(super) progress: SortedMap<NodeId, Progress>,
     pub(super) last_commit: Time,
@@ -150,6 +154,8 @@ impl Model {
             responses: Vec::new(),
             queued: SortedMap::new(),
             effects: Effects::new(features),
+            meetings: Meetings::default(),
+            is_under_load: false,
             has_small_limit: features.large_values,
             progress: SortedMap::new(),
             last_commit: Time::ZERO,
@@ -168,7 +174,7 @@ impl Model {
             sent,
             kind,
             read: (kind == Kind::Read).then(|| calls.clone()),
-            timed: (kind == Kind::Read).then(|| self.reads.on_read(&calls)).flatten(),
+            timed: (kind == Kind::Read).then(|| self.reads.on_read(node, &calls)).flatten(),
             calls,
             replies: (kind != Kind::Read || !is_random).then(Vec::new),
             is_executed: false,
@@ -281,7 +287,11 @@ impl Model {
 
         let (_, ready) = self.machine.take_news();
         let woken: Vec<_> = ready.into_iter().flat_map(|(_, clients)| clients).collect();
-        self.effects.check(&entry, &woken, &self.machine, before, &mut self.situations)
+        self.effects.check(&entry, &woken, &self.machine, before, &mut self.situations)?;
+
+        let awaited = self.effects.wakeups.awaited();
+        self.meetings.on_entry(&entry, awaited, self.last_commit, &mut self.situations);
+        Ok(())
     }
 
     /// Allows blocked readers the states between the commands of a pipeline, where they are served.
@@ -386,6 +396,15 @@ impl Model {
             );
         }
         Ok(())
+    }
+
+    /// A request at a member, sent before this time, that must end and has not.
+    pub(super) fn unanswered(&self, before: Time) -> Option<Violation> {
+        let mut open = self.open.iter().map(|&request| &self.asked[request]);
+        let asked = open.find(|it| {
+            it.sent < before && it.kind != Kind::Blocking(None) && self.members.contains(&it.node)
+        })?;
+        Some(asked.violation("progress", &format!("has had no response since {}", asked.sent)))
     }
 
     /// A blocked client of a member for which the keys have something.

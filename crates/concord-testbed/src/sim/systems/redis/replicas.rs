@@ -221,6 +221,7 @@ impl Replicas {
             for (name, happened) in [
                 (coverage::SNAPSHOT, is_new && !is_installed),
                 (coverage::SNAPSHOT_INSTALLED, is_installed),
+                (coverage::SNAPSHOT_UNDER_LOAD, is_installed && model.is_under_load),
                 (coverage::SNAPSHOT_INTERRUPTED, is_interrupted),
                 (coverage::BLOCKED_OVER_SNAPSHOT, is_blocked),
                 (coverage::CATCH_UP, is_caught_up),

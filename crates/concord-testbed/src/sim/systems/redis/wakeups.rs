@@ -57,6 +57,11 @@ impl Wakeups {
         })
     }
 
+    /// The keys for which clients wait.
+    pub(super) fn awaited(&self) -> KeySet {
+        self.0.values().fold(KeySet::default(), |keys, waiter| keys.union(waiter.keys))
+    }
+
     /// Adds and removes the clients of an entry. Returns the keys of those that have left.
     fn follow(&mut self, entry: &Entry<'_>) -> KeySet {
         let leaving = entry.calls.first().filter(|call| matches!(call[0], b"AWAIT" | b"LEAVE"));

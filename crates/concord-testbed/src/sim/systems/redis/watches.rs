@@ -117,7 +117,9 @@ fn check_transaction(entry: &Entry<'_>) -> Result<(), Violation> {
             revision != Some(state.revision) || state.expires_by(entry.time_ms)
         };
         if let Some((key, _)) = watched.find(has_changed) {
-            return Err(entry.violation("watch", &format!("runs, although {key} has changed")));
+            let revision = entry.before[key].revision;
+            let what = format!("runs, although {key} has changed or expired (revision {revision})");
+            return Err(entry.violation("watch", &what));
         }
     }
     Ok(())

@@ -1,0 +1,80 @@
+//! Progress under continuing load: the requests that `ProgressCheck` asks for, after the faults.
+
+use std::time::Duration;
+
+use redis_machine::{Event, Node};
+use simulator::WorkloadContext;
+use simulator_lifecycle::{NodeProgress, RequestKind};
+use transport::Time;
+
+use super::commands::{Call, call};
+use super::entry::EXACT;
+use super::features::Features;
+use super::model::{Kind, Model, tag};
+use super::replies;
+
+/// A key that never exists, so that no request needs memory or wakes a client.
+const KEY: &str = "load";
+
+/// It spans several reads, which must not postpone it.
+const BLOCKING_TIMEOUT: Duration = Duration::from_millis(50);
+
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Load {
+    Read,
+    Write,
+    Transaction,
+    Script,
+    Blocking,
+}
+
+impl RequestKind for Load {
+    const READ: Self = Self::Read;
+    const WRITE: Self = Self::Write;
+    const LOG_RULE: &'static str = "bounded-log";
+}
+
+impl Load {
+    /// The kinds that the run uses, and that its cluster version certainly has.
+    pub(super) fn kinds(features: &Features, model: &Model) -> Vec<Self> {
+        let mut kinds = vec![Self::Read, Self::Write];
+        if model.machine.rules().0 >= EXACT {
+            kinds.extend(features.transactions.then_some(Self::Transaction));
+            kinds.extend(features.scripts.then_some(Self::Script));
+            kinds.extend(features.blocking.then_some(Self::Blocking));
+        }
+        kinds
+    }
+
+    /// The calls of the request with this number.
+    pub(super) fn request(self, number: usize, now: Time) -> (Kind, Vec<Call>) {
+        match self {
+            Self::Read => (Kind::Read, vec![call(&["GET", KEY])]),
+            Self::Write => (Kind::Write, vec![call(&["DEL", KEY])]),
+            // The tag is its second command.
+            Self::Transaction => (Kind::Write, vec![call(&["EXEC", "2"]), call(&["DEL", KEY])]),
+            Self::Script => (Kind::Write, vec![call(&["EVAL", "return 1", "0"])]),
+            Self::Blocking => {
+                let pop = call(&["BLPOP", KEY, &tag(number)]);
+                (Kind::Blocking(Some(now + BLOCKING_TIMEOUT)), vec![pop])
+            }
+        }
+    }
+}
+
+/// Whether the final event of a request reports its success.
+pub(super) fn outcome(event: &Event) -> Result<(), String> {
+    match event {
+        Event::Done { replies, .. } if !replies::is_error(replies) => Ok(()),
+        _ => Err(format!("{event:?}")),
+    }
+}
+
+pub(super) fn running(features: &Features, cx: &WorkloadContext<'_, Node>) -> Vec<NodeProgress> {
+    let view = |node: &Node| {
+        // A snapshot is due only after as many entries as the state has keys.
+        let keys = node.machine().keys_len() as u64;
+        NodeProgress::new(node.raft(), features.snapshot_entries.map(|entries| entries.max(keys)))
+    };
+    cx.nodes().filter_map(|id| cx.process(id)).map(view).collect()
+}
