@@ -30,12 +30,14 @@ const LEAVE_MAX: Duration = Duration::from_secs(2);
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 /// How soon a failed `accept` is repeated. Another thread may free a file descriptor.
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
+/// The most clients that are accepted in a row. A storm of them might never empty the queue.
+const ACCEPTS_MAX: usize = 1_024;
 
 /// An event loop on TCP sockets.
 pub(in crate::server) struct SocketLoop {
     poll: Poll,
     listener: mio::net::TcpListener,
-    /// Clients wait for a place, because no file descriptor was left.
+    /// Clients wait for a place, because no file descriptor was left or too many came at once.
     is_queue_open: bool,
     event_loop: EventLoop,
 }
@@ -102,17 +104,15 @@ impl SocketLoop {
     }
 
     fn accept(&mut self) {
-        loop {
+        for _ in 0..ACCEPTS_MAX {
             match self.listener.accept() {
                 Ok((stream, _)) => self.event_loop.admit(stream, self.poll.registry()),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return,
                 Err(error) if is_passing(&error) => {}
-                Err(_) => {
-                    self.is_queue_open = true;
-                    return;
-                }
+                Err(_) => break,
             }
         }
+        self.is_queue_open = true;
     }
 }
 
