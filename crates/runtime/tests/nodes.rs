@@ -394,8 +394,13 @@ fn a_heartbeat_overtakes_a_snapshot_of_64_megabytes() {
     wait("the link", || links()[0].down.is_none());
     for part in 0..64 {
         runtime.request((part, 1 << 20)).unwrap();
+        // On a busy machine, a peer that reads nothing meanwhile would count as silent.
+        if part % 4 == 0 {
+            wait("a part", || events.try_iter().any(|number| number == part));
+            frame(&mut stream);
+        }
     }
-    // The peer has read nothing yet, so only the buffers of the system are ahead.
+    // Of the 48 MB that the peer has not read, only the buffers of the system are ahead.
     runtime.request((64, 0)).unwrap();
     // Its event passes the durability barrier after the message.
     wait("the heartbeat", || events.try_iter().any(|number| number == 64));

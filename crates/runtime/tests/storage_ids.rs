@@ -644,7 +644,12 @@ fn a_link_that_closes_on_a_message_that_cannot_be_decoded_says_why() {
     let folder = tempfile::tempdir().unwrap();
     let (sender, notices) = std::sync::mpsc::channel();
     let config = Config::new("test", ONE, folder.path(), listen()).segment_bytes(4_096);
-    let config = config.on_notice(move |notice| drop(sender.send(notice)));
+    let config = config.on_notice(move |notice| {
+        // A busy machine causes these at any time.
+        if !matches!(&notice, Notice::Warning(warning) if warning.kind == "long-step") {
+            drop(sender.send(notice));
+        }
+    });
     let node = Runtime::<Counter>::start(config, &vec![], |()| {}).unwrap();
     let hello: Hello = (1, "test".into(), TWO, ONE, 16 << 20);
     let (mut stream, _) = greet(&node, &frame(&hello));
@@ -691,7 +696,9 @@ fn a_copy_of_a_running_node_waits_and_both_sides_warn() {
     let start = |folder: &Path, id, peer: (NodeId, SocketAddr)| {
         let sender = sender.clone();
         let config = config(folder, id, peer).on_notice(move |notice| {
-            if let Notice::Warning(warning) = notice {
+            if let Notice::Warning(warning) = notice
+                && warning.kind != "long-step"
+            {
                 let _ = sender.send(format!("{}: {warning}", warning.kind));
             }
         });

@@ -129,6 +129,8 @@ fn a_request_that_is_too_long_for_a_link_is_rejected_at_a_follower() {
 
 fn warning(node: &Node<Blob>) -> transport::Warning {
     match node.notices.recv_timeout(PATIENCE).unwrap() {
+        // A busy machine causes these at any time.
+        Notice::Warning(other) if other.kind == "long-step" => warning(node),
         Notice::Warning(warning) => warning,
         other => panic!("{other}"),
     }

@@ -8,7 +8,7 @@ use raft_core::Index;
 use replica::{Event, Machine, Replica, Request, Routed};
 use runtime::Runtime;
 use simulator::{Specification, Trial};
-use testkit::sockets::{PATIENCE, listen};
+use testkit::sockets::{PATIENCE, listen, wait};
 use transport::cluster::Cluster;
 use transport::groups::{self, GroupId, Groups};
 use transport::{Choose, Describe, Ends, RequestId};
@@ -113,7 +113,9 @@ fn queues_share_a_log() {
 #[test]
 fn a_cluster_with_sockets_and_disks_survives_a_restart() {
     let data = tempfile::tempdir().unwrap();
-    for life in 1..=2 {
+    let mut attempts = 0;
+    let mut len = 0;
+    for _ in 0..2 {
         let listeners = IDS.map(|_| listen());
         let addresses = listeners.each_ref().map(|listener| listener.local_addr().unwrap());
         let (sender, events) = mpsc::channel();
@@ -127,10 +129,19 @@ fn a_cluster_with_sockets_and_disks_survives_a_restart() {
             Runtime::<Routed<Queue>>::start(links, &config(id), tell).unwrap()
         });
         let nodes: Vec<_> = nodes.collect();
-        nodes[1].request(request(1, Ask::Push(7))).unwrap();
-        let answer = std::iter::repeat_with(|| events.recv_timeout(PATIENCE).unwrap())
-            .find(|event| event.ends().is_some());
-        assert_eq!(answer, Some(Event::Done { id: RequestId(1), reply: life }));
+
+        // On a busy machine, an election can leave the outcome of a push unknown.
+        wait("an acknowledged push", || {
+            attempts += 1;
+            nodes[1].request(request(attempts, Ask::Push(7))).unwrap();
+            let mut events = std::iter::repeat_with(|| events.recv_timeout(PATIENCE).unwrap());
+            let Some(Event::Done { reply, .. }) = events.find(|it| it.ends().is_some()) else {
+                return false;
+            };
+            assert!((len + 1..=attempts).contains(&reply), "{reply} after {len}");
+            len = reply;
+            true
+        });
         for node in nodes {
             node.stop().unwrap();
         }
