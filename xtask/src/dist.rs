@@ -23,7 +23,8 @@ use crate::workspace::{Workspace, write};
 const SERVER: &str = "concord-server";
 
 /// The default members that enable `weaken`.
-const WEAKENING: [&str; 4] = ["concord", "concord-models", "concord-testbed", "explorer"];
+const WEAKENING: [&str; 5] =
+    ["concord", "concord-harness", "concord-models", "concord-testbed", "explorer"];
 
 /// `cargo xtask dist`.
 #[derive(Debug, clap::Args)]

@@ -1,4 +1,4 @@
-//! The error type of this crate and of `concord-testbed`.
+//! The error type of this crate, `concord-harness` and `concord-testbed`.
 
 use std::fmt::Display;
 

@@ -4,5 +4,6 @@
 pub mod cap;
 pub mod error;
 pub mod explore;
+pub mod lessons;
 pub mod plan;
 pub mod rows;

@@ -1,46 +1,21 @@
 //! Systems behind `concord sim`: each protocol with its workload and invariants, run from a seed.
 
+pub use concord_harness::case::{Drawn, Faults, Setup};
+pub use concord_harness::outline::{final_states, outline};
+pub use concord_harness::situations::Situations;
+pub use concord_harness::system::{About, Entry, SeedRun, WriteHistory};
+pub use concord_harness::tally::Tally;
+pub use concord_models::lessons::Lesson;
 use concord_models::rows;
 
-mod answers;
-mod clients;
-mod commands;
-mod disks;
 mod life_cycle;
-mod limits;
-mod linearizable;
-mod nested;
-mod quorums;
-mod raft_checks;
-mod raft_events;
-mod runtime_log;
 mod simplify;
-mod violations;
-mod witness;
 
 mod artefact;
 pub use artefact::{Artefact, Replayed, hash_text, replay_of};
 
-mod case;
-pub use case::{Drawn, Setup};
-
-mod lessons;
-pub use lessons::Lesson;
-
-mod outline;
-pub use outline::{final_states, outline};
-
 mod seed;
-pub use seed::{Faults, Scenario};
-
-mod situations;
-pub use situations::Situations;
-
-mod system;
-pub use system::{About, Entry, SeedRun, WriteHistory};
+pub use seed::Scenario;
 
 mod systems;
 pub use systems::Protocol;
-
-mod tally;
-pub use tally::Tally;

@@ -23,14 +23,15 @@ enum Role {
 
 /// The lower layers are sans-IO.
 pub(super) const ENVIRONMENTS_LAYER: u8 = 3;
-const TOP_LAYER: u8 = 8;
+const TOP_LAYER: u8 = 9;
 
 const LAYERS: &[(u8, &str, Role)] = &[
-    (8, "xtask", Role::Other),
-    (8, "benches", Role::Other),
-    (7, "concord", Role::Other),
+    (9, "xtask", Role::Other),
+    (9, "benches", Role::Other),
+    (8, "concord", Role::Other),
+    (7, "concord-testbed", Role::Other),
+    (6, "concord-harness", Role::Other),
     (6, "concord-server", Role::Other),
-    (6, "concord-testbed", Role::Other),
     (6, "service-examples", Role::Other),
     (5, "concord-models", Role::Other),
     (5, "redis-machine", Role::Other),

@@ -32,7 +32,8 @@ const IMPORTED: [&str; 9] = [
 ];
 
 /// The packages whose libraries have no stable API.
-const BINARIES: [&str; 4] = ["concord", "concord-models", "concord-server", "concord-testbed"];
+const BINARIES: [&str; 5] =
+    ["concord", "concord-harness", "concord-models", "concord-server", "concord-testbed"];
 
 pub(crate) fn step(workspace: &Workspace) -> Findings {
     let mut exists = Command::new("git");

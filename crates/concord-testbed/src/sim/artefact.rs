@@ -3,14 +3,14 @@
 use std::fmt;
 use std::path::Path;
 
+use concord_harness::case::{Drawn, Setup};
+use concord_harness::outline::{final_states, outline};
+use concord_harness::system::SeedRun;
 use serde::{Deserialize, Serialize};
 use simulator::{Choices, Outcome, Tape, Violation, shrink};
 
-use super::case::{Drawn, Setup};
-use super::outline::{final_states, outline};
 use super::seed::Scenario;
 use super::simplify::{Failure, breaks, simplify};
-use super::system::SeedRun;
 use crate::error::TestbedError;
 
 /// The version of the file format.
@@ -251,7 +251,7 @@ pub fn hash_text(hash: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::seed::Faults;
+    use crate::sim::Faults;
     use crate::sim::systems::Protocol;
     use crate::sim::systems::planted::forbid_commits_above;
 

@@ -7,16 +7,16 @@ mod server;
 
 use std::cell::OnceCell;
 
+use concord_harness::case::{Case, Setup};
+use concord_harness::situations::Situations;
+use concord_harness::system::{About, Entry, SeedRun, System};
+use concord_harness::tally::Tally;
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, EnvironmentPlan, Outcome, Settings, Tape};
 use simulator_lifecycle::{Host, HostConfig, Operator, Plan, Simulation};
 use transport::{Choose, NodeId};
 
 use self::server::Server;
-use super::case::{Case, Setup};
-use super::situations::Situations;
-use super::system::{About, Entry, SeedRun, System};
-use super::tally::Tally;
 use crate::error::TestbedError;
 
 /// Runs a life cycle with the faults of `setup`. The plan determines the hosts and the client.
@@ -107,8 +107,8 @@ impl System for LifeCycle {
 mod tests {
     use simulator::Tape;
 
-    use crate::sim::case::{Drawn, Setup};
-    use crate::sim::seed::{Faults, Scenario};
+    use crate::sim::{Faults, Scenario};
+    use concord_harness::case::{Drawn, Setup};
 
     #[test]
     fn a_life_cycle_replays_from_its_stored_setup_and_choices() {

@@ -1,14 +1,14 @@
 //! Scenarios: the options that, together with a seed, determine a simulated run.
 
+use concord_harness::case::{Case, Faults, Setup, nanos};
+use concord_harness::system::SeedRun;
 use concord_models::explore::weaknesses;
 use serde::{Deserialize, Serialize};
 use simulator::{EnvironmentPlan, Fault, FaultPlan, FaultSet, SlowSteps, Tape};
 use simulator_lifecycle::Plan;
 use transport::{Choose, with_weakness};
 
-use super::case::{Case, Setup, nanos};
 use super::life_cycle;
-use super::system::SeedRun;
 use super::systems::Protocol;
 use crate::error::TestbedError;
 
@@ -44,23 +44,6 @@ pub struct Scenario {
     pub weaken: Option<String>,
     /// Faults and limits for every seed, in place of random ones.
     pub fixed: Option<Box<Setup>>,
-}
-
-/// How the faults of a seed are selected.
-#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Faults {
-    /// A random subset of all faults (swarm testing).
-    Swarm,
-    /// Exactly these faults, named as on the command line.
-    Listed(String),
-}
-
-impl Faults {
-    /// Swarm testing for the set of all faults, and a fixed list for any other set.
-    pub fn from_set(set: FaultSet) -> Self {
-        if set == FaultSet::all() { Self::Swarm } else { Self::Listed(set.to_string()) }
-    }
 }
 
 impl Scenario {

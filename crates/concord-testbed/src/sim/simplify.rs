@@ -1,11 +1,11 @@
 //! Test-case minimization: searches for a scenario with fewer faults, nodes, clients and operations
 //! that violates the same rule.
 
+use concord_harness::case::Setup;
+use concord_harness::system::SeedRun;
 use simulator::{EnvironmentPlan, Outcome, Tape};
 
-use super::case::Setup;
 use super::seed::Scenario;
-use super::system::SeedRun;
 use crate::error::TestbedError;
 
 /// Seeds tried for each simpler scenario.

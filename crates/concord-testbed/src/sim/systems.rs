@@ -10,11 +10,9 @@ mod snapshot;
 mod strong;
 mod typed;
 
+use concord_harness::system::Entry;
 use serde::{Deserialize, Serialize};
 
-use super::system::Entry;
-
-pub(crate) use self::snapshot::Node as SnapshotNode;
 #[cfg(test)]
 pub(crate) use raft::planted;
 

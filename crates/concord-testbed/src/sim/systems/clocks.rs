@@ -15,6 +15,9 @@ mod member;
 mod timestamps;
 
 use clocks::DriftPolicy;
+use concord_harness::case::Case;
+use concord_harness::limits::pick;
+use concord_harness::system::{About, SeedRun, System};
 use serde::{Deserialize, Serialize};
 use simulator::Outcome;
 use transport::{Choose, NodeId};
@@ -22,9 +25,6 @@ use transport::{Choose, NodeId};
 use self::clients::Clients;
 use self::member::{Config, Member};
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::limits::pick;
-use crate::sim::system::{About, SeedRun, System};
 
 /// Nodes that exchange timestamps and broadcasts.
 pub(crate) struct Clocks;

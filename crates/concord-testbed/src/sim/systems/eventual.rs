@@ -11,6 +11,11 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::clients::{Clients, Expectations, Load, LoadedClients};
+use concord_harness::disks::LogBound;
+use concord_harness::limits::{VALUE_BYTES_MAX, pick};
+use concord_harness::system::{About, SeedRun, System};
 use consistency::Consistency;
 use consistency::eventual::invariants::InvariantChecker;
 use consistency::eventual::{Config, EventualStore};
@@ -24,12 +29,7 @@ use self::history::Checked;
 use self::invariants::Invariants;
 use self::keys::KEYS;
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::clients::{Clients, Expectations, Load, LoadedClients};
-use crate::sim::disks::LogBound;
-use crate::sim::limits::{VALUE_BYTES_MAX, pick};
 use crate::sim::rows;
-use crate::sim::system::{About, SeedRun, System};
 
 /// The eventually consistent key-value store.
 pub(crate) struct Eventual;

@@ -12,6 +12,12 @@ mod journal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::commands::{Commands, Drawn};
+use concord_harness::limits::pick;
+use concord_harness::situations::Situations;
+use concord_harness::system::{About, SeedRun, System};
+use concord_harness::tally::Tally;
 use serde::{Deserialize, Serialize};
 use simulator::{Cluster, Observer, Outcome, Violation, Workload, WorkloadContext};
 use transport::groups::{Config, Event, GroupId, Request};
@@ -19,12 +25,6 @@ use transport::{Choose, NodeId, Process};
 
 use self::journal::{Journal, JournalConfig, Node, Report};
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::commands::{Commands, Drawn};
-use crate::sim::limits::pick;
-use crate::sim::situations::Situations;
-use crate::sim::system::{About, SeedRun, System};
-use crate::sim::tally::Tally;
 
 /// The number of groups on each node. A value belongs to the group of its remainder.
 const GROUPS: u64 = 4;

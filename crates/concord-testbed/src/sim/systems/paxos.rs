@@ -9,6 +9,12 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::clients::Clients;
+use concord_harness::limits::pick;
+use concord_harness::quorums::Quorums;
+use concord_harness::situations::Situations;
+use concord_harness::system::{About, SeedRun, System, faults_and_lost_disks};
 use consistency::space_time::Row;
 use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Paxos as Node, Phase};
@@ -20,13 +26,7 @@ use self::clients::Proposals;
 use self::invariants::Invariants;
 use self::poller::Asked;
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::clients::Clients;
-use crate::sim::limits::pick;
-use crate::sim::quorums::Quorums;
 use crate::sim::rows;
-use crate::sim::situations::Situations;
-use crate::sim::system::{About, SeedRun, System, faults_and_lost_disks};
 
 /// One decision.
 pub(crate) struct Paxos;

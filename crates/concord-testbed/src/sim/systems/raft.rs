@@ -17,6 +17,13 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_harness::case::{Case, nanos};
+use concord_harness::clients::Clients;
+use concord_harness::limits::pick;
+use concord_harness::quorums::Quorums;
+use concord_harness::raft_checks::membership;
+use concord_harness::raft_events::{RaftEvents, sent};
+use concord_harness::system::{About, SeedRun, System};
 use consistency::space_time::Row;
 use raft_core::Members;
 use serde::{Deserialize, Serialize};
@@ -32,14 +39,7 @@ use self::operator::{ACTION_COUNT, Operator};
 use self::reader::Reader;
 use self::workload::RaftWorkload;
 use crate::error::TestbedError;
-use crate::sim::case::{Case, nanos};
-use crate::sim::clients::Clients;
-use crate::sim::limits::pick;
-use crate::sim::quorums::Quorums;
-use crate::sim::raft_checks::membership;
-use crate::sim::raft_events::{RaftEvents, sent};
 use crate::sim::rows;
-use crate::sim::system::{About, SeedRun, System};
 
 #[cfg(test)]
 pub(crate) use self::invariants::planted;

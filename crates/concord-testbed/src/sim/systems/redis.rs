@@ -45,6 +45,8 @@ mod watches;
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use concord_harness::case::Case;
+use concord_harness::system::{About, SeedRun, System};
 use redis_machine::{Node, NodeConfig};
 use simulator::{Environment, Outcome, Settings};
 use transport::{Choose, NodeId};
@@ -54,8 +56,6 @@ use self::features::Features;
 use self::model::Model;
 use self::replicas::Replicas;
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::system::{About, SeedRun, System};
 
 /// The Redis-compatible server on Raft.
 pub(crate) struct Redis;
@@ -106,7 +106,7 @@ impl System for Redis {
     }
 
     fn details(node: &Node) -> Option<String> {
-        let members = crate::sim::raft_checks::membership(node.raft());
+        let members = concord_harness::raft_checks::membership(node.raft());
         let machine = node.machine();
         Some(format!("{members}  version {}  applied {}", machine.rules().0, machine.applied()))
     }

@@ -7,6 +7,10 @@ mod restore;
 
 use std::time::Duration;
 
+use concord_harness::case::{Case, Setup, nanos};
+use concord_harness::limits::pick;
+use concord_harness::situations::Situations;
+use concord_harness::system::{About, Entry, SeedRun, System};
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, Fault, FaultSet, Outcome, Settings, Tape, Violation};
 use snapshot::{FifoConfig, SnapshotConfig, TracedConfig};
@@ -18,10 +22,6 @@ pub(crate) use self::node::Node;
 use self::node::{BALANCE, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, UNACKNOWLEDGED_MAX, describe};
 use self::restore::{Plan, Restore};
 use crate::error::TestbedError;
-use crate::sim::case::{Case, Setup, nanos};
-use crate::sim::limits::pick;
-use crate::sim::situations::Situations;
-use crate::sim::system::{About, Entry, SeedRun, System};
 
 /// One in so many seeds restores a snapshot.
 const SEEDS_PER_RESTORE: u64 = 4;

@@ -7,6 +7,13 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::clients::{Clients, Expectations, LoadedClients};
+use concord_harness::disks::LogBound;
+use concord_harness::limits::{VALUE_BYTES_MAX, pick};
+use concord_harness::quorums::Quorums;
+use concord_harness::situations::Situations;
+use concord_harness::system::{About, SeedRun, System, faults_and_lost_disks};
 use consistency::strong::invariants::InvariantChecker;
 use consistency::strong::{Config, Store};
 use serde::{Deserialize, Serialize};
@@ -17,13 +24,6 @@ use self::clients::{Registers, TIE};
 use self::invariants::Invariants;
 use super::eventual::keys::KEYS;
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::clients::{Clients, Expectations, LoadedClients};
-use crate::sim::disks::LogBound;
-use crate::sim::limits::{VALUE_BYTES_MAX, pick};
-use crate::sim::quorums::Quorums;
-use crate::sim::situations::Situations;
-use crate::sim::system::{About, SeedRun, System, faults_and_lost_disks};
 
 /// Registers on quorums.
 pub(crate) struct Strong;

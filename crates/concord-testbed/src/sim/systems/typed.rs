@@ -14,6 +14,10 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::disks::LogBound;
+use concord_harness::system::System;
+use concord_harness::violations;
 use consistency::crdt::Crdt;
 use consistency::eventual;
 use consistency::eventual::invariants::converged;
@@ -29,10 +33,6 @@ pub(crate) use self::observed::{Maps, Registers, Sets};
 use super::eventual::keys::{self, KEYS};
 use super::eventual::{Eventual, Limits};
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::disks::LogBound;
-use crate::sim::system::System;
-use crate::sim::violations;
 
 /// The campaign `eventual` covers the replication that all of these share.
 const SEEDS: u64 = 300;

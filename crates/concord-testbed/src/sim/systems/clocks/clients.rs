@@ -13,6 +13,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clocks::HlcStamp;
+use concord_harness::case::Case;
+use concord_harness::clients::any_node;
+use concord_harness::commands::{Commands, Drawn};
+use concord_harness::situations::Situations;
+use concord_harness::tally::Tally;
 use simulator::{Violation, Workload, WorkloadContext};
 use transport::NodeId;
 
@@ -20,11 +25,6 @@ use super::Limits;
 use super::broadcast::Item;
 use super::member::{Event, Member, Reading, Request};
 use super::timestamps::Timestamps;
-use crate::sim::case::Case;
-use crate::sim::clients::any_node;
-use crate::sim::commands::{Commands, Drawn};
-use crate::sim::situations::Situations;
-use crate::sim::tally::Tally;
 
 type Cx<'a> = WorkloadContext<'a, Member>;
 

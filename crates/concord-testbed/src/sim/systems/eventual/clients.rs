@@ -15,6 +15,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clocks::VectorClock;
+use concord_harness::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
+use concord_harness::commands::{Commands, Drawn};
+use concord_harness::limits::lengthen;
+use concord_harness::situations::Situations;
 use consistency::eventual::invariants::InvariantChecker;
 use consistency::eventual::{CausalContext, Event, EventualStore, Request, Versions};
 use simulator::{Violation, WorkloadContext};
@@ -25,10 +29,6 @@ use super::history::{Checked, Log};
 use super::keys;
 use super::replies::{check_refusal, check_reply};
 use super::stale_read::StaleRead;
-use crate::sim::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
-use crate::sim::commands::{Commands, Drawn};
-use crate::sim::limits::lengthen;
-use crate::sim::situations::Situations;
 
 pub(super) const SIBLINGS: &str = "concurrent puts";
 pub(super) const SURVIVOR: &str = "put survives a delete";

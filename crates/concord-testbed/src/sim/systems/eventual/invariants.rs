@@ -9,14 +9,14 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use concord_harness::disks::{DiskChecks, LogBound};
+use concord_harness::violations;
 use consistency::eventual::EventualStore;
 use consistency::eventual::invariants::{InvariantChecker, InvariantViolation, converged};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
 use super::keys::{state, with_states};
-use crate::sim::disks::{DiskChecks, LogBound};
-use crate::sim::violations;
 
 /// Updates the invariant checker, to which the clients add requests and responses.
 pub(crate) struct Invariants {

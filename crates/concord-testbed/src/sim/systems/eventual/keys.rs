@@ -1,9 +1,8 @@
 //! The keys of the store campaigns, and what each replica holds of them.
 
+use concord_harness::clients::LOADED_KEY;
 use consistency::eventual::{EventualStore, Versions};
 use simulator::Violation;
-
-use crate::sim::clients::LOADED_KEY;
 
 /// Few keys, so that clients conflict; one more than the small limits allow.
 pub(crate) const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];

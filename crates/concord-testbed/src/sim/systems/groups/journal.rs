@@ -6,13 +6,12 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use concord_harness::nested;
 use serde::{Deserialize, Serialize};
 use transport::groups::{self, Groups, Request};
 use transport::{
     Context, Describe, Effects, Input, NodeId, Process, Recover, Stored, Summary, Time,
 };
-
-use crate::sim::nested;
 
 /// The time for which a journal collects values before it copies them to its peer.
 const COPY_DELAY: Duration = Duration::from_millis(1);

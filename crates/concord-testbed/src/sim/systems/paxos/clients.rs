@@ -10,17 +10,16 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_harness::case::{Case, nanos};
+use concord_harness::clients::{Answer, Dialogue, Repetition, any_node, backoff};
+use concord_harness::disks::LostDisks;
+use concord_harness::linearizable::KvHistory;
 use consistency::{KvInput, KvOutput, OperationId, Value};
 use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Event, Paxos, Phase, Request};
 use simulator::{Cluster, Violation, WorkloadContext};
 use transport::sorted::SortedSet;
 use transport::{NodeId, RequestId, Time};
-
-use crate::sim::case::{Case, nanos};
-use crate::sim::clients::{Answer, Dialogue, Repetition, any_node, backoff};
-use crate::sim::disks::LostDisks;
-use crate::sim::linearizable::KvHistory;
 
 /// The greatest value that any client proposes; further operations only ask.
 const VALUES_MAX: u64 = 1_000;

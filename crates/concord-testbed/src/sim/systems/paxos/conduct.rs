@@ -11,11 +11,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use concord_harness::situations::Situations;
 use paxos_core::{Ballot, Message, Paxos, Phase, Proposal};
 use simulator::{Cluster, Violation};
 use transport::{Describe, NodeId};
-
-use crate::sim::situations::Situations;
 
 const REPORTS_PROPOSAL: &str = "promise with an earlier proposal";
 const ADOPTS_PROPOSAL: &str = "rejoin that adopts a proposal";

@@ -13,6 +13,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use concord_harness::disks::DiskChecks;
+use concord_harness::violations;
 use paxos_core::invariants::{
     InvariantChecker, InvariantViolation, decided_is_durable, nothing_forgotten,
 };
@@ -21,8 +23,6 @@ use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
 use super::conduct::{Conduct, describe};
-use crate::sim::disks::DiskChecks;
-use crate::sim::violations;
 
 /// Fills a ledger with the accepted and decided values, and checks the disks.
 pub(crate) struct Invariants {

@@ -8,14 +8,14 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_harness::answers::Answers;
+use concord_harness::clients::{Clients, SETTLED, any_node};
 use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Event, Paxos, Request};
 use simulator::{Cluster, Violation, Workload, WorkloadContext};
 use transport::{Ends, NodeId, RequestId};
 
 use super::clients::Proposals;
-use crate::sim::answers::Answers;
-use crate::sim::clients::{Clients, SETTLED, any_node};
 
 /// The timer of the asker and the first of its requests: other clients name theirs below.
 const TURN: u64 = 1 << 63;

@@ -6,6 +6,10 @@
 
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::clients::{Answer, Dialogue, Repetition, any_node};
+use concord_harness::commands::{Commands, Drawn};
+use concord_harness::linearizable::KvHistory;
 use consistency::{KvInput, KvOutput, OperationId, Value};
 use kv::{Ask, Event, Operation, Rejection, Reply, Request, SessionId};
 use simulator::{Violation, WorkloadContext};
@@ -14,10 +18,6 @@ use transport::{Bytes, NodeId, RequestId, Time};
 use super::KvNode;
 use super::proposals::Proposals;
 use super::workload::any_leader;
-use crate::sim::case::Case;
-use crate::sim::clients::{Answer, Dialogue, Repetition, any_node};
-use crate::sim::commands::{Commands, Drawn};
-use crate::sim::linearizable::KvHistory;
 
 /// Few keys, so that clients conflict.
 const KEYS: usize = 4;

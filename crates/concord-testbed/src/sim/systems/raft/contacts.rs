@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use concord_harness::raft_checks::halves;
 use kv::Command;
 use raft_core::{Members, Message, Raft, Term};
 use simulator::{Cluster, Violation};
@@ -13,7 +14,6 @@ use transport::sorted::SortedMap;
 use transport::{NodeId, Time};
 
 use super::KvNode;
-use crate::sim::raft_checks::halves;
 
 /// The shortest promise in true time: the election timeout of 150 ms, on a clock that is a tenth
 /// too fast. A lease must not be longer.

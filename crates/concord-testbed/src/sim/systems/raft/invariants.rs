@@ -14,6 +14,8 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
+use concord_harness::raft_checks::{RaftChecks, broken};
+use concord_harness::situations::Situations;
 use kv::{Command, Kv, Machine};
 use raft_core::invariants::{InvariantChecker, last_batch_matches, log_matching};
 use raft_core::{Log, Message, Position};
@@ -25,8 +27,6 @@ use super::contacts::Contacts;
 use super::quorum_loss::{Phase, QuorumLoss};
 use super::transfers::Transfers;
 use super::{KvConfig, KvNode};
-use crate::sim::raft_checks::{RaftChecks, broken};
-use crate::sim::situations::Situations;
 
 /// Feeds leaders and committed entries to the invariant checker, and compares disks and stores.
 pub(crate) struct Invariants {

@@ -18,6 +18,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::situations::Situations;
 use kv::{Ask, Command, Event, Operation, Reply, Request, SessionId};
 use raft_core::{Index, Raft};
 use simulator::Violation;
@@ -25,8 +27,6 @@ use transport::{Ends, NodeId, RequestId, Time};
 
 use super::workload::{Cx, newest_leader};
 use super::{KvNode, Limits};
-use crate::sim::case::Case;
-use crate::sim::situations::Situations;
 
 /// The key of its requests, which the other clients do not use.
 pub(super) const KEY: &str = "load";

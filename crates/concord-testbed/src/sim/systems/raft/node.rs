@@ -5,6 +5,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use concord_harness::nested;
 use kv::{Command, Event, Kv, Machine, Request};
 use raft_core::{Message, Raft, Record, RecoverError};
 use transport::{
@@ -13,7 +14,6 @@ use transport::{
 };
 
 use super::database::{Database, Disk, State};
-use crate::sim::nested;
 
 pub(crate) enum KvNode {
     /// The crate `kv` as it ships, and its outbox.

@@ -12,6 +12,10 @@
 
 use std::time::Duration;
 
+use concord_harness::answers::Answers;
+use concord_harness::clients::{SETTLED, any_node};
+use concord_harness::raft_checks::halves;
+use concord_harness::situations::Situations;
 use kv::{Ask, Event, Reply, Request};
 use raft_core::{Index, Members, Removals};
 use simulator::{OperatorPlan, Violation};
@@ -19,10 +23,6 @@ use transport::sorted::SortedMap;
 use transport::{Ends, NodeId, RequestId};
 
 use super::workload::{Cx, any_leader, newest_leader};
-use crate::sim::answers::Answers;
-use crate::sim::clients::{SETTLED, any_node};
-use crate::sim::raft_checks::halves;
-use crate::sim::situations::Situations;
 
 /// The timer of its regular turns, and the ID below its first request. Those of clients are lower.
 const TURN: u64 = 1 << 63;

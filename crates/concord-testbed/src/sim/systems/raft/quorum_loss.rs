@@ -16,6 +16,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use concord_harness::disks::recover;
+use concord_harness::raft_checks::{broken, halves};
+use concord_harness::situations::Situations;
 use kv::Command;
 use raft_core::forced_recovery::Rescue;
 use raft_core::invariants::agreement;
@@ -25,9 +28,6 @@ use transport::{NodeId, Stored};
 
 use super::KvNode;
 use super::workload::Cx;
-use crate::sim::disks::recover;
-use crate::sim::raft_checks::{broken, halves};
-use crate::sim::situations::Situations;
 
 /// Its timer, between those of the clients and of the operator.
 pub(super) const TIMER: u64 = 1 << 62;

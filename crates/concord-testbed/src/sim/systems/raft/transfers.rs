@@ -3,13 +3,13 @@
 //! After a start and after an installation, a database must equal a machine that has applied the
 //! committed log up to the database's position.
 
+use concord_harness::situations::Situations;
 use kv::{Command, Machine};
 use raft_core::{Index, Log, Term};
 use simulator::Violation;
 use transport::NodeId;
 
 use super::database::Database;
-use crate::sim::situations::Situations;
 
 /// The last observed state of each running node.
 #[derive(Default)]

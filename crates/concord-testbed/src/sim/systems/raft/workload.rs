@@ -12,6 +12,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_harness::clients::{Clients, SETTLED, any_node};
 use kv::{Command, Event};
 use raft_core::{Raft, Role};
 use simulator::{Workload, WorkloadContext};
@@ -23,7 +24,6 @@ use super::load::Load;
 use super::operator::Operator;
 use super::quorum_loss::{self, Phase, QuorumLoss};
 use super::reader::Reader;
-use crate::sim::clients::{Clients, SETTLED, any_node};
 
 pub(super) type Cx<'a> = WorkloadContext<'a, KvNode>;
 

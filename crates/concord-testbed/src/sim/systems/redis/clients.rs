@@ -13,6 +13,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_harness::case::{Case, nanos};
+use concord_harness::clients::any_node;
+use concord_harness::system::System;
 use raft_core::Index;
 use redis_machine::{Event, Node, NodeConfig, Request};
 use simulator::{Violation, Workload, WorkloadContext};
@@ -32,9 +35,6 @@ use super::operator::{FIRST_ID, Operator};
 use super::session::Input;
 use super::timers::Timer;
 use super::{Redis, coverage, dialogue, replies};
-use crate::sim::case::{Case, nanos};
-use crate::sim::clients::any_node;
-use crate::sim::system::System;
 
 const RECOVERY: Duration = Duration::from_secs(6);
 const CALM_ROUNDS: u32 = 10;

@@ -8,6 +8,7 @@
 //!
 //! `deadlines`, `watches` and `wakeups` have further rules, which this module also runs.
 
+use concord_harness::situations::Situations;
 use redis_machine::{CallsBuilder, Command, Machine};
 use simulator::Violation;
 use transport::sorted::SortedSet;
@@ -19,7 +20,6 @@ use super::keys::{Expiry, Key, KeySet, read};
 use super::wakeups::{Client, Wakeups};
 use super::watches::Watches;
 use super::{coverage, replies};
-use crate::sim::situations::Situations;
 
 const REJECTED: &[u8] = b"-ERR script refused";
 

@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+use concord_harness::case::nanos;
+use concord_harness::limits::pick;
+use concord_harness::raft_events::{RaftEvents, sent};
+use concord_harness::system::System;
 use raft_core::ConfigError;
 use redis_machine::{Command, Eviction, Message, Node, NodeConfig};
 use serde::{Deserialize, Serialize};
@@ -10,10 +14,6 @@ use transport::{Choose, NodeId, Process};
 
 use super::Redis;
 use super::operator::Action;
-use crate::sim::case::nanos;
-use crate::sim::limits::pick;
-use crate::sim::raft_events::{RaftEvents, sent};
-use crate::sim::system::System;
 
 /// The most bytes of a command where limits are small.
 pub(super) const COMMAND_BYTES_MAX: usize = 4_096;

@@ -3,12 +3,12 @@
 //! Many bugs need one feature to change a key while another is active on it. With keys that are
 //! drawn independently, a campaign reaches some of these pairs only a few times.
 
+use concord_harness::situations::Situations;
 use transport::{Choose, Time};
 
 use super::commands::any;
 use super::entry::Entry;
 use super::keys::{Expiry, KEYS_LEN, Key, KeySet, Keys};
-use crate::sim::situations::Situations;
 
 /// A feature that stays active on a key.
 #[derive(Clone, Copy)]

@@ -10,6 +10,8 @@
 //! | `not-executed` | a request that was rejected, or that timed out, has no effect in the log, now or later |
 //! | `retry` | a request that can never fit is not rejected as one that may succeed later |
 
+use concord_harness::situations::Situations;
+use concord_harness::tally::Tally;
 use raft_core::Index;
 use redis_machine::{Calls, CallsBuilder, Command, Event, Machine, Refusal};
 use simulator::Violation;
@@ -25,8 +27,6 @@ use super::keys::{KeySet, Keys};
 use super::meetings::Meetings;
 use super::replies::is_nothing;
 use super::wakeups::{can_be_served, next_attempt};
-use crate::sim::situations::Situations;
-use crate::sim::tally::Tally;
 
 /// Reads whose replies are random, and so differ with the reads that a node has served before.
 const RANDOM: [&[u8]; 4] = [b"HRANDFIELD", b"RANDOMKEY", b"SRANDMEMBER", b"ZRANDMEMBER"];

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use concord_harness::clients::any_node;
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
 use simulator::WorkloadContext;
 use transport::sorted::SortedSet;
@@ -11,7 +12,6 @@ use transport::{NodeId, RequestId};
 use super::coverage;
 use super::features::Features;
 use super::model::Model;
-use crate::sim::clients::any_node;
 
 /// The ID of the operator's first request. Those of clients are smaller.
 pub(super) const FIRST_ID: u64 = 1 << 40;

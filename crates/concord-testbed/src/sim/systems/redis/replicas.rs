@@ -13,6 +13,9 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use concord_harness::raft_checks::{RaftChecks, broken};
+use concord_harness::situations::Situations;
+use concord_harness::tally::Tally;
 use raft_core::invariants::InvariantChecker;
 use raft_core::{Index, Log, Members, Position, Term};
 use redis_machine::{Command, Digest, Machine, Node, Verdict};
@@ -24,9 +27,6 @@ use super::coverage;
 use super::features::Features;
 use super::leases::Leases;
 use super::model::{Kind, Model, Progress};
-use crate::sim::raft_checks::{RaftChecks, broken};
-use crate::sim::situations::Situations;
-use crate::sim::tally::Tally;
 
 type Message = <Node as Process>::Message;
 

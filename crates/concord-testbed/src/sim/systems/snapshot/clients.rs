@@ -13,17 +13,17 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use concord_harness::answers::Answers;
+use concord_harness::case::Case;
+use concord_harness::clients::any_node;
+use concord_harness::commands::{Commands, Drawn};
+use concord_harness::tally::Tally;
 use simulator::{Violation, Workload, WorkloadContext};
 use snapshot::bank::{BankEvent, Transfer, total};
 use snapshot::{FifoEvent, GlobalSnapshot, SessionEnd, SnapshotEvent, SnapshotRequest, verify_cut};
 use transport::{Ends, NodeId, Process, RequestId, Time};
 
 use super::node::{BALANCE, Cut, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, describe};
-use crate::sim::answers::Answers;
-use crate::sim::case::Case;
-use crate::sim::clients::any_node;
-use crate::sim::commands::{Commands, Drawn};
-use crate::sim::tally::Tally;
 
 /// One operation in so many is a snapshot.
 const SNAPSHOT_EVERY: u64 = 8;

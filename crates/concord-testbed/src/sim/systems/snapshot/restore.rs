@@ -12,6 +12,9 @@ mod relay;
 use std::cell::OnceCell;
 use std::rc::Rc;
 
+use concord_harness::case::Case;
+use concord_harness::limits::pick;
+use concord_harness::system::{About, SeedRun, System};
 use serde::{Deserialize, Serialize};
 use simulator::Outcome;
 use snapshot::restore::CheckedRestore;
@@ -23,9 +26,6 @@ use self::invariants::Invariants;
 use self::relay::Relay;
 use super::Snapshot;
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::limits::pick;
-use crate::sim::system::{About, SeedRun, System};
 
 type Node = CheckedRestore<Relay>;
 type Config = <Node as Recover>::Config;

@@ -8,6 +8,12 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
+use concord_harness::commands::{Commands, Drawn};
+use concord_harness::disks::LostDisks;
+use concord_harness::limits::lengthen;
+use concord_harness::linearizable::KvHistory;
 use consistency::strong::invariants::InvariantChecker;
 use consistency::strong::{Config, Event, Refusal, Request, Standing, Store};
 use consistency::{KvInput, KvOutput, OperationId, Value};
@@ -15,12 +21,6 @@ use simulator::{Cluster, Violation, WorkloadContext};
 use transport::{Bytes, NodeId, RequestId, Time};
 
 use super::invariants::broken;
-use crate::sim::case::Case;
-use crate::sim::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
-use crate::sim::commands::{Commands, Drawn};
-use crate::sim::disks::LostDisks;
-use crate::sim::limits::lengthen;
-use crate::sim::linearizable::KvHistory;
 use crate::sim::systems::eventual::keys;
 
 const KEYS: u64 = keys::KEYS.len() as u64;

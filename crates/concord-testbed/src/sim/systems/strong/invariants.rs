@@ -9,6 +9,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use concord_harness::disks::{DiskChecks, LogBound};
+use concord_harness::violations;
 use consistency::strong::invariants::{
     InvariantChecker, InvariantViolation, one_value_per_timestamp,
 };
@@ -16,9 +18,7 @@ use consistency::strong::{Store, Version};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
-use crate::sim::disks::{DiskChecks, LogBound};
 use crate::sim::systems::eventual::keys::with_states;
-use crate::sim::violations;
 
 /// Fills a ledger with the states of the nodes, and compares the disks with the acknowledged writes.
 pub(crate) struct Invariants {

@@ -7,6 +7,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::clients::{
+    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition,
+};
+use concord_harness::commands::{Commands, Drawn};
+use concord_harness::limits::pick;
+use concord_harness::situations::Situations;
+use concord_harness::system::{About, SeedRun, System};
 use consistency::crdt::{LwwRegister, Merge};
 use consistency::eventual::typed::{Config, CrdtStore, Event, Refusal, Request, Session};
 use consistency::report::describe;
@@ -20,12 +28,6 @@ use transport::{Choose, NodeId, RequestId, Time};
 
 use super::{Convergence, Eventual, KEYS, SEEDS, SETTLING, check_refusal, merges, store};
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition};
-use crate::sim::commands::{Commands, Drawn};
-use crate::sim::limits::pick;
-use crate::sim::situations::Situations;
-use crate::sim::system::{About, SeedRun, System};
 
 const LEVEL: Consistency = Consistency::CausalConvergence;
 const RULE: &str = "last-writer-wins";

@@ -6,6 +6,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::clients::{
+    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition,
+};
+use concord_harness::commands::{Commands, Drawn};
+use concord_harness::limits::pick;
+use concord_harness::situations::Situations;
+use concord_harness::system::{About, SeedRun, System};
 use consistency::crdt::{Counter, Merge};
 use consistency::eventual::typed::{Config, CrdtStore, Event, Request};
 use simulator::{Outcome, Violation, WorkloadContext};
@@ -13,12 +21,6 @@ use transport::{Choose, NodeId, RequestId, Time};
 
 use super::{Convergence, Eventual, KEYS, Limits, SEEDS, SETTLING, check_refusal, merges, store};
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition};
-use crate::sim::commands::{Commands, Drawn};
-use crate::sim::limits::pick;
-use crate::sim::situations::Situations;
-use crate::sim::system::{About, SeedRun, System};
 
 /// Large enough that a lost or repeated update rarely equals a sum of unknown ones.
 const AMOUNT_MAX: u64 = 1_000;

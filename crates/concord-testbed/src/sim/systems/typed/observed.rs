@@ -7,6 +7,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use concord_harness::case::Case;
+use concord_harness::clients::{
+    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition,
+};
+use concord_harness::commands::{Commands, Drawn};
+use concord_harness::limits::pick;
+use concord_harness::situations::Situations;
+use concord_harness::system::{About, SeedRun, System};
 use consistency::eventual::typed::{Action, Config, CrdtStore, Event, Refusal, Request, Session};
 use serde::{Deserialize, Serialize};
 use simulator::{Outcome, Violation, WorkloadContext};
@@ -16,12 +24,6 @@ use super::document::{Document, Part, Update, operand};
 use super::ledger::{Effect, End, Knowledge, Ledger, Numbers};
 use super::{Causal, Convergence, KEYS, SEEDS, SETTLING, causal, check_refusal};
 use crate::error::TestbedError;
-use crate::sim::case::Case;
-use crate::sim::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition};
-use crate::sim::commands::{Commands, Drawn};
-use crate::sim::limits::pick;
-use crate::sim::situations::Situations;
-use crate::sim::system::{About, SeedRun, System};
 
 const RULE: &str = "observed-removal";
 /// Deltas, and merges without a likely conflict, are checked for one response in this many.

@@ -6,15 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+use concord_harness::case::{Case, nanos};
+use concord_harness::clients::any_node;
+use concord_harness::tally::Tally;
 use simulator::{Violation, Workload, WorkloadContext};
 use transport::NodeId;
 
 use super::Node;
 use super::backup::{Backup, REQUESTS};
 use super::relay::{Entry, Event};
-use crate::sim::case::{Case, nanos};
-use crate::sim::clients::any_node;
-use crate::sim::tally::Tally;
 
 /// The longest time for which a node is down after a crash of this workload.
 const DOWNTIME_MAX_MS: u64 = 200;

@@ -13,6 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use concord_harness::situations::Situations;
 use simulator::{Cluster, Observer, Violation};
 use snapshot::SnapshotId;
 use snapshot::restore::RestoreId;
@@ -21,7 +22,6 @@ use transport::{NodeId, Recover};
 use super::backup::Backup;
 use super::relay::{Entry, Ping};
 use super::{Config, Node};
-use crate::sim::situations::Situations;
 
 const SEVERAL_IN_TRANSIT: &str = "restore of a channel with several messages";
 const CRASH_DURING: &str = "crash during a restore";

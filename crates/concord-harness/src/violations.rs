@@ -6,7 +6,7 @@ use simulator::Violation;
 
 /// A violation of `rule`. The protocols begin their messages with the rule in words, which is
 /// dropped here because a report prints the rule before the detail.
-pub(crate) fn of_rule(rule: &str, message: &impl Display) -> Violation {
+pub fn of_rule(rule: &str, message: &impl Display) -> Violation {
     let message = message.to_string();
     let prefix = format!("{}: ", rule.replace('-', " "));
     Violation::new(rule, message.strip_prefix(&prefix).unwrap_or(&message))

@@ -36,7 +36,7 @@ const OBSOLETE_RECORDS_MAX: usize = 64;
 
 /// The checks for a process `P` that contains a Raft node with commands `T`. An observer calls
 /// each method from its method of the same name.
-pub(crate) struct RaftChecks<P, T> {
+pub struct RaftChecks<P, T> {
     raft: fn(&P) -> &Raft<T>,
     acknowledgements: Acknowledgements,
     leaders: Leaders,
@@ -47,7 +47,8 @@ pub(crate) struct RaftChecks<P, T> {
 }
 
 impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> {
-    pub(crate) fn new(raft: fn(&P) -> &Raft<T>) -> Self {
+    /// `raft` finds the Raft node in a process.
+    pub fn new(raft: fn(&P) -> &Raft<T>) -> Self {
         Self {
             raft,
             acknowledgements: Acknowledgements::default(),
@@ -58,7 +59,8 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         }
     }
 
-    pub(crate) fn on_message(
+    /// Checks a message before its receiver handles it.
+    pub fn on_message(
         &mut self,
         from: NodeId,
         to: NodeId,
@@ -72,7 +74,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
     }
 
     /// `ledger` must have observed this step.
-    pub(crate) fn after_step(
+    pub fn after_step(
         &mut self,
         node: NodeId,
         ledger: &InvariantChecker<T>,
@@ -88,7 +90,8 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         Ok(())
     }
 
-    pub(crate) fn after_crash(
+    /// Checks that the crash has lost no committed entry.
+    pub fn after_crash(
         &mut self,
         node: NodeId,
         ledger: &InvariantChecker<T>,
@@ -99,7 +102,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
     }
 
     /// A snapshot is due after at most `snapshot_entries` entries.
-    pub(crate) fn at_end(
+    pub fn at_end(
         &mut self,
         snapshot_entries: u64,
         ledger: &InvariantChecker<T>,
@@ -110,7 +113,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
     }
 
     /// The rule `bounded-log`, which applies once every member has caught up.
-    pub(crate) fn logs_are_bounded(
+    pub fn logs_are_bounded(
         &self,
         snapshot_entries: u64,
         cluster: &Cluster<'_, P>,
@@ -185,16 +188,16 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
 }
 
 /// The quorum systems that must all agree: two in a joint membership, and otherwise one.
-pub(crate) fn halves(members: &Members) -> impl Iterator<Item = &QuorumSystem<NodeId>> {
+pub fn halves(members: &Members) -> impl Iterator<Item = &QuorumSystem<NodeId>> {
     members.outgoing().into_iter().chain([members.voters()])
 }
 
 /// The part of a node's state that explains most stalls, and that its summary lacks.
-pub(crate) fn membership<T>(raft: &Raft<T>) -> String {
+pub fn membership<T>(raft: &Raft<T>) -> String {
     raft.members().map_or_else(|| "no members".to_owned(), |members| format!("members {members}"))
 }
 
 /// Converts a violation of Raft's invariants.
-pub(crate) fn broken(broken: InvariantViolation) -> Violation {
+pub fn broken(broken: InvariantViolation) -> Violation {
     violations::of_rule(broken.rule(), &broken)
 }

@@ -10,7 +10,7 @@ use simulator::{Cluster, Simulated, Violation};
 use transport::NodeId;
 use transport::sorted::SortedMap;
 
-use crate::sim::disks::recover;
+use crate::disks::recover;
 
 #[derive(Default)]
 pub(super) struct Acknowledgements(SortedMap<NodeId, Claims>);

@@ -4,6 +4,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use concord_models::error::TestbedError;
+use concord_models::rows::is_response;
 use consistency::report::Finding;
 use consistency::space_time::{Row, SpaceTime};
 use consistency::{Consistency, History};
@@ -14,13 +16,10 @@ use simulator::{
 };
 use transport::{Choose, Describe, Effect, NodeId, Process, Recover};
 
-use super::case::{Case, Setup, nanos};
+use super::case::{Case, Faults, Setup, nanos};
 use super::clients::short_names;
-use super::rows::is_response;
-use super::seed::Faults;
 use super::situations::Situations;
 use super::tally::Tally;
-use crate::error::TestbedError;
 
 /// The seeds of a campaign, unless far fewer find all the bugs that were planted in its protocol.
 const SEEDS_DEFAULT: u64 = 3_000;
@@ -30,8 +29,8 @@ const PROGRESS: Duration = Duration::from_secs(30);
 /// A run that takes more events than this is given up as unknown.
 const EVENTS_MAX: u64 = 20_000_000;
 
-/// A protocol as `concord sim` runs it. One file in `systems/` each.
-pub(crate) trait System {
+/// A protocol as `concord sim` runs it. The implementations are in `concord-testbed`.
+pub trait System {
     /// The machine that is run on every node.
     type Process: Simulated
         + 'static
@@ -107,7 +106,7 @@ pub(crate) trait System {
 }
 
 /// All faults, and lost disks.
-pub(crate) fn faults_and_lost_disks() -> FaultSet {
+pub fn faults_and_lost_disks() -> FaultSet {
     let mut faults = FaultSet::all();
     faults.insert(Fault::LostDisk);
     faults
@@ -162,7 +161,7 @@ pub struct SeedRun {
 
 impl SeedRun {
     /// The result of a run that has no client history.
-    pub(crate) const fn new(outcome: Outcome, tally: Tally, situations: Situations) -> Self {
+    pub const fn new(outcome: Outcome, tally: Tally, situations: Situations) -> Self {
         Self {
             outcome,
             tally,
@@ -189,19 +188,23 @@ pub type WriteHistory = Box<dyn FnOnce() -> Result<History, consistency::Error>>
 pub struct Entry {
     /// The description for users.
     pub about: About,
-    pub(crate) chaos: Duration,
+    /// How long faults happen, in virtual time.
+    pub chaos: Duration,
     /// The default number of seeds.
     pub seeds: u64,
     /// The situations that a campaign of the default size must cover.
     pub situations: &'static [&'static str],
     /// The faults that the protocol tolerates.
     pub faults: fn() -> FaultSet,
-    pub(crate) limits: fn(&mut Tape, &Faults) -> serde_json::Result<serde_json::Value>,
-    pub(crate) run: fn(&Case, &Setup, Tape) -> Result<SeedRun, TestbedError>,
+    /// Draws the limits of the nodes.
+    pub limits: fn(&mut Tape, &Faults) -> serde_json::Result<serde_json::Value>,
+    /// Runs one seed.
+    pub run: fn(&Case, &Setup, Tape) -> Result<SeedRun, TestbedError>,
 }
 
 impl Entry {
-    pub(crate) const fn of<S: System>() -> Self {
+    /// Erases the types of a system.
+    pub const fn of<S: System>() -> Self {
         Self {
             about: S::ABOUT,
             chaos: S::CHAOS,

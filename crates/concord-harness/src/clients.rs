@@ -24,7 +24,7 @@ use std::time::Duration;
 use simulator::{Cluster, Simulated, Violation, Workload, WorkloadContext};
 use transport::{Ends, NodeId, Process, Recover, RequestId, Time};
 
-pub(crate) use self::load::{Expectations, Kind, LOADED_KEY, Load, LoadedClients};
+pub use self::load::{Expectations, Kind, LOADED_KEY, Load, LoadedClients};
 use super::answers::Answers;
 use super::case::Case;
 use super::tally::Tally;
@@ -32,12 +32,13 @@ use super::tally::Tally;
 /// The mean pause before a retry.
 const BACKOFF_NS: u64 = 20_000_000;
 /// The timer of the settling; those of clients are below it.
-pub(crate) const SETTLED: u64 = u64::MAX;
+pub const SETTLED: u64 = u64::MAX;
 
 /// A protocol's client logic: generates requests, and interprets responses.
 ///
 /// `client` is the number of a client, from 0. An error is a violation of the protocol, and ends the run.
-pub(crate) trait Dialogue {
+pub trait Dialogue {
+    /// The process on each node.
     type Process: Simulated<Event: Ends>;
     /// An operation under way.
     type Operation;
@@ -155,7 +156,7 @@ pub(crate) trait Dialogue {
 }
 
 /// The outcome of an operation according to a response.
-pub(crate) enum Answer {
+pub enum Answer {
     /// It is done.
     Done,
     /// Its next request can be asked at once.
@@ -169,7 +170,7 @@ pub(crate) enum Answer {
 }
 
 /// Whether an attempt with an unknown outcome may be retried.
-pub(crate) enum Repetition {
+pub enum Repetition {
     /// Yes: the operation has no effect.
     Harmless,
     /// Yes: all attempts together take effect at most once.
@@ -179,7 +180,7 @@ pub(crate) enum Repetition {
 }
 
 /// All clients of one run.
-pub(crate) struct Clients<D: Dialogue> {
+pub struct Clients<D: Dialogue> {
     dialogue: D,
     clients: Vec<Client<D::Operation>>,
     answers: Answers,
@@ -238,7 +239,7 @@ impl<O> Client<O> {
 
 impl<D: Dialogue> Clients<D> {
     /// The clients of a run in which faults happen for `chaos`.
-    pub(crate) fn new(case: &Case, chaos: Duration, dialogue: D) -> Self {
+    pub fn new(case: &Case, chaos: Duration, dialogue: D) -> Self {
         let clients =
             case.shares().map(|left| Client { left, node: NodeId(0), attempt: 0, busy: None });
         Self {
@@ -254,13 +255,14 @@ impl<D: Dialogue> Clients<D> {
     }
 
     /// How the operations ended. An operation still open is unknown.
-    pub(crate) fn finish(mut self) -> (Tally, D) {
+    pub fn finish(mut self) -> (Tally, D) {
         let open = self.clients.iter().filter(|client| client.busy.is_some());
         self.tally.unknown += open.count() as u64;
         (self.tally, self.dialogue)
     }
 
-    pub(crate) const fn dialogue(&self) -> &D {
+    /// The protocol's client logic.
+    pub const fn dialogue(&self) -> &D {
         &self.dialogue
     }
 
@@ -503,7 +505,7 @@ impl<D: Dialogue> Workload<D::Process> for Clients<D> {
 
 /// The same text with requests named by their clients: `r4.3` is the third attempt or pause of client 4, and `ro.3` the third
 /// request of an operator, whose names have the highest bit.
-pub(crate) fn short_names(text: &str) -> String {
+pub fn short_names(text: &str) -> String {
     let short = |word: &str| {
         let digits = word.strip_prefix('r')?;
         let end = digits.find(|it: char| !it.is_ascii_digit()).unwrap_or(digits.len());
@@ -520,13 +522,13 @@ pub(crate) fn short_names(text: &str) -> String {
 }
 
 /// A random node.
-pub(crate) fn any_node<P: Simulated>(cx: &mut WorkloadContext<'_, P>) -> NodeId {
+pub fn any_node<P: Simulated>(cx: &mut WorkloadContext<'_, P>) -> NodeId {
     let count = cx.nodes().count() as u64;
     NodeId(u32::try_from(cx.choose(count)).unwrap_or(0))
 }
 
 /// A random pause before the next attempt.
-pub(crate) fn backoff<P: Simulated>(cx: &mut WorkloadContext<'_, P>) -> Duration {
+pub fn backoff<P: Simulated>(cx: &mut WorkloadContext<'_, P>) -> Duration {
     Duration::from_nanos(BACKOFF_NS / 2 + cx.choose(BACKOFF_NS))
 }
 

@@ -7,7 +7,7 @@ use transport::{Choose, NodeId};
 /// A kind of quorum system, for any number of nodes.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Quorums {
+pub enum Quorums {
     /// Majorities for reads and writes.
     Majority,
     /// Read quorums of a majority plus one, and smaller write quorums.
@@ -20,7 +20,7 @@ pub(crate) enum Quorums {
 
 impl Quorums {
     /// Half of the seeds have majorities.
-    pub(crate) fn drawn(choices: &mut impl Choose) -> Self {
+    pub fn drawn(choices: &mut impl Choose) -> Self {
         match choices.choose(6) {
             0..=2 => Self::Majority,
             3 => Self::ReadMore,
@@ -31,7 +31,7 @@ impl Quorums {
 
     /// The system on these nodes, in which at least `read_min` of them read: Raft's elections need
     /// more than half.
-    pub(crate) fn system(
+    pub fn system(
         self,
         nodes: &[NodeId],
         read_min: usize,

@@ -5,15 +5,18 @@ use std::time::Duration;
 
 use consistency::space_time::{Cell, Event, NodeState, Row, SpaceTime};
 use simulator::{Violation, Workload, WorkloadContext};
-use snapshot::bank::Transfer;
+use snapshot::bank::{Bank, Transfer};
 use snapshot::{
-    FifoConfig, FifoEvent, SnapshotConfig, SnapshotEvent, SnapshotRequest, TracedConfig,
+    Clocked, Cloned, Fifo, FifoConfig, FifoEvent, Journaled, Paged, SnapshotConfig, SnapshotEvent,
+    SnapshotRequest, Snapshotting, Traced, TracedConfig,
 };
 use transport::{NodeId, Process, RequestId};
 
 use super::{Chapter, Script, says, says_at};
 use crate::error::TestbedError;
-use crate::sim::systems::SnapshotNode as Node;
+
+/// A bank with vector clocks and a journal as evidence, on links made FIFO.
+type Node = Fifo<Snapshotting<Journaled<Traced<Bank>>, Paged<Clocked<Cloned>>>>;
 
 const NODES: usize = 3;
 const BALANCE: u64 = 100;

@@ -1,12 +1,12 @@
 //! The scenario pictures in the READMEs of the core crates are current.
 //!
-//! `CONCORD_TRACES=write cargo test -p concord-testbed --test pictures` rewrites them.
+//! `CONCORD_TRACES=write cargo test -p concord-models --test pictures` rewrites them.
 //! `docs/scenario.svg` is for git hosts. Relative paths do not work in rustdoc, so
 //! `docs/scenario.rustdoc` defines the same link as a data URL.
 
 use std::path::Path;
 
-use concord_testbed::sim::Lesson;
+use concord_models::lessons::Lesson;
 use consistency::space_time::Excerpt;
 
 fn check(lesson: Lesson, excerpt: &Excerpt<'_>, crates: &[&str]) {

@@ -10,7 +10,7 @@ use transport::{NodeId, RequestId};
 
 use super::{Chapter, Script, all_hold, holds, says_at};
 use crate::error::TestbedError;
-use crate::sim::rows;
+use crate::rows;
 
 pub(super) const SCRIPT: Script = Script {
     name: "paxos",

@@ -3,29 +3,48 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use simulator::{EnvironmentPlan, FaultPlan, SlowSteps};
+use simulator::{EnvironmentPlan, FaultPlan, FaultSet, SlowSteps};
 
 /// The size of a run.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Case {
-    pub(crate) nodes: u32,
-    pub(crate) clients: u32,
+pub struct Case {
+    /// The cluster size.
+    pub nodes: u32,
+    /// The number of concurrent clients.
+    pub clients: u32,
     /// Operations of all clients while faults happen.
-    pub(crate) operations: u64,
+    pub operations: u64,
 }
 
 impl Case {
     /// How many of the operations each client begins. The first clients take the remainder.
-    pub(crate) fn shares(&self) -> impl Iterator<Item = u64> + use<> {
+    pub fn shares(&self) -> impl Iterator<Item = u64> + use<> {
         let clients = u64::from(self.clients.max(1));
         let (each, rest) = (self.operations / clients, self.operations % clients);
         (0..clients).map(move |client| each + u64::from(client < rest))
     }
 
     /// The mean pause of a client between two operations, if faults happen for so long.
-    pub(crate) fn pause_ns(&self, chaos: Duration) -> u64 {
+    pub fn pause_ns(&self, chaos: Duration) -> u64 {
         let clients = u64::from(self.clients.max(1));
         nanos(chaos) / self.operations.div_ceil(clients).max(1)
+    }
+}
+
+/// How the faults of a seed are selected.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Faults {
+    /// A random subset of all faults (swarm testing).
+    Swarm,
+    /// Exactly these faults, named as on the command line.
+    Listed(String),
+}
+
+impl Faults {
+    /// Swarm testing for the set of all faults, and a fixed list for any other set.
+    pub fn from_set(set: FaultSet) -> Self {
+        if set == FaultSet::all() { Self::Swarm } else { Self::Listed(set.to_string()) }
     }
 }
 
@@ -84,6 +103,6 @@ impl Drawn {
 }
 
 /// A duration in nanoseconds; the longest ones saturate.
-pub(crate) fn nanos(duration: Duration) -> u64 {
+pub fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -24,18 +24,19 @@ const QUESTIONS_MAX: u64 = 50_000;
 type KvOperation = Operation<ObjectInput, ObjectOutput>;
 
 /// The operations of clients on a key-value store.
-pub(crate) struct KvHistory {
+pub struct KvHistory {
     recorder: Recorder<ObjectInput, ObjectOutput>,
     /// The current process ID of each client. It changes after an operation with an unknown
     /// outcome.
     processes: Vec<ProcessId>,
     next_process: u64,
     /// The order in which the writes took effect, if the protocol has a log.
-    pub(crate) write_order: Option<Vec<OperationId>>,
+    pub write_order: Option<Vec<OperationId>>,
 }
 
 impl KvHistory {
-    pub(crate) fn new(case: &Case) -> Self {
+    /// Creates an empty history for the clients of a run.
+    pub fn new(case: &Case) -> Self {
         Self {
             recorder: Recorder::new(),
             processes: (0..u64::from(case.clients)).map(ProcessId).collect(),
@@ -44,7 +45,8 @@ impl KvHistory {
         }
     }
 
-    pub(crate) fn begin(
+    /// Records an invocation.
+    pub fn begin(
         &mut self,
         client: usize,
         input: KvInput,
@@ -56,19 +58,15 @@ impl KvHistory {
         begun.map_err(|refused| misuse(&refused.error))
     }
 
-    pub(crate) fn done(
-        &mut self,
-        id: OperationId,
-        output: KvOutput,
-        now: Time,
-    ) -> Result<(), Violation> {
+    /// Records a result.
+    pub fn done(&mut self, id: OperationId, output: KvOutput, now: Time) -> Result<(), Violation> {
         let output = ObjectOutput::Kv(output);
         let done = self.recorder.ok(id, output, now.as_nanos());
         done.map_err(|refused| misuse(&refused.error))
     }
 
     /// Ends an operation that may take effect later, or certainly had none.
-    pub(crate) fn give_up(
+    pub fn give_up(
         &mut self,
         client: usize,
         id: OperationId,
@@ -88,7 +86,7 @@ impl KvHistory {
     }
 
     /// Adds the verdict on the history to the outcome, unless something was violated before.
-    pub(crate) fn check(self, mut outcome: Outcome, tally: Tally) -> SeedRun {
+    pub fn check(self, mut outcome: Outcome, tally: Tally) -> SeedRun {
         let history = self.recorder.finish();
         let model = Object::Kv(KeyValue::new(Value::Nil));
 

@@ -12,17 +12,18 @@ use transport::{NodeId, RequestId};
 /// [`heard`](Self::heard) at every event, [`crashed`](Self::crashed) when a node crashes, and
 /// [`none_open`](Self::none_open) when everything must have been answered.
 #[derive(Debug, Default)]
-pub(crate) struct Answers {
+pub struct Answers {
     open: SortedMap<RequestId, NodeId>,
 }
 
 impl Answers {
-    pub(crate) fn asked(&mut self, id: RequestId, node: NodeId) {
+    /// Notes that a running node has been given a request.
+    pub fn asked(&mut self, id: RequestId, node: NodeId) {
         self.open.insert(id, node);
     }
 
     /// The request that an event of `node` ends, if it ends one. The node must hold that request.
-    pub(crate) fn heard(
+    pub fn heard(
         &mut self,
         node: NodeId,
         ended: Option<RequestId>,
@@ -37,11 +38,13 @@ impl Answers {
         }
     }
 
-    pub(crate) fn crashed(&mut self, node: NodeId) {
+    /// Forgets the requests of a node that has crashed.
+    pub fn crashed(&mut self, node: NodeId) {
         self.open.retain(|_, holder| *holder != node);
     }
 
-    pub(crate) fn none_open(&self) -> Result<(), Violation> {
+    /// Requires that every request has had its response.
+    pub fn none_open(&self) -> Result<(), Violation> {
         let Some((id, node)) = self.open.first_key_value() else {
             return Ok(());
         };

@@ -5,17 +5,19 @@ use transport::Choose;
 
 /// The source of a run's commands. It draws its mix when it is first used.
 #[derive(Default)]
-pub(crate) struct Commands(Option<Mix>);
+pub struct Commands(Option<Mix>);
 
 /// The numbers of a command's kind and of its key.
-pub(crate) struct Drawn {
-    pub(crate) kind: u64,
-    pub(crate) key: u64,
+pub struct Drawn {
+    /// The kind of command.
+    pub kind: u64,
+    /// The key.
+    pub key: u64,
 }
 
 impl Commands {
     /// Draws one of `kinds` commands, for one of `keys` keys.
-    pub(crate) fn draw(&mut self, kinds: u64, keys: u64, choices: &mut impl Choose) -> Drawn {
+    pub fn draw(&mut self, kinds: u64, keys: u64, choices: &mut impl Choose) -> Drawn {
         let pairs = (kinds * keys) as usize;
         let mix = self.0.get_or_insert_with(|| Mix::favoured(choices, pairs));
         let pair = mix.draw(choices, pairs) as u64;

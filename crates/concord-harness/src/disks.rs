@@ -8,7 +8,7 @@ use transport::{NodeId, Recover, Stored, Token};
 const STEPS_PER_CHECK: u64 = 512;
 
 /// The processes that would start if every node crashed now, for the checks of durability.
-pub(crate) struct DiskChecks<P> {
+pub struct DiskChecks<P> {
     steps: u64,
     processes: Vec<P>,
     /// The contents of each disk when its process was recovered.
@@ -18,20 +18,27 @@ pub(crate) struct DiskChecks<P> {
 /// The number of durable records, and the token of the first and the last one.
 type Version = (usize, Option<Token>, Option<Token>);
 
+impl<P: Simulated> Default for DiskChecks<P> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl<P: Simulated> DiskChecks<P> {
-    pub(crate) const fn new() -> Self {
+    /// Creates the checks for a run that has not begun.
+    pub const fn new() -> Self {
         Self { steps: 0, processes: Vec::new(), versions: Vec::new() }
     }
 
     /// Counts a step. While a run is minimized, a check is due after each one, so that the run ends
     /// at the cause.
-    pub(crate) fn is_due(&mut self, cluster: &Cluster<'_, P>) -> bool {
+    pub fn is_due(&mut self, cluster: &Cluster<'_, P>) -> bool {
         self.steps += 1;
         cluster.is_thorough() || self.steps.is_multiple_of(STEPS_PER_CHECK)
     }
 
     /// Recovers the nodes whose disks have changed, and returns all. O(their records).
-    pub(crate) fn recovered(&mut self, cluster: &Cluster<'_, P>) -> Result<&[P], Violation> {
+    pub fn recovered(&mut self, cluster: &Cluster<'_, P>) -> Result<&[P], Violation> {
         for (index, node) in cluster.nodes().enumerate() {
             let records = cluster.durable(node);
             let token = |stored: &Stored<_>| stored.token;
@@ -56,17 +63,14 @@ impl<P: Simulated> DiskChecks<P> {
 }
 
 /// The node as it would start if it crashed now.
-pub(crate) fn recover<P: Simulated>(
-    node: NodeId,
-    cluster: &Cluster<'_, P>,
-) -> Result<P, Violation> {
+pub fn recover<P: Simulated>(node: NodeId, cluster: &Cluster<'_, P>) -> Result<P, Violation> {
     let config = cluster.config(node).expect("every node of the cluster has a configuration");
     P::recover(config, cluster.durable(node).to_vec())
         .map_err(|error| Violation::new("recovery", format!("{node}: {error}")))
 }
 
 /// Checks that checkpoints bound each log.
-pub(crate) struct LogBound {
+pub struct LogBound {
     /// The most records of a log, and the most that an incarnation adds without a checkpoint.
     records_max: usize,
     logs: Vec<Log>,
@@ -81,12 +85,13 @@ struct Log {
 }
 
 impl LogBound {
-    pub(crate) fn new(nodes: u32, records_max: usize) -> Self {
+    /// Creates the check for logs of at most `records_max` records.
+    pub fn new(nodes: u32, records_max: usize) -> Self {
         Self { records_max, logs: vec![Log::default(); nodes as usize] }
     }
 
     /// Checks the durable log of a node. O(1).
-    pub(crate) fn check<P: Simulated>(
+    pub fn check<P: Simulated>(
         &mut self,
         node: NodeId,
         cluster: &Cluster<'_, P>,
@@ -107,7 +112,7 @@ impl LogBound {
     }
 
     /// Checks what a crash has left, and allows for the next incarnation.
-    pub(crate) fn crashed<P: Simulated>(
+    pub fn crashed<P: Simulated>(
         &mut self,
         node: NodeId,
         cluster: &Cluster<'_, P>,
@@ -120,15 +125,15 @@ impl LogBound {
 
 /// Disk loss, for protocols in which a node rebuilds its state from all others.
 #[derive(Debug, Default)]
-pub(crate) struct LostDisks {
+pub struct LostDisks {
     /// How often a process declined to rejoin, because its disk may have held the only copy.
-    pub(crate) returns_refused: u64,
+    pub returns_refused: u64,
 }
 
 impl LostDisks {
     /// Whether `node` can lose its disk now, and return with `config`. Two nodes without their disks would wait for
     /// each other, so every other node must have its records, or must have returned, durably.
-    pub(crate) fn can_lose<P: Simulated>(
+    pub fn can_lose<P: Simulated>(
         &mut self,
         node: NodeId,
         config: &<P as Recover>::Config,

@@ -11,7 +11,7 @@ use transport::{NodeId, RequestId};
 
 use self::Act::{Change, CutOff, Elected, Heal, Propose, Wait};
 use crate::error::TestbedError;
-use crate::sim::rows;
+use crate::rows;
 
 /// The interval at which the script checks whether it can continue.
 const POLL: Duration = Duration::from_millis(2);

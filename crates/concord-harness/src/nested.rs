@@ -3,12 +3,8 @@
 use transport::{Context, Effects, Input, Process};
 
 /// Lets `inner` take the wrapper's step, and forwards its effects. `effects` is its outbox.
-pub(crate) fn step<W, P>(
-    inner: &mut P,
-    effects: &mut Effects<P>,
-    input: Input<W>,
-    cx: &mut Context<'_, W>,
-) where
+pub fn step<W, P>(inner: &mut P, effects: &mut Effects<P>, input: Input<W>, cx: &mut Context<'_, W>)
+where
     W: Process,
     P: Process<Message = W::Message, Request = W::Request, Event = W::Event, Record = W::Record>,
 {

@@ -5,7 +5,7 @@ use transport::{Effect, NodeId};
 
 /// The detector of one node, for [`simulator::Environment::triggers`].
 #[derive(Clone, Copy, Default)]
-pub(crate) struct RaftEvents(Option<Seen>);
+pub struct RaftEvents(Option<Seen>);
 
 /// The state of the node after its previous step.
 #[derive(Clone, Copy)]
@@ -20,7 +20,7 @@ struct Seen {
 
 impl RaftEvents {
     /// Names the event of a step in which the node has sent these messages.
-    pub(crate) fn detect<'a, T: 'a>(
+    pub fn detect<'a, T: 'a>(
         &mut self,
         raft: &Raft<T>,
         mut sent: impl Iterator<Item = &'a Message<T>>,
@@ -69,7 +69,7 @@ const fn event_of<T>(message: &Message<T>) -> Option<&'static str> {
 }
 
 /// The messages among the effects of a step.
-pub(crate) fn sent<M, E, R>(effects: &[Effect<M, E, R>]) -> impl Iterator<Item = &M> {
+pub fn sent<M, E, R>(effects: &[Effect<M, E, R>]) -> impl Iterator<Item = &M> {
     effects.iter().filter_map(|effect| match effect {
         Effect::Send { message, .. } => Some(message),
         _ => None,

@@ -21,7 +21,7 @@ use transport::{Ends, NodeId, Process, Recover, Time};
 use super::{Busy, Clients, Dialogue, SETTLED};
 
 /// The number of the key that the load reads and writes.
-pub(crate) const LOADED_KEY: u64 = 0;
+pub const LOADED_KEY: u64 = 0;
 
 /// The time between two requests to one node: less than any timer for retransmission or
 /// anti-entropy.
@@ -38,14 +38,17 @@ const TICK: u64 = SETTLED - 1;
 
 /// A kind of request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Kind {
+pub enum Kind {
+    /// Returns a value.
     Read,
+    /// Changes a value.
     Write,
+    /// Removes a key.
     Delete,
 }
 
 /// A dialogue that can continue its load after the faults.
-pub(crate) trait Load: Dialogue {
+pub trait Load: Dialogue {
     /// The requests that every node must complete.
     const KINDS: &[Kind];
 
@@ -73,15 +76,17 @@ pub(crate) trait Load: Dialogue {
 
 /// What the limits of a run allow the load to expect.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Expectations {
+pub struct Expectations {
     /// Every key fits. Otherwise a final rejection also completes a write.
-    pub(crate) has_room: bool,
-    pub(crate) has_purges: bool,
+    pub has_room: bool,
+    /// Whether tombstones must be purged too.
+    pub has_purges: bool,
 }
 
 /// Clients whose load continues until the cluster has made progress.
-pub(crate) struct LoadedClients<D: Load> {
-    pub(crate) inner: Clients<D>,
+pub struct LoadedClients<D: Load> {
+    /// The ordinary clients.
+    pub inner: Clients<D>,
     expectations: Expectations,
     since: Time,
     is_long: bool,
@@ -94,7 +99,8 @@ pub(crate) struct LoadedClients<D: Load> {
 }
 
 impl<D: Load> LoadedClients<D> {
-    pub(crate) const fn new(inner: Clients<D>, expectations: Expectations) -> Self {
+    /// Adds the load after the faults to these clients.
+    pub const fn new(inner: Clients<D>, expectations: Expectations) -> Self {
         Self {
             inner,
             expectations,
