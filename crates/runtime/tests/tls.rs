@@ -243,8 +243,10 @@ impl Reader {
                     return;
                 }
             }
-            let received = self.stream.receive(&mut [0; 1 << 16], &mut self.input);
-            assert_ne!(received.expect("the rest of a frame"), 0);
+            match self.stream.receive(&mut [0; 1 << 16], &mut self.input) {
+                Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
+                received => assert_ne!(received.expect("the rest of a frame"), 0),
+            }
         }
     }
 }

@@ -46,7 +46,7 @@ fn a_client_that_released_an_element_does_not_take_it_from_one_that_waits() {
     for _ in 0..20 {
         let mut waiter = waiter(&served, "BLPOP token 0", 1);
         let mut holder = served.connect();
-        holder.write_all(b"RPUSH token 1\r\nBLPOP token 0.3\r\n").unwrap();
+        holder.write_all(b"RPUSH token 1\r\nBLPOP token 0\r\n").unwrap();
         read(&mut waiter, "*2\r\n$5\r\ntoken\r\n$1\r\n1\r\n");
         read(&mut holder, ":1\r\n");
         served.talk(b"RPUSH token 2\r\n", ":1\r\n");

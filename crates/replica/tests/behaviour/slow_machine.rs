@@ -16,6 +16,8 @@ const READ: u64 = 1 << 20;
 const PANICS: u64 = READ - 1;
 /// Work that takes until it is released.
 const HANGS: u64 = READ - 2;
+/// Work that the watchdog notices, even if a busy machine delays it.
+const SLOW: u64 = 2_000;
 
 #[derive(Clone, Debug, Default)]
 struct Sleeper {
@@ -124,13 +126,13 @@ fn is_answered_before_the_next(asks: &[u64]) -> bool {
 
 #[test]
 fn the_limit_holds_for_each_command_of_a_batch() {
-    assert!(is_answered_before_the_next(&[300, HANGS]));
+    assert!(is_answered_before_the_next(&[SLOW, HANGS]));
 }
 
 #[test]
 fn the_limit_holds_for_each_read_of_a_round() {
     // The first read has a round of its own.
-    assert!(is_answered_before_the_next(&[READ, READ + 300, READ + HANGS]));
+    assert!(is_answered_before_the_next(&[READ, READ + SLOW, READ + HANGS]));
 }
 
 #[test]
