@@ -70,7 +70,7 @@ fn events_of_keys_are_messages() {
         "*3\r\n$10\r\npsubscribe\r\n$16\r\n__keyevent@0__:*\r\n:1\r\n",
     );
     served.talk(
-        b"SET k 1\r\nSET k 2 PX 50\r\nRPUSH l a\r\nRPOPLPUSH l l\r\nLPOP l\r\nDEL k none\r\nRENAME none x\r\nSET e 1 PX 20\r\n",
+        b"SET k 1\r\nSET k 2 PX 500000\r\nRPUSH l a\r\nRPOPLPUSH l l\r\nLPOP l\r\nDEL k none\r\nRENAME none x\r\nSET e 1 PX 20\r\n",
         "+OK\r\n+OK\r\n:1\r\n$1\r\na\r\n$1\r\na\r\n:1\r\n-ERR no such key\r\n+OK\r\n",
     );
     read_events(
