@@ -257,15 +257,15 @@ impl EventualStore {
         if parts.is_empty() && pages.is_empty() {
             return;
         }
-        self.partner.answer(heard, now, interval_ns);
 
         // The jump is a response, because a peer times every comparison but an opening as one.
-        if self.partner.take_interruption()
+        if self.partner.takes_jump(heard)
             && let Some(suffix) = self.random_suffix(cx)
         {
             parts = vec![suffix];
         }
 
+        self.partner.answer(heard, now, interval_ns);
         for page in pages {
             self.send_versions(from, page, true, cx);
         }
