@@ -292,7 +292,7 @@ mod tests {
         let mut benches = package("benches", &[]);
         benches.dependencies.push(from_registry("raft"));
         let violations = check(&[kv, benches]);
-        assert_eq!(violations, ["kv -> raft: peers belong in layer 8, not in layer 4"]);
+        assert_eq!(violations, ["kv -> raft: peers belong in layer 9, not in layer 4"]);
     }
 
     #[test]
