@@ -21,7 +21,7 @@
 //!
 //! Writes can prolong an exchange forever, for example if they fill a range as fast as it is
 //! narrowed. So a partner's *turn* ends after [`TURN_TIMEOUTS`] timeouts. If that interrupts
-//! exchanges, every other one jumps to a random key, so that the last keys are compared too.
+//! exchanges, every third one jumps to a random key, so that the last keys are compared too.
 //!
 //! If a peer holds versions that exceed a local limit, every exchange would resend them
 //! (freenet/river#485). The replica then suspends anti-entropy with exponential backoff, from 1 to
@@ -35,16 +35,18 @@ use transport::{NodeId, Time};
 const PAUSES_DOUBLED: u32 = 6;
 const ANSWER_INTERVALS_MAX: u64 = 8;
 const TURN_TIMEOUTS: u64 = 16;
+/// More than two, so that some exchanges compare the first keys even if both partners jump.
+const INTERRUPTIONS_PER_JUMP: u32 = 3;
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Partner {
     node: Option<NodeId>,
     /// The start of the partner's turn.
     since: Time,
-    /// The end of a turn has interrupted an exchange since this replica last opened one.
+    /// The end of a turn has interrupted an exchange since this replica last responded in one.
     is_interrupted: bool,
-    /// The last exchange that this replica opened has jumped to a random key.
-    has_jumped: bool,
+    /// The interrupted exchanges since the last jump to a random key.
+    interruptions: u32,
     /// The time of the last message from or to the partner.
     last: Time,
     /// The longest time that a partner took for a response.
@@ -105,14 +107,12 @@ impl Partner {
         now >= self.since.plus_nanos(self.patience_ns(interval_ns).saturating_mul(TURN_TIMEOUTS))
     }
 
-    /// Whether the response to this comparison should jump to a random key. Only the replica that
-    /// opened the exchange decides that, and never twice in a row, or the first keys would starve.
-    pub(super) fn takes_jump(&mut self, heard: Comparison) -> bool {
-        if heard.is_opening || self.opened.is_none_or(|(peer, _)| peer != heard.from) {
-            return false;
-        }
-        self.has_jumped = mem::take(&mut self.is_interrupted) && !self.has_jumped;
-        self.has_jumped
+    /// Whether the response that this replica sends now should jump to a random key.
+    pub(super) fn takes_jump(&mut self) -> bool {
+        self.interruptions += u32::from(mem::take(&mut self.is_interrupted));
+        let is_due = self.interruptions == INTERRUPTIONS_PER_JUMP;
+        self.interruptions %= INTERRUPTIONS_PER_JUMP;
+        is_due
     }
 
     const fn patience_ns(&self, interval_ns: u64) -> u64 {

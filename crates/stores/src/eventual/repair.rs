@@ -259,7 +259,7 @@ impl EventualStore {
         }
 
         // The jump is a response, because a peer times every comparison but an opening as one.
-        if self.partner.takes_jump(heard)
+        if self.partner.takes_jump()
             && let Some(suffix) = self.random_suffix(cx)
         {
             parts = vec![suffix];
