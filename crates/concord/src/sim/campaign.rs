@@ -192,14 +192,15 @@ impl Campaign {
     }
 
     /// The required situations that never occurred. Applies only to a full-size campaign with all
-    /// faults, at least three nodes, and at least the default load.
+    /// faults, at least three nodes, and, except for `redis`, at least the default load.
     pub(crate) fn missed_situations(&self, scenario: &Scenario) -> Vec<&'static str> {
         let system = scenario.protocol.entry();
+        let has_default_load =
+            scenario.clients >= super::CLIENTS && scenario.operations >= super::OPERATIONS;
         let is_due = self.seeds >= system.seeds
             && scenario.faults == Faults::Swarm
             && scenario.nodes >= 3
-            && scenario.clients >= super::CLIENTS
-            && scenario.operations >= super::OPERATIONS;
+            && (has_default_load || scenario.protocol == super::Protocol::Redis);
         scenario.situations().filter(|it| is_due && !self.situations.contains(it)).collect()
     }
 }
