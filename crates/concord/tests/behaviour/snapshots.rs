@@ -39,6 +39,7 @@ struct Audited {
     is_leader: bool,
     log_end: Index,
     commit: Index,
+    applied: Index,
     value: Option<Bytes>,
 }
 
@@ -51,6 +52,7 @@ impl Recorder<Kv> for Audit {
             is_leader: kv.raft().role() == Role::Leader,
             log_end: kv.raft().log().last().index,
             commit: kv.raft().commit(),
+            applied: kv.machine().applied(),
             value: kv.machine().get(b"log").cloned(),
         }
     }
@@ -113,7 +115,7 @@ impl Clients {
                 return Err(Violation::new("committed-on-a-majority", detail));
             }
             for other in &states {
-                if other.commit == state.commit && other.value != state.value {
+                if other.applied == state.applied && other.value != state.value {
                     return Err(Violation::new("equal-stores", format!("{cut:?}")));
                 }
                 let are_two = !std::ptr::eq(*other, *state);

@@ -140,10 +140,10 @@ fn golden_hashes_of_one_seed() {
 }
 
 const GOLDEN_SEED_7: [&str; 5] = [
-    "75d89ec970b2aee3",
+    "a92df429a54e041f",
     "ce48632c3fcbbe9e",
-    "3f35133342ce7bd0",
-    "d5bce39e0888133f",
+    "a53865a36fc4aea0",
+    "a9c03269e119bfa6",
     "b5e86f8f224f515c",
 ];
 
