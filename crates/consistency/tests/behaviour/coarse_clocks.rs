@@ -2,10 +2,12 @@
 //! keeps its own order (Porcupine #40).
 
 use consistency::generate::{self, Settings};
+use consistency::properties::{convergence_of_last_reads, staleness, verify_staleness};
+use consistency::transactions::Transactions;
 use consistency::{
-    Completion, Consistency, Error, Event, Format, History, Limits, Linearization, Model, Notation,
-    Object, ObjectState, OperationId, Operations, Recorded, RecordedReader, Set, Value, Verdict,
-    Workload, parse, parse_recorded, replay, transactions, visibility_in_history,
+    Completion, Consistency, Error, Event, Format, History, Judgement, Limits, Linearization,
+    Model, Notation, Object, ObjectState, OperationId, Operations, Recorded, RecordedReader, Set,
+    Value, Verdict, Workload, parse, parse_recorded, replay, transactions, visibility_in_history,
 };
 use testkit::Random;
 
@@ -278,4 +280,155 @@ fn an_indeterminate_write_follows_its_clients_read() {
     let own = [(0, "read", "1", 1, 2), (0, "write", "1", 2, 99)];
     let text = text(&[own, BYSTANDER].concat()).replace("99", "null");
     assert!(!is_linearizable("register", &read(&text)));
+}
+
+#[test]
+fn concatenated_logs_have_no_ties() {
+    let text = r#"{"process":0,"type":"invoke","f":"write","value":1,"time":1}
+        {"process":0,"type":"ok","f":"write","value":1,"time":2}
+        {"process":0,"type":"invoke","f":"read","time":2}
+        {"process":0,"type":"ok","f":"read","value":null,"time":3}
+        {"process":1,"type":"invoke","f":"read","time":0}"#;
+    assert!(is_linearizable("register", &read(text)));
+}
+
+#[test]
+fn a_touched_drain_keeps_order_and_client() {
+    let holds = |lines: &[Line<'_>]| {
+        let history = read(&text(lines)).with_drains_as(&consistency::Function::Dequeue).unwrap();
+        is_linearizable("queue", &history)
+    };
+    let put = |client, value, start| (client, "enqueue", value, start, start + 1);
+    for (values, expected) in [("[1,2]", true), ("[1,2,3]", true), ("[2,1]", false)] {
+        for start in 3..=5 {
+            let lines =
+                [put(0, "1", 0), put(0, "2", 1), (0, "drain", values, 4, 5), put(1, "3", start)];
+            assert_eq!(holds(&lines), expected, "{lines:?}");
+        }
+    }
+    assert!(!holds(&[(0, "drain", "[1]", 1, 2), put(0, "1", 2), put(1, "3", 1), put(1, "4", 2)]));
+}
+
+fn is_visible(history: &History) -> Option<bool> {
+    visibility_in_history(history, &history.operations(&Set).unwrap()).unwrap().holds()
+}
+
+#[test]
+fn last_reads_follow_their_clients_adds() {
+    let tied = |client, f, value| (client, f, value, 2, 2);
+    let other = [tied(1, "add", "8"), tied(1, "read", "[8]")];
+    for (own, holds) in [
+        ([tied(0, "add", "1"), tied(0, "read", "[]")], false),
+        ([tied(0, "read", "[]"), tied(0, "add", "1")], true),
+    ] {
+        assert_eq!(is_visible(&read(&text(&[own, other].concat()))), Some(holds));
+    }
+
+    let lines =
+        [tied(0, "add", "1"), tied(0, "read", "0"), tied(1, "read", "0"), tied(1, "read", "0")];
+    assert_eq!(Workload::PnCounter.check(&read(&text(&lines))).unwrap().holds(), Some(false));
+}
+
+fn flat(history: &History) -> Transactions {
+    let object = Object::named("register", Value::Nil).unwrap();
+    object.reads_and_writes(&history.operations(&object).unwrap()).unwrap()
+}
+
+/// The exact and verified staleness of a register; `usize::MAX` if none suffices.
+fn least_k(history: &History) -> usize {
+    let flat = flat(history);
+    let judgement = staleness(&flat, &Limits::default(), &mut || true);
+    let Judgement::Holds(keys) = judgement else {
+        return judgement.anomaly().map(|_| usize::MAX).unwrap();
+    };
+    keys.first().map_or(1, |key| {
+        verify_staleness(&flat, &key.key, key.upper, &key.order).unwrap();
+        assert_eq!(key.lower, key.upper);
+        key.upper
+    })
+}
+
+#[test]
+fn staleness_keeps_the_order_of_a_client() {
+    let k = |own: [Line<'_>; 2]| least_k(&read(&text(&[own, BYSTANDER].concat())));
+    assert_eq!(k([(0, "write", "1", 2, 2), (0, "read", "null", 2, 2)]), 2);
+    assert_eq!(k([(0, "read", "1", 2, 2), (0, "write", "1", 2, 2)]), usize::MAX);
+}
+
+/// Ten operations of three clients, with an exact clock and with a coarse one. `operation` gives
+/// the function and the value for each number from 1.
+fn exact_and_coarse(
+    seed: u64,
+    operation: impl Fn(&mut Random, usize) -> (&'static str, String),
+) -> [String; 2] {
+    let mut random = Random::new(seed);
+    let operations: Vec<_> = (1..=10).map(|number| operation(&mut random, number)).collect();
+    let mut free_from = [0; 3];
+    let mut lines = Vec::new();
+    for (time, (f, value)) in (0..).step_by(2).zip(&operations) {
+        let client = random.index(3);
+        let start = free_from[client].max(time);
+        let end = start + random.pick(&[1, 2, 5]);
+        free_from[client] = end + 1;
+        lines.push((client as u64, *f, value.as_str(), start, end));
+    }
+    [1, random.pick(&[3, 8, 100])].map(|tick| {
+        let lines = lines
+            .iter()
+            .map(|&(client, f, value, start, end)| (client, f, value, start / tick, end / tick));
+        text(&lines.collect::<Vec<_>>())
+    })
+}
+
+#[test]
+fn coarsening_never_worsens_a_property() {
+    let diverges = |history| {
+        convergence_of_last_reads(&flat(&history), &Limits::default(), &mut || true)
+            .anomaly()
+            .is_some()
+    };
+    for seed in 0..1000 {
+        let texts = exact_and_coarse(seed, |random, number| match number {
+            1 | 2 | 4 | 6 => ("write", number.to_string()),
+            ..6 => ("read", random.pick(&["null", "1", "2", "4"]).into()),
+            _ => ("read", random.pick(&["2", "4", "6", "6", "6"]).into()),
+        });
+        let [exact, coarse] = texts.map(|text| read(&text));
+        let k = least_k(&coarse);
+        assert!(k <= least_k(&exact), "seed {seed}");
+        assert_eq!(k == 1, is_linearizable("register", &coarse), "seed {seed}");
+        assert!(diverges(exact) || !diverges(coarse), "seed {seed}");
+
+        let texts = exact_and_coarse(seed, |random, number| match number {
+            2 | 8 => ("add", number.to_string()),
+            _ => ("read", random.pick(&["[]", "[2]", "[2,8]"]).into()),
+        });
+        let [exact, coarse] = texts.map(|text| is_visible(&read(&text)) == Some(false));
+        assert!(exact || !coarse, "seed {seed}");
+    }
+}
+
+#[test]
+fn coarsening_keeps_transactions_strictly_serializable() {
+    let mut held_count = 0;
+    for seed in 0..300 {
+        let texts = exact_and_coarse(seed, |random, number| {
+            let seen = number.saturating_sub(random.pick(&[1, 1, 1, 2])) / 3 * 3;
+            let step = match (number % 3, seen) {
+                (0, _) => format!(r#"[["w","x",{number}]]"#),
+                (_, 0) => r#"[["r","x",null]]"#.into(),
+                _ => format!(r#"[["r","x",{seen}]]"#),
+            };
+            ("txn", step)
+        });
+        let [exact, coarse] = texts.map(|text| {
+            let recorded = parse_recorded(text.as_bytes(), Format::JsonLines);
+            let Ok(Recorded::Transactions(history)) = recorded else { panic!("{text}") };
+            let level = Consistency::StrictSerializable;
+            transactions::check(&history, level, &Limits::default(), &mut || true).holds()
+        });
+        assert!(coarse || !exact, "seed {seed}");
+        held_count += usize::from(exact);
+    }
+    assert!(held_count > 30, "{held_count}");
 }
