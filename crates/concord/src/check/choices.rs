@@ -28,8 +28,7 @@ pub(super) enum NilReads {
 /// The source of the order of events.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum Order {
-    /// The lines; the timestamps if they decrease from one line to the next. Whole operations
-    /// are always sorted by time.
+    /// The lines; the timestamps if they decrease from one line to the next.
     Auto,
     /// The lines, because the clients' clocks are not synchronized.
     Lines,

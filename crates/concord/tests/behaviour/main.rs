@@ -13,7 +13,6 @@ mod record;
 mod replay;
 mod shards;
 mod snapshots;
-mod ties;
 mod trace;
 mod traced;
 mod verdicts;

@@ -7,9 +7,7 @@ use super::{
     calls::{Placed, gathered},
     in_time::Layout,
     keys::asks,
-    positions::Positions,
 };
-use crate::order::Arrange;
 use crate::{Error, ProcessId, Value};
 
 impl History {
@@ -22,9 +20,9 @@ impl History {
     /// Replaces each drain by one `take` operation, such as [`Function::Dequeue`], for each value
     /// that it returned. O(n log n).
     ///
-    /// A final `take` finds the queue empty. The takes are sequential in a file of whole
-    /// operations, or if no other event happened during the drain. Otherwise they are concurrent,
-    /// each on a separate process. An indeterminate drain may have removed any values that no other
+    /// A final `take` finds the queue empty. The operations are sequential if no other event
+    /// happened during the drain. Otherwise their timing is unknown, so they are concurrent, each
+    /// on a separate process. An indeterminate drain may have removed any values that no other
     /// operation removed.
     ///
     /// # Errors
@@ -40,9 +38,6 @@ impl History {
         let left = puts.saturating_sub(takes);
         let mut drained: BTreeSet<usize> = BTreeSet::new();
         let mut placed: Vec<Placed> = Vec::new();
-        let keeps_ties = self.keeps_ties();
-        // For each element of `placed`, its index and the position that it inherits.
-        let mut inherited: Vec<(usize, u64)> = Vec::new();
         for [call, end] in &self.pairs {
             let (call, end) = (*call as usize, *end as usize);
             if !self.table.function_of(call).is_some_and(is_drain) {
@@ -70,15 +65,11 @@ impl History {
                 _ => alloc::vec![None; left],
             };
             let end = if end_event.is_some() { end } else { call };
-            let is_alone = if keeps_ties {
-                self.position(end) == self.position(call).saturating_add(1)
-            } else {
-                end == call.saturating_add(1)
-            };
+            let is_alone = self.position(end) == self.position(call).saturating_add(1);
             let mut time_ns = event.time_ns;
             for value in taken {
                 let mut process = event.process;
-                if !(is_alone || keeps_ties) || value.is_none() {
+                if !is_alone || value.is_none() {
                     process = ProcessId(next_process);
                     next_process = next_process.saturating_add(1);
                 }
@@ -92,15 +83,12 @@ impl History {
                 // Events of one place keep the order in which they are added.
                 let at = if is_alone { end } else { call };
                 placed.push((at as u64, line(call), invoke.clone()));
-                inherited.push((at, self.position(at)));
                 if let (Some(value), Some(it)) = (value, &end_event) {
                     let answer =
                         Event { kind: EventKind::Ok, value, time_ns: it.time_ns, ..invoke };
-                    let at = if keeps_ties { at } else { end };
-                    placed.push((at as u64, line(end), answer));
-                    inherited.push((at, self.position(end)));
-                    if keeps_ties {
-                        // Each take spans the positions of the drain; a tie orders it and the next.
+                    placed.push((end as u64, line(end), answer));
+                    if is_alone && self.is_sorted_by_time() {
+                        // The next take of this process must not be sorted before this completion.
                         time_ns = it.time_ns;
                     }
                 }
@@ -110,18 +98,10 @@ impl History {
             if !drained.contains(&place) {
                 let line = self.lines.get(place).unwrap_or(0);
                 placed.push((place as u64, line, event));
-                inherited.push((place, self.position(place)));
             }
         }
         let (table, lines) = gathered(placed)?;
-        if keeps_ties {
-            inherited.arrange_by_key(|(place, _)| *place);
-            let mut events: Vec<u32> = (0..inherited.len() as u32).collect();
-            events.arrange_by_key(|event| inherited[*event as usize].1);
-            let mut history = Self::from_lines(table, lines, self.skipped())?;
-            history.sorted = Some(Positions::of(events, Layout::WholeOperations));
-            Ok(history)
-        } else if self.is_sorted_by_time() {
+        if self.is_sorted_by_time() {
             Self::sorted_by_time(&table, lines, self.skipped(), Layout::Events)
         } else {
             Self::from_lines(table, lines, self.skipped())

@@ -10,7 +10,6 @@ mod recorded;
 
 use alloc::{collections::BTreeMap, string::ToString, vec::Vec};
 
-use crate::history::in_time::Layout;
 use crate::order::Arrange;
 use crate::{Error, Moment, OperationId, ProcessId, Value, history::Lines, intern::Interner};
 
@@ -154,20 +153,6 @@ pub struct Header {
     pub end_time_ns: Option<u64>,
 }
 
-impl Header {
-    /// Whether its session called `later` at the timestamp at which this one committed. It then
-    /// precedes `later`, although their positions overlap.
-    #[doc(hidden)]
-    pub fn is_tied_before(&self, later: &Self) -> bool {
-        self.session == later.session
-            && self.ending == Ending::Committed
-            && self.end_time_ns.is_some()
-            && self.end_time_ns == later.call.time_ns
-            && self.call.position < later.call.position
-            && later.call.position < self.end_position
-    }
-}
-
 /// [`Header::first`] of a transaction that is not complete.
 const OPEN: u32 = u32::MAX;
 
@@ -200,7 +185,7 @@ pub struct Transactions {
     strange: Vec<Vec<u32>>,
     /// The line on which each transaction begins; empty for a history that was not read from a file.
     lines: Lines,
-    pub(super) layout: Layout,
+    is_sorted_by_time: bool,
     /// By key, of a history with an unknown beginning: whether no read shows for certain how it began.
     open_beginnings: Vec<bool>,
     originals: recorded::Originals,
@@ -275,7 +260,7 @@ impl Transactions {
     /// is a concatenation of several logs.
     #[must_use]
     pub const fn is_sorted_by_time(&self) -> bool {
-        !matches!(self.layout, Layout::Indexed)
+        self.is_sorted_by_time
     }
 
     /// Gives each transaction a session of its own, of a new process.
@@ -301,6 +286,7 @@ impl Transactions {
         headers.arrange_by_key(|(_, header)| header.call.position);
         self.lines = Lines::in_any_order(headers.iter().map(|(line, _)| *line).collect());
         self.headers = headers.into_iter().map(|(_, header)| header).collect();
+        self.is_sorted_by_time = true;
     }
 
     /// Decides for every key whether it is a list or a register. The first contradiction is the error.
@@ -515,7 +501,7 @@ impl Builder {
                 spines: Vec::new(),
                 strange: Vec::new(),
                 lines: Lines::new(),
-                layout: Layout::Indexed,
+                is_sorted_by_time: false,
                 open_beginnings: Vec::new(),
                 originals: recorded::Originals::default(),
             },
