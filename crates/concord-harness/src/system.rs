@@ -96,7 +96,7 @@ pub trait System {
         Vec::new()
     }
 
-    /// What a failure report says about a node besides its summary.
+    /// Additional state of a node for a failure report.
     fn details(_: &Self::Process) -> Option<String> {
         None
     }

@@ -81,7 +81,7 @@ struct Probe {
     has_succeeded: bool,
 }
 
-/// What the check sees of a running node.
+/// The observed state of a running node.
 #[derive(Clone, Debug)]
 pub struct NodeProgress {
     id: NodeId,

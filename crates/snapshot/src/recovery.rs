@@ -2,7 +2,7 @@
 
 use transport::{Recover, Stored};
 
-/// What is known about the order of a log's records.
+/// The known order of a log's records.
 #[derive(Clone, Copy)]
 pub(crate) enum Order {
     /// They may be in log order, which only [`Recover::recover`] accepts.

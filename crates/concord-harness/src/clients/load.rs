@@ -74,7 +74,7 @@ pub trait Load: Dialogue {
     }
 }
 
-/// What the limits of a run allow the load to expect.
+/// The progress that the limits of a run guarantee.
 #[derive(Clone, Copy, Debug)]
 pub struct Expectations {
     /// Every key fits. Otherwise a final rejection also completes a write.

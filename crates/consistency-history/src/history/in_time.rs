@@ -15,7 +15,7 @@ use super::{
 };
 use crate::Error;
 
-/// What determines the real-time order of a file.
+/// The source of a file's real-time order.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Layout {
     /// The order of the events, whatever their timestamps are.

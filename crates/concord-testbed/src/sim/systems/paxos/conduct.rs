@@ -27,7 +27,7 @@ type Accepted = Option<Proposal<u64>>;
 #[derive(Default)]
 pub(super) struct Conduct {
     pub(super) situations: Situations,
-    /// What each node had accepted while it had each promise. Messages outlive crashes and lost
+    /// The proposals of each node under each of its promises. Messages outlive crashes and lost
     /// disks, so nothing is removed.
     states: BTreeMap<(NodeId, Option<Ballot>), Vec<Accepted>>,
     /// For each rejoining node, its peers at the time of its restart.

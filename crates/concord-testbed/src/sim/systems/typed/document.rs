@@ -45,7 +45,7 @@ pub(super) const fn operand(number: u64) -> u64 {
     number / 2 % 3
 }
 
-/// What an addition adds to its counter. A counter that sums to zero is still present.
+/// The amount of an addition. A counter that sums to zero is still present.
 const fn amount(number: u64) -> i64 {
     [1, -1, 2, 0, 5][(number % 5) as usize]
 }

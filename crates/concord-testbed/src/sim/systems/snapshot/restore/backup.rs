@@ -27,7 +27,7 @@ pub(super) struct Backup {
 /// One node's part of the snapshot.
 #[derive(Clone, Debug)]
 pub(super) struct Part {
-    /// What the code under test has made of the two other fields.
+    /// The result of the code under test for the two other fields.
     pub(super) config: Config,
     pub(super) state: Vec<Entry>,
     /// Sorted by sender, and then in the order of the channel.
