@@ -73,6 +73,15 @@ const fn ms(time: Time) -> u64 {
     time.as_nanos() / 1_000_000
 }
 
+/// How far the wall clock is ahead of log time, rounded up.
+///
+/// The difference of two rounded times would change within each millisecond. A leader could then
+/// hold its requests for a correction that is never due when its timer fires.
+const fn wall_offset_ms(now: Time, wall: Time) -> i64 {
+    let behind_ns = now.as_nanos() as i128 - wall.as_nanos() as i128;
+    -(behind_ns.div_euclid(1_000_000) as i64)
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Service {
     pub(super) machine: Machine,
@@ -359,16 +368,16 @@ impl replica::Machine for Service {
     }
 
     fn clock(&self, now: Time, wall: Time) -> Option<Command> {
-        let (time_ms, ahead_ms) = (ms(now), ms(wall) as i64 - ms(now) as i64);
+        let ahead_ms = wall_offset_ms(now, wall);
         let lead_ms = self.machine.wall_ahead_ms().saturating_sub(ahead_ms);
         let (is_wrong, ahead_ms) = match self.rules() >= V5 {
-            // Both times are rounded down, so their difference varies by one.
+            // The margin absorbs the jitter between the readings of the two clocks.
             true => (!(0..=CLOCK_LEAD_MAX_MS).contains(&lead_ms), ahead_ms + 1),
             false => (lead_ms.unsigned_abs() > CLOCK_ERROR_MS, ahead_ms),
         };
         (self.rules() >= V2 && is_wrong).then(|| {
             let calls = Calls::new([&["CLOCK", &ahead_ms.to_string()][..]]);
-            Command { time_ms, calls }
+            Command { time_ms: ms(now), calls }
         })
     }
 
@@ -377,7 +386,7 @@ impl replica::Machine for Service {
     }
 
     fn tolerates_clock(&self, now: Time, wall: Time) -> bool {
-        (ms(wall) as i64 - ms(now) as i64).abs_diff(self.machine.wall_ahead_ms()) <= CLOCK_ERROR_MS
+        wall_offset_ms(now, wall).abs_diff(self.machine.wall_ahead_ms()) <= CLOCK_ERROR_MS
     }
 
     fn due(&self) -> Option<Time> {
@@ -467,5 +476,29 @@ impl replica::Machine for Service {
 
     fn keys_len(&self) -> Option<usize> {
         Some(self.machine.keys_len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use replica::Machine as _;
+
+    use super::*;
+
+    #[test]
+    fn correction_stays_due_throughout_a_millisecond() {
+        // Each offset is just beyond what its cluster version accepts.
+        for (version, offset_us) in [("5", 992), ("4", 1_000_992)] {
+            let mut service = Service::default();
+            let calls = Calls::new([&["RULES", version, "1"][..]]);
+            service.replay(Index(1), &Command { time_ms: 5_000, calls });
+
+            for phase_us in 0..1_000 {
+                let now = Time::from_millis(5_000) + Duration::from_micros(phase_us);
+                let wall = now + Duration::from_micros(offset_us);
+                assert!(service.clock(now, wall).is_some(), "version {version}, {phase_us} µs");
+                assert_eq!(service.tolerates_clock(now, wall), version == "5");
+            }
+        }
     }
 }
