@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use raft_core::Command as _;
 use redis_machine::{Event, Node};
 use simulator::WorkloadContext;
 use simulator_lifecycle::{NodeProgress, RequestKind};
@@ -9,7 +10,7 @@ use transport::Time;
 
 use super::commands::{Call, call};
 use super::entry::EXACT;
-use super::features::Features;
+use super::features::{COMMAND_BYTES_MAX, Features};
 use super::model::{Kind, Model, tag};
 use super::replies;
 
@@ -74,7 +75,17 @@ pub(super) fn running(features: &Features, cx: &WorkloadContext<'_, Node>) -> Ve
     let view = |node: &Node| {
         // A snapshot is due only after as many entries as the state has keys.
         let keys = node.machine().keys_len() as u64;
-        NodeProgress::new(node.raft(), features.snapshot_entries.map(|entries| entries.max(keys)))
+        let interval = features.snapshot_entries.map(|entries| entries.max(keys));
+        let is_rejected = features.large_values && has_oversized_snapshot(node);
+        NodeProgress::new(node.raft(), interval.filter(|_| !is_rejected))
     };
     cx.nodes().filter_map(|id| cx.process(id)).map(view).collect()
+}
+
+/// Whether the node's snapshot may have a command that Raft rejects. Only cluster version 5 can
+/// split one, so the log is documented to grow until the upgrade.
+fn has_oversized_snapshot(node: &Node) -> bool {
+    let machine = node.machine();
+    machine.rules().0 < 5
+        && machine.snapshot().any(|command| command.weight_bytes() > COMMAND_BYTES_MAX)
 }
