@@ -181,13 +181,15 @@ pub(crate) fn works(command: Command) -> bool {
     run(command, None).is_ok_and(|run| run.succeeded())
 }
 
-/// The last `lines_max` lines of `text`.
+/// The last `lines_max` lines of `text`, after the earlier lines that name a failed test.
 pub(crate) fn tail(text: &str, lines_max: usize) -> String {
     let lines: Vec<&str> = text.lines().collect();
     let skipped = lines.len().saturating_sub(lines_max);
     let mut tail = lines[skipped..].join("\n");
     if skipped > 0 {
-        tail.insert_str(0, &format!("({skipped} lines before)\n"));
+        let failed = lines[..skipped].iter().filter(|line| line.ends_with(" ... FAILED"));
+        let failed: String = failed.take(lines_max).flat_map(|line| [line, "\n"]).collect();
+        tail.insert_str(0, &format!("{failed}({skipped} lines before)\n"));
     }
     tail
 }
@@ -200,6 +202,12 @@ mod tests {
     fn tail_says_how_much_it_left_out() {
         assert_eq!(tail("a\nb\nc", 3), "a\nb\nc");
         assert_eq!(tail("a\nb\nc", 1), "(2 lines before)\nc");
+    }
+
+    #[test]
+    fn tail_keeps_names_of_failed_tests() {
+        let output = "test a ... FAILED\ntest b ... ok\nend";
+        assert_eq!(tail(output, 1), "test a ... FAILED\n(2 lines before)\nend");
     }
 
     #[test]
