@@ -6,22 +6,16 @@
 //!
 //! # Announcements
 //!
-//! A member whose address has changed can dial its peers, but they still dial its old address. So
-//! each node announces its addresses every second over its own, authenticated links. When a member
-//! announces a new address, the receiver acts according to the state of its link to that member:
-//!
-//! | the link | action |
-//! |---|---|
-//! | is up at the announced address | adopt that address |
-//! | is up at another address | none: a host may know itself by a name that others cannot use |
-//! | is down | try both addresses alternately. The runtime does that itself, unless the options have the address |
+//! The runtime finds a member that has moved, but knows only its peer address. So each node
+//! announces both of its addresses every second over its own, authenticated links. The receiver
+//! adopts them once its link is up at the announced one: a host may know itself by a name that
+//! others cannot use.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use transport::NodeId;
-use transport::sorted::SortedMap;
 
 use super::mailbox::INSPECTION_MAX;
 use super::shared::Shared;
@@ -30,8 +24,6 @@ use crate::node::ANNOUNCEMENT;
 use crate::{Endpoint, Member, Node, Request};
 
 const PAUSE: Duration = Duration::from_secs(1);
-/// In this many announcements both addresses get a turn, at the least.
-const TURN_MAX: u32 = 32;
 
 /// Host names for the members of a [`Server`](crate::Server).
 #[derive(Clone, Debug, Default)]
@@ -56,31 +48,6 @@ pub(super) struct Addresses {
     moved: Vec<(Endpoint, Endpoint)>,
     /// When this node last announced its addresses.
     announced: Option<Instant>,
-    /// Members that are out of reach: how often they named another address.
-    failed_attempts: SortedMap<NodeId, u32>,
-}
-
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Step<'a> {
-    Wait,
-    Adopt,
-    Try(&'a str),
-}
-
-/// The step when a member names another peer address than the known one. `link`: the address that is dialled, and whether it is reached there.
-fn step<'a>(known: &'a str, told: &'a str, link: (&str, bool), failed_attempts: u32) -> Step<'a> {
-    match link {
-        (address, true) if address == told => Step::Adopt,
-        (_, true) => Step::Wait,
-        // A link that broke is back within a second. Later turns are longer, as they are written to the log.
-        _ if failed_attempts == 0
-            || !failed_attempts.is_power_of_two() && !failed_attempts.is_multiple_of(TURN_MAX) =>
-        {
-            Step::Wait
-        }
-        (address, false) if address == told => Step::Try(known),
-        _ => Step::Try(told),
-    }
 }
 
 impl Naming {
@@ -219,32 +186,26 @@ impl Shared {
     pub(super) fn hear_address(&mut self, told: Endpoint) {
         let id = told.id();
         self.liveness.hear(id);
-        let Some(known) = self.addresses.of(id).filter(|known| **known != told).cloned() else {
-            self.addresses.failed_attempts.remove(&id);
-            return;
-        };
+        let Some(known) = self.addresses.of(id).filter(|known| **known != told) else { return };
+
         // The next announcement finds a busy node free again.
         let Ok(status) = self.runtime.status_within(INSPECTION_MAX) else { return };
-        let link = status.links.iter().find(|link| link.peer == id);
-        let is_up = link.is_some_and(|link| link.down.is_none());
-        let dialled = link.map(|link| link.name.clone().unwrap_or(link.address.to_string()));
-        let dialled = dialled.as_deref().unwrap_or(known.peer());
-        let failed_attempts = self.addresses.failed_attempts.entry(id).or_default();
-        let step = step(known.peer(), told.peer(), (dialled, is_up), *failed_attempts);
-        *failed_attempts = if is_up { 0 } else { *failed_attempts + 1 };
-        match step {
-            Step::Try(address) if find(&self.addresses.naming.endpoints, id).is_some() => {
-                self.runtime.connect_by_name(id, address);
-            }
-            Step::Wait | Step::Try(_) => {}
-            Step::Adopt => {
-                let stated = self.addresses.stated(id).cloned();
-                self.addresses.moved.retain(|(before, _)| before.id() != id);
-                self.addresses.moved.extend(stated.map(|stated| (stated, told)));
-                if let Some(member) = self.resolve(id, link.map(|link| link.address.ip())) {
-                    self.mailbox.warn(Warning::Moved { node: id, address: member.client_address });
-                }
-            }
+        let Some(link) = status.links.iter().find(|it| it.peer == id && it.down.is_none()) else {
+            return;
+        };
+
+        // A member may announce the IP address of its name. That is no move if the name is known.
+        let name = link.name.as_deref();
+        let is_new_ip = name != Some(known.peer()) && link.address.to_string() == told.peer();
+        if name != Some(told.peer()) && !is_new_ip {
+            return;
+        }
+
+        let stated = self.addresses.stated(id).cloned();
+        self.addresses.moved.retain(|(before, _)| before.id() != id);
+        self.addresses.moved.extend(stated.map(|stated| (stated, told)));
+        if let Some(member) = self.resolve(id, Some(link.address.ip())) {
+            self.mailbox.warn(Warning::Moved { node: id, address: member.client_address });
         }
     }
 
@@ -279,26 +240,6 @@ pub(super) fn put(endpoints: &mut Vec<Endpoint>, new: Endpoint) {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn both_addresses_of_a_member_out_of_reach_are_tried_and_no_link_that_works_is_given_up() {
-        let (old, new) = ("127.0.0.1:1", "store-3:2");
-        let step =
-            |address, is_up, failed_attempts| step(old, new, (address, is_up), failed_attempts);
-        assert_eq!(step(old, true, 9), Step::Wait);
-        assert_eq!(step(new, true, 0), Step::Adopt);
-        assert_eq!(step(old, false, 0), Step::Wait, "a link that broke comes back");
-        let mut address = old;
-        let mut turns = Vec::new();
-        for failed_attempts in 0..100 {
-            if let Step::Try(next) = step(address, false, failed_attempts) {
-                assert_ne!(next, address);
-                address = next;
-                turns.push(failed_attempts);
-            }
-        }
-        assert_eq!(turns, [1, 2, 4, 8, 16, 32, 64, 96]);
-    }
 
     #[test]
     fn the_options_replace_the_addresses_in_the_log() {

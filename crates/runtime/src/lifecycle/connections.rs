@@ -82,6 +82,9 @@ impl Lifecycle {
         match &connection.state {
             State::Dialling(peer) => {
                 let peer = *peer;
+                if self.links.is_guessing(peer) {
+                    connection.deadline = Some(self.now + HANDSHAKE_MAX);
+                }
                 self.greet(id, peer);
             }
             State::Querying(exchange) => {
@@ -146,7 +149,7 @@ impl Lifecycle {
         }
         match connection.state {
             State::Querying(exchange) => self.end_exchange(exchange, Err(reason.to_owned())),
-            _ => self.links.retry(id, Retry::Backoff, reason, self.now),
+            _ => self.redial(id, Retry::Backoff, reason),
         }
     }
 

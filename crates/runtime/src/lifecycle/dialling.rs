@@ -14,24 +14,32 @@
 //!
 //! While a link is down, messages leave on the newest inbound connection of that peer. So a node at
 //! a new address finds the leader, and can record the address in the log. If the leader has moved
-//! too, neither can dial the other. Therefore linked nodes tell each other where they and their
-//! peers listen, and a link that is down tries that *hint* in turn with its address. A configured
-//! address has no hint.
+//! too, neither can dial the other. So after each failure at its address, a link tries one *guess*:
+//!
+//! 1. an address that a linked node has reported for the peer since the link went down;
+//! 2. the address at which the link was last up;
+//! 3. an address of the list or of another peer, at which no link is up.
+//!
+//! Guesses take turns in a queue, so a wrong report cannot starve the others. The `handshake`
+//! makes a wrong guess harmless. A logged address that the configuration replaces is never
+//! guessed: the log of a copy has the addresses of the original.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use transport::environment::Peers;
 use transport::{NodeId, Time};
 
-use super::connections::{HANDSHAKE_MAX, State};
+use super::connections::{HANDSHAKE_MAX, QUERY_DIAL_MAX, State};
 use super::hello::{Addresses, VERSION};
 use super::{Action, ConnectionId, Lifecycle, Phase};
 use crate::host_of;
 
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 pub(super) const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// A link with so many waiting guesses ignores further reports. They are repeated each second.
+const GUESSES_MAX: usize = 256;
 
 /// The way of a message to a peer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -72,9 +80,14 @@ pub(super) struct Links {
 pub(super) struct Link {
     peer: NodeId,
     address: String,
-    hint: Option<String>,
-    /// The address of the last dial.
-    dialled: String,
+    /// The other address that is being dialled, or at which the link is up.
+    guess: Option<String>,
+    /// The guesses that wait for their turn.
+    guesses: VecDeque<String>,
+    /// The guess at which the link was last up.
+    found: Option<String>,
+    /// When `address` is dialled again. A guess uses the pause before that.
+    address_due: Time,
     state: LinkState,
     /// It has neither been up nor failed.
     is_opening: bool,
@@ -155,8 +168,11 @@ impl Lifecycle {
 
         let mut views = Vec::new();
         for link in self.links.links.iter().filter(|link| !self.is_excluded(link.peer)) {
-            let down = (!matches!(link.state, LinkState::Up(_))).then(|| link.reason.clone());
-            views.push(view(link.peer, Some(link.dialled.clone()), link.connection(), down));
+            // A guess is shown only once it has succeeded.
+            let down = (!link.is_up()).then(|| link.reason.clone());
+            let address = if link.is_up() { link.dialled() } else { &link.address };
+            let connection = link.connection().filter(|_| address == link.dialled());
+            views.push(view(link.peer, Some(address.clone()), connection, down));
         }
 
         let mut inbound = BTreeMap::new();
@@ -195,27 +211,43 @@ impl Lifecycle {
 
     pub(super) fn dial_due_links(&mut self) {
         while let Some(peer) = self.links.next_due(self.now) {
-            let id = self.add_connection(State::Dialling(peer), HANDSHAKE_MAX);
+            // A guessed host that is down must not delay the next dial of the link's address.
+            let timeout = if self.links.is_guessing(peer) { QUERY_DIAL_MAX } else { HANDSHAKE_MAX };
+            let id = self.add_connection(State::Dialling(peer), timeout);
             let link = self.links.get_mut(peer).expect("a link that is due");
             link.state = LinkState::Handshake(id);
-            self.actions.push_back(Action::Dial(id, link.dialled.clone()));
+            self.actions.push_back(Action::Dial(id, link.dialled().clone()));
+        }
+    }
+
+    /// Takes the end of a connection, if it belongs to a link, and schedules the next dial.
+    pub(super) fn redial(&mut self, id: ConnectionId, retry: Retry, reason: &str) {
+        let Some(index) = self.links.links.iter().position(|it| it.connection() == Some(id)) else {
+            return;
+        };
+
+        // Only a known storage ID can confirm a guess.
+        let peer = self.links.links[index].peer;
+        let is_known = self.identity.as_ref().is_some_and(|it| it.ids.storage_id(peer).is_some());
+        let vacant = (is_known && !self.is_excluded(peer)).then(|| self.vacant_addresses());
+
+        let link = &mut self.links.links[index];
+        let has_failed = matches!(retry, Retry::Backoff | Retry::Rarely) && !link.is_up();
+        if has_failed && link.guess.is_some() {
+            return link.abandon_guess();
+        }
+        link.go_down(retry, reason, self.now);
+        if let Some(vacant) = vacant.filter(|_| has_failed) {
+            link.begin_guess(vacant, self.now);
         }
     }
 
     /// The addresses that this node tells its peers.
     pub(super) fn addresses(&self) -> Addresses {
-        let own = match &self.discovery {
-            Some(discovery) => Some(discovery.listener_of(&discovery.machine.address)),
-            None => self.settings.address.clone(),
-        };
         let node = self.identity.as_ref().map(|identity| identity.ids.node);
 
-        let mut listeners = Vec::from_iter(node.zip(own));
-        for link in &self.links.links {
-            if matches!(link.state, LinkState::Up(_)) {
-                listeners.push((link.peer, link.dialled.clone()));
-            }
-        }
+        let mut listeners = Vec::from_iter(node.zip(self.own_listener()));
+        listeners.extend(self.links.up().map(|link| (link.peer, link.dialled().clone())));
         let name = self.discovery.as_ref().map(|discovery| discovery.machine.address.clone());
         Addresses { name, listeners }
     }
@@ -228,14 +260,13 @@ impl Lifecycle {
             self.follow_peers();
         }
 
-        for (peer, hint) in addresses.listeners {
-            let is_fixed = self.discovery.is_none() && self.links.configured.contains_key(&peer);
+        for (peer, address) in addresses.listeners {
             if let Some(link) = self.links.get_mut(peer)
-                && !is_fixed
-                && hint != link.address
-                && host_of(&hint).is_some_and(|host| !is_wildcard(host))
+                && !link.is_up()
+                && link.guesses.len() < GUESSES_MAX
+                && host_of(&address).is_some_and(|host| !is_wildcard(host))
             {
-                link.hint = Some(hint);
+                link.queue_guess(address);
             }
         }
     }
@@ -244,6 +275,27 @@ impl Lifecycle {
     pub(super) fn reachable_peers(&self) -> Vec<NodeId> {
         let sending = self.sessions().filter(|(_, it)| !it.is_inbound || it.is_duplex);
         sending.map(|(_, session)| session.peer).collect()
+    }
+
+    fn own_listener(&self) -> Option<String> {
+        match &self.discovery {
+            Some(discovery) => Some(discovery.listener_of(&discovery.machine.address)),
+            None => self.settings.address.clone(),
+        }
+    }
+
+    /// The addresses of the list and of the links, except those of this node and its linked peers.
+    fn vacant_addresses(&self) -> BTreeSet<String> {
+        let mut vacant: BTreeSet<String> = match &self.discovery {
+            Some(it) => it.machine.state.list.iter().map(|name| it.listener_of(name)).collect(),
+            None => self.links.configured.values().cloned().collect(),
+        };
+        vacant.extend(self.links.links.iter().map(|link| link.address.clone()));
+
+        for taken in self.links.up().map(Link::dialled).chain(&self.own_listener()) {
+            vacant.remove(taken);
+        }
+        vacant
     }
 
     fn wanted(&mut self, node: NodeId) -> BTreeMap<NodeId, String> {
@@ -302,14 +354,14 @@ impl Links {
             link.is_opening = false;
             link.pause = PAUSE_MIN;
             link.greeted_with = None;
+            link.found.clone_from(&link.guess);
+            link.guesses.clear();
         }
     }
 
-    /// Takes the end of a connection, if it belongs to a link.
-    pub(super) fn retry(&mut self, id: ConnectionId, retry: Retry, reason: &str, now: Time) {
-        if let Some(link) = self.links.iter_mut().find(|link| link.connection() == Some(id)) {
-            link.go_down(retry, reason, now);
-        }
+    /// Whether the link to `peer` dials another address than its own.
+    pub(super) fn is_guessing(&self, peer: NodeId) -> bool {
+        self.get(peer).is_some_and(|link| link.guess.is_some())
     }
 
     pub(super) fn contains(&self, peer: NodeId) -> bool {
@@ -329,6 +381,10 @@ impl Links {
         self.links.iter().find(|link| link.peer == peer)
     }
 
+    fn up(&self) -> impl Iterator<Item = &Link> {
+        self.links.iter().filter(|link| link.is_up())
+    }
+
     fn next_due(&self, now: Time) -> Option<NodeId> {
         let mut links = self.links.iter();
         links.find(|link| link.due().is_some_and(|due| due <= now)).map(|link| link.peer)
@@ -339,9 +395,11 @@ impl Link {
     fn new(peer: NodeId, address: String, now: Time) -> Self {
         Self {
             peer,
-            dialled: address.clone(),
             address,
-            hint: None,
+            guess: None,
+            guesses: VecDeque::new(),
+            found: None,
+            address_due: now,
             state: LinkState::Down { due: now },
             is_opening: true,
             pause: PAUSE_MIN,
@@ -358,8 +416,9 @@ impl Link {
             return None;
         }
         self.address = address;
-        self.hint = None;
-        if self.address == self.dialled {
+        self.found = None;
+        self.guesses.clear();
+        if self.guess.take().is_some_and(|guess| guess == self.address) {
             return None;
         }
 
@@ -368,7 +427,6 @@ impl Link {
         let retry =
             if self.is_opening { Retry::Deferred { version } } else { Retry::Soon { version } };
         self.go_down(retry, "its address has changed", now);
-        self.dialled.clone_from(&self.address);
         outdated
     }
 
@@ -380,16 +438,52 @@ impl Link {
             Retry::Rarely => (PAUSE_MAX, VERSION),
         };
 
-        if matches!(retry, Retry::Backoff | Retry::Rarely) {
-            let hint = self.hint.as_ref().filter(|_| self.dialled == self.address);
-            self.dialled = hint.unwrap_or(&self.address).clone();
+        // A guess that is deferred for ever must not keep the link from its address.
+        if self.guess.is_none() || self.is_up() {
+            self.address_due = now + pause;
+            self.pause = (pause * 2).min(PAUSE_MAX);
+            reason.clone_into(&mut self.reason);
+        } else if now > self.address_due + HANDSHAKE_MAX {
+            return self.abandon_guess();
         }
+
         self.is_opening &= matches!(retry, Retry::Deferred { .. });
         self.state = LinkState::Down { due: now + pause };
-        self.pause = (pause * 2).min(PAUSE_MAX);
         self.version = version;
         self.greeted_with = None;
-        reason.clone_into(&mut self.reason);
+    }
+
+    /// Dials the next guess at once, if there is one.
+    fn begin_guess(&mut self, vacant: BTreeSet<String>, now: Time) {
+        for address in self.found.clone().into_iter().chain(vacant) {
+            self.queue_guess(address);
+        }
+
+        self.guess = self.guesses.pop_front();
+        if self.guess.is_some() {
+            self.state = LinkState::Down { due: now };
+        }
+    }
+
+    fn abandon_guess(&mut self) {
+        self.guess = None;
+        self.state = LinkState::Down { due: self.address_due };
+        self.version = VERSION;
+        self.greeted_with = None;
+    }
+
+    fn queue_guess(&mut self, address: String) {
+        if address != self.address && !self.guesses.contains(&address) {
+            self.guesses.push_back(address);
+        }
+    }
+
+    fn dialled(&self) -> &String {
+        self.guess.as_ref().unwrap_or(&self.address)
+    }
+
+    const fn is_up(&self) -> bool {
+        matches!(self.state, LinkState::Up(_))
     }
 
     const fn connection(&self) -> Option<ConnectionId> {

@@ -6,14 +6,18 @@
 //!
 //! The last step exists from link version 3 on, and an earlier release omits it if it dials its
 //! peer too. A handshake that is *deferred* has not failed: the next one will get further.
+//!
+//! A greeting to a guessed address names a storage ID. Any other node rejects it without taking note
+//! of it. A conflict with the right node closes the connection, and makes neither node exit.
 
-use transport::{FrameError, NodeId};
+use transport::{FrameError, NodeId, Time};
 
 use super::connections::{Session, State, unsupported};
 use super::dialling::Retry;
 use super::epochs::Mark;
 use super::hello::{
-    Greeting, Hello, Proof, Reply, Response, V1, V2, V3, V4, V5, V6, Welcome, append, take,
+    GUESS_FLAG, Greeting, Hello, Proof, Reply, Response, V1, V2, V3, V4, V5, V6, Welcome, append,
+    take,
 };
 use super::identity::{Identity, Judgement};
 use super::{Action, ConnectionId, Lifecycle};
@@ -21,6 +25,7 @@ use super::{Action, ConnectionId, Lifecycle};
 impl Lifecycle {
     /// Step 1.
     pub(super) fn greet(&mut self, id: ConnectionId, peer: NodeId) {
+        let flag = if self.links.is_guessing(peer) { GUESS_FLAG } else { 0 };
         let Some((identity, link)) = self.identity.as_ref().zip(self.links.get_mut(peer)) else {
             return;
         };
@@ -29,7 +34,7 @@ impl Lifecycle {
         link.greeted_with = Some(own.newest);
 
         let hello = Hello {
-            version,
+            version: version | flag,
             cluster: self.settings.cluster.clone(),
             source: identity.ids.node,
             target: peer,
@@ -72,6 +77,7 @@ impl Lifecycle {
         let ids = &identity.ids;
         let mut judgement = match greeting.mismatch(&self.settings, ids.node, ids.rules.begun) {
             Some(mismatch) => mismatch.into(),
+            None if greeting.is_guess => judge_guess(identity, &greeting, self.now),
             None => identity.judge_greeting(peer, &greeting.credentials, self.now),
         };
         judgement.response = judgement.response.for_version(version);
@@ -125,7 +131,10 @@ impl Lifecycle {
         }
 
         let judgement = if offers_responses {
-            let judgement = identity.judge(peer, &credentials, mark, self.now);
+            let mut judgement = identity.judge(peer, &credentials, mark, self.now);
+            if self.links.is_guessing(peer) {
+                judgement = without_exits(judgement);
+            }
             let mut out = Vec::new();
             append(&judgement.response.clone().for_version(version), &mut out);
             self.actions.push_back(Action::Send(id, out));
@@ -213,7 +222,7 @@ impl Lifecycle {
 
     /// Closes a connection. If it is outbound, its link dials again.
     fn retry(&mut self, id: ConnectionId, retry: Retry, reason: &str) {
-        self.links.retry(id, retry, reason, self.now);
+        self.redial(id, retry, reason);
         self.close_connection(id, reason);
     }
 
@@ -232,6 +241,23 @@ impl Lifecycle {
         if let Some(error) = judgement.exit {
             self.exit(error);
         }
+    }
+}
+
+/// Checks a peer that has guessed this node's address.
+fn judge_guess(identity: &mut Identity, greeting: &Greeting, now: Time) -> Judgement {
+    let expected = greeting.credentials.proof.map(|proof| proof.known_storage_id);
+    if expected != Some(identity.ids.own.storage_id) {
+        return Response::Apart.into();
+    }
+    without_exits(identity.judge_greeting(greeting.hello.source, &greeting.credentials, now))
+}
+
+/// Replaces any conflict by a plain rejection.
+fn without_exits(judgement: Judgement) -> Judgement {
+    match judgement.response {
+        Response::Welcome | Response::Later | Response::AskEpoch { .. } => judgement,
+        _ => Judgement { warning: judgement.warning, ..Response::Apart.into() },
     }
 }
 

@@ -37,6 +37,10 @@ pub(super) const V6: u32 = 6;
 /// The newest version of the links.
 pub(super) const VERSION: u32 = V6;
 
+/// Added to the version in a `Hello` to a guessed address. Releases that do not know this flag
+/// reject the version, and read no further.
+pub(super) const GUESS_FLAG: u32 = 1 << 16;
+
 /// The frames of a handshake, whatever the limit on messages is.
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, 256);
 /// So many bytes a parcel has besides its message.
@@ -46,6 +50,7 @@ const PARCEL_BYTES: u32 = 16;
 #[derive(Clone, Debug)]
 pub(super) struct Greeting {
     pub(super) hello: Hello,
+    pub(super) is_guess: bool,
     pub(super) credentials: Credentials,
 }
 
@@ -230,7 +235,9 @@ pub(super) fn take<T: DeserializeOwned>(bytes: &mut &[u8]) -> Result<T, FrameErr
 impl Greeting {
     /// Decodes a greeting. Of an unknown version, only `Hello` is read.
     pub(super) fn take(bytes: &mut &[u8]) -> Result<Self, FrameError> {
-        let hello: Hello = take(bytes)?;
+        let mut hello: Hello = take(bytes)?;
+        let is_guess = hello.version & GUESS_FLAG != 0;
+        hello.version &= !GUESS_FLAG;
         let version = if hello.version <= VERSION { hello.version } else { V1 };
 
         let mut credentials = Credentials::default();
@@ -244,7 +251,7 @@ impl Greeting {
         if version >= V6 {
             credentials.proof = Some(take(bytes)?);
         }
-        Ok(Self { hello, credentials })
+        Ok(Self { hello, is_guess, credentials })
     }
 
     /// The reason to reject the greeting before its sender's identity is checked. `needed` is the

@@ -1,5 +1,7 @@
 //! Scenarios of life cycles on a network without delays. The processes are scripted views.
 
+mod guesses;
+
 use std::collections::BTreeMap;
 
 use transport::environment::Peer;
@@ -421,10 +423,16 @@ fn the_node_dials_the_members_that_its_process_names() {
 #[test]
 fn moved_nodes_get_responses_and_find_each_other_without_a_leader() {
     let mut network = Network::default();
+    for id in 1..=3 {
+        network.start_member(id, dialling(&[1, 2, 3]), member(&[1, 2, 3], None));
+    }
+    network.run(1);
+
     for (host, node) in [(1, ONE), (12, TWO), (13, THREE)] {
+        let files = network.stop(node.0);
         let settings = Settings { address: Some(address(host)), ..dialling(&[1]) };
         let standing = member(&[1, 2, 3], None);
-        network.start((host, node), settings, (MemoryFiles::new(), 0), standing).unwrap();
+        network.start((host, node), settings, (files, 0), standing).unwrap();
         network.host(host).peers = logged(&[(1, 1), (2, 2), (3, 3)], None);
     }
     network.run(5);
@@ -435,7 +443,7 @@ fn moved_nodes_get_responses_and_find_each_other_without_a_leader() {
 fn a_peer_with_a_wrong_configured_address_gets_responses_on_its_own_connection() {
     let mut network = Network::default();
     network.start_member(1, dialling(&[2]), member(&[1, 2], None));
-    let moved = Settings { address: Some(address(12)), ..dialling(&[1]) };
+    let moved = dialling(&[1]);
     network.start((12, TWO), moved, (MemoryFiles::new(), 0), member(&[1, 2], None)).unwrap();
     network.run(5);
 
