@@ -130,6 +130,8 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     wake_at: Option<Time>,
     /// Not before this time: the last one may be under way.
     alarm_from: Time,
+    /// The requests with the ID [`ALARM`] that have not ended.
+    open_alarms: usize,
     /// The log time, if the machine uses it, and the monotonic time at that moment.
     clock: Option<(Time, Time)>,
     pauses: Pauses,
@@ -618,6 +620,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 return cx.emit_after(Event::Leader { term, leader }.into(), after);
             }
         };
+        self.note_ended(id);
         self.ended(id.0, fate, after, cx);
     }
 
@@ -638,7 +641,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) {
         let Some(open) = self.open.get_mut(&ticket) else {
-            return;
+            return self.note_ended(RequestId(ticket));
         };
         let fate = if let Stage::Settle(reply) = mem::replace(&mut open.stage, Stage::Write) {
             Fate::Done(reply)

@@ -13,7 +13,7 @@
 //! while requests wait behind long steps.
 
 use raft_core::Batch;
-use transport::{Context, Input, Process, Time};
+use transport::{Context, Input, Process, RequestId, Time};
 
 use super::{ALARM, ALARM_PAUSE, Around, Replica};
 use crate::message::Wire;
@@ -27,6 +27,8 @@ impl<M: Machine, W> Replica<M, W> {
         }
         let now = self.time(cx);
         let due = match self.correction(now, cx) {
+            // A correction stays due until it is applied, which may be behind slow commands.
+            Some(_) if self.open_alarms > 0 => return None,
             Some(_) => now,
             None if self.doubts_wall_clock(now, cx) => return None,
             None => self.machine.due()?,
@@ -50,7 +52,15 @@ impl<M: Machine, W> Replica<M, W> {
         if let Some(command) = self.correction(now, cx).or_else(alarm) {
             self.note_stamp(now, cx);
             let propose = raft_core::Request::Propose { id: ALARM, command };
+            self.open_alarms += 1;
             self.step_raft(Input::Request(propose), cx);
+        }
+    }
+
+    /// Notes the final event of a request to Raft.
+    pub(super) fn note_ended(&mut self, id: RequestId) {
+        if id == ALARM {
+            self.open_alarms -= 1;
         }
     }
 

@@ -127,6 +127,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             alarm_at: None,
             wake_at: None,
             alarm_from: Time::ZERO,
+            open_alarms: 0,
             clock: None,
             pauses: Pauses::default(),
             wall_clocks: None,

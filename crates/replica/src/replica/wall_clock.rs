@@ -252,6 +252,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Verdict::Outvoted { successor, ahead_ms } if is_confirmed => {
                 cx.warn(outvoted(successor, ahead_ms));
                 let transfer = raft_core::Request::Transfer { id: ALARM, to: Some(successor) };
+                self.open_alarms += 1;
                 self.step_raft(Input::Request(transfer), cx);
             }
             Verdict::Split if before != Some(verdict) => {

@@ -139,6 +139,23 @@ fn requests_do_not_wait_for_a_tolerable_correction() {
 }
 
 #[test]
+fn one_correction_is_in_flight() {
+    let mut cluster = cluster(&[5, 5, 5]);
+    assert_eq!(corrections(&mut cluster), [5]);
+    (0..3).for_each(|id| set_clock(&mut cluster, NodeId(id), 9));
+    ask(&mut cluster);
+    cluster.deliver_all().unwrap();
+
+    // The poll has ended. The leader's timers fire while its entries are delayed.
+    for _ in 0..4 {
+        cluster.wake(NodeId(0)).unwrap();
+    }
+
+    cluster.run(SECOND).unwrap();
+    assert_eq!(answer(&mut cluster), Some(vec![5, 9]));
+}
+
+#[test]
 fn a_request_does_not_overtake_one_that_the_leader_holds() {
     let mut cluster = cluster(&[5]);
     assert_eq!(corrections(&mut cluster), [5]);
