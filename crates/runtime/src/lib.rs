@@ -8,6 +8,9 @@
 mod alarm;
 pub use alarm::Alarm;
 
+mod atomic_file;
+pub use atomic_file::AtomicFile;
+
 pub mod bootstrap;
 
 mod config;
@@ -30,6 +33,9 @@ pub mod files;
 
 mod handler;
 pub use handler::Handler;
+
+#[doc(hidden)]
+pub mod health;
 
 #[doc(hidden)]
 pub mod lifecycle;
