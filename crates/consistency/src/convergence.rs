@@ -102,6 +102,43 @@ pub fn convergence(
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Judgement<Converged> {
+    check(history, quiet_from.map_or(Reads::Quiet, Reads::From), limits, keep_going)
+}
+
+/// As [`convergence`] without a position, but only the last read of each key by each process
+/// counts, so replication may take any time.
+///
+/// ```
+/// use consistency::{Limits, properties::convergence_of_last_reads, transactions::Builder};
+///
+/// let unread = Builder::new().finish();
+/// assert!(!convergence_of_last_reads(&unread, &Limits::default(), &mut || true).holds());
+/// ```
+pub fn convergence_of_last_reads(
+    history: &Transactions,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Judgement<Converged> {
+    check(history, Reads::Last, limits, keep_going)
+}
+
+/// The reads that must agree.
+#[derive(Clone, Copy, PartialEq)]
+enum Reads {
+    /// Those called at this position or later.
+    From(u64),
+    /// Those that follow every write.
+    Quiet,
+    /// The last quiet one of each key and process.
+    Last,
+}
+
+fn check(
+    history: &Transactions,
+    reads: Reads,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Judgement<Converged> {
     if !keep_going() {
         return Judgement::Unknown(UnknownReason::Interrupted);
     }
@@ -115,8 +152,8 @@ pub fn convergence(
             return Judgement::NotCheckable(NotCheckable::NotReadOrWrite { operation });
         }
     };
-    let is_found = quiet_from.is_none();
-    let quiet_from = quiet_from.unwrap_or_else(|| self::quiet_from(&steps));
+    let is_found = !matches!(reads, Reads::From(_));
+    let quiet_from = select(history, &mut steps, reads);
     // The sort is stable, so a transaction's own steps keep their order.
     steps.arrange_by_key(|step| (step.key, step.operation));
     let mut keys = Vec::new();
@@ -181,8 +218,8 @@ pub fn final_answers(history: &Transactions) -> Vec<FinalAnswer> {
     let Ok(mut steps) = steps(history) else {
         return Vec::new();
     };
-    let quiet_from = quiet_from(&steps);
-    steps.retain(|step| !step.is_write && step.call >= quiet_from);
+    select(history, &mut steps, Reads::Quiet);
+    steps.retain(|step| step.is_selected);
     steps.arrange_by_key(|step| (step.key, step.session, step.operation));
     let runs = steps.chunk_by(|a, b| (a.key, a.session) == (b.key, b.session));
     let answers = runs.filter_map(|run| {
@@ -198,10 +235,34 @@ pub fn final_answers(history: &Transactions) -> Vec<FinalAnswer> {
     answers.collect()
 }
 
-/// The position from which no write is open.
-fn quiet_from(steps: &[Step]) -> u64 {
-    let ends = steps.iter().filter(|it| it.is_write && it.is_committed());
-    ends.map(|it| it.end.saturating_add(1)).max().unwrap_or(0)
+/// Marks these reads. Returns the position from which the history is quiet.
+fn select(history: &Transactions, steps: &mut [Step], reads: Reads) -> u64 {
+    if let Reads::From(position) = reads {
+        for step in steps {
+            step.is_selected = !step.is_write && step.call >= position;
+        }
+        return position;
+    }
+
+    let writes = steps.iter().filter(|it| it.is_write && it.is_committed());
+    let last = writes.clone().max_by_key(|it| it.end).copied();
+    let quiet_from = last.map_or(0, |it| it.end.saturating_add(1));
+
+    // At equal timestamps, the last writer's own reads may follow its write by program order alone.
+    let others = writes.filter(|it| last.is_some_and(|last| last.session != it.session));
+    let others_end = others.map(|it| it.end).max();
+    let header = |step: &Step| &history.headers()[step.operation as usize];
+    let follows_by_tie = |read: &Step| {
+        others_end < Some(read.call)
+            && last.is_some_and(|last| history.is_tie(header(&last), header(read)))
+    };
+
+    let mut readers = IndexedSet::new();
+    for read in steps.iter_mut().rev().filter(|step| !step.is_write) {
+        read.is_selected = (read.call >= quiet_from || follows_by_tie(read))
+            && (reads == Reads::Quiet || readers.insert((read.key, read.session)));
+    }
+    quiet_from
 }
 
 /// A read or a write of one key.
@@ -212,6 +273,8 @@ struct Step {
     operation: u32,
     session: u32,
     is_write: bool,
+    /// Whether it is one of the reads that must agree.
+    is_selected: bool,
     ending: Ending,
     call: u64,
     end: u64,
@@ -245,6 +308,7 @@ fn steps(history: &Transactions) -> Result<Vec<Step>, OperationId> {
                     operation: place as u32,
                     session,
                     is_write,
+                    is_selected: false,
                     ending,
                     call: call.position,
                     end,
@@ -278,7 +342,7 @@ impl Key<'_> {
 
     fn judge(&self) -> Result<Option<ConvergedKey>, Box<Anomaly>> {
         let mut reads = self.steps.iter();
-        let mut quiet = reads.by_ref().filter(|it| !it.is_write && it.call >= self.quiet_from);
+        let mut quiet = reads.by_ref().filter(|it| it.is_selected);
         let Some(first) = quiet.next() else {
             return Ok(None);
         };

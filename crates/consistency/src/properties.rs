@@ -7,7 +7,9 @@
 //! | no element of a set is lost | [`visibility`] |
 //! | the invariants of a Maelstrom or Jepsen workload | [`Workload`] |
 
-pub use crate::convergence::{Converged, ConvergedKey, FinalAnswer, convergence, final_answers};
+pub use crate::convergence::{
+    Converged, ConvergedKey, FinalAnswer, convergence, convergence_of_last_reads, final_answers,
+};
 
 pub use crate::staleness::{
     STALENESS_STEPS_MAX, StaleEvidence, Staleness, staleness, verify_staleness,

@@ -19,11 +19,13 @@
 //!
 //! (Of the reads of a cluster, only the one called last matters, because its conditions include those of the others.)
 //! `clusters.rs` builds the clusters. `zones.rs` decides k = 1 and k = 2, and cuts a history into independent pieces.
-//! `search.rs` tries orders of one piece. [`verify_staleness`] uses none of this and replays an order.
+//! `search.rs` tries orders of one piece. `tied.rs` adds the order of a process at equal timestamps.
+//! [`verify_staleness`] uses none of this and replays an order.
 
 mod clusters;
 mod evidence;
 mod search;
+mod tied;
 mod verify;
 mod zones;
 
@@ -65,7 +67,8 @@ pub struct Staleness {
 /// Exact for k = 1 (Gibbons and Korach 1997) and k = 2 (Golab, Hurwitz and Li 2013), in O(n log n) with O(n) memory.
 /// For k >= 3 no fast algorithm is known (with weights it is NP-complete). There `lower` counts for each read the
 /// writes that certainly lie between, and `upper` is the best of a few orders. A search of at most
-/// [`STALENESS_STEPS_MAX`] steps tries to make the two equal.
+/// [`STALENESS_STEPS_MAX`] steps tries to make the two equal. Where only equal timestamps order the
+/// operations of a process, a bounded search decides every k.
 ///
 /// ```
 /// use consistency::{Judgement, Limits, Moment, ProcessId, StaleEvidence, staleness, verify_staleness};
@@ -118,7 +121,13 @@ pub fn staleness(
         if !keep_going() {
             return Judgement::Unknown(UnknownReason::Interrupted);
         }
-        found.push(of_key(history, clusters, &mut steps_left, keep_going));
+        let mut key = of_key(history, clusters, &mut steps_left, keep_going);
+        if let Err(anomaly) =
+            tied::correct(history, clusters, &mut key, &mut steps_left, keep_going)
+        {
+            return Judgement::Violated(anomaly);
+        }
+        found.push(key);
     }
     Judgement::Holds(found)
 }

@@ -10,8 +10,9 @@
 //! - it is **lost** if a read without it was called after it was known, and none with it later;
 //! - otherwise no read determines its status, and it is **unread**.
 //!
-//! In a history that was sorted by timestamp, several processes may call their last reads at the
-//! same time. Any of them may be the last of all, so an element that one contains is visible.
+//! In a history of whole operations, several processes may call their last reads at the
+//! same time. Any of them may be the last of all, so an element that one contains is visible. A
+//! read follows the earlier operations of its process, even if their positions overlap.
 //!
 //! A *final* read is taken after the replicas had time to converge. An element is also lost if a final read lacks it although
 //! its add had returned before that read was called, whatever later reads of other replicas contain.
@@ -26,7 +27,7 @@
 
 use alloc::vec::Vec;
 
-use crate::indexed::{IndexedMap, IndexedSet};
+use crate::indexed::IndexedMap;
 use crate::order::{Arrange, set_of};
 use crate::{
     Completion, History, Moment, NotCheckable, Operation, OperationId, ProcessId, SetCall,
@@ -192,13 +193,13 @@ pub fn visibility_in_history(
     history: &History,
     operations: &[Operation<SetInput, SetOutput>],
 ) -> Result<Visibility, NotCheckable> {
-    check(operations, &history.final_operations(), history.is_sorted_by_time())
+    check(operations, &history.final_operations(), history.keeps_ties())
 }
 
 fn check(
     history: &[Operation<SetInput, SetOutput>],
     final_reads: &[OperationId],
-    is_sorted_by_time: bool,
+    keeps_ties: bool,
 ) -> Result<Visibility, NotCheckable> {
     let final_reads = set_of(final_reads.iter().copied());
     let mut keys: IndexedMap<&Option<Value>, Timelines<'_>> = IndexedMap::new();
@@ -219,7 +220,7 @@ fn check(
                         process: operation.process,
                         call: operation.call,
                         end: *at,
-                        tick: operation.call.time_ns.filter(|_| is_sorted_by_time),
+                        tick: operation.call.time_ns.filter(|_| keeps_ties),
                         values,
                         is_final: final_reads.contains(&id),
                     };
@@ -271,7 +272,10 @@ struct Timelines<'a> {
     reads_count: u32,
     /// The tick of the last read, and the processes whose last read has it too.
     last_tick: Option<u64>,
-    last_readers: IndexedSet<ProcessId>,
+    last_readers: IndexedMap<ProcessId, OperationId>,
+    /// The acknowledged adds of each process, with their elements. Final reads remove those that
+    /// earlier reads need not be checked for.
+    own_adds: IndexedMap<ProcessId, Vec<(OperationId, usize)>>,
 }
 
 struct Timeline {
@@ -285,6 +289,8 @@ struct Timeline {
     seen: Option<u64>,
     /// Whether a read that contains it may be the last of all, whatever its position is.
     is_seen_last: bool,
+    /// A read that may be the last of all, and whose process knew the element before.
+    expected_by: Option<OperationId>,
     /// The last read without it, and its call.
     missed: Option<(OperationId, Moment)>,
     /// The number of the last visited read that contains it.
@@ -300,7 +306,8 @@ impl Default for Timelines<'_> {
             owed: None,
             reads_count: 0,
             last_tick: None,
-            last_readers: IndexedSet::new(),
+            last_readers: IndexedMap::new(),
+            own_adds: IndexedMap::new(),
         }
     }
 }
@@ -321,6 +328,7 @@ impl<'a> Timelines<'a> {
                 missed_finally: None,
                 seen: None,
                 is_seen_last: false,
+                expected_by: None,
                 missed: None,
                 read: 0,
             });
@@ -329,6 +337,7 @@ impl<'a> Timelines<'a> {
             (&operation.completion, self.elements.get_mut(number))
         {
             element.is_known(*at);
+            self.own_adds.entry(operation.process).or_default().push((add, number));
             element.acknowledged = Some(at.position.min(element.acknowledged.unwrap_or(u64::MAX)));
         }
     }
@@ -337,8 +346,16 @@ impl<'a> Timelines<'a> {
     fn read(&mut self, read: &Read<'a>) -> Option<&'a Value> {
         self.reads_count = self.reads_count.saturating_add(1);
         let count = self.reads_count;
+        let own_last = self.last_readers.get(&read.process).copied();
         let may_be_last = read.tick.is_some_and(|tick| tick == *self.last_tick.get_or_insert(tick))
-            && self.last_readers.insert(read.process);
+            && own_last.is_none();
+        if may_be_last {
+            self.last_readers.insert(read.process, read.id);
+            let adds = self.own_adds.get(&read.process).into_iter().flatten();
+            for (_, number) in adds.filter(|(add, _)| *add < read.id) {
+                self.elements[*number].expected_by = Some(read.id);
+            }
+        }
 
         let mut stranger = None;
         for value in read.values {
@@ -351,6 +368,7 @@ impl<'a> Timelines<'a> {
             element.read = count;
             element.seen.get_or_insert(read.call.position);
             element.is_seen_last |= may_be_last;
+            element.expected_by = element.expected_by.or(own_last);
             element.is_known(read.end);
         }
         let all = 0..self.elements.len() as u32;
@@ -381,11 +399,25 @@ impl<'a> Timelines<'a> {
             let is_owed =
                 |it: &&mut Timeline| it.acknowledged.is_some_and(|at| at < read.call.position);
             element.filter(is_owed).is_some_and(|element| {
-                element.missed_finally = (element.read != self.reads_count).then_some(read.id);
+                if element.read != self.reads_count {
+                    element.missed_finally.get_or_insert(read.id);
+                }
                 element.missed_finally.is_none()
             })
         });
         self.owed = Some(owed);
+
+        if read.tick.is_some()
+            && let Some(adds) = self.own_adds.get_mut(&read.process)
+        {
+            adds.retain(|(add, number)| {
+                let element = &mut self.elements[*number];
+                if *add < read.id && element.read != self.reads_count {
+                    element.missed_finally.get_or_insert(read.id);
+                }
+                *add < read.id && element.missed_finally.is_none()
+            });
+        }
     }
 
     fn finish(self) -> impl Iterator<Item = Element> {
@@ -414,6 +446,11 @@ impl Timeline {
             return ElementFate::Unread;
         };
         let missed = self.missed.filter(|(_, at)| at.position > known.position);
+        if let (None, Some(missed_by)) = (missed, self.expected_by)
+            && !self.is_seen_last
+        {
+            return ElementFate::Lost { missed_by };
+        }
         match (self.seen, missed) {
             (Some(seen), Some((_, missed))) if seen > missed.position || self.is_seen_last => {
                 let delay = |from, until: u64| until.saturating_add(1).saturating_sub(from);

@@ -104,11 +104,16 @@ impl Workload {
         let mut found = Faults::default();
         match self {
             Self::Echo => echo::check(&operations, &mut found),
-            Self::PnCounter => {
-                counter::last_reads(&operations, &history.final_operations(), &mut found)
+            Self::PnCounter => counter::last_reads(
+                &operations,
+                &history.final_operations(),
+                history.keeps_ties(),
+                &mut found,
+            ),
+            Self::CounterBounds => counter::bounds(&operations, history.keeps_ties(), &mut found),
+            Self::CausalReverse => {
+                causal_reverse::check(&operations, history.keeps_ties(), &mut found)
             }
-            Self::CounterBounds => counter::bounds(&operations, &mut found),
-            Self::CausalReverse => causal_reverse::check(&operations, &mut found),
             Self::Kafka => kafka::check(&operations, &history.unrecorded_operations(), &mut found),
         }
         Ok(found)

@@ -165,8 +165,8 @@ pub(crate) struct Check {
     /// Jepsen's independent workloads.
     #[arg(long, value_name = "PLACE", value_enum, default_value_t = Keys::Auto)]
     keys: Keys,
-    /// How to order events: by line, unless timestamps decrease (auto); or always by line, for
-    /// clients with unsynchronized clocks (lines).
+    /// How to order events: by line, unless timestamps decrease, while whole operations are always
+    /// sorted by time (auto); or always by line, for clients with unsynchronized clocks (lines).
     #[arg(long, value_name = "ORDER", value_enum, default_value_t = Order::Auto)]
     order: Order,
     /// Whether a read that returned nil found no value (value) or has no known result (unknown).

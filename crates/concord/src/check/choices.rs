@@ -28,7 +28,8 @@ pub(super) enum NilReads {
 /// The source of the order of events.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum Order {
-    /// The lines; the timestamps if they decrease from one line to the next.
+    /// The lines; the timestamps if they decrease from one line to the next. Whole operations
+    /// are always sorted by time.
     Auto,
     /// The lines, because the clients' clocks are not synchronized.
     Lines,

@@ -6,6 +6,7 @@
 
 use std::time::Instant;
 
+use consistency::properties::convergence_of_last_reads;
 use consistency::report::Report;
 use consistency::transactions::Transactions;
 use consistency::{
@@ -29,17 +30,18 @@ pub(super) fn decide(
 ) -> Finding {
     let start = Instant::now();
     let answers = final_answers(flat);
-    let check = |from: Option<u64>| {
-        budget.alone(|limits, keep_going| convergence(flat, from, limits, keep_going))
-    };
-    let mut judgement = check(None);
+    let mut judgement =
+        budget.alone(|limits, keep_going| convergence(flat, None, limits, keep_going));
     let mut note = None;
-    if let (Some(_), Some(from)) = (judgement.anomaly(), agreed_from(&answers, operations))
-        && let later @ Judgement::Holds(_) = check(Some(from))
-    {
-        judgement = later;
-        let line = lines(from).map_or_else(String::new, |line| format!(" since line {line}"));
-        note = Some(format!("they agree{line}; until then some answers were older"));
+    if judgement.anomaly().is_some() && agree(&answers) {
+        judgement =
+            budget.alone(|limits, keep_going| convergence_of_last_reads(flat, limits, keep_going));
+        if judgement.holds() {
+            let since = answers.iter().map(|answer| answer.since).max();
+            let line = since.and_then(|since| lines(operations[since.0].call.position));
+            let line = line.map_or_else(String::new, |line| format!(" since line {line}"));
+            note = Some(format!("they agree{line}; until then some answers were older"));
+        }
     }
     let seconds = start.elapsed().as_secs_f64();
     let report = Report::convergence(title, model, operations, &judgement, &answers, lines);
@@ -67,15 +69,9 @@ pub(super) fn decide(
     finding
 }
 
-/// The position from which all processes agree, if their last reads do.
-fn agreed_from(
-    answers: &[FinalAnswer],
-    operations: &[Operation<ObjectInput, ObjectOutput>],
-) -> Option<u64> {
-    let of_keys = answers.chunk_by(|one, other| one.key == other.key);
-    let mut of_keys = of_keys.map(|key| key.iter().all(|answer| answer.value == key[0].value));
-    let since = answers.iter().map(|answer| answer.since).max()?;
-    of_keys.all(|agrees| agrees).then(|| operations[since.0].call.position)
+/// Whether the last reads of each key returned one value.
+fn agree(answers: &[FinalAnswer]) -> bool {
+    answers.windows(2).all(|pair| pair[0].key != pair[1].key || pair[0].value == pair[1].value)
 }
 
 fn is_of_one_process(judgement: &Judgement<Converged>, answers: &[FinalAnswer]) -> bool {

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use consistency::{Event, EventKind, Function, History, KeyPlace, Object, OperationId, Value};
+use consistency::{
+    Event, EventKind, Function, History, KeyPlace, Object, OperationId, ProcessId, Value,
+};
 
 use super::choices::{Keys, NilReads};
 use super::models::ModelName;
@@ -194,11 +196,18 @@ fn foreign_value(
 
 /// A value that the evidence saw, and that some operation saw before its first write was called.
 fn seen_before_written(history: &History, core: &[OperationId]) -> Option<Value> {
+    #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+    struct When {
+        time: u64,
+        index: u64,
+        process: ProcessId,
+    }
+
     /// The first return of an operation that saw a value, and the first call of one that wrote it.
     #[derive(Default)]
     struct Firsts {
-        seen: Option<u64>,
-        written: Option<u64>,
+        seen: Option<When>,
+        written: Option<When>,
     }
 
     let evidence = core.iter().filter_map(|id| history.call_and_end(*id));
@@ -206,11 +215,12 @@ fn seen_before_written(history: &History, core: &[OperationId]) -> Option<Value>
     let mut values: BTreeMap<_, _> = seen.map(|value| (value, Firsts::default())).collect();
 
     let mut calls = BTreeMap::new();
-    let lower = |first: &mut Option<u64>, moment: u64| {
+    let lower = |first: &mut Option<When>, moment: When| {
         *first = Some(first.map_or(moment, |first| first.min(moment)));
     };
     for (index, event) in (0..).zip(history.iter()) {
-        let moment = event.time_ns.filter(|_| history.is_sorted_by_time()).unwrap_or(index);
+        let time = event.time_ns.filter(|_| history.is_sorted_by_time()).unwrap_or(index);
+        let moment = When { time, index, process: event.process };
         if event.kind == EventKind::Invoke {
             calls.insert(event.process, (moment, event));
             continue;
@@ -230,8 +240,12 @@ fn seen_before_written(history: &History, core: &[OperationId]) -> Option<Value>
         }
     }
 
-    let is_early =
-        |it: &Firsts| it.seen.is_some_and(|seen| it.written.is_none_or(|call| seen < call));
+    let precedes = |one: When, other: When| {
+        one.time < other.time || (one.process == other.process && one.index < other.index)
+    };
+    let is_early = |it: &Firsts| {
+        it.seen.is_some_and(|seen| it.written.is_none_or(|call| precedes(seen, call)))
+    };
     values.into_iter().find(|(_, firsts)| is_early(firsts)).map(|((_, value), _)| value)
 }
 

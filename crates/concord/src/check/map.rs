@@ -53,13 +53,22 @@ pub(super) fn finding(
     let models = map.rows.iter();
     let models = models.map(|row| (row.level.name(), answer(row)));
     let word = (said == Verdict::Holds).then(|| strongest.join("+"));
-    Finding {
+    let mut finding = Finding {
         word,
         is_minimal,
         reason: (said == Verdict::Unknown).then_some(headline),
         answers: Some(Answers { table, strongest, models: models.collect() }),
         ..Finding::new(model, "all", operations, seconds, report)
+    };
+
+    let judgement =
+        |level| map.rows.iter().find(|row| row.level == level).map(|row| &row.judgement);
+    if judgement(Consistency::Linearizable).is_some_and(Judgement::holds)
+        && map.rows.iter().any(|row| row.judgement.anomaly().is_some())
+    {
+        finding.notes.push(TIES.to_owned());
     }
+    finding
 }
 
 /// A row of the table, with the limit that was reached in terms of the command line.
@@ -88,6 +97,9 @@ pub(super) fn leave_open(map: &mut ModelMap, mut is_open: impl FnMut(&MapRow) ->
         }
     }
 }
+
+const TIES: &str = "linearizable holds for each key, but only because timestamps are equal: the \
+                    weaker models keep the whole order of each client, so their violations stand";
 
 const HOLDS: &str = "holds";
 const UNKNOWN: &str = "unknown";

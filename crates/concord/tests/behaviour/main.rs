@@ -13,6 +13,7 @@ mod record;
 mod replay;
 mod shards;
 mod snapshots;
+mod ties;
 mod trace;
 mod traced;
 mod verdicts;

@@ -168,7 +168,7 @@ impl Gatherer {
         let mut history = self.builder.finish();
         history.settle_kinds()?;
         if needs_sorting {
-            history.sort_by_time();
+            history.sort_by_time(layout);
         }
         Ok(history)
     }

@@ -14,7 +14,7 @@ use crate::{Error, History};
 /// Without one, decreasing timestamps indicate a concatenation of several logs, and the events are
 /// sorted by timestamp ([`History::is_sorted_by_time`]). Whole operations, with a `start` and an
 /// `end`, are always sorted. Operations of different processes whose endpoints have equal
-/// timestamps are then concurrent, and each process keeps its own order.
+/// timestamps are then concurrent, and the whole operations of a process keep their order.
 ///
 /// # Errors
 /// [`Error::Parse`] or [`Error::Transaction`] with the location, [`Error::TimeFalls`], or a pairing

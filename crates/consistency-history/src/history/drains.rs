@@ -1,12 +1,14 @@
 //! Expansion of queue drains into single dequeues.
 
-use alloc::{collections::BTreeSet, vec::Vec};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
 
 use super::{
     Event, EventKind, Function, History,
     calls::{Placed, gathered},
     in_time::Layout,
     keys::asks,
+    positions::{Positions, Section},
 };
 use crate::{Error, ProcessId, Value};
 
@@ -20,10 +22,10 @@ impl History {
     /// Replaces each drain by one `take` operation, such as [`Function::Dequeue`], for each value
     /// that it returned. O(n log n).
     ///
-    /// A final `take` finds the queue empty. The operations are sequential if no other event
-    /// happened during the drain. Otherwise their timing is unknown, so they are concurrent, each
-    /// on a separate process. An indeterminate drain may have removed any values that no other
-    /// operation removed.
+    /// A final `take` finds the queue empty. The takes belong to the drain's process if no other
+    /// event can have happened during the drain. Otherwise their timing is unknown, so they are
+    /// concurrent, each on a separate process. An indeterminate drain may have removed any values
+    /// that no other operation removed.
     ///
     /// # Errors
     /// [`Error::Notation`] for a drain that returned no list.
@@ -38,6 +40,7 @@ impl History {
         let left = puts.saturating_sub(takes);
         let mut drained: BTreeSet<usize> = BTreeSet::new();
         let mut placed: Vec<Placed> = Vec::new();
+        let ticks = if self.keeps_ties() { Ticks::of(&self) } else { Ticks::default() };
         for [call, end] in &self.pairs {
             let (call, end) = (*call as usize, *end as usize);
             if !self.table.function_of(call).is_some_and(is_drain) {
@@ -65,7 +68,8 @@ impl History {
                 _ => alloc::vec![None; left],
             };
             let end = if end_event.is_some() { end } else { call };
-            let is_alone = self.position(end) == self.position(call).saturating_add(1);
+            let is_shared = |place| ticks.shared.contains(&self.table.time_ns(place));
+            let is_alone = end == call.saturating_add(1) && !is_shared(call) && !is_shared(end);
             let mut time_ns = event.time_ns;
             for value in taken {
                 let mut process = event.process;
@@ -100,8 +104,14 @@ impl History {
                 placed.push((place as u64, line, event));
             }
         }
+
+        let positions = self.keeps_ties().then(|| ticks.positions(&self, &placed));
         let (table, lines) = gathered(placed)?;
-        if self.is_sorted_by_time() {
+        if positions.is_some() {
+            let mut history = Self::from_lines(table, lines, self.skipped())?;
+            history.sorted = positions;
+            Ok(history)
+        } else if self.is_sorted_by_time() {
             Self::sorted_by_time(&table, lines, self.skipped(), Layout::Events)
         } else {
             Self::from_lines(table, lines, self.skipped())
@@ -125,6 +135,66 @@ impl History {
             }
         }
         (puts, takes)
+    }
+}
+
+/// The equal timestamps of a history of whole operations.
+#[derive(Default)]
+struct Ticks {
+    /// The timestamps with events of several processes.
+    shared: BTreeSet<Option<u64>>,
+    /// By timestamp, the first process with a tie between a drain and another operation.
+    drainers: BTreeMap<Option<u64>, ProcessId>,
+}
+
+impl Ticks {
+    fn of(history: &History) -> Self {
+        let mut ticks = Self::default();
+        let mut tick = None;
+        // For each process of this tick, whether its last event belongs to a drain.
+        let mut processes = BTreeMap::new();
+        for event in history.iter() {
+            if tick != event.time_ns {
+                tick = event.time_ns;
+                processes.clear();
+            }
+
+            let drains = is_drain(&event.function);
+            let drained = processes.insert(event.process, drains);
+            if event.kind == EventKind::Invoke && drained.is_some_and(|drained| drained || drains) {
+                ticks.drainers.entry(tick).or_insert(event.process);
+            }
+            if processes.len() > 1 {
+                ticks.shared.insert(tick);
+            }
+        }
+        ticks
+    }
+
+    /// The positions of the expanded events, each of which replaces an event of `history`.
+    ///
+    /// Takes on separate processes form no ties, so only positions can keep them in the order of
+    /// their client. These can show the order of one process in each tick: its events lie between
+    /// the invocations and the completions of all others.
+    fn positions(&self, history: &History, placed: &[Placed]) -> Positions {
+        let mut places: Vec<usize> = placed.iter().map(|(place, ..)| *place as usize).collect();
+        places.sort_unstable();
+
+        let table = &history.table;
+        let mut events: Vec<u32> = (0..places.len() as u32).collect();
+        events.sort_by_cached_key(|event| {
+            let place = places[*event as usize];
+            let (tick, position) = (table.time_ns(place), history.position(place));
+            match self.drainers.get(&tick).copied() {
+                None => (tick, Section::First, position),
+                drainer if drainer == table.process(place) => (tick, Section::Ties, place as u64),
+                _ if table.kind(place) == Some(EventKind::Invoke) => {
+                    (tick, Section::First, position)
+                }
+                _ => (tick, Section::Last, position),
+            }
+        });
+        Positions::of(events, Layout::WholeOperations)
     }
 }
 

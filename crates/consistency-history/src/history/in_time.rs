@@ -111,7 +111,7 @@ impl History {
             Timed { time_ns, process, number: place as u32, is_end, spans_ticks }
         });
         let mut timed: Vec<Timed> = timed.collect();
-        let positions = Positions::sort(&mut timed);
+        let positions = Positions::sort(&mut timed, layout);
         let places: Vec<usize> = timed.iter().map(|event| event.number as usize).collect();
         drop(timed);
 

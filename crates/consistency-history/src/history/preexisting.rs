@@ -17,8 +17,8 @@ use alloc::vec::Vec;
 use once_cell::race::OnceBox;
 
 use super::{Event, EventKind, Function, History, keys::asks};
-use crate::Value;
 use crate::indexed::{IndexedMap, IndexedSet};
+use crate::{ProcessId, Value};
 
 /// A value, and the key of its object.
 type Place = (Option<Value>, Value);
@@ -87,21 +87,35 @@ impl History {
 
     /// The returns of takes whose value no operation had begun to put in.
     fn taken_before_they_were_put(&self) -> Vec<u32> {
-        let (mut put, mut taken) = (IndexedSet::<Place>::new(), Vec::new());
+        /// The puts of a value so far.
+        struct Puts {
+            first: usize,
+            /// `None` if several processes put it.
+            process: Option<ProcessId>,
+        }
+
+        let mut puts: IndexedMap<Place, Puts> = IndexedMap::new();
+        let mut taken = Vec::new();
         for position in 0..self.table.len() {
-            let sorted = self.sorted.as_ref();
+            let sorted = self.sorted.as_ref().filter(|_| self.keeps_ties());
             let place = sorted.and_then(|it| it.event(position as u64)).unwrap_or(position);
             let Some(event) = self.table.event(place) else { continue };
             match event.kind {
                 EventKind::Invoke if !asks(&event.function) => {
-                    put.insert((event.key, event.value));
+                    let first = Puts { first: place, process: Some(event.process) };
+                    let puts = puts.entry((event.key, event.value)).or_insert(first);
+                    puts.process = puts.process.filter(|process| *process == event.process);
                 }
                 EventKind::Ok
                     if asks(&event.function)
-                        && !matches!(event.value, Value::Nil | Value::List(_))
-                        && !put.contains(&(event.key, event.value)) =>
+                        && !matches!(event.value, Value::Nil | Value::List(_)) =>
                 {
-                    taken.push(place as u32);
+                    // In a tie, a later put of the same process has an earlier position.
+                    let are_later =
+                        |it: &Puts| it.process == Some(event.process) && it.first > place;
+                    if puts.get(&(event.key, event.value)).is_none_or(are_later) {
+                        taken.push(place as u32);
+                    }
                 }
                 _ => {}
             }

@@ -15,7 +15,7 @@ use core::fmt;
 
 use once_cell::race::OnceBox;
 
-use super::{Lines, open::Open, positions::Positions, table::EventTable};
+use super::{Lines, in_time::Layout, open::Open, positions::Positions, table::EventTable};
 use crate::order::Arrange;
 use crate::{
     Completion, Error, Event, EventKind, Function, Model, Moment, Notation, Operation, OperationId,
@@ -166,6 +166,9 @@ impl History {
     /// The operations in the order of their calls, as `model` reads them. The argument is that of the invocation, and
     /// the result that of the `ok`. O(n).
     ///
+    /// In concatenated logs, an operation that returns at the timestamp of its process's next call
+    /// is concurrent with it, and is extended by one nanosecond to show that.
+    ///
     /// # Errors
     /// [`Error::Notation`] for a function that the model does not have, or a value of the wrong shape.
     pub fn operations<M: Notation>(&self, model: &M) -> Result<Operations<M>, Error> {
@@ -297,6 +300,13 @@ impl History {
         self.sorted.is_some()
     }
 
+    /// Whether each process keeps its own order at equal timestamps, even where the positions of
+    /// its operations overlap. That is the rule for whole operations.
+    #[doc(hidden)]
+    pub fn keeps_ties(&self) -> bool {
+        self.sorted.as_ref().is_some_and(|sorted| sorted.layout == Layout::WholeOperations)
+    }
+
     /// The number of events or lines that the reader skipped: those of named processes (a nemesis), and lines of other
     /// loggers.
     #[must_use]
@@ -356,7 +366,10 @@ impl History {
     }
 
     fn moment(&self, place: usize, event: &Event) -> Moment {
-        Moment { position: self.position(place), time_ns: event.time_ns }
+        // Checkers see only operations, and would take equal timestamps for a tie.
+        let overlaps = self.sorted.as_ref().is_some_and(|it| it.overlaps_next_call(place));
+        let time_ns = event.time_ns.map(|time_ns| time_ns.saturating_add(overlaps.into()));
+        Moment { position: self.position(place), time_ns }
     }
 
     pub(super) fn refuse(

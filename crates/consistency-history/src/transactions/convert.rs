@@ -99,8 +99,7 @@ impl Transactions {
             events.push((call.position, false, line, invoke));
             events.push((end.position, true, line, event(kind, end.time_ns)));
         }
-        let layout =
-            if self.is_sorted_by_time() { Layout::WholeOperations } else { Layout::Indexed };
+        let layout = self.layout;
         if layout == Layout::Indexed {
             events.arrange_by_key(|(position, is_end, ..)| (*position, *is_end));
         }
@@ -119,7 +118,8 @@ impl Transactions {
     }
 
     /// Puts the transactions in the order of their times, which every event has.
-    pub(crate) fn sort_by_time(&mut self) {
+    pub(crate) fn sort_by_time(&mut self, layout: Layout) {
+        self.layout = layout;
         let mut timed: Vec<Timed> = Vec::new();
         for header in self.headers() {
             let process = self.process(header.session);
@@ -132,7 +132,7 @@ impl Transactions {
             }
         }
 
-        let positions = Positions::sort(&mut timed);
+        let positions = Positions::sort(&mut timed, layout);
         let mut by_number = vec![0; timed.len()];
         for (index, event) in timed.into_iter().enumerate() {
             by_number[event.number as usize] = positions.position(index);

@@ -10,6 +10,7 @@ mod recorded;
 
 use alloc::{collections::BTreeMap, string::ToString, vec::Vec};
 
+use crate::history::in_time::Layout;
 use crate::order::Arrange;
 use crate::{Error, Moment, OperationId, ProcessId, Value, history::Lines, intern::Interner};
 
@@ -185,7 +186,7 @@ pub struct Transactions {
     strange: Vec<Vec<u32>>,
     /// The line on which each transaction begins; empty for a history that was not read from a file.
     lines: Lines,
-    is_sorted_by_time: bool,
+    pub(super) layout: Layout,
     /// By key, of a history with an unknown beginning: whether no read shows for certain how it began.
     open_beginnings: Vec<bool>,
     originals: recorded::Originals,
@@ -260,7 +261,20 @@ impl Transactions {
     /// is a concatenation of several logs.
     #[must_use]
     pub const fn is_sorted_by_time(&self) -> bool {
-        self.is_sorted_by_time
+        !matches!(self.layout, Layout::Indexed)
+    }
+
+    /// Whether one session called `later` at the timestamp at which `earlier` committed, and that
+    /// orders them although their positions overlap. In concatenated logs it does not.
+    #[doc(hidden)]
+    pub fn is_tie(&self, earlier: &Header, later: &Header) -> bool {
+        self.layout != Layout::Events
+            && earlier.session == later.session
+            && earlier.ending == Ending::Committed
+            && earlier.end_time_ns.is_some()
+            && earlier.end_time_ns == later.call.time_ns
+            && earlier.call.position < later.call.position
+            && later.call.position < earlier.end_position
     }
 
     /// Gives each transaction a session of its own, of a new process.
@@ -286,7 +300,6 @@ impl Transactions {
         headers.arrange_by_key(|(_, header)| header.call.position);
         self.lines = Lines::in_any_order(headers.iter().map(|(line, _)| *line).collect());
         self.headers = headers.into_iter().map(|(_, header)| header).collect();
-        self.is_sorted_by_time = true;
     }
 
     /// Decides for every key whether it is a list or a register. The first contradiction is the error.
@@ -501,7 +514,7 @@ impl Builder {
                 spines: Vec::new(),
                 strange: Vec::new(),
                 lines: Lines::new(),
-                is_sorted_by_time: false,
+                layout: Layout::Indexed,
                 open_beginnings: Vec::new(),
                 originals: recorded::Originals::default(),
             },

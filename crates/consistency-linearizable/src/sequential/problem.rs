@@ -217,7 +217,10 @@ pub(super) fn by_process<I, O>(
                 continue;
             };
             // Within one tick of the clock the order of the calls is that of the process.
-            let is_at_once = tick.is_some() && operation.call.time_ns == tick;
+            // `History::operations` extends such a completion in concatenated logs by 1 ns.
+            let times = Option::<u64>::zip(tick, operation.call.time_ns);
+            let overlap_ns = times.and_then(|(end, call)| end.checked_sub(call));
+            let is_at_once = matches!(overlap_ns, Some(0 | 1));
             if operation.call.position < open_until && !is_at_once {
                 return Err(NotCheckable::ProcessOverlaps { process, operation: *id });
             }

@@ -23,7 +23,7 @@ const THIN_AIR: Rule = Rule {
     name: "thin-air-read",
     about: "a read returns a value that no operation that may have happened wrote",
 };
-const FUTURE: Rule =
+pub(super) const FUTURE: Rule =
     Rule { name: "future-read", about: "a read returns before the write of its value is called" };
 
 /// The reason why a history has no clusters.
@@ -104,6 +104,14 @@ impl Cluster {
 impl Clusters {
     pub(super) fn get(&self, cluster: u32) -> Option<&Cluster> {
         self.clusters.get(cluster as usize)
+    }
+
+    /// Every operation, with the index of its cluster.
+    pub(super) fn members(&self) -> impl Iterator<Item = (OperationId, usize)> {
+        let writes = self.clusters.iter().zip(0..);
+        let writes = writes.filter_map(|(cluster, index)| Some((cluster.write_id()?, index)));
+        let read = |it: &Read| (OperationId(it.operation as usize), it.cluster as usize);
+        writes.chain(self.reads.iter().map(read))
     }
 
     /// The order of all operations for this order of the writes. Each read is as early as possible.

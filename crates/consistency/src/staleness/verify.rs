@@ -4,6 +4,7 @@ use alloc::vec;
 
 use consistency_history::table::Table as _;
 
+use crate::indexed::IndexedMap;
 use crate::{
     Error, OperationId, Value,
     transactions::{Ending, MicroOperation, Transaction, Transactions},
@@ -70,6 +71,23 @@ pub fn verify_staleness(
             && step_of_key(operation, &transaction, key)?.is_some()
         {
             return Err(Error::WitnessMisses { operation });
+        }
+    }
+    keeps_ties(history, order)
+}
+
+/// Verifies that no operation precedes one of its process that returned at the time of its call.
+pub(super) fn keeps_ties(history: &Transactions, order: &[OperationId]) -> Result<(), Error> {
+    let headers = history.headers();
+    let mut latest: IndexedMap<u32, OperationId> = IndexedMap::new();
+    for id in order {
+        let header = &headers[id.0];
+        let latest = latest.entry(header.session).or_insert(*id);
+        if history.is_tie(header, &headers[latest.0]) {
+            return Err(Error::WitnessProcessOrder { operation: *latest });
+        }
+        if headers[latest.0].call.position < header.call.position {
+            *latest = *id;
         }
     }
     Ok(())

@@ -25,7 +25,7 @@ struct Writes<'a> {
 }
 
 /// O(n log n) for n operations and values read.
-pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
+pub(super) fn check(operations: &[PlainOperation], keeps_ties: bool, found: &mut Faults) {
     let mut keys: IndexedMap<&Option<Value>, Writes<'_>> = IndexedMap::new();
     for (place, operation) in operations.iter().enumerate() {
         if operation.input.function == Function::Read {
@@ -33,7 +33,9 @@ pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
         }
         let (value, call) = (&operation.input.value, operation.call.position);
         let writes = keys.entry(&operation.input.key).or_default();
-        if let Some(last) = writes.last.get(&operation.process).filter(|(end, ..)| *end > call) {
+        if keeps_ties
+            && let Some(last) = writes.last.get(&operation.process).filter(|(end, ..)| *end > call)
+        {
             writes.tied.insert(place, *last);
         }
         match &operation.completion {

@@ -30,6 +30,28 @@ struct Adds {
     open: Vec<i64>,
     /// The position of the last end of an add.
     last_end: u64,
+    /// The process and the index of that add.
+    last: Option<(ProcessId, usize)>,
+    /// The last end of an add of any other process.
+    others_end: Option<u64>,
+}
+
+impl Adds {
+    fn ended(&mut self, process: ProcessId, index: usize, end: u64) {
+        if self.last.is_some_and(|(last, _)| last != process) {
+            self.others_end = self.others_end.max(Some(end.min(self.last_end)));
+        }
+        if end >= self.last_end {
+            self.last_end = end;
+            self.last = Some((process, index));
+        }
+    }
+
+    /// Whether a read follows the adds of its process by program order, and all others in time.
+    fn precede_own(&self, read: &PlainOperation, index: usize) -> bool {
+        self.last.is_some_and(|(process, add)| process == read.process && add < index)
+            && self.others_end < Some(read.call.position)
+    }
 }
 
 /// The last read of each process has the sum of all adds, if it was called when no add was going on.
@@ -39,6 +61,7 @@ struct Adds {
 pub(super) fn last_reads(
     operations: &[PlainOperation],
     finals: &[OperationId],
+    keeps_ties: bool,
     found: &mut Faults,
 ) {
     let mut counters: IndexedMap<&Option<Value>, Adds> = IndexedMap::new();
@@ -61,7 +84,7 @@ pub(super) fn last_reads(
             }
         };
         let end = end.unwrap_or(&operation.call).position;
-        adds.last_end = adds.last_end.max(end);
+        adds.ended(operation.process, place, end);
     }
     let mut sums: IndexedMap<&Option<Value>, Sums> = IndexedMap::new();
     if !finals.is_empty() {
@@ -75,7 +98,9 @@ pub(super) fn last_reads(
         let (Some(read), Some(adds)) = (answer(operation), counters.get(key)) else {
             continue;
         };
-        if operation.call.position <= adds.last_end {
+        if operation.call.position <= adds.last_end
+            && !(keeps_ties && adds.precede_own(operation, place))
+        {
             continue;
         }
         let sums = sums.entry(key).or_insert_with(|| Sums::of(adds));
@@ -98,7 +123,7 @@ pub(super) fn last_reads(
 /// returned.
 ///
 /// The rule of Jepsen's `checker/counter`, which knows positive numbers only. A negative one counts for the other bound.
-pub(super) fn bounds(operations: &[PlainOperation], found: &mut Faults) {
+pub(super) fn bounds(operations: &[PlainOperation], keeps_ties: bool, found: &mut Faults) {
     let mut moments: Vec<(u64, bool, usize)> =
         Vec::with_capacity(operations.len().saturating_mul(2));
     for (place, operation) in operations.iter().enumerate() {
@@ -122,7 +147,7 @@ pub(super) fn bounds(operations: &[PlainOperation], found: &mut Faults) {
         let own = processes.entry((&operation.input.key, operation.process)).or_default();
         match (added(operation), is_end) {
             (Some(number), false) => {
-                for span in [span, own] {
+                for span in [span].into_iter().chain(keeps_ties.then_some(own)) {
                     span.called.add(number);
                     if operation.completion.output().is_some() {
                         span.successful.add(number);
@@ -131,7 +156,9 @@ pub(super) fn bounds(operations: &[PlainOperation], found: &mut Faults) {
             }
             (Some(number), true) => {
                 span.returned.add(number);
-                own.returned.add(number);
+                if keeps_ties {
+                    own.returned.add(number);
+                }
             }
             // At equal timestamps, the positions of a read may overlap those of its process's adds.
             // These count by program order instead.
@@ -280,7 +307,7 @@ mod tests {
     fn sums_beyond_the_limit_are_only_bounded() {
         // Powers of three have as many sums as subsets.
         let open: Vec<i64> = (0..20).map(|power| 3_i64.pow(power)).collect();
-        let adds = Adds { known: 7, open, last_end: 0 };
+        let adds = Adds { known: 7, open, ..Adds::default() };
         let sums = Sums::of(&adds);
         assert!(!sums.are_exact);
         assert_eq!(sums.ranges, [(7, 7 + (3_i128.pow(20) - 1) / 2)]);

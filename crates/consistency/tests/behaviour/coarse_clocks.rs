@@ -2,10 +2,12 @@
 //! keeps its own order (Porcupine #40).
 
 use consistency::generate::{self, Settings};
+use consistency::properties::{convergence_of_last_reads, staleness, verify_staleness};
+use consistency::transactions::Transactions;
 use consistency::{
-    Completion, Consistency, Error, Event, Format, History, Limits, Linearization, Model, Notation,
-    Object, ObjectState, OperationId, Operations, Recorded, RecordedReader, Set, Value, Verdict,
-    Workload, parse, parse_recorded, replay, transactions, visibility_in_history,
+    Completion, Consistency, Error, Event, Format, History, Judgement, Limits, Linearization,
+    Model, Notation, Object, ObjectState, OperationId, Operations, Recorded, RecordedReader, Set,
+    Value, Verdict, Workload, parse, parse_recorded, replay, transactions, visibility_in_history,
 };
 use testkit::Random;
 
@@ -278,4 +280,244 @@ fn an_indeterminate_write_follows_its_clients_read() {
     let own = [(0, "read", "1", 1, 2), (0, "write", "1", 2, 99)];
     let text = text(&[own, BYSTANDER].concat()).replace("99", "null");
     assert!(!is_linearizable("register", &read(&text)));
+}
+
+#[test]
+fn concatenated_logs_have_no_ties() {
+    let text = r#"{"process":0,"type":"invoke","f":"write","value":1,"time":1}
+        {"process":0,"type":"ok","f":"write","value":1,"time":2}
+        {"process":0,"type":"invoke","f":"read","time":2}
+        {"process":0,"type":"ok","f":"read","value":null,"time":3}
+        {"process":1,"type":"invoke","f":"read","time":0}"#;
+    assert!(is_linearizable("register", &read(text)));
+}
+
+fn holds_with_drains(model: &str, text: &str) -> bool {
+    is_linearizable(model, &read(text).with_drains_as(&consistency::Function::Dequeue).unwrap())
+}
+
+fn put(client: u64, value: &str, start: u64) -> Line<'_> {
+    (client, "enqueue", value, start, start + 1)
+}
+
+#[test]
+fn a_touched_drain_takes_values_concurrently() {
+    let own = [put(0, "1", 0), put(0, "2", 1), (0, "drain", "[2,1]", 4, 9)];
+    for start in 3..=10 {
+        let text = text(&[&[(1, "enqueue", "3", start, 20)][..], &own].concat());
+        assert_eq!(holds_with_drains("queue", &text), (4..=9).contains(&start), "{text}");
+    }
+}
+
+#[test]
+fn a_touched_drain_keeps_its_clients_order() {
+    let others = [(1, "dequeue", "null", 1, 2), put(1, "4", 2)];
+    for (own, holds) in [
+        ([(0, "drain", "[1]", 1, 2), put(0, "1", 2)], false),
+        ([(0, "drain", "[4]", 1, 2), put(0, "1", 2)], true),
+        ([put(0, "1", 1), (0, "drain", "[]", 2, 3)], false),
+        ([put(0, "1", 1), (0, "drain", "[1]", 2, 3)], true),
+    ] {
+        assert_eq!(holds_with_drains("queue", &text(&[own, others].concat())), holds, "{own:?}");
+    }
+}
+
+fn is_visible(history: &History) -> Option<bool> {
+    visibility_in_history(history, &history.operations(&Set).unwrap()).unwrap().holds()
+}
+
+#[test]
+fn last_reads_follow_their_clients_adds() {
+    let tied = |client, f, value| (client, f, value, 2, 2);
+    let other = [tied(1, "add", "8"), tied(1, "read", "[8]")];
+    for (own, holds) in [
+        ([tied(0, "add", "1"), tied(0, "read", "[]")], false),
+        ([tied(0, "read", "[]"), tied(0, "add", "1")], true),
+    ] {
+        assert_eq!(is_visible(&read(&text(&[own, other].concat()))), Some(holds));
+    }
+
+    let lines =
+        [tied(0, "add", "1"), tied(0, "read", "0"), tied(1, "read", "0"), tied(1, "read", "0")];
+    assert_eq!(Workload::PnCounter.check(&read(&text(&lines))).unwrap().holds(), Some(false));
+}
+
+fn flat(history: &History) -> Transactions {
+    let object = Object::named("register", Value::Nil).unwrap();
+    object.reads_and_writes(&history.operations(&object).unwrap()).unwrap()
+}
+
+/// The exact and verified staleness of a register; `usize::MAX` if none suffices.
+fn least_k(history: &History) -> usize {
+    let flat = flat(history);
+    let judgement = staleness(&flat, &Limits::default(), &mut || true);
+    let Judgement::Holds(keys) = judgement else {
+        return judgement.anomaly().map(|_| usize::MAX).unwrap();
+    };
+    keys.first().map_or(1, |key| {
+        verify_staleness(&flat, &key.key, key.upper, &key.order).unwrap();
+        assert_eq!(key.lower, key.upper);
+        key.upper
+    })
+}
+
+#[test]
+fn staleness_keeps_the_order_of_a_client() {
+    let k = |own: [Line<'_>; 2]| least_k(&read(&text(&[own, BYSTANDER].concat())));
+    assert_eq!(k([(0, "write", "1", 2, 2), (0, "read", "null", 2, 2)]), 2);
+    assert_eq!(k([(0, "read", "1", 2, 2), (0, "write", "1", 2, 2)]), usize::MAX);
+}
+
+/// Ten operations of three clients, with an exact clock and with a coarse one. `operation` gives
+/// the function and the value for each number from 1.
+fn exact_and_coarse(
+    seed: u64,
+    operation: impl Fn(&mut Random, usize) -> (&'static str, String),
+) -> [String; 2] {
+    let mut random = Random::new(seed);
+    let operations: Vec<_> = (1..=10).map(|number| operation(&mut random, number)).collect();
+    let mut free_from = [0; 3];
+    let mut lines = Vec::new();
+    for (time, (f, value)) in (0..).step_by(2).zip(&operations) {
+        let client = random.index(3);
+        let start = free_from[client].max(time);
+        let end = start + random.pick(&[1, 2, 5]);
+        free_from[client] = end + 1;
+        lines.push((client as u64, *f, value.as_str(), start, end));
+    }
+    [1, random.pick(&[3, 8, 100])].map(|tick| {
+        let lines = lines
+            .iter()
+            .map(|&(client, f, value, start, end)| (client, f, value, start / tick, end / tick));
+        text(&lines.collect::<Vec<_>>())
+    })
+}
+
+#[test]
+fn coarsening_never_worsens_a_property() {
+    let diverges = |history| {
+        convergence_of_last_reads(&flat(&history), &Limits::default(), &mut || true)
+            .anomaly()
+            .is_some()
+    };
+    for seed in 0..1000 {
+        let texts = exact_and_coarse(seed, |random, number| match number {
+            1 | 2 | 4 | 6 => ("write", number.to_string()),
+            ..6 => ("read", random.pick(&["null", "1", "2", "4"]).into()),
+            _ => ("read", random.pick(&["2", "4", "6", "6", "6"]).into()),
+        });
+        let [exact, coarse] = texts.map(|text| read(&text));
+        let k = least_k(&coarse);
+        assert!(k <= least_k(&exact), "seed {seed}");
+        assert_eq!(k == 1, is_linearizable("register", &coarse), "seed {seed}");
+        assert!(diverges(exact) || !diverges(coarse), "seed {seed}");
+
+        let texts = exact_and_coarse(seed, |random, number| match number {
+            2 | 8 => ("add", number.to_string()),
+            _ => ("read", random.pick(&["[]", "[2]", "[2,8]"]).into()),
+        });
+        let [exact, coarse] = texts.map(|text| is_visible(&read(&text)) == Some(false));
+        assert!(exact || !coarse, "seed {seed}");
+    }
+}
+
+/// Asserts that each script which holds with an exact clock holds with a coarse one. A step is a
+/// function and its possible values.
+#[track_caller]
+fn assert_coarsening_keeps(script: [&'static str; 10], holds: impl Fn(&str) -> bool) {
+    let mut held_count = 0;
+    for seed in 0..300 {
+        let [exact, coarse] = exact_and_coarse(seed, |random, number| {
+            let words: Vec<_> = script[number - 1].split(' ').collect();
+            (words[0], random.pick(&words[1..]).into())
+        });
+        if holds(&exact) {
+            assert!(holds(&coarse), "{coarse}");
+            held_count += 1;
+        }
+    }
+    assert!(held_count > 10, "{held_count}");
+}
+
+#[test]
+fn coarsening_keeps_drains_and_locks_linearizable() {
+    let queue = [
+        "enqueue 1",
+        "enqueue 2",
+        "drain [1,2] [2,1]",
+        "drain []",
+        "enqueue 3",
+        "enqueue 4",
+        "enqueue 5",
+        "dequeue 3",
+        "drain [4,5] [5,4]",
+        "dequeue null",
+    ];
+    for model in ["queue", "unordered-queue"] {
+        assert_coarsening_keeps(queue, |text| holds_with_drains(model, text));
+    }
+
+    let lock = std::array::from_fn(|index| ["acquire null", "release null"][index % 2]);
+    assert_coarsening_keeps(lock, |text| is_linearizable("mutex", &read(text)));
+}
+
+#[test]
+fn coarsening_keeps_the_invariants_of_workloads() {
+    let counter = [
+        "add 1",
+        "read 0 1",
+        "add -2",
+        "read 1 -1",
+        "add 4",
+        "read 3",
+        "add 8",
+        "read 3 11",
+        "read 11",
+        "read 11",
+    ];
+    let writes = [
+        "write 1",
+        "write 2",
+        "read [1] [2]",
+        "write 3",
+        "read [1,2] [1,3]",
+        "write 4",
+        "read [1,2,3]",
+        "write 5",
+        "read [1,2,3,4] [1,2,3,5]",
+        "read []",
+    ];
+    for (workload, script) in [
+        (Workload::PnCounter, counter),
+        (Workload::CounterBounds, counter),
+        (Workload::CausalReverse, writes),
+    ] {
+        let holds = |text: &str| workload.check(&read(text)).unwrap().holds() != Some(false);
+        assert_coarsening_keeps(script, holds);
+    }
+}
+
+#[test]
+fn coarsening_keeps_transactions_strictly_serializable() {
+    let mut held_count = 0;
+    for seed in 0..300 {
+        let texts = exact_and_coarse(seed, |random, number| {
+            let seen = number.saturating_sub(random.pick(&[1, 1, 1, 2])) / 3 * 3;
+            let step = match (number % 3, seen) {
+                (0, _) => format!(r#"[["w","x",{number}]]"#),
+                (_, 0) => r#"[["r","x",null]]"#.into(),
+                _ => format!(r#"[["r","x",{seen}]]"#),
+            };
+            ("txn", step)
+        });
+        let [exact, coarse] = texts.map(|text| {
+            let recorded = parse_recorded(text.as_bytes(), Format::JsonLines);
+            let Ok(Recorded::Transactions(history)) = recorded else { panic!("{text}") };
+            let level = Consistency::StrictSerializable;
+            transactions::check(&history, level, &Limits::default(), &mut || true).holds()
+        });
+        assert!(coarse || !exact, "seed {seed}");
+        held_count += usize::from(exact);
+    }
+    assert!(held_count > 30, "{held_count}");
 }
