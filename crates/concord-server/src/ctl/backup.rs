@@ -17,12 +17,13 @@ use std::time::{Duration, Instant};
 
 use crc32fast::Hasher;
 use redis_machine::{Machine, Restore};
-use runtime::files::{Output, Readers};
+use runtime::AtomicFile;
 
 use super::client::{Client, info};
 use super::members::members;
 use super::reach::Reach;
 use super::retry::{PAUSE, order};
+use super::status;
 use crate::program;
 use crate::say::{log, say};
 
@@ -35,10 +36,14 @@ const ELECTION_MAX: Duration = Duration::from_secs(4);
 /// Makes a node take a snapshot that includes every acknowledged write: the queried one if it can, or else the leader.
 pub(super) fn begin(mut client: Client, reach: &Reach<'_>) -> io::Result<Client> {
     client.allow_long_steps()?;
-    match catch_up(&mut client) {
-        Ok(true) => Ok(client),
-        _ => begin_at_leader(&mut client, reach),
+    if matches!(catch_up(&mut client), Ok(true)) {
+        return Ok(client);
     }
+
+    if let Some(divergence) = status::divergence(&info(&mut client)?) {
+        log!("warning: {divergence}. Trying the leader instead");
+    }
+    begin_at_leader(&mut client, reach)
 }
 
 /// Waits until a node has applied every acknowledged write, and has taken a snapshot. `false`: it has stopped catching up.
@@ -59,7 +64,7 @@ fn catch_up(node: &mut Client) -> io::Result<bool> {
     Ok(false)
 }
 
-/// For a node that lags, or runs an earlier release.
+/// For a node that lags, has diverged, or runs an earlier release.
 fn begin_at_leader(client: &mut Client, reach: &Reach<'_>) -> io::Result<Client> {
     let start = Instant::now();
     loop {
@@ -145,7 +150,7 @@ fn write_parts(path: &Path, parts: Parts<'_>) -> io::Result<u64> {
     if is_standard_output(path) {
         return write_whole(parts, &mut io::stdout().lock());
     }
-    let mut output = Output::create(path, Readers::Owner)?;
+    let mut output = AtomicFile::create(path)?;
     let len = write_whole(parts, &mut output)?;
     output.commit()?;
     Ok(len)

@@ -1,7 +1,10 @@
 //! Cluster membership: listing and removal of members, and leadership transfer.
 
+use std::collections::BTreeMap;
 use std::io::{self, Error};
 use std::time::{Duration, Instant};
+
+use transport::NodeId;
 
 use super::client::{Client, info};
 use super::reach::{Reach, node_id};
@@ -18,8 +21,41 @@ pub(crate) struct Entry {
     pub(crate) peer_port: u16,
 }
 
-/// The members, the leader first.
-pub(crate) fn members(client: &mut Client) -> io::Result<Vec<Entry>> {
+impl Entry {
+    const NO_ADDRESS: &str = "?";
+
+    /// A member that only a relay can reach.
+    pub(super) fn without_address(node: u32) -> Self {
+        Self { node, address: Self::NO_ADDRESS.into(), peer_port: 0 }
+    }
+
+    pub(super) fn has_address(&self) -> bool {
+        self.address != Self::NO_ADDRESS
+    }
+}
+
+/// The members in a node's log, the leader first.
+pub(super) fn members(client: &mut Client) -> io::Result<Vec<Entry>> {
+    let mut entries = listed(client)?;
+    let info = info(client)?;
+    for node in nodes(&info, "raft_members") {
+        if entries.iter().all(|entry| entry.node != node) {
+            let is_leader = info.get("raft_leader_id") == Some(&NodeId(node).to_string());
+            let position = if is_leader { 0 } else { entries.len() };
+            entries.insert(position, Entry::without_address(node));
+        }
+    }
+    Ok(entries)
+}
+
+/// The node IDs in a field of `INFO`.
+pub(super) fn nodes(info: &BTreeMap<String, String>, field: &str) -> Vec<u32> {
+    let words = info.get(field).into_iter().flat_map(|list| list.split(','));
+    words.filter_map(|word| word.parse().ok()).collect()
+}
+
+/// The members whose addresses a node knows.
+pub(crate) fn listed(client: &mut Client) -> io::Result<Vec<Entry>> {
     let text = client.ask_text(&["CLUSTER", "NODES"])?;
     let entries: Option<Vec<Entry>> = text.lines().map(parse).collect();
     let entries = entries.filter(|entries| !entries.is_empty());

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use super::client::{Access, Client, resolve};
 use super::identity;
-use super::members::{Entry, members};
+use super::members::{Entry, listed};
 use super::retry::PAUSE;
 
 /// How long a command is repeated while its node is busy.
@@ -42,7 +42,7 @@ impl<'a> Reach<'a> {
         server: &'a str,
         client: &mut Client,
     ) -> io::Result<Self> {
-        let (known, own) = (members(client)?, node_id(client)?);
+        let (known, own) = (listed(client)?, node_id(client)?);
         let dialled = resolve(server)?;
         let is_dialled = |entry: &Entry| {
             entry.address == server || entry.address.parse().is_ok_and(|it| dialled.contains(&it))
@@ -75,7 +75,7 @@ impl<'a> Reach<'a> {
             let mut client = connect(self.access, server)?;
             timed(&mut client, &[&["CLUSTER", "RELAY", &node], words].concat())
         };
-        if self.is_forwarded {
+        if self.is_forwarded || !entry.has_address() {
             // An earlier release relays nothing.
             let is_earlier =
                 |error: &Error| error.to_string().starts_with("ERR unknown subcommand");
@@ -92,6 +92,10 @@ impl<'a> Reach<'a> {
 
     /// Connects to the address of a member.
     pub(super) fn connect(&self, entry: &Entry) -> io::Result<Client> {
+        if !entry.has_address() {
+            return Err(Error::other("its address is unknown"));
+        }
+
         let mut client = connect(self.access, &entry.address)?;
         if identity::of(&mut client)?.zip(self.cluster).is_some_and(|(found, own)| found != own) {
             return Err(Error::other("its address leads to another cluster"));

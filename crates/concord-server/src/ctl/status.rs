@@ -3,6 +3,7 @@
 //! | problem | detection |
 //! |---|---|
 //! | unreachable, or disk full | the node's own `INFO` |
+//! | not ready, or not linked | [`health::problems`], after [`LAG_MAX`]. An earlier release, which reports no readiness, has neither problem |
 //! | lagging | after [`LAG_MAX`], it still lacks entries that the leader had applied |
 //! | clock skew | its clock and the majority's, each measured against this machine's |
 //! | unfinished join or replacement | it does not vote, or the leader lists it as a learner. A successor is one from the removal of the node that it replaces |
@@ -15,15 +16,18 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use runtime::health::{self, Problem};
 use serde_json::json;
+use transport::NodeId;
 
 use super::client::{Client, info};
-use super::members::{Entry, members};
+use super::members::{Entry, members, nodes};
 use super::reach::Reach;
 use crate::exit::Ending;
 use crate::program;
 use crate::say::say;
 use digests::Report;
+pub(super) use digests::divergence;
 
 /// The lines of `INFO` that are shown, and their names in JSON.
 const FIELDS: [(&str, &str); 6] = [
@@ -54,6 +58,7 @@ struct Row {
     look: io::Result<Look>,
     /// Entries that it lacks.
     behind: u64,
+    health: Vec<Problem>,
     report: Option<Report>,
     problems: Vec<String>,
 }
@@ -131,21 +136,21 @@ fn find_problems(rows: &mut Vec<Row>, reach: &Reach<'_>) -> bool {
     let has_leader = leader.is_some();
     let applied = leader.and_then(|look| number(&look.info, "raft_applied_index"));
     let reference = reference_clock(rows, leader.and_then(|look| look.clock));
-    let learners = leader.and_then(|look| look.info.get("raft_learners"));
-    let learners = learners.iter().flat_map(|all| all.split(','));
-    let learners: Vec<u32> = learners.filter_map(|node| node.parse().ok()).collect();
+    let learners = leader.map_or(Vec::new(), |look| nodes(&look.info, "raft_learners"));
+    let members = leader.map_or(Vec::new(), |look| nodes(&look.info, "raft_members"));
 
     // The queried node may not have learned of them yet.
-    for &node in &learners {
+    for &node in members.iter().chain(&learners) {
         if rows.iter().all(|row| row.entry.node != node) {
-            let entry = Entry { node, address: "?".into(), peer_port: 0 };
-            rows.push(Row::new(entry, Err(io::Error::other("its address is unknown"))));
+            let entry = Entry::without_address(node);
+            let look = Look::at(&entry, reach);
+            rows.push(Row::new(entry, look));
         }
     }
 
-    let begin = Instant::now();
+    settle(rows, applied.unwrap_or_default(), reach);
     for row in rows {
-        let look = match &mut row.look {
+        let look = match &row.look {
             Ok(look) => look,
             Err(error) => {
                 row.problems.push(format!("does not answer: {error}"));
@@ -161,22 +166,24 @@ fn find_problems(rows: &mut Vec<Row>, reach: &Reach<'_>) -> bool {
         if is(&look.info, "disk_full", "1") {
             row.problems.push("its disk is full".into());
         }
-        let behind = |look: &Look| {
-            let own = number(&look.info, "raft_applied_index").unwrap_or_default();
-            applied.unwrap_or_default().saturating_sub(own)
-        };
-        while behind(look) > 0 && begin.elapsed() < LAG_MAX {
-            std::thread::sleep(PAUSE);
-            if let Ok(again) = Look::at(&row.entry, reach) {
-                *look = again;
-            }
-        }
-        row.behind = behind(look);
         if !is(&look.info, "raft_is_voter", "1") || learners.contains(&row.entry.node) {
             row.problems.push("it is joining, and does not vote yet".into());
         } else if row.behind > 0 {
             row.problems.push(format!("behind by {} entries", row.behind));
         }
+
+        for problem in &row.health {
+            match problem {
+                Problem::Unlinked(peer) => row.problems.push(format!("no link to node {}", peer.0)),
+                // Each of the problems above is a more precise reason.
+                Problem::NotReady if row.problems.is_empty() => {
+                    let reason = look.info.get("raft_readiness").map_or("?", String::as_str);
+                    row.problems.push(format!("not ready: {reason}"));
+                }
+                Problem::NotReady | Problem::Unreachable => {}
+            }
+        }
+
         if let (Some((clock, whose)), Some(own)) = (reference, look.clock)
             && (own - clock).abs() > CLOCK_DIFFERENCE_MAX
         {
@@ -185,6 +192,38 @@ fn find_problems(rows: &mut Vec<Row>, reach: &Reach<'_>) -> bool {
         }
     }
     has_leader
+}
+
+/// Determines the lag and the health of each node that responds. It has [`LAG_MAX`] to apply the
+/// leader's entry `applied`, and to become ready and linked, as after a leadership transfer.
+fn settle(rows: &mut [Row], applied: u64, reach: &Reach<'_>) {
+    let members: Vec<NodeId> = rows.iter().map(|row| NodeId(row.entry.node)).collect();
+    let is_pending = |row: &Row| row.behind > 0 || !row.health.is_empty();
+    let begin = Instant::now();
+    loop {
+        let problems = health::problems(&members, |node| {
+            let row = rows.iter().find(|row| row.entry.node == node.0)?;
+            Some(row.look.as_ref().ok()?.health(&members))
+        });
+        for row in &mut *rows {
+            let Ok(Look { info, .. }) = &row.look else { continue };
+            row.behind = applied.saturating_sub(number(info, "raft_applied_index").unwrap_or(0));
+            if info.contains_key("raft_is_ready") {
+                let own = problems.iter().filter(|(node, _)| node.0 == row.entry.node);
+                row.health = own.map(|&(_, problem)| problem).collect();
+            }
+        }
+        if !rows.iter().any(is_pending) || begin.elapsed() >= LAG_MAX {
+            return;
+        }
+
+        std::thread::sleep(PAUSE);
+        for row in rows.iter_mut().filter(|row| is_pending(row)) {
+            if let Ok(again) = Look::at(&row.entry, reach) {
+                row.look = Ok(again);
+            }
+        }
+    }
 }
 
 /// Adds the results of the comparison of states.
@@ -250,11 +289,19 @@ impl Look {
         info.insert("keys".into(), keys);
         Ok(Self { info, clock })
     }
+
+    fn health(&self, members: &[NodeId]) -> health::Report {
+        let is_linked = |peer: &NodeId| is(&self.info, &format!("link_{peer}"), "up");
+        health::Report {
+            is_ready: is(&self.info, "raft_is_ready", "1"),
+            linked: members.iter().copied().filter(is_linked).collect(),
+        }
+    }
 }
 
 impl Row {
     const fn new(entry: Entry, look: io::Result<Look>) -> Self {
-        Self { entry, look, behind: 0, report: None, problems: Vec::new() }
+        Self { entry, look, behind: 0, health: Vec::new(), report: None, problems: Vec::new() }
     }
 
     fn line(&self) -> String {
@@ -343,6 +390,33 @@ mod tests {
             &mut vec![row(1, "candidate", "10", 0.0, ("disk_full", "0"))],
             &Reach::direct(&access)
         ));
+    }
+
+    #[test]
+    fn unready_unlinked_and_unlisted_members_are_named() {
+        let access = Access::read(None, None).expect("no files");
+        let row = |node, role, fields: &[(&str, &str)]| {
+            let mut row = row(node, role, "10", 0.0, ("link_n1", "up"));
+            let fields = fields.iter().map(|&(name, value)| (name.into(), value.into()));
+            row.look.as_mut().unwrap().info.extend(fields);
+            row
+        };
+        let mut rows = vec![
+            row(1, "leader", &[("raft_is_ready", "1"), ("raft_members", "1,2,3,4,5")]),
+            row(2, "follower", &[("raft_is_ready", "0"), ("raft_readiness", "no leader")]),
+            row(
+                3,
+                "follower",
+                &[("raft_is_ready", "1"), ("link_n2", "up"), ("link_n4", "refused")],
+            ),
+            // An earlier release.
+            row(4, "follower", &[("link_n2", "up")]),
+        ];
+
+        find_problems(&mut rows, &Reach::direct(&access));
+        let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
+        let unlisted = "does not answer: its address is unknown";
+        assert_eq!(problems, ["", "not ready: no leader", "no link to node 4", "", unlisted]);
     }
 
     #[test]

@@ -88,6 +88,12 @@ fn a_diverged_leader_is_reported_and_fenced_until_it_is_repaired() {
         expect(&["-CLUSTERDOWN The data of this node differs"], || cluster.node(2).ask(command));
     }
     assert_eq!(cluster.node(2).ask("CLUSTER SNAPSHOT 1"), ":0", "it offers `ctl backup` no state");
+
+    let file = cluster.site.path().join("backup");
+    ctl(cluster.site.ports[1], &["backup", file.to_str().unwrap()])
+        .expect(0, &["node 2 has diverged", "node 1 agrees"]);
+    assert!(std::fs::read_to_string(file).unwrap().contains("balance\r\n$4\r\n1000"));
+
     expect(&["503", "diverged"], || cluster.node(2).probe("/health"));
     expect(&["503 Service"], || cluster.node(2).probe("/ready"));
     expect(&["200 OK"], || cluster.node(2).probe("/live"));

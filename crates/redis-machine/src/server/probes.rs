@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use replica::Readiness;
 use runtime::{Runtime, Unavailable};
 
 use super::http::{PAUSE, STEP_WAIT_MAX, respond};
@@ -67,13 +68,16 @@ pub(super) fn live(runtime: &Runtime<Node>) -> (&'static str, String) {
     verdict("live", state.filter(|state| *state != Unavailable::Busy).map(reason))
 }
 
-/// A node is ready by the [rule](replica::Readiness) of every replica, unless it has diverged.
+/// A node is ready by the rule of every replica, unless it has diverged.
+pub(super) fn readiness(node: &Node) -> Readiness {
+    if node.is_diverged() { Readiness::Diverged } else { node.readiness() }
+}
+
+/// The probe ignores the other members: if one failure made all nodes unready, none would serve.
 pub(super) fn ready(runtime: &Runtime<Node>) -> (&'static str, String) {
-    let state =
-        runtime.inspect_within(READY_WAIT_MAX, |node| (node.readiness(), node.is_diverged()));
-    let objection = match state {
-        Ok((_, true)) => Some("the state has diverged from the majority"),
-        Ok((readiness, false)) => {
+    let objection = match runtime.inspect_within(READY_WAIT_MAX, readiness) {
+        Ok(Readiness::Diverged) => Some("the state has diverged from the majority"),
+        Ok(readiness) => {
             let readiness = readiness.with_disk(runtime.is_disk_full());
             (!readiness.is_ready()).then_some(readiness.description())
         }

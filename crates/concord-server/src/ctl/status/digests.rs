@@ -94,6 +94,19 @@ pub(super) fn problem(report: Option<&Report>, requested: Option<u64>) -> Option
     }
 }
 
+/// If a node knows that it has diverged: a sentence that says so, and names one that agrees.
+pub(in crate::ctl) fn divergence(info: &BTreeMap<String, String>) -> Option<String> {
+    let has = |node, verdict| Report::of(node, info).is_some_and(|it| it.verdict == verdict);
+    let own = info.get("raft_node_id")?.parse().ok().filter(|&own| has(own, "diverged"))?;
+
+    let mut text = format!("node {own} has diverged from the majority, and gives no backup");
+    let mut compared = info.keys().filter_map(|it| it.strip_prefix("raft_digest_")?.parse().ok());
+    if let Some(other) = compared.find(|&node| has(node, "agrees")) {
+        text.push_str(&format!("; node {other} agrees"));
+    }
+    Some(text)
+}
+
 /// The entry at which all nodes have agreed on one digest, and that digest.
 pub(super) fn agreement(reports: &[Option<&Report>]) -> Option<String> {
     let first = (*reports.first()?)?;

@@ -5,9 +5,12 @@ use std::sync::atomic::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use redis_commands::internal::{Memory, Settings};
+use replica::Readiness;
+use transport::NodeId;
 
 use crate::node::Totals;
 use crate::server::counters::{Usage, resident_bytes};
+use crate::server::probes;
 use crate::server::shared::Shared;
 use crate::server::subscriptions::Kind;
 use crate::{Comparison, Digest};
@@ -47,7 +50,9 @@ struct NodeStatus {
     settings: Settings,
     open: usize,
     is_voter: bool,
-    learners: Vec<String>,
+    members: Vec<NodeId>,
+    learners: Vec<NodeId>,
+    readiness: Readiness,
     snapshots: (u64, u64),
     rules: u32,
     totals: Totals,
@@ -68,9 +73,9 @@ fn look(node: &crate::Node) -> NodeStatus {
         settings: *machine.settings(),
         open: node.open_len(),
         is_voter: raft.members().is_some_and(|members| members.is_voter(raft.config().id())),
-        learners: raft.members().map_or(Vec::new(), |members| {
-            members.learners().iter().map(|id| id.0.to_string()).collect()
-        }),
+        members: raft.members().map_or(Vec::new(), raft_core::Members::ids),
+        learners: raft.members().map_or(Vec::new(), |members| members.learners().to_vec()),
+        readiness: probes::readiness(node),
         snapshots: node.snapshots(),
         rules: machine.rules().0,
         totals: node.totals().clone(),
@@ -137,10 +142,11 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
             seen.applied,
             seen.open,
             u8::from(seen.is_voter),
-            seen.learners.join(","),
+            list(&seen.learners),
             seen.rules,
             <crate::Node as transport::Process>::RULES,
         )?;
+        health(&seen, shared.runtime.is_disk_full(), text)?;
         digests(&seen, text)?;
         write!(
             text,
@@ -149,6 +155,20 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
         )?;
     }
     log(shared, text)
+}
+
+fn health(seen: &NodeStatus, is_disk_full: bool, text: &mut String) -> fmt::Result {
+    let readiness = seen.readiness.with_disk(is_disk_full);
+    write!(
+        text,
+        "raft_members:{}\r\nraft_is_ready:{}\r\nraft_readiness:{readiness}\r\n",
+        list(&seen.members),
+        u8::from(readiness.is_ready()),
+    )
+}
+
+fn list(nodes: &[NodeId]) -> String {
+    nodes.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join(",")
 }
 
 fn digests(seen: &NodeStatus, text: &mut String) -> fmt::Result {
