@@ -29,12 +29,12 @@ use runtime::bootstrap::Bootstrap;
 use runtime::{Error, Tls};
 use topology::{Local, Topology};
 
-use crate::ctl::client::{Access, Client, read_password};
+use crate::ctl::client::{Access, read_password};
 use crate::ctl::identity;
 use crate::exit::{BadInput, Ending};
 use crate::journal::{Journal, Level};
 use crate::program;
-use crate::say::{log, note};
+use crate::say::note;
 
 /// Notices that wait to be logged. Further ones are dropped.
 const NOTICES_MAX: usize = 64;
@@ -62,9 +62,10 @@ Examples:
     {program} serve --node 1 --data /var/lib/shop \\
         --member 1=10.0.0.1:6379 --member 2=10.0.0.2:6379 \\
         --member 3=10.0.0.3:6379 --password-file secret
-  Add a node to that cluster (see also `{program} ctl`):
+  Add a node, after giving all nodes the ID from `redis-cli cluster id`:
     {program} serve --join 10.0.0.1:6379 --advertise 10.0.0.4:6379 \\
-        --data /var/lib/shop --password-file secret
+        --cluster-id 5f3a9c0e7b1d2486 --data /var/lib/shop \\
+        --password-file secret
   The same command in every container, to found, join or replace:
     {program} serve --initial-members db-0.db,db-1.db,db-2.db \\
         --listen 0.0.0.0 --data /data --password-file secret
@@ -286,7 +287,7 @@ impl Serve {
             note!("connect with: redis-cli -p {port}{tls}");
         }
         if self.is_joining() {
-            self.take_part(&topology)?;
+            self.promote(&topology)?;
         }
         let listed = if self.is_joining() || admitted.is_some() { &[][..] } else { &members };
         let mut watch = watch::Watch::new(&journal, tls.clone(), listed);
@@ -340,48 +341,15 @@ impl Serve {
         self.join.is_some() && !self.joined
     }
 
-    /// Completes the join in the background.
-    fn take_part(&self, topology: &Topology) -> Result<(), BadInput> {
-        let (own, members) = (topology.own.id(), topology.members.clone());
-        let mut client = self.contact()?;
-        let (data, cluster) = (self.data.clone(), self.cluster.clone());
-        std::thread::spawn(move || {
-            let id = identity::of(&mut client).ok().flatten();
-            let id = id.map_or(String::new(), |id| format!(" --cluster-id {id:016x}"));
-            let done = join::take_part(&mut client, own)
-                .and_then(|()| join::keep(&data, &cluster, own, &members, None));
-            match done {
-                Ok(()) => {
-                    note!("node {} is a member", own.0);
-                    if members.len() == 2 {
-                        log!(
-                            "warning: a cluster of two nodes stops when one of them fails: add a third one"
-                        );
-                    }
-                }
-                Err(error) => log!(
-                    "error: node {0} has not joined: {error}; start it again, or remove it: {1} ctl{id} remove {0}",
-                    own.0,
-                    program::name()
-                ),
-            }
-        });
-        Ok(())
-    }
-
-    /// A client of the cluster that this node joins.
-    fn contact(&self) -> Result<Client, BadInput> {
-        let contact = self.join.as_deref().unwrap_or_default();
-        Access::read(self.password_file.as_deref(), self.tls.authority())?
-            .connect(contact)
-            .and_then(|mut client| identity::expect(&mut client, self.cluster_id).map(|()| client))
-            .map_err(|error| BadInput::at(format_args!("--join {contact}"), error))
+    /// The credentials with which this node is a client of other members.
+    fn access(&self) -> Result<Access, BadInput> {
+        Access::read(self.password_file.as_deref(), self.tls.authority())
     }
 
     /// Determines the topology, and binds the ports. `None`: a signal has ended the wait for an ID.
     fn prepare(&self, tls: Option<&Tls>, stop: &AtomicBool) -> Result<Option<Prepared>, BadInput> {
         if self.initial_members.is_empty() {
-            let topology = self.topology(tls)?;
+            let Some(topology) = self.topology(tls, stop)? else { return Ok(None) };
             let local = self.local(&topology.own, tls)?;
             local.warn_of_loopback(&topology.own);
             // The client port comes first, so that an error names the port that the operator gave.

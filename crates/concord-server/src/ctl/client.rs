@@ -212,7 +212,7 @@ impl Client {
         let mut line = Vec::new();
         self.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)?;
         let line = line.strip_suffix(b"\r\n").map(<[u8]>::to_vec);
-        line.ok_or_else(|| Error::other("the server closed the connection"))
+        line.ok_or_else(closed)
     }
 
     /// The reply that begins with this line.
@@ -231,7 +231,7 @@ impl Client {
                 let mut bulk = Vec::new();
                 self.by_ref().take(len + 2).read_to_end(&mut bulk)?;
                 if bulk.len() as u64 != len + 2 {
-                    return Err(Error::other("the server closed the connection"));
+                    return Err(closed());
                 }
                 bulk.truncate(len as usize);
                 Ok(Some(bulk))
@@ -269,6 +269,10 @@ impl Read for Client {
         self.consume(count);
         Ok(count)
     }
+}
+
+fn closed() -> Error {
+    Error::new(ErrorKind::UnexpectedEof, "the server closed the connection")
 }
 
 /// Appends a request in the Redis protocol.

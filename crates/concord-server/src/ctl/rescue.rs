@@ -47,7 +47,8 @@ pub(super) fn run(
     if let Some(before) = before {
         rescue = rescue.before(before).ok_or_else(|| here(&"the log does not hold that entry"))?;
     }
-    if let Ok(Some(id)) = StoppedLog::cluster_id_in(data) {
+    let cluster_id = StoppedLog::cluster_id_in(data).ok().flatten();
+    if let Some(id) = cluster_id {
         say!("cluster ID: {id:016x}");
     }
     explain(&log, end, &rescue, dropped.as_deref());
@@ -77,6 +78,9 @@ pub(super) fn run(
         node.0,
         program::name()
     );
+    if let Some(id) = cluster_id {
+        say!("Give each of them --cluster-id {id:016x}, so that none founds a second cluster.");
+    }
     Ok(Ending::Holds)
 }
 

@@ -8,7 +8,7 @@ use crate::program;
 
 /// How long a membership change may take.
 pub(super) const PATIENCE: Duration = Duration::from_secs(30);
-pub(super) const PAUSE: Duration = Duration::from_millis(200);
+pub(crate) const PAUSE: Duration = Duration::from_millis(200);
 
 /// The start of the part of an error that names unreachable members.
 const OUT_OF_REACH: &str = "Out of reach: ";
@@ -62,6 +62,21 @@ pub(crate) fn is_open(error: &io::Error) -> bool {
     let text = error.to_string();
     let codes = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];
     codes.iter().any(|code| text.starts_with(code))
+}
+
+/// Whether a later connection may succeed with the same options, unlike after a wrong password,
+/// certificate or cluster ID.
+pub(crate) fn is_transient(error: &io::Error) -> bool {
+    let text = error.to_string();
+    let states = ["MISCONF", "max number of clients", "no running majority"];
+    match error.kind() {
+        // An error reply has this kind, and an error of the network never has.
+        io::ErrorKind::Other => is_open(error) || states.iter().any(|state| text.contains(state)),
+        io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData | io::ErrorKind::Unsupported => {
+            false
+        }
+        _ => true,
+    }
 }
 
 #[cfg(test)]

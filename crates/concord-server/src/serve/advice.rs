@@ -9,8 +9,8 @@ use redis_machine::{Endpoint, Member, Naming, Node, Server};
 use runtime::{Error, StoppedLog};
 use transport::{NodeId, Warning};
 
-use super::{PAUSE, Serve, member};
-use crate::ctl::client::{Access, Client};
+use super::{PAUSE, Serve, join, member};
+use crate::ctl::client::Client;
 use crate::ctl::{identity, volume};
 use crate::exit::BadInput;
 use crate::program;
@@ -140,6 +140,11 @@ impl Serve {
             Error::Removed { peer, .. } => (*peer, REMOVED),
             Error::OtherSurvivor { peer, .. } => (*peer, SURVIVOR),
             Error::WouldFound { .. } => (own.id(), WOULD_FOUND),
+            Error::Foreign { .. } if self.is_joining() && join::file(&self.data).exists() => {
+                let file = join::file(&self.data);
+                let advice = "If --join was run on this data directory by mistake, delete";
+                return BadInput::new(format_args!("{error}.\n{advice} {}", file.display()));
+            }
             _ => return BadInput::new(error),
         };
         let server = contacts.server(own, peer);
@@ -175,8 +180,7 @@ impl Serve {
     }
 
     fn client(&self, server: &str) -> Option<Client> {
-        let access = Access::read(self.password_file.as_deref(), self.tls.authority()).ok()?;
-        access.connect(server).ok()
+        self.access().ok()?.connect(server).ok()
     }
 
     fn cluster_of(&self, server: &str) -> Option<NonZeroU64> {

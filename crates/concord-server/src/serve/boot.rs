@@ -1,4 +1,4 @@
-//! The wait for names and addresses that a machine gets late in its boot.
+//! Waits at the start: for names and addresses that come late in a boot, and for a contact.
 //!
 //! An exit would look like a wrong option, after which a supervisor does not start the node again.
 
@@ -14,8 +14,44 @@ use super::{PAUSE, Serve, member};
 use crate::ctl::client::resolve;
 use crate::say::{log, note};
 
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(500);
 const REMINDER_PAUSE: Duration = Duration::from_secs(60);
+
+/// Logs a lasting obstacle when it changes, and otherwise once a minute.
+#[derive(Default)]
+pub(super) struct Reminder(Option<(Instant, String)>);
+
+impl Reminder {
+    pub(super) fn warn(&mut self, text: String) {
+        if self.0.as_ref().is_none_or(|(at, last)| *last != text || at.elapsed() >= REMINDER_PAUSE)
+        {
+            log!("warning: {text}");
+            self.0 = Some((Instant::now(), text));
+        }
+    }
+}
+
+/// Repeats an attempt, which fails with what it lacks. `None`: a signal has come first.
+pub(super) fn wait<T>(
+    stop: &AtomicBool,
+    mut attempt: impl FnMut() -> Result<T, String>,
+) -> Option<T> {
+    let mut reminder = Reminder::default();
+    loop {
+        match attempt() {
+            Ok(value) => return Some(value),
+            Err(obstacle) => reminder.warn(format!("this node waits for {obstacle}")),
+        }
+
+        let retry_at = Instant::now() + RETRY_PAUSE;
+        while Instant::now() < retry_at {
+            if stop.load(Ordering::Relaxed) {
+                return None;
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+}
 
 impl Serve {
     /// Waits until the names that this node needs resolve, and this machine has the addresses at
@@ -23,25 +59,12 @@ impl Serve {
     ///
     /// Malformed options are left to the code that uses them.
     pub(super) fn await_network(&self, stop: &AtomicBool) -> bool {
-        let mut logged: Option<(Instant, String)> = None;
-        while let Err(obstacle) = self.check_network() {
-            let is_recent =
-                |(at, text): &(Instant, String)| *text == obstacle && at.elapsed() < REMINDER_PAUSE;
-            if !logged.as_ref().is_some_and(is_recent) {
-                log!("warning: this node waits for {obstacle}");
-                logged = Some((Instant::now(), obstacle));
-            }
-
-            let retry_at = Instant::now() + RETRY_PAUSE;
-            while Instant::now() < retry_at {
-                if stop.load(Ordering::Relaxed) {
-                    return false;
-                }
-                std::thread::sleep(PAUSE);
-            }
+        let mut has_waited = false;
+        if wait(stop, || self.check_network().inspect_err(|_| has_waited = true)).is_none() {
+            return false;
         }
 
-        if logged.is_some() {
+        if has_waited {
             note!("the names and addresses of this node are available");
         }
         true
@@ -68,7 +91,8 @@ impl Serve {
             }
         }
 
-        let contact = self.join.as_deref().filter(|_| self.is_joining());
+        // Only a node without an ID needs its contact.
+        let contact = self.join.as_deref().filter(|_| self.member.is_empty());
         match contact.and_then(parse) {
             Some(it) => resolve(it.client()).map(drop).map_err(|error| unresolved(&it, &error)),
             None => Ok(()),

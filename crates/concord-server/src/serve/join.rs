@@ -3,43 +3,144 @@
 //!
 //! | step | executed by | why it is safe to repeat |
 //! |---|---|---|
-//! | `CLUSTER JOIN` allocates a node ID | any member | an unused ID is harmless |
+//! | `CLUSTER JOIN` allocates a node ID | the contact | an unused ID is harmless |
 //! | ID and membership are saved in `node.toml` in the data directory | this node | the file is replaced atomically |
 //! | the node starts, and waits for a leader | this node | |
 //! | `CLUSTER LEARN` makes it a learner | any member | idempotent |
 //! | `CLUSTER VOTE` makes it a voter once it has caught up | any member | idempotent |
 //! | `joined = true` is saved in `node.toml` | this node | |
 //!
-//! A node with `joined = true` sends none of these commands, so a removed node does not rejoin by
-//! itself.
+//! A step is retried until it succeeds or is rejected for good.
+//!
+//! # Invariants
+//!
+//! - A node that has an ID starts without its contact.
+//! - A node with `joined = true` sends none of these commands, so a removed node does not rejoin.
+//! - A join changes neither a data directory nor a cluster that is known to be another one.
+
+mod promotion;
+mod saved;
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
 
 use redis_machine::Endpoint;
-use runtime::files::{self, Readers};
-use transport::NodeId;
+use runtime::{StoppedLog, Tls};
+use saved::Saved;
+pub(super) use saved::file;
 
-use super::member;
-use super::topology::Local;
+use super::topology::{Local, Topology};
+use super::{Serve, boot, member};
 use crate::ctl::client::Client;
-use crate::ctl::members::{Entry, members};
-use crate::ctl::retry::{is_open, order};
-use crate::say::note;
+use crate::ctl::identity;
+use crate::ctl::members::{Entry, listed};
+use crate::ctl::retry::is_transient;
+use crate::exit::BadInput;
 
-/// The path of a joined node's saved options.
-pub(super) fn file(data: &Path) -> PathBuf {
-    data.join("node.toml")
+impl Serve {
+    /// Obtains a node ID and the membership, and saves them. `None`: a signal has come first.
+    pub(super) fn begin_join(
+        &self,
+        contact: &str,
+        own: &Endpoint,
+        tls: Option<&Tls>,
+        stop: &AtomicBool,
+    ) -> Result<Option<Topology>, BadInput> {
+        if has_log(&self.data) {
+            return Err(self.used_directory("already has the log of a node"));
+        }
+
+        let local = self.local(own, tls)?;
+        let access = self.access()?;
+        let attempt = || {
+            let mut client = access.connect(contact)?;
+            identity::expect(&mut client, self.cluster_id)?;
+            Ok((identity::of(&mut client)?, reserve(&mut client, own, &local)?))
+        };
+        let outcome = boot::wait(stop, || match attempt() {
+            Err(error) if is_transient(&error) => Err(format!("its contact {contact}: {error}")),
+            outcome => Ok(outcome),
+        });
+        let Some(outcome) = outcome else { return Ok(None) };
+        let (cluster_id, topology) = outcome.map_err(|error| at_contact(contact, error))?;
+
+        let is_far = |it: &Endpoint| {
+            member::look_up(it).is_ok_and(|it| !it.client_address.ip().is_loopback())
+        };
+        if local.resolved.client_address.ip().is_loopback() && topology.members.iter().any(is_far) {
+            let error = "the other members cannot reach 127.0.0.1: give --advertise";
+            return Err(at_contact(contact, error));
+        }
+
+        Saved { contact: Some(contact.to_owned()), cluster_id, has_joined: false }
+            .write(&self.data, &self.cluster, &topology)
+            .map_err(|error| BadInput::at(self.data.display(), error))?;
+        Ok(Some(topology))
+    }
+
+    /// For a node that has an ID: fails if the options ask it to join another cluster than its own.
+    pub(super) fn check_contact(
+        &self,
+        contact: &str,
+        members: &[Endpoint],
+    ) -> Result<(), BadInput> {
+        let access = self.access()?;
+        let saved = Saved::read(&self.data).unwrap_or_default();
+        if saved.contact.is_none() && !has_log(&self.data) {
+            // No cluster needs this node yet, so a wrong option may stop it.
+            let client = access.connect(contact);
+            return match client.and_then(|mut it| identity::expect(&mut it, self.cluster_id)) {
+                Err(error) if !is_transient(&error) => Err(at_contact(contact, error)),
+                _ => Ok(()),
+            };
+        }
+
+        // Another cluster may have taken over the original contact's address. That stops no member.
+        let is_original = match &saved.contact {
+            Some(original) => original == contact,
+            None => saved.has_joined && members.iter().any(|it| it.client() == contact),
+        };
+        let wanted = match self.cluster_id {
+            // The ID of an open join is an option too, but not one that the operator has stated.
+            Some(stated) if saved.cluster_id != Some(stated) => Some(stated),
+            _ if is_original => None,
+            _ => access.connect(contact).and_then(|mut it| identity::of(&mut it)).ok().flatten(),
+        };
+
+        let own = StoppedLog::cluster_id_in(&self.data).ok().flatten().or(saved.cluster_id);
+        match own.zip(wanted) {
+            Some((own, wanted)) if own != wanted => Err(self.used_directory(&format!(
+                "belongs to the cluster {own:016x}, not to {wanted:016x}"
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    fn used_directory(&self, state: &str) -> BadInput {
+        let text = format!(
+            "the data directory {state}: nothing was changed. Start that node with its earlier \
+             options, or join with a new data directory"
+        );
+        BadInput::at(self.data.display(), text)
+    }
+}
+
+fn at_contact(contact: &str, error: impl std::fmt::Display) -> BadInput {
+    BadInput::at(format_args!("--join {contact}"), error)
+}
+
+/// Whether a directory has a segment of a write-ahead log. Opening the log could repair it.
+fn has_log(data: &Path) -> bool {
+    let is_sequence = |stem: &str| stem.len() == 20 && stem.parse::<u64>().is_ok();
+    let mut files = std::fs::read_dir(data).into_iter().flatten().flatten();
+    files.any(|it| it.file_name().to_string_lossy().strip_suffix(".log").is_some_and(is_sequence))
 }
 
 /// Obtains a node ID and the membership from a member.
-pub(super) fn ask(
-    client: &mut Client,
-    own: &Endpoint,
-    local: &Local,
-) -> io::Result<(Endpoint, Vec<Endpoint>)> {
+fn reserve(client: &mut Client, own: &Endpoint, local: &Local) -> io::Result<Topology> {
     let mut reserve = |client_address: &str, peer_address: &str| {
-        order(client, &["CLUSTER", "JOIN", client_address, peer_address])
+        client.ask_text(&["CLUSTER", "JOIN", client_address, peer_address])
     };
     let number = match reserve(own.client(), own.peer()) {
         // The log takes names from cluster version 5 on, and this node then records its own. Until
@@ -53,54 +154,18 @@ pub(super) fn ask(
         }
         number => number,
     }?;
+
     // Earlier releases list their members only by IP address.
-    let listed = client.ask_text(&["CLUSTER", "ADDRESSES"]).or_else(|_| {
+    let addresses = client.ask_text(&["CLUSTER", "ADDRESSES"]).or_else(|_| {
         let line = |it: &Entry| format!("{}={}@{}\n", it.node, it.address, it.peer_port);
-        members(client).map(|members| members.iter().map(line).collect())
+        listed(client).map(|members| members.iter().map(line).collect())
     })?;
     let mut all: Vec<Endpoint> = Vec::new();
-    for text in format!("{number}={own}\n{listed}").lines() {
+    for text in format!("{number}={own}\n{addresses}").lines() {
         let member = member::parse(text).map_err(|error| io::Error::other(error.to_string()))?;
         if all.iter().all(|other| other.id() != member.id()) {
             all.push(member);
         }
     }
-    Ok((all[0].clone(), all))
-}
-
-/// Makes this node a learner, and then a voter.
-pub(super) fn take_part(client: &mut Client, own: NodeId) -> io::Result<()> {
-    let number = own.0.to_string();
-    order(client, &["CLUSTER", "LEARN", &number])?;
-    note!("node {number} receives the log");
-    loop {
-        match order(client, &["CLUSTER", "VOTE", &number]) {
-            // Catching up on a long log may outlast the retry timeout.
-            Err(error) if is_open(&error) => {}
-            outcome => return outcome.map(drop),
-        }
-    }
-}
-
-/// Saves the options for later starts. `contact` is set until the join is complete.
-pub(super) fn keep(
-    data: &Path,
-    cluster: &str,
-    own: NodeId,
-    all: &[Endpoint],
-    contact: Option<&str>,
-) -> io::Result<()> {
-    files::create_private_directory(data)?;
-    let members: String = all.iter().map(|it| format!("  \"{}={it}\",\n", it.id().0)).collect();
-    let cluster = cluster.escape_default();
-    let state = match contact {
-        Some(contact) => format!("join = \"{}\"", contact.escape_default()),
-        None => "joined = true".to_owned(),
-    };
-    let text = format!(
-        "# Written by `concord serve --join`.\ncluster = \"{cluster}\"\nnode = {}\n{state}\n\
-         member = [\n{members}]\n",
-        own.0
-    );
-    files::replace(&file(data), text.as_bytes(), Readers::Owner)
+    Ok(Topology { own: all[0].clone(), members: all, voters: Vec::new() })
 }

@@ -1,6 +1,7 @@
 //! The topology that a node starts with: its ID, the addresses of the members, and its own sockets.
 
 use std::net::{SocketAddr, TcpListener};
+use std::sync::atomic::AtomicBool;
 
 use redis_machine::{Endpoint, Member, Naming};
 use runtime::Tls;
@@ -12,6 +13,7 @@ use crate::exit::BadInput;
 use crate::say::log;
 
 /// A node's own endpoint, and the peers that it dials first.
+#[derive(Clone)]
 pub(super) struct Topology {
     pub(super) own: Endpoint,
     /// This node included.
@@ -50,15 +52,21 @@ impl Local {
 }
 
 impl Serve {
-    /// The topology that `--member` or `--join` gives, or that of a single node.
-    pub(super) fn topology(&self, tls: Option<&Tls>) -> Result<Topology, BadInput> {
+    /// The topology that `--member` or `--join` gives, or that of a single node. `None`: a signal
+    /// has ended the wait for the contact.
+    pub(super) fn topology(
+        &self,
+        tls: Option<&Tls>,
+        stop: &AtomicBool,
+    ) -> Result<Option<Topology>, BadInput> {
         if self.member.is_empty() {
             let own = self.advertised(NodeId(1), None)?;
-            if self.join.is_some() {
-                return self.join(&own, tls);
+            if let Some(contact) = &self.join {
+                return self.begin_join(contact, &own, tls, stop);
             }
-            return Ok(Topology { voters: vec![own.id()], members: vec![own.clone()], own });
+            return Ok(Some(Topology { voters: vec![own.id()], members: vec![own.clone()], own }));
         }
+
         if self.is_joining() && !join::file(&self.data).exists() {
             log!(
                 "warning: --join gets no new ID, because --node is set. If node {0} was a member before, \
@@ -87,8 +95,12 @@ impl Serve {
         }
         let own = self.advertised(listed.id(), Some(listed))?;
         listed.clone_from(&own);
+
+        if let Some(contact) = &self.join {
+            self.check_contact(contact, &members)?;
+        }
         let voters = members.iter().map(Endpoint::id).filter(|_| !has_joined).collect();
-        Ok(Topology { own, members, voters })
+        Ok(Some(Topology { own, members, voters }))
     }
 
     /// This node's address for others: from `--advertise`, or `default`, or where it listens.
@@ -190,24 +202,6 @@ impl Serve {
         let found =
             found.ok_or_else(|| BadInput::at(format_args!("--metrics-listen {text}"), why))?;
         listen(found.client_address).map(Some)
-    }
-
-    /// Obtains a node ID and the membership from the cluster.
-    fn join(&self, own: &Endpoint, tls: Option<&Tls>) -> Result<Topology, BadInput> {
-        let contact = self.join.as_deref().unwrap_or_default();
-        let there = |error: std::io::Error| BadInput::at(format_args!("--join {contact}"), error);
-        let local = self.local(own, tls)?;
-        let (own, members) = join::ask(&mut self.contact()?, own, &local).map_err(there)?;
-        let is_far = |it: &Endpoint| {
-            member::look_up(it).is_ok_and(|it| !it.client_address.ip().is_loopback())
-        };
-        if local.resolved.client_address.ip().is_loopback() && members.iter().any(is_far) {
-            let error = "the other members cannot reach 127.0.0.1: give --advertise";
-            return Err(BadInput::at(format_args!("--join {contact}"), error));
-        }
-        join::keep(&self.data, &self.cluster, own.id(), &members, Some(contact))
-            .map_err(|error| BadInput::at(self.data.display(), error))?;
-        Ok(Topology { own, members, voters: Vec::new() })
     }
 }
 

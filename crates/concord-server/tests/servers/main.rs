@@ -11,5 +11,7 @@ mod divergence;
 mod handover;
 mod harness;
 mod import;
+mod joins;
 mod listeners;
 mod slow_clients;
+mod status;

@@ -199,7 +199,7 @@ impl Operator {
                         return Some(Some(number));
                     }
                     let said = node.said();
-                    let has_failed = node.ended().is_some() || said.contains(" has not joined");
+                    let has_failed = node.ended().is_some() || said.contains(" has not joined:");
                     has_failed.then_some(None)
                 })
                 .or_else(|| {
