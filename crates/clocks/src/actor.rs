@@ -10,7 +10,7 @@ use crate::text::{Form, Name};
 /// A clock is correct only if no actor uses a counter value twice. An actor that lost its state, or
 /// was restored from a backup, does not know which values it has used. Under its old name it would
 /// assign old dots to new events, and peers would discard those as duplicates. It must therefore
-/// continue with the same `id` and the next `incarnation`.
+/// continue with the same `id` and an unused `incarnation`.
 ///
 /// The incarnation must survive the loss or be unique by construction. Use a counter in the cluster
 /// configuration, a lease, random bits, or the start time if the wall clock is trustworthy.
@@ -52,7 +52,8 @@ impl<I> Actor<I> {
         Self { id, incarnation }
     }
 
-    /// The next incarnation of this actor.
+    /// The next incarnation of this actor. Do not call it on an actor from a backup: a second
+    /// restore would give the same result.
     ///
     /// # Errors
     ///

@@ -5,7 +5,7 @@ use core::borrow::Borrow;
 
 use clocks::Dot;
 
-use crate::causal::{Causal, DotFun, DotMap, DotRuns, DotStore, Transaction};
+use crate::causal::{Causal, DotFun, DotMap, Transaction};
 use crate::{ActorReused, Diff, Merge, OrSet, ReadContext, Summary, TryMerge, UpdateError};
 
 /// The dot store of a set.
@@ -37,30 +37,30 @@ pub(crate) type Elements<T, A> = DotMap<T, DotFun<(), A>>;
 /// ```
 #[doc(alias = "Orswot", alias = "AWSet")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub struct DeltaSet<T, A>(pub(crate) Causal<Elements<T, A>, A>);
+pub struct DeltaSet<T, A>(pub(crate) Causal<Elements<T, A>, A, (T, ())>);
 
 impl<T, A> DeltaSet<T, A> {
     /// An empty set.
     #[must_use]
     pub const fn new() -> Self {
-        Self(Causal { seen: DotRuns::new(), store: DotMap::new() })
+        Self(Causal::empty())
     }
 
     /// The elements in ascending order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &T> + DoubleEndedIterator {
-        self.0.store.0.keys()
+        self.0.store().0.keys()
     }
 
     /// The number of elements.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.0.store.0.len()
+        self.0.store().0.len()
     }
 
     /// Whether the set has no elements. The delta of a removal has none, but must still be sent.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.store.0.is_empty()
+        self.0.store().0.is_empty()
     }
 }
 
@@ -73,8 +73,8 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
     /// [`UpdateError::Clock`] after 2⁶³ inserts by this actor.
     #[doc(alias = "add")]
     pub fn insert(&mut self, actor: &A, element: T) -> Result<Self, UpdateError> {
-        let update = |elements: &mut _, transaction: Transaction<'_, A>| {
-            insert(elements, element, transaction)
+        let update = |elements: &_, transaction: Transaction<'_, A>| {
+            Ok(insert(elements, element, transaction))
         };
         self.0.update(actor, None, update).map(Self)
     }
@@ -106,18 +106,18 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
 
     /// Removes all elements that this replica has seen, and returns the delta.
     pub fn clear(&mut self) -> Self {
-        self.0.store.0.clear();
+        self.0 = Causal::new(self.0.seen.clone(), DotMap::new());
         self.clone()
     }
 
-    /// Cancels all inserts that a client has read, and returns the delta. O(elements).
+    /// Cancels all inserts that a client has read, and returns the delta.
     ///
     /// # Errors
     ///
     /// [`UpdateError::Behind`].
     pub fn clear_observed(&mut self, context: &ReadContext<A>) -> Result<Self, UpdateError> {
         context.check_within(&self.0.seen)?;
-        let delta = Self(Causal { seen: context.seen.clone(), store: DotMap::new() });
+        let delta = Self(Causal::new(context.seen.clone(), DotMap::new()));
         self.merge(&delta);
         Ok(delta)
     }
@@ -134,7 +134,7 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
     where
         T: Borrow<Q>,
     {
-        self.0.store.0.contains_key(element)
+        self.0.store().0.contains_key(element)
     }
 
     /// The context of a client that reads the set now.
@@ -147,41 +147,30 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
     where
         T: Borrow<Q>,
     {
-        let mut cancelled = Vec::new();
-        remove(&mut self.0.store, element, |dot| {
-            let is_cancelled = is_read(dot);
-            if is_cancelled {
-                cancelled.push(dot.clone());
-            }
-            is_cancelled
-        });
-        Self(Causal::delta(DotMap::new(), &cancelled))
+        let inserts = self.0.store().0.get(element).map_or(&[][..], DotFun::entries);
+        let cancelled: Vec<_> =
+            inserts.iter().map(|(dot, ())| dot.clone()).filter(is_read).collect();
+
+        let delta = Self(Causal::delta(DotMap::new(), &cancelled));
+        self.merge(&delta);
+        delta
     }
 }
 
-/// Inserts an element, and returns the store of the delta.
+/// The store of the delta that inserts an element.
 pub(crate) fn insert<T: Ord + Clone, A: Ord + Clone>(
-    elements: &mut Elements<T, A>,
+    elements: &Elements<T, A>,
     element: T,
     mut transaction: Transaction<'_, A>,
-) -> Result<Elements<T, A>, UpdateError> {
-    elements.change(element, |dots| Ok(dots.replace((), &mut transaction)))
+) -> Elements<T, A> {
+    let created = match elements.0.get(&element) {
+        Some(earlier) => earlier.replace((), &mut transaction),
+        None => DotFun::write((), &mut transaction),
+    };
+    DotMap::single(element, created)
 }
 
-/// Drops the inserts of an element that `is_cancelled` selects.
-pub(crate) fn remove<T: Ord + Clone + Borrow<Q>, Q: Ord + ?Sized, A: Ord + Clone>(
-    elements: &mut Elements<T, A>,
-    element: &Q,
-    mut is_cancelled: impl FnMut(&Dot<A>) -> bool,
-) {
-    elements.change_held(element, |dots| {
-        dots.cancel(&mut is_cancelled);
-        DotFun::default()
-    });
-}
-
-/// O(log elements) for the delta of an insert that arrives once and in order. Anything else takes
-/// one pass over both sets, so merge a batch of removals with each other first.
+/// O(log elements) for each insert that `other` has or cancels, in any order.
 impl<T: Ord + Clone, A: Ord + Clone> Merge for DeltaSet<T, A> {
     fn merge(&mut self, other: &Self) -> bool {
         self.0.merge(&other.0)
@@ -196,7 +185,8 @@ impl<T: Ord + Clone, A: Ord + Clone> TryMerge for DeltaSet<T, A> {
     }
 }
 
-/// The delta has exactly the inserts and removals that the peer lacks. O(elements × log elements).
+/// The delta has exactly the inserts and removals that the peer lacks.
+/// O(size of the summaries + size of the delta × log elements).
 impl<T: Ord + Clone, A: Ord + Clone> Diff for DeltaSet<T, A> {
     type Summary = Summary<A>;
 
@@ -215,7 +205,7 @@ impl<T: Ord, A: Ord + Clone> From<OrSet<T, A>> for DeltaSet<T, A> {
         let elements = set.elements.into_iter().map(|(element, dots)| {
             (element, DotFun::Many(dots.into_iter().map(|dot| (dot, ())).collect()))
         });
-        Self(Causal { seen: (&set.seen).into(), store: DotMap(elements.collect()) })
+        Self(Causal::unindexed((&set.seen).into(), DotMap(elements.collect())))
     }
 }
 

@@ -47,8 +47,10 @@ pub trait Diff: Merge + Sized {
 /// The [summary](Diff::summary) of a set, a map or a multi-value register: the updates that it has
 /// seen, and which of them were cancelled.
 ///
-/// Both are ranges of sequence numbers. So the size is O(actors) without removals, and at most one
-/// more range for each update that is still in effect, or missing.
+/// Both are ranges of sequence numbers. So the size is O(actors) while nothing is cancelled, and at
+/// most one more range for each update that is still in effect, or missing. Besides a removal, each
+/// write or addition to an existing value cancels an update. After many of those, the summary of a
+/// set of integers can have 40% of the size of its state.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Summary<A> {
     pub(crate) seen: DotRuns<A>,
@@ -63,6 +65,9 @@ impl<A: Ord + Clone> Summary<A> {
 
     /// The dots that `peer` has not seen, or does not know to be cancelled.
     pub(crate) fn news_for(&self, peer: &Self) -> DotRuns<A> {
+        if self == peer {
+            return DotRuns::new();
+        }
         let mut news = self.seen.without(&peer.seen);
         news.merge(&self.cancelled.without(&peer.cancelled));
         news

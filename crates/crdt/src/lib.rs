@@ -8,7 +8,7 @@
 //! [Diff]: crate::Diff
 //! [TryMerge]: crate::TryMerge
 //! [ReadContext]: crate::ReadContext
-//! [impl_merge]: crate::impl_merge
+//! [record]: crate::record!
 //! [Actor]: clocks::Actor
 //! [guarantees]: crate::docs::guarantees
 //!
@@ -60,6 +60,8 @@ mod or_map;
 pub use or_map::OrMap;
 
 pub mod map;
+
+mod record;
 
 mod causal;
 

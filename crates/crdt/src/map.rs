@@ -10,6 +10,7 @@
 //! | [`MvRegister`](crate::MvRegister) | `values` | `set` |
 //! | [`LwwRegister`](crate::LwwRegister) | `get`, `stamp` | `set`, `set_at` |
 //! | [`OrMap`](crate::OrMap) | `get`, `contains_key`, `iter`, `keys`, `len` | `update`, `remove`, `clear` |
+//! | a [`record!`](crate::record!) of these | `field` | `field` |
 //!
 //! ```
 //! use crdt::{DeltaSet, OrMap};
@@ -25,6 +26,7 @@
 
 mod counter;
 mod nested;
+mod record;
 mod registers;
 mod set;
 
@@ -35,13 +37,14 @@ use clocks::Dot;
 
 use crate::causal::{DotStore, Transaction};
 use crate::context::Sums;
+pub use record::{Field, Record};
 pub(crate) use sealed::Embed;
 
 /// A type that can be the value of an [`OrMap`](crate::OrMap). The [module](self) lists them; the
 /// trait is sealed. Generic code can name the actor type as `V::Actor`.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the value of an `OrMap`",
-    note = "use `Counter`, `DeltaSet`, `MvRegister`, `LwwRegister` or `OrMap`",
+    note = "use `Counter`, `DeltaSet`, `MvRegister`, `LwwRegister`, `OrMap`, or a `record!` of these",
     note = "put a plain value into a register; it must be `Clone` and `PartialEq`"
 )]
 pub trait MapValue: Embed {}
@@ -54,12 +57,12 @@ pub struct View<'a, V: MapValue> {
 /// The right to make one update of a value in a map. To send several updates as one delta, merge
 /// their deltas.
 pub struct Edit<'a, V: MapValue> {
-    pub(crate) store: &'a mut V::Store,
+    pub(crate) store: &'a V::Store,
     pub(crate) transaction: Transaction<'a, V::Actor>,
 }
 
 /// The result of an [`Edit`], from which the map builds the delta.
-#[must_use = "return it from the closure, or the delta lacks the update"]
+#[must_use = "return it from the closure, or the update has no effect"]
 pub struct Change<V: MapValue> {
     /// The new dots of the value.
     pub(crate) created: V::Store,
@@ -86,23 +89,29 @@ mod sealed {
 
         /// Cancels what the client has read, and returns the new markers.
         fn reset(
-            store: &mut Self::Store,
+            store: &Self::Store,
             transaction: &mut Transaction<'_, Self::Actor>,
         ) -> Self::Store {
-            store.cancel(&mut |dot| transaction.cancel_if_read(dot));
+            transaction.cancel_read(store);
             Self::Store::default()
         }
 
-        /// Drops the series of `actor` that were removed whole, and records their dots.
-        fn drop_markers(
-            _store: &mut Self::Store,
+        /// Collects the dots of those series of `actor` that were removed whole.
+        fn find_closed(
+            _store: &Self::Store,
             _actor: &Self::Actor,
-            _dropped: &mut Vec<Dot<Self::Actor>>,
+            _closed: &mut Vec<Dot<Self::Actor>>,
         ) {
         }
 
         /// Records the sum of each series that is in effect.
         fn read_sums(_store: &Self::Store, _sums: &mut Sums<Self::Actor>) {}
+    }
+}
+
+impl<'a, V: MapValue> View<'a, V> {
+    fn if_present(store: &'a V::Store) -> Option<Self> {
+        V::is_present(store).then_some(Self { store })
     }
 }
 

@@ -9,7 +9,7 @@ use clocks::VersionVector;
 ///
 /// An implementation must be commutative, associative and idempotent, and each update of the type
 /// must be inflationary: merging the old state into the new one changes nothing. For a struct of
-/// CRDTs, [`impl_merge!`](crate::impl_merge) writes the implementation.
+/// CRDTs, [`record!`](crate::record!) writes the implementation.
 ///
 /// ```
 /// use std::collections::BTreeMap;
@@ -32,8 +32,8 @@ pub trait Merge {
     fn merge(&mut self, other: &Self) -> bool;
 }
 
-/// Implements [`Merge`] for a struct whose fields are CRDTs. It takes the place of a derive, and
-/// does not compile if a field is missing.
+/// Implements only [`Merge`] for a struct of CRDTs; [`record!`](crate::record!) also lets it sync by
+/// `diff`, and be the value of a map. It does not compile if a field is missing.
 ///
 /// ```
 /// use crdt::{Counter, DeltaSet, Merge};
@@ -72,7 +72,7 @@ macro_rules! impl_merge {
     };
 }
 
-/// The union of the keys, with the values of common keys merged. O(keys of both maps).
+/// The union of the keys, with the values of common keys merged. O(keys of `other` × log keys).
 ///
 /// Call it as `Merge::merge(&mut ours, &theirs)`: the standard library has an unstable method of
 /// the same name.
@@ -87,15 +87,24 @@ macro_rules! impl_merge {
 /// </div>
 impl<K: Ord + Clone, V: Merge + Clone> Merge for BTreeMap<K, V> {
     fn merge(&mut self, other: &Self) -> bool {
-        let (mut has_changed, mut missing) = (false, Vec::new());
-        let mut ours = self.iter_mut().peekable();
-        for (key, theirs) in other {
-            while ours.next_if(|(our_key, _)| *our_key < key).is_some() {}
-            match ours.next_if(|(our_key, _)| *our_key == key) {
-                Some((_, value)) => has_changed |= value.merge(theirs),
-                None => missing.push((key.clone(), theirs.clone())),
+        let mut has_changed = false;
+        let mut missing = Vec::new();
+        let mut merge_entry = |ours: Option<&mut V>, key: &K, theirs: &V| match ours {
+            Some(value) => has_changed |= value.merge(theirs),
+            None => missing.push((key.clone(), theirs.clone())),
+        };
+
+        if other.len() <= self.len() / FEW {
+            other.iter().for_each(|(key, theirs)| merge_entry(self.get_mut(key), key, theirs));
+        } else {
+            let mut ours = self.iter_mut().peekable();
+            for (key, theirs) in other {
+                while ours.next_if(|(our_key, _)| *our_key < key).is_some() {}
+                let entry = ours.next_if(|(our_key, _)| *our_key == key);
+                merge_entry(entry.map(|(_, value)| value), key, theirs);
             }
         }
+
         has_changed |= !missing.is_empty();
         insert_sorted(self, missing);
         has_changed

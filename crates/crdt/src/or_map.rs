@@ -8,7 +8,7 @@ use core::borrow::Borrow;
 use core::fmt::{self, Debug, Formatter};
 use core::hash::{Hash, Hasher};
 
-use crate::causal::{Causal, DotMap, DotRuns, dots_of};
+use crate::causal::{Causal, DotMap, DotRuns, Keyed, dots_of};
 use crate::map::{Change, Edit, Embed, MapValue, View};
 use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateError};
 
@@ -16,10 +16,10 @@ use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateErro
 /// seen, at any depth. Concurrent updates survive, without the cancelled ones.
 ///
 /// `V` is a [`Counter`](crate::Counter), [`DeltaSet`](crate::DeltaSet),
-/// [`MvRegister`](crate::MvRegister), [`LwwRegister`](crate::LwwRegister) or another `OrMap`, and
-/// determines the actor type. [`View`] has the methods that read a value, and [`Edit`] those that
-/// update it. A key is present while an update of its value is in effect: a counter at zero can be
-/// present, but an empty set or map is not.
+/// [`MvRegister`](crate::MvRegister), [`LwwRegister`](crate::LwwRegister), another `OrMap` or a
+/// [`record!`](crate::record!) of these, and determines the actor type. [`View`] has the methods
+/// that read a value, and [`Edit`] those that update it. A key is present while an update of its
+/// value is in effect: a counter at zero can be present, but an empty set, map or record is not.
 ///
 /// Every update returns its *delta*: a small map that has the effect of that update when it is
 /// [merged](Merge::merge). A delta that is not needed can be ignored.
@@ -51,13 +51,13 @@ use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateErro
 /// that actor has received the removal: by [`compact`](Self::compact), or by that actor's next
 /// addition to the counter. If there was a concurrent addition, it stays until that is removed too.
 #[doc(alias = "AWMap", alias = "Map")]
-pub struct OrMap<K, V: MapValue>(pub(crate) Causal<DotMap<K, V::Store>, V::Actor>);
+pub struct OrMap<K, V: MapValue>(pub(crate) Keyed<K, V::Store, V::Actor>);
 
 impl<K, V: MapValue> OrMap<K, V> {
     /// An empty map.
     #[must_use]
     pub const fn new() -> Self {
-        Self(Causal { seen: DotRuns::new(), store: DotMap::new() })
+        Self(Causal::empty())
     }
 }
 
@@ -67,7 +67,8 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     ///
     /// # Errors
     ///
-    /// Those of `edit`, and [`UpdateError::Clock`] after 2⁶³ updates by this actor.
+    /// Those of `edit`, and [`UpdateError::Clock`] after 2⁶³ updates by this actor. The map is then
+    /// unchanged, whatever `edit` has called.
     #[doc(alias = "insert", alias = "entry")]
     pub fn update(
         &mut self,
@@ -169,9 +170,12 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     /// ```
     #[doc(alias = "gc", alias = "prune")]
     pub fn compact(&mut self, actor: &V::Actor) -> Self {
-        let mut dropped = Vec::new();
-        Self::drop_markers(&mut self.0.store, actor, &mut dropped);
-        Self(Causal::delta(DotMap::new(), &dropped))
+        let mut closed = Vec::new();
+        Self::find_closed(self.0.store(), actor, &mut closed);
+
+        let delta = Self(Causal::delta(DotMap::new(), &closed));
+        self.merge(&delta);
+        delta
     }
 
     /// Skips the sequence numbers of this replica's own `actor` up to `number`, so that several
@@ -217,14 +221,14 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     /// Whether the map has no keys. The delta of a removal has none, but must still be sent.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        !Self::is_present(&self.0.store)
+        !Self::is_present(self.0.store())
     }
 
     /// The context of a client that reads the whole map now. Its size is O(actors + counters).
     #[must_use]
     pub fn context(&self) -> ReadContext<V::Actor> {
         let mut sums = BTreeMap::new();
-        Self::read_sums(&self.0.store, &mut sums);
+        Self::read_sums(self.0.store(), &mut sums);
         ReadContext { seen: self.0.seen.clone(), sums }
     }
 
@@ -235,7 +239,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let Some(value) = self.0.store.0.get(key) else {
+        let Some(value) = self.0.store().0.get(key) else {
             return ReadContext::new();
         };
         let mut sums = BTreeMap::new();
@@ -244,7 +248,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     }
 
     pub(crate) const fn view(&self) -> View<'_, Self> {
-        View { store: &self.0.store }
+        View { store: self.0.store() }
     }
 
     fn edit(
@@ -260,8 +264,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     }
 }
 
-/// O(log keys) for the delta of an addition, insert or write that arrives once and in order.
-/// Anything else takes one pass over both maps, so merge a batch of removals with each other first.
+/// O(log size) for each update that `other` has or cancels, at any depth and in any order.
 impl<K: Ord + Clone, V: MapValue> Merge for OrMap<K, V> {
     fn merge(&mut self, other: &Self) -> bool {
         self.0.merge(&other.0)
@@ -276,7 +279,8 @@ impl<K: Ord + Clone, V: MapValue> TryMerge for OrMap<K, V> {
     }
 }
 
-/// The delta has exactly the updates and removals that the peer lacks. O(size × log size).
+/// The delta has exactly the updates and removals that the peer lacks.
+/// O(size of the summaries + size of the delta × log size).
 impl<K: Ord + Clone, V: MapValue> Diff for OrMap<K, V> {
     type Summary = Summary<V::Actor>;
 

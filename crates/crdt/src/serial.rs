@@ -3,6 +3,7 @@
 //! Each is a pair of sequences. Maps are avoided, because JSON allows only strings as their keys.
 
 mod causal;
+mod record;
 
 use alloc::vec::Vec;
 

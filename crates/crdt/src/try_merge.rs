@@ -35,6 +35,8 @@ use crate::{ActorReused, Merge};
 /// - if either update has been removed or overwritten. The other one is then lost, because it looks
 ///   like the cancelled one. A register or a counter in a map keeps only an actor's latest update,
 ///   so there the two copies must have made equally many updates;
+/// - if the replicas sync by [`diff`](crate::Diff::diff), which omits each dot that the peer has
+///   seen;
 /// - if both updates are equal, such as two additions of 1 to a counter in a map. They count once;
 /// - in a [`Counter`](crate::Counter) outside a map, which has no dots. The greater sum wins;
 /// - in a [`LwwRegister`](crate::LwwRegister) outside a map, unless the timestamps are equal. Only
@@ -49,7 +51,8 @@ pub trait TryMerge: Merge {
     /// The type that identifies a replica.
     type Actor;
 
-    /// Checks a merge without performing it. O(n log n) in the size of both states.
+    /// Checks a merge without performing it. For a `DeltaSet` or an `OrMap` that costs no more
+    /// than a lookup of each update in `other`; for other types, O(n log n) in both states.
     ///
     /// # Errors
     ///

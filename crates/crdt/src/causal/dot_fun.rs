@@ -10,7 +10,7 @@ use core::{mem, slice};
 
 use clocks::Dot;
 
-use super::{DotRuns, DotStore, Sides, Transaction};
+use super::{DotRuns, DotStore, Sides, Transaction, borrowed};
 
 /// A function from dots to values.
 #[derive(Clone)]
@@ -30,58 +30,60 @@ impl<T, A> DotFun<T, A> {
     }
 
     /// Drops the entries that `is_dropped` selects, and returns whether there were any.
-    pub(crate) fn drop_if(&mut self, mut is_dropped: impl FnMut(&Dot<A>, &T) -> bool) -> bool {
+    fn drop_if(&mut self, mut is_dropped: impl FnMut(&Dot<A>) -> bool) -> bool {
         let before = self.entries().len();
         match self {
-            Self::One((dot, value)) => {
-                if is_dropped(dot, value) {
+            Self::One((dot, _)) => {
+                if is_dropped(dot) {
                     *self = Self::default();
                 }
             }
-            Self::Many(entries) => entries.retain(|(dot, value)| !is_dropped(dot, value)),
+            Self::Many(entries) => entries.retain(|(dot, _)| !is_dropped(dot)),
         }
         self.entries().len() < before
     }
 }
 
 impl<T: Clone, A: Ord + Clone> DotFun<T, A> {
-    /// Inserts a dot that it does not hold.
-    pub(crate) fn insert(&mut self, dot: Dot<A>, value: T) {
-        let mut entries = match mem::take(self) {
-            Self::One(entry) => vec![entry],
-            Self::Many(entries) => entries,
+    /// The store of a delta that writes a value under a new dot.
+    pub(crate) fn write(value: T, transaction: &mut Transaction<'_, A>) -> Self {
+        Self::One((transaction.next_dot(), value))
+    }
+
+    /// Appends a dot. The caller keeps the entries in order.
+    pub(crate) fn push(&mut self, dot: Dot<A>, value: T) {
+        *self = match mem::take(self) {
+            Self::One(first) => Self::Many(vec![first, (dot, value)]),
+            Self::Many(entries) if entries.is_empty() => Self::One((dot, value)),
+            Self::Many(mut entries) => {
+                entries.push((dot, value));
+                Self::Many(entries)
+            }
         };
-        if entries.is_empty() {
-            *self = Self::One((dot, value));
-        } else {
-            entries.insert(entries.partition_point(|(own, _)| *own < dot), (dot, value));
-            *self = Self::Many(entries);
-        }
     }
 
-    /// Inserts a value under a new dot, and returns the store of the delta.
-    pub(crate) fn write(&mut self, value: T, transaction: &mut Transaction<'_, A>) -> Self {
-        let dot = transaction.next_dot();
-        self.insert(dot.clone(), value.clone());
-        Self::One((dot, value))
-    }
-
-    /// Like [`write`](Self::write), but cancels all other entries, whatever the client has read.
-    pub(crate) fn replace(&mut self, value: T, transaction: &mut Transaction<'_, A>) -> Self {
-        for (dot, _) in mem::take(self).entries() {
+    /// Like [`write`](Self::write), but cancels all entries, whatever the client has read.
+    pub(crate) fn replace(&self, value: T, transaction: &mut Transaction<'_, A>) -> Self {
+        for (dot, _) in self.entries() {
             transaction.cancel(dot);
         }
-        self.write(value, transaction)
+        Self::write(value, transaction)
     }
 
     fn get(&self, dot: &Dot<A>) -> Option<&T> {
+        self.find(borrowed(dot)).map(|(_, value)| value)
+    }
+
+    fn find(&self, dot: Dot<&A>) -> Option<&(Dot<A>, T)> {
         let entries = self.entries();
-        let index = entries.binary_search_by(|(own, _)| own.cmp(dot)).ok()?;
-        Some(&entries[index].1)
+        let index = entries.binary_search_by(|(own, _)| borrowed(own).cmp(&dot)).ok()?;
+        Some(&entries[index])
     }
 }
 
 impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
+    type Path = ();
+
     fn is_empty(&self) -> bool {
         self.entries().is_empty()
     }
@@ -93,10 +95,7 @@ impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
         self.entries().iter().for_each(|(dot, _)| visit(dot));
     }
 
-    fn for_each_unmatched<'a>(&'a self, other: &Self, visit: &mut impl FnMut(&'a Dot<A>))
-    where
-        A: 'a,
-    {
+    fn for_each_unmatched(&self, other: &Self, visit: &mut impl FnMut(&Dot<A>)) {
         for (dot, value) in self.entries() {
             if other.get(dot) != Some(value) {
                 visit(dot);
@@ -104,20 +103,34 @@ impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
         }
     }
 
-    fn count_beside(&self, _: &Self, dots: &DotRuns<A>) -> u64 {
-        self.entries().iter().map(|(dot, _)| u64::from(dots.contains(dot))).sum()
+    fn for_each_unseen(&self, seen: &DotRuns<A>, visit: &mut dyn FnMut(&Dot<A>, ())) {
+        for (dot, _) in self.entries().iter().filter(|(dot, _)| !seen.contains(dot)) {
+            visit(dot, ());
+        }
     }
 
     fn unseen(&self, seen: &DotRuns<A>) -> Self {
         let mut unseen = Self::default();
         for (dot, value) in self.entries().iter().filter(|(dot, _)| !seen.contains(dot)) {
-            unseen.insert(dot.clone(), value.clone());
+            unseen.push(dot.clone(), value.clone());
         }
         unseen
     }
 
-    fn cancel(&mut self, is_cancelled: &mut impl FnMut(&Dot<A>) -> bool) -> bool {
-        self.drop_if(|dot, _| is_cancelled(dot))
+    fn copy_at(&self, (): &(), dot: Dot<&A>, target: &mut Self) {
+        if let Some((dot, value)) = self.find(dot) {
+            target.push(dot.clone(), value.clone());
+        }
+    }
+
+    fn cancel(&mut self, cancelled: &DotRuns<A>) -> bool {
+        self.drop_if(|dot| cancelled.contains(dot))
+    }
+
+    fn cancel_at(&mut self, (): (), dot: Dot<&A>, cancelled: &DotRuns<A>) {
+        if self.find(dot).is_some() {
+            self.cancel(cancelled);
+        }
     }
 
     fn join(&mut self, other: &Self, sides: &Sides<'_, A>) -> bool {
@@ -128,12 +141,17 @@ impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
         }
 
         let mut has_changed =
-            self.drop_if(|dot, _| other.get(dot).is_none() && sides.they_saw.contains(dot));
+            self.drop_if(|dot| other.get(dot).is_none() && sides.they_saw.contains(dot));
         for (dot, value) in other.entries() {
             if !sides.we_saw.contains(dot) {
-                self.insert(dot.clone(), value.clone());
+                self.push(dot.clone(), value.clone());
                 has_changed = true;
             }
+        }
+
+        // This merges two ascending lists, in linear time.
+        if let Self::Many(entries) = self {
+            entries.sort_by(|left, right| left.0.cmp(&right.0));
         }
         has_changed
     }

@@ -55,10 +55,6 @@ impl<A: Ord + Clone> DotRuns<A> {
         Self { rows: rows.collect() }
     }
 
-    pub(crate) fn insert(&mut self, dot: &Dot<A>) {
-        self.insert_run(&dot.actor, run_of(dot));
-    }
-
     /// Inserts the dots that follow the last one of an actor, up to `number`.
     pub(crate) fn skip_to(&mut self, actor: &A, number: u64) {
         let skipped = self.last_of(actor)..number;
@@ -78,10 +74,9 @@ impl<A: Ord + Clone> DotRuns<A> {
         self.runs_of(actor).last().map_or(0, |run| run.end)
     }
 
-    /// The number of dots in both sets, saturating.
-    pub(crate) fn count_common(&self, other: &Self) -> u64 {
-        let parts = other.runs().flat_map(|(actor, run)| common(self.runs_of(actor), run));
-        parts.fold(0, |count, part| count.saturating_add(part.end - part.start))
+    /// Whether a dot is in both sets. O(runs of `other` × log runs).
+    pub(crate) fn intersects(&self, other: &Self) -> bool {
+        other.runs().any(|(actor, run)| common(self.runs_of(actor), run).next().is_some())
     }
 
     /// The dots of this set that are not in `other`.
@@ -184,14 +179,24 @@ fn insert(runs: &mut Vec<Run>, run: Run) -> bool {
 
 /// The parts of `run` that `runs` cover.
 fn common<'a>(runs: &'a [Run], run: &'a Run) -> impl Iterator<Item = Run> + 'a {
-    let from = runs.partition_point(|own| own.end <= run.start);
-    let overlapping = runs[from..].iter().take_while(|own| own.start < run.end);
+    let overlapping = ending_after(runs, run.start).iter().take_while(|own| own.start < run.end);
     overlapping.map(|own| own.start.max(run.start)..own.end.min(run.end))
 }
 
-fn subtract(runs: &[Run], holes: &[Run]) -> Vec<Run> {
+/// The runs with a dot above `number`. An exponential search finds a near one in constant time, so
+/// that two similar lists are compared in linear time.
+fn ending_after(runs: &[Run], number: u64) -> &[Run] {
+    let mut bound = 1;
+    while runs.get(bound).is_some_and(|run| run.end <= number) {
+        bound *= 2;
+    }
+    &runs[runs[..bound.min(runs.len())].partition_point(|run| run.end <= number)..]
+}
+
+fn subtract(runs: &[Run], mut holes: &[Run]) -> Vec<Run> {
     let mut rest = Vec::new();
     for run in runs {
+        holes = ending_after(holes, run.start);
         let mut start = run.start;
         for hole in common(holes, run) {
             if start < hole.start {
@@ -232,7 +237,7 @@ mod tests {
                 assert_eq!(union.merge(&set(right)), left | right != left);
                 assert_eq!(union, set(left | right));
                 assert_eq!(set(left).without(&set(right)), set(left & !right));
-                assert_eq!(set(left).count_common(&set(right)), (left & right).count_ones().into());
+                assert_eq!(set(left).intersects(&set(right)), left & right != 0);
                 for bit in 0..128 {
                     let is_set = (left | right) >> bit & 1 == 1;
                     assert_eq!(union.contains(&dot(bit).map(|actor| *actor)), is_set);

@@ -5,20 +5,21 @@ use core::num::NonZeroU64;
 
 use clocks::{ClockError, Dot};
 
-use super::DotRuns;
+use super::{DotRuns, DotStore};
 use crate::{ReadContext, UpdateError};
 
 /// The greatest sequence number with which an update may begin. An update needs at most one dot
 /// for each that is in memory, so it cannot run out of them half way.
 const NUMBER_MAX: u64 = u64::MAX / 2;
 
-/// An update in progress. All its checks precede its first change.
+/// An update in progress.
 #[derive(Debug)]
 pub struct Transaction<'a, A> {
     pub(crate) actor: &'a A,
     /// What the client has read; `None` for everything that the replica has seen.
     pub(crate) context: Option<&'a ReadContext<A>>,
-    seen: &'a mut DotRuns<A>,
+    /// The greatest sequence number of the actor.
+    last: u64,
     touched: &'a mut Vec<Dot<A>>,
 }
 
@@ -26,22 +27,23 @@ impl<'a, A: Ord + Clone> Transaction<'a, A> {
     pub(super) fn begin(
         actor: &'a A,
         context: Option<&'a ReadContext<A>>,
-        seen: &'a mut DotRuns<A>,
+        seen: &DotRuns<A>,
         touched: &'a mut Vec<Dot<A>>,
     ) -> Result<Self, UpdateError> {
         if let Some(context) = context {
             context.check_within(seen)?;
         }
-        if seen.last_of(actor) > NUMBER_MAX {
+        let last = seen.last_of(actor);
+        if last > NUMBER_MAX {
             return Err(ClockError::CounterExhausted.into());
         }
-        Ok(Self { actor, context, seen, touched })
+        Ok(Self { actor, context, last, touched })
     }
 
     pub(crate) fn next_dot(&mut self) -> Dot<A> {
-        let counter = NonZeroU64::MIN.saturating_add(self.seen.last_of(self.actor));
+        let counter = NonZeroU64::MIN.saturating_add(self.last);
         let dot = Dot { actor: self.actor.clone(), counter };
-        self.seen.insert(&dot);
+        self.last = counter.get();
         self.touched.push(dot.clone());
         dot
     }
@@ -51,12 +53,12 @@ impl<'a, A: Ord + Clone> Transaction<'a, A> {
         self.touched.push(dot.clone());
     }
 
-    /// Cancels a dot if the client has read it, and returns whether it has.
-    pub(crate) fn cancel_if_read(&mut self, dot: &Dot<A>) -> bool {
-        let is_read = self.context.is_none_or(|context| context.covers(dot));
-        if is_read {
-            self.cancel(dot);
-        }
-        is_read
+    /// Cancels the dots of a store that the client has read.
+    pub(crate) fn cancel_read(&mut self, store: &impl DotStore<A>) {
+        store.for_each_dot(&mut |dot| {
+            if self.context.is_none_or(|context| context.covers(dot)) {
+                self.cancel(dot);
+            }
+        });
     }
 }

@@ -82,7 +82,7 @@ impl<A: Ord + Clone> Edit<'_, Counter<A>> {
             Some((first.counter, series.added.total.checked_add(amount)?))
         });
 
-        store.drop_if(|dot, tally| {
+        for (dot, tally) in store.entries() {
             let name = series_of(dot, tally);
             let is_replaced = matches!(tally, Tally::Added { .. })
                 && continued.is_some_and(|(first, _)| first == name.counter);
@@ -91,13 +91,11 @@ impl<A: Ord + Clone> Edit<'_, Counter<A>> {
             if is_dropped {
                 transaction.cancel(dot);
             }
-            is_dropped
-        });
+        }
 
         let dot = transaction.next_dot();
         let (first, total) = continued.unwrap_or((dot.counter, amount));
         let tally = Tally::Added { first, total };
-        store.insert(dot.clone(), tally.clone());
         Ok(Change { created: DotFun::One((dot, tally)) })
     }
 }
@@ -117,49 +115,47 @@ impl<A: Ord + Clone> Embed for Counter<A> {
         }
     }
 
-    fn reset(store: &mut Tallies<A>, transaction: &mut Transaction<'_, A>) -> Tallies<A> {
+    fn reset(store: &Tallies<A>, transaction: &mut Transaction<'_, A>) -> Tallies<A> {
+        let all = series_by(store, |_| true);
         let mut markers = DotFun::default();
-        for (name, series) in series_by(store, |_| true) {
+        let mut last_read = BTreeMap::new();
+        for (name, series) in &all {
             let read = match transaction.context {
-                Some(context) => context.sums.get(&name).copied().unwrap_or_default(),
+                Some(context) => context.sums.get(name).copied().unwrap_or_default(),
                 None => series.added,
             };
             if read.last <= series.removed.last {
                 continue;
             }
-
-            store.drop_if(|dot, tally| {
-                let is_covered =
-                    matches!(tally, Tally::Removed { .. }) || dot.number() <= read.last;
-                let is_dropped = is_covered && series_of(dot, tally) == borrowed(&name);
-                if is_dropped {
-                    transaction.cancel(dot);
-                }
-                is_dropped
-            });
+            last_read.insert(borrowed(name), read.last);
 
             // Only the actor of a series knows that no later addition exists.
             let has_ended = name.actor == *transaction.actor && read.last >= series.added.last;
             if !has_ended {
-                let dot = transaction.next_dot();
-                let marker = Tally::Removed { series: name, sum: read };
-                store.insert(dot.clone(), marker.clone());
-                markers.insert(dot, marker);
+                let marker = Tally::Removed { series: name.clone(), sum: read };
+                markers.push(transaction.next_dot(), marker);
+            }
+        }
+
+        // Those series lose their earlier markers, and the totals that were read.
+        for (dot, tally) in store.entries() {
+            if let Some(last) = last_read.get(&series_of(dot, tally))
+                && (matches!(tally, Tally::Removed { .. }) || dot.number() <= *last)
+            {
+                transaction.cancel(dot);
             }
         }
         markers
     }
 
-    fn drop_markers(store: &mut Tallies<A>, actor: &A, dropped: &mut Vec<Dot<A>>) {
+    fn find_closed(store: &Tallies<A>, actor: &A, closed: &mut Vec<Dot<A>>) {
         let own = series_by(store, |origin| origin == actor);
-        store.drop_if(|dot, tally| {
+        for (dot, tally) in store.entries() {
             let name = series_of(dot, tally);
-            let is_dropped = name.actor == actor && !own[&name.map(A::clone)].is_open();
-            if is_dropped {
-                dropped.push(dot.clone());
+            if name.actor == actor && !own[&name.map(A::clone)].is_open() {
+                closed.push(dot.clone());
             }
-            is_dropped
-        });
+        }
     }
 
     fn read_sums(store: &Tallies<A>, sums: &mut Sums<A>) {

@@ -6,7 +6,7 @@ use core::borrow::Borrow;
 use clocks::Dot;
 
 use super::{Change, Edit, Embed, MapValue, View};
-use crate::causal::{DotMap, Transaction};
+use crate::causal::{DotMap, DotStore, Transaction};
 use crate::context::Sums;
 use crate::{OrMap, UpdateError};
 
@@ -17,7 +17,7 @@ impl<'a, K: Ord + Clone, V: MapValue> View<'a, OrMap<K, V>> {
     where
         K: Borrow<Q>,
     {
-        self.store.0.get(key).and_then(view)
+        self.store.0.get(key).and_then(View::if_present)
     }
 
     /// Whether the key is present. O(log keys).
@@ -31,7 +31,7 @@ impl<'a, K: Ord + Clone, V: MapValue> View<'a, OrMap<K, V>> {
 
     /// The keys in ascending order, with their values.
     pub fn iter(self) -> impl DoubleEndedIterator<Item = (&'a K, View<'a, V>)> {
-        self.store.0.iter().filter_map(|(key, store)| Some((key, view(store)?)))
+        self.store.0.iter().filter_map(|(key, store)| Some((key, View::if_present(store)?)))
     }
 
     /// The keys in ascending order.
@@ -47,10 +47,6 @@ impl<'a, K: Ord + Clone, V: MapValue> View<'a, OrMap<K, V>> {
     }
 }
 
-fn view<V: MapValue>(store: &V::Store) -> Option<View<'_, V>> {
-    V::is_present(store).then_some(View { store })
-}
-
 impl<K: Ord + Clone, V: MapValue> Edit<'_, OrMap<K, V>> {
     /// Updates the value of a key, which starts empty if it is absent.
     ///
@@ -62,9 +58,10 @@ impl<K: Ord + Clone, V: MapValue> Edit<'_, OrMap<K, V>> {
         key: K,
         edit: impl FnOnce(Edit<'_, V>) -> Result<Change<V>, UpdateError>,
     ) -> Result<Change<OrMap<K, V>>, UpdateError> {
-        let Self { store, transaction } = self;
-        let created = store.change(key, |store| Ok(edit(Edit { store, transaction })?.created))?;
-        Ok(Change { created })
+        let empty = V::Store::default();
+        let store = self.store.0.get(&key).unwrap_or(&empty);
+        let change = edit(Edit { store, transaction: self.transaction })?;
+        Ok(Change { created: DotMap::single(key, change.created) })
     }
 
     /// Cancels the updates of a key that were seen. It does not fail.
@@ -72,7 +69,12 @@ impl<K: Ord + Clone, V: MapValue> Edit<'_, OrMap<K, V>> {
     where
         K: Borrow<Q>,
     {
-        let created = self.store.change_held(key, |value| V::reset(value, &mut self.transaction));
+        let created = match self.store.0.get_key_value(key) {
+            Some((key, value)) => {
+                DotMap::single(key.clone(), V::reset(value, &mut self.transaction))
+            }
+            None => DotMap::new(),
+        };
         Ok(Change { created })
     }
 
@@ -94,16 +96,17 @@ impl<K: Ord + Clone, V: MapValue> Embed for OrMap<K, V> {
         store.0.values().any(V::is_present)
     }
 
-    fn reset(store: &mut Self::Store, transaction: &mut Transaction<'_, V::Actor>) -> Self::Store {
-        store.change_all(|value| V::reset(value, transaction))
+    fn reset(store: &Self::Store, transaction: &mut Transaction<'_, V::Actor>) -> Self::Store {
+        let markers = store.0.iter().filter_map(|(key, value)| {
+            let markers = V::reset(value, transaction);
+            (!markers.is_empty()).then(|| (key.clone(), markers))
+        });
+        DotMap(markers.collect())
     }
 
-    fn drop_markers(store: &mut Self::Store, actor: &V::Actor, dropped: &mut Vec<Dot<V::Actor>>) {
+    fn find_closed(store: &Self::Store, actor: &V::Actor, closed: &mut Vec<Dot<V::Actor>>) {
         if V::HAS_COUNTERS {
-            store.change_all(|value| {
-                V::drop_markers(value, actor, dropped);
-                V::Store::default()
-            });
+            store.0.values().for_each(|value| V::find_closed(value, actor, closed));
         }
     }
 

@@ -6,7 +6,7 @@
 use clocks::{Dot, Hlc, HlcStamp};
 
 use super::{Change, Edit, Embed, MapValue, View};
-use crate::causal::{DotFun, DotStore};
+use crate::causal::DotFun;
 use crate::lww_register::stamp_after;
 use crate::{LwwRegister, MvRegister, UpdateError};
 
@@ -20,8 +20,8 @@ impl<'a, T: Clone + PartialEq, A: Ord + Clone> View<'a, MvRegister<T, A>> {
 impl<T: Clone + PartialEq, A: Ord + Clone> Edit<'_, MvRegister<T, A>> {
     /// Replaces the values that were seen. It does not fail.
     pub fn set(mut self, value: T) -> Result<Change<MvRegister<T, A>>, UpdateError> {
-        self.store.cancel(&mut |dot| self.transaction.cancel_if_read(dot));
-        Ok(Change { created: self.store.write(value, &mut self.transaction) })
+        self.transaction.cancel_read(self.store);
+        Ok(Change { created: DotFun::write(value, &mut self.transaction) })
     }
 }
 

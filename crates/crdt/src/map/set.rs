@@ -34,7 +34,7 @@ impl<'a, T: Ord + Clone, A: Ord + Clone> View<'a, DeltaSet<T, A>> {
 impl<T: Ord + Clone, A: Ord + Clone> Edit<'_, DeltaSet<T, A>> {
     /// Inserts an element. This wins over concurrent removes, even if it was present.
     pub fn insert(self, element: T) -> Result<Change<DeltaSet<T, A>>, UpdateError> {
-        Ok(Change { created: delta_set::insert(self.store, element, self.transaction)? })
+        Ok(Change { created: delta_set::insert(self.store, element, self.transaction) })
     }
 
     /// Cancels the inserts of an element that were seen.
@@ -45,7 +45,9 @@ impl<T: Ord + Clone, A: Ord + Clone> Edit<'_, DeltaSet<T, A>> {
     where
         T: Borrow<Q>,
     {
-        delta_set::remove(self.store, element, |dot| self.transaction.cancel_if_read(dot));
+        if let Some(inserts) = self.store.0.get(element) {
+            self.transaction.cancel_read(inserts);
+        }
         Ok(Change { created: DotMap::new() })
     }
 

@@ -5,6 +5,7 @@
 //! | set of dots | for each actor `[actor, runs]`; a run is `[first, last]` |
 //! | leaf | for each dot `[actor, number, value]` |
 //! | inner node | for each key `[key, store]` |
+//! | record | see `record` |
 //! | `DeltaSet`, `OrMap` | `[seen, store]` |
 //! | `ReadContext` | `[seen, sums]` |
 //! | `Summary` | `[seen, cancelled]` |
@@ -17,7 +18,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Items;
-use crate::causal::{Causal, DotFun, DotMap, DotRuns, DotStore, dots_of};
+use crate::causal::{Causal, DotFun, DotMap, DotRuns, DotStore, Keyed, dots_of};
 use crate::context::Sum;
 use crate::map::MapValue;
 use crate::{DeltaSet, OrMap, ReadContext, Summary};
@@ -90,7 +91,7 @@ fn dot_map<K: Ord, V, E: Error>(entries: Vec<(K, V)>) -> Result<DotMap<K, V>, E>
     Ok(DotMap(entries.into_iter().collect()))
 }
 
-fn causal<'de, K, V, A, D>(deserializer: D) -> Result<Causal<DotMap<K, V>, A>, D::Error>
+fn causal<'de, K, V, A, D>(deserializer: D) -> Result<Keyed<K, V, A>, D::Error>
 where
     K: Deserialize<'de> + Ord + Clone,
     V: Deserialize<'de> + DotStore<A>,
@@ -104,12 +105,12 @@ where
     dots.sort_unstable();
     require(dots.is_sorted_by(|a, b| a < b), "a dot occurs twice")?;
     require(DotRuns::from_dots(dots).without(&seen).is_empty(), "a dot was not seen")?;
-    Ok(Causal { seen, store })
+    Ok(Causal::new(seen, store))
 }
 
 impl<T: Serialize, A: Serialize> Serialize for DeltaSet<T, A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (&self.0.seen, &self.0.store).serialize(serializer)
+        (&self.0.seen, self.0.store()).serialize(serializer)
     }
 }
 
@@ -125,7 +126,7 @@ where
 
 impl<K: Serialize, V: MapValue<Store: Serialize, Actor: Serialize>> Serialize for OrMap<K, V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (&self.0.seen, &self.0.store).serialize(serializer)
+        (&self.0.seen, self.0.store()).serialize(serializer)
     }
 }
 

@@ -2,9 +2,11 @@
 
 mod cases;
 mod contexts;
+mod costs;
 mod deltas;
 mod map;
 mod model;
+mod records;
 mod reuse;
 #[cfg(feature = "serde")]
 mod serde;

@@ -139,3 +139,15 @@ fn a_failed_update_changes_nothing() {
     assert_eq!(result, Err(UpdateError::Clock(ClockError::CounterExhausted)));
     assert_eq!(cart, before);
 }
+
+#[test]
+fn closure_failing_after_its_edit_changes_nothing() {
+    let mut map = OrMap::<u8, OrMap<u8, Counter<char>>>::new();
+    map.update(&'a', 0, |inner| inner.update(0, |counter| counter.add(1))).unwrap();
+    let before = map.clone();
+
+    let fail = |_| Err(UpdateError::Behind);
+    assert!(map.update(&'a', 1, |inner| fail(inner.update(0, |it| it.add(1)))).is_err());
+    assert!(map.update(&'b', 0, |inner| fail(inner.clear())).is_err());
+    assert_eq!(map, before);
+}

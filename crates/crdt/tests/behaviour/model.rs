@@ -12,19 +12,21 @@
 //! | the end | a state is the merge of its deltas in any order; with all deltas, replicas are equal |
 
 mod history;
+mod records;
 mod subjects;
 
 use crdt::{Counter, DeltaSet, LwwRegister, MvRegister, OrMap, OrSet, ReadContext, UpdateError};
 use quickcheck::{Arbitrary, Gen};
 
 use history::{Action, History, Ids, Update};
+pub(crate) use records::Todo;
 pub(crate) use subjects::Subject;
 
 const REPLICAS: u8 = 3;
 const RUNS: u64 = 200;
 const STEPS: usize = 60;
 
-#[derive(Clone, Default)]
+#[derive(Clone)]
 struct Replica<T> {
     state: T,
     received: Ids,
@@ -51,10 +53,12 @@ pub(crate) struct World<T> {
 
 impl<T: Subject> World<T> {
     pub(crate) fn run(seed: u64) -> Self {
+        let start = if seed % 2 == 1 && T::DEPTH > 0 { emptied() } else { T::default() };
+        let replica = Replica { state: start.clone(), received: Ids::default() };
         let mut world = Self {
             random: Gen::from_size_and_seed(100, seed),
-            replicas: vec![Replica::default(); REPLICAS.into()],
-            history: History::new(T::LEAF),
+            replicas: vec![replica; REPLICAS.into()],
+            history: History::new(T::leaf),
             deltas: Vec::new(),
             reads: Vec::new(),
             comparisons: 0,
@@ -69,7 +73,7 @@ impl<T: Subject> World<T> {
             }
             world.compare(at, seed);
         }
-        world.finish(seed);
+        world.finish(&start, seed);
         world
     }
 
@@ -112,6 +116,9 @@ impl<T: Subject> World<T> {
                 // The empty path clears everything, which should be rare.
                 let length = self.below(T::DEPTH + 1).max(self.below(T::DEPTH + 1));
                 path.truncate(length);
+                while !T::can_remove(&path) {
+                    path.pop();
+                }
                 Action::Remove { path }
             }
             3 if T::HAS_MARKERS => Action::Compact,
@@ -184,13 +191,13 @@ impl<T: Subject> World<T> {
         }
     }
 
-    fn finish(&mut self, seed: u64) {
+    fn finish(&mut self, start: &T, seed: u64) {
         for at in 0..REPLICAS.into() {
             let mut order: Vec<usize> = (0..self.deltas.len()).collect();
             order.sort_by_cached_key(|_| u32::arbitrary(&mut self.random));
 
             let Replica { state, received } = &self.replicas[at];
-            let mut merged = T::default();
+            let mut merged = start.clone();
             for &id in order.iter().filter(|id| received.contains(**id)) {
                 merged.merge(&self.deltas[id]);
             }
@@ -207,6 +214,19 @@ impl<T: Subject> World<T> {
     fn below(&mut self, bound: usize) -> usize {
         *self.random.choose(&Vec::from_iter(0..bound)).unwrap()
     }
+}
+
+/// An empty state that has been large, and so keeps an index of its dots.
+fn emptied<T: Subject>() -> T {
+    let keys = 0..70;
+    let write = |key| Action::Write { path: vec![key; T::DEPTH], value: 0, now_ms: 1 };
+    let remove = |key| Action::Remove { path: vec![key] };
+
+    let mut state = T::default();
+    for action in keys.clone().map(write).chain(keys.map(remove)) {
+        state.apply(REPLICAS, &action, None).unwrap();
+    }
+    state
 }
 
 fn check<T: Subject>() {
@@ -255,4 +275,10 @@ fn a_map_of_sets_holds_the_inserts_that_no_removal_has_seen() {
 fn a_map_of_registers_holds_the_writes_that_no_write_or_removal_has_seen() {
     check::<OrMap<u8, MvRegister<i64, u8>>>();
     check::<OrMap<u8, LwwRegister<i64, u8>>>();
+}
+
+#[test]
+fn maps_of_records_match_the_model() {
+    check::<OrMap<u8, Todo>>();
+    check::<OrMap<u8, OrMap<u8, Todo>>>();
 }

@@ -67,3 +67,11 @@ fn a_reuse_is_missed_after_a_removal_and_in_a_plain_counter() {
     assert_eq!(left.try_merge(&right), Ok(true));
     assert_eq!(left.value(), 2);
 }
+
+#[test]
+fn large_set_reports_a_reused_dot() {
+    let mut original = DeltaSet::new();
+    (0..100).for_each(|element| _ = original.insert(&'a', element));
+    let delta = DeltaSet::new().insert(&'a', 500).unwrap();
+    assert_eq!(original.try_merge(&delta).unwrap_err().actor, 'a');
+}

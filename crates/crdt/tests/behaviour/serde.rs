@@ -9,7 +9,7 @@ use crdt::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::model::{Subject, World};
+use crate::model::{Subject, Todo, World};
 
 fn bincode(value: &impl Serialize) -> Vec<u8> {
     bincode::serde::encode_to_vec(value, bincode::config::standard()).unwrap()
@@ -57,6 +57,7 @@ fn states_deltas_summaries_and_contexts_round_trip() {
     check::<LwwRegister<i64, u8>>();
     check::<OrMap<u8, OrMap<u8, Counter<u8>>>>();
     check::<OrMap<u8, LwwRegister<i64, u8>>>();
+    check::<OrMap<u8, Todo>>();
 }
 
 /// Users keep these forms on disk. The tests of `stores` have those of the other types.

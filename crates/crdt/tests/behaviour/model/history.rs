@@ -50,27 +50,26 @@ impl Update {
 
 #[derive(Debug)]
 pub(super) struct History {
-    leaf: Leaf,
+    leaf: fn(&[u8]) -> Leaf,
     updates: Vec<Update>,
     /// For each update, the writes that it cancels.
     cancelled: Vec<Ids>,
 }
 
 impl History {
-    pub(super) const fn new(leaf: Leaf) -> Self {
+    pub(super) const fn new(leaf: fn(&[u8]) -> Leaf) -> Self {
         Self { leaf, updates: Vec::new(), cancelled: Vec::new() }
     }
 
     pub(super) fn push(&mut self, update: Update) -> usize {
-        self.cancelled.push(match (&update.action, self.leaf) {
-            (Action::Compact, _) | (Action::Write { .. }, Leaf::Counter) => Ids::default(),
-            (Action::Remove { path }, Leaf::Counter) => {
-                self.with_earlier_additions(self.under(path, update.read))
-            }
-            (Action::Remove { path }, _) | (Action::Write { path, .. }, Leaf::MultiValue) => {
-                self.under(path, update.read)
-            }
-            (Action::Write { path, .. }, _) => self.under(path, update.known),
+        self.cancelled.push(match &update.action {
+            Action::Compact => Ids::default(),
+            Action::Remove { path } => self.with_earlier_additions(self.under(path, update.read)),
+            Action::Write { path, .. } => match (self.leaf)(path) {
+                Leaf::Counter => Ids::default(),
+                Leaf::MultiValue => self.under(path, update.read),
+                Leaf::Element | Leaf::LastWriter => self.under(path, update.known),
+            },
         });
         self.updates.push(update);
         self.updates.len() - 1
@@ -93,7 +92,7 @@ impl History {
             // The sort is stable, so the writes of one actor stay in order.
             writes.sort_by_key(|(_, actor, _)| *actor);
             let values = writes.iter().map(|(_, _, value)| *value);
-            let values = match self.leaf {
+            let values = match (self.leaf)(path) {
                 Leaf::Counter => vec![values.sum()],
                 Leaf::Element => vec![0],
                 Leaf::MultiValue => values.collect(),
@@ -128,10 +127,11 @@ impl History {
     }
 
     /// The delta of an addition is a running total, so it shows its actor's earlier ones too.
-    fn with_earlier_additions(&self, additions: Ids) -> Ids {
+    fn with_earlier_additions(&self, writes: Ids) -> Ids {
         let origin = |id: usize| (self.updates[id].actor, self.updates[id].written_path());
         let earlier = |later| (0..=later).filter(move |id| origin(*id) == origin(later));
-        additions.iter().flat_map(earlier).collect()
+        let is_addition = |id: &usize| origin(*id).1.map(self.leaf) == Some(Leaf::Counter);
+        writes.union(writes.iter().filter(is_addition).flat_map(earlier).collect())
     }
 }
 

@@ -27,6 +27,15 @@ pub(crate) trait Subject:
     /// Whether a sum of zero looks like no update.
     const HIDES_ZERO: bool = false;
 
+    /// The leaf at a path. Only a record has others than `LEAF`.
+    fn leaf(_path: &[u8]) -> Leaf {
+        Self::LEAF
+    }
+
+    fn can_remove(_path: &[u8]) -> bool {
+        true
+    }
+
     /// Returns the delta.
     fn apply(&mut self, actor: u8, action: &Action, read: Context<'_>)
     -> Result<Self, UpdateError>;
@@ -50,7 +59,9 @@ fn elements<'a>(elements: impl Iterator<Item = &'a u8>) -> Value {
     elements.map(|element| (vec![*element], 0)).collect()
 }
 
-fn entries<'a, V: Nested + 'a>(entries: impl Iterator<Item = (&'a u8, View<'a, V>)>) -> Value {
+pub(super) fn entries<'a, V: Nested + 'a>(
+    entries: impl Iterator<Item = (&'a u8, View<'a, V>)>,
+) -> Value {
     let mut all = Value::new();
     for (key, view) in entries {
         let leaves = V::value(view);
@@ -186,6 +197,14 @@ impl<V: Nested> Subject for OrMap<u8, V> {
     const DEPTH: usize = 1 + V::DEPTH;
     const HAS_MARKERS: bool = matches!(V::LEAF, Leaf::Counter);
 
+    fn leaf(path: &[u8]) -> Leaf {
+        V::leaf(&path[1..])
+    }
+
+    fn can_remove(path: &[u8]) -> bool {
+        path.get(1..).is_none_or(V::can_remove)
+    }
+
     fn apply(
         &mut self,
         actor: u8,
@@ -224,12 +243,21 @@ impl<V: Nested> Subject for OrMap<u8, V> {
     }
 }
 
-type Edited<V> = Result<Change<V>, UpdateError>;
+pub(super) type Edited<V> = Result<Change<V>, UpdateError>;
 
 /// A type under test as the value of a map.
 pub(crate) trait Nested: MapValue<Actor = u8, Store: Debug> + Sized + 'static {
     const LEAF: Leaf;
     const DEPTH: usize = 0;
+
+    /// The leaf at a path. Only a record has others than `LEAF`.
+    fn leaf(_path: &[u8]) -> Leaf {
+        Self::LEAF
+    }
+
+    fn can_remove(_path: &[u8]) -> bool {
+        true
+    }
 
     /// `path` is the part of the action's path below this value.
     fn edit(edit: Edit<'_, Self>, action: &Action, path: &[u8]) -> Edited<Self>;
@@ -295,6 +323,14 @@ impl Nested for DeltaSet<u8, u8> {
 impl<V: Nested> Nested for OrMap<u8, V> {
     const LEAF: Leaf = V::LEAF;
     const DEPTH: usize = 1 + V::DEPTH;
+
+    fn leaf(path: &[u8]) -> Leaf {
+        V::leaf(&path[1..])
+    }
+
+    fn can_remove(path: &[u8]) -> bool {
+        path.get(1..).is_none_or(V::can_remove)
+    }
 
     fn edit(edit: Edit<'_, Self>, action: &Action, path: &[u8]) -> Edited<Self> {
         match (action, path) {

@@ -1,0 +1,164 @@
+//! The index of a large dot store: the path of keys that leads to each of its dots.
+//!
+//! A cancelled dot does not name its key, so without the index each removal would search the whole
+//! store. The index is derived state: it is neither serialized nor compared.
+//!
+//! Invariants: each actor has a dot, and its `edges` describe exactly the numbers in its `paths`.
+
+use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::Entry;
+use alloc::vec::Vec;
+use core::num::NonZeroU64;
+use core::ops::Bound::{Excluded, Included};
+
+use clocks::Dot;
+
+use super::dot_runs::{DotRuns, Run};
+
+#[derive(Clone)]
+pub(super) struct DotIndex<A, P>(BTreeMap<A, Row<P>>);
+
+/// The dots of one actor.
+#[derive(Clone)]
+struct Row<P> {
+    paths: BTreeMap<u64, P>,
+    edges: Edges,
+}
+
+/// The starts and ends of runs, as the non-zero words of a bitmap. Unlike a list of runs, it
+/// changes in logarithmic time. Unlike `Row::paths`, it is read in the time of its runs.
+#[derive(Clone, Default)]
+struct Edges(BTreeMap<u64, u64>);
+
+impl<A: Ord + Clone, P> DotIndex<A, P> {
+    pub(super) const fn new() -> Self {
+        Self(BTreeMap::new())
+    }
+
+    pub(super) fn insert(&mut self, dot: Dot<&A>, path: P) {
+        let row = match self.0.get_mut(dot.actor) {
+            Some(row) => row,
+            None => {
+                let empty = Row { paths: BTreeMap::new(), edges: Edges::default() };
+                self.0.entry(dot.actor.clone()).or_insert(empty)
+            }
+        };
+        if row.paths.insert(dot.number(), path).is_none() {
+            row.edges.toggle(dot.number());
+        }
+    }
+
+    /// Removes those of `dots` that it has, and visits each with its path.
+    pub(super) fn remove(&mut self, dots: &DotRuns<A>, mut visit: impl FnMut(Dot<&A>, P)) {
+        for (actor, runs) in &dots.rows {
+            let Some(row) = self.0.get_mut(actor) else { continue };
+            let found = runs.iter().flat_map(|run| row.within(run));
+            let counters: Vec<NonZeroU64> = found.map(|(counter, _)| counter).collect();
+
+            for counter in counters {
+                if let Some(path) = row.paths.remove(&counter.get()) {
+                    row.edges.toggle(counter.get());
+                    visit(Dot { actor, counter }, path);
+                }
+            }
+            if row.paths.is_empty() {
+                self.0.remove(actor);
+            }
+        }
+    }
+
+    /// Visits those of `dots` that it has, in ascending order.
+    pub(super) fn for_each(&self, dots: &DotRuns<A>, mut visit: impl FnMut(Dot<&A>, &P)) {
+        for (actor, runs) in &dots.rows {
+            let Some(row) = self.0.get(actor) else { continue };
+            for (counter, path) in runs.iter().flat_map(|run| row.within(run)) {
+                visit(Dot { actor, counter }, path);
+            }
+        }
+    }
+
+    pub(super) fn contains(&self, dot: &Dot<A>) -> bool {
+        self.0.get(&dot.actor).is_some_and(|row| row.paths.contains_key(&dot.number()))
+    }
+
+    /// All its dots. O(runs).
+    pub(super) fn dots(&self) -> DotRuns<A> {
+        let rows = self.0.iter().map(|(actor, row)| (actor.clone(), row.edges.runs()));
+        DotRuns { rows: rows.collect() }
+    }
+}
+
+impl<P> Row<P> {
+    fn within(&self, run: &Run) -> impl Iterator<Item = (NonZeroU64, &P)> {
+        let entries = self.paths.range((Excluded(run.start), Included(run.end)));
+        entries.filter_map(|(number, path)| Some((NonZeroU64::new(*number)?, path)))
+    }
+}
+
+impl Edges {
+    /// Adds an absent number, or removes a present one. Either flips both edges of its own run.
+    fn toggle(&mut self, number: u64) {
+        let word = number / 64;
+        match number % 64 {
+            0 => {
+                self.flip(word - 1, 1 << 63);
+                self.flip(word, 1);
+            }
+            bit => self.flip(word, 0b11 << (bit - 1)),
+        }
+    }
+
+    fn flip(&mut self, word: u64, bits: u64) {
+        match self.0.entry(word) {
+            Entry::Vacant(entry) => _ = entry.insert(bits),
+            Entry::Occupied(entry) if *entry.get() == bits => _ = entry.remove(),
+            Entry::Occupied(mut entry) => *entry.get_mut() ^= bits,
+        }
+    }
+
+    fn runs(&self) -> Vec<Run> {
+        let mut runs = Vec::new();
+        let mut start = None;
+        for (word, bits) in &self.0 {
+            let mut rest = *bits;
+            while rest != 0 {
+                let edge = word * 64 + u64::from(rest.trailing_zeros());
+                match start.take() {
+                    Some(start) => runs.push(start..edge),
+                    None => start = Some(edge),
+                }
+                rest &= rest - 1;
+            }
+        }
+        runs
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeSet;
+
+    use quickcheck::{Gen, QuickCheck};
+
+    use super::*;
+
+    #[test]
+    fn edges_agree_with_a_sorted_set() {
+        fn property(offsets: Vec<u8>, is_high: bool) {
+            let first = if is_high { u64::MAX - 255 } else { 1 };
+            let mut edges = Edges::default();
+            let mut numbers = BTreeSet::new();
+            for number in offsets.into_iter().map(|offset| first + u64::from(offset)) {
+                edges.toggle(number);
+                if !numbers.remove(&number) {
+                    numbers.insert(number);
+                }
+            }
+
+            assert!(edges.0.values().all(|bits| *bits != 0));
+            assert!(edges.runs().into_iter().flat_map(|run| run.start + 1..=run.end).eq(numbers));
+        }
+        let mut check = QuickCheck::new().rng(Gen::from_size_and_seed(400, 1));
+        check.quickcheck(property as fn(Vec<u8>, bool));
+    }
+}

@@ -1,0 +1,235 @@
+//! Records in a map. Their fields share the dots of the map, like the keys of a nested one.
+//!
+//! `record!` describes the field types as a list `(A, (B, ()))`, and a position in it as `()`,
+//! `((),)` and so on. The traits here recurse over both.
+
+#![allow(unreachable_pub, reason = "the bounds of public methods mention these traits")]
+
+use alloc::vec::Vec;
+use core::fmt::{self, Debug, Display, Formatter};
+use core::marker::PhantomData;
+
+use clocks::Dot;
+
+use super::{Change, Edit, Embed, MapValue, View};
+use crate::causal::{DotPair, DotStore, Transaction};
+use crate::context::Sums;
+use crate::{TryMerge, UpdateError};
+
+/// A struct that [`record!`](crate::record!) has declared. Only that macro implements it.
+pub trait Record: TryMerge {
+    #[doc(hidden)]
+    type Fields;
+
+    #[doc(hidden)]
+    const FIELD_NAMES: &'static [&'static str];
+}
+
+/// The name of a field of type `V` in the record `R`, such as `Todo::title`. `P` is its position.
+pub struct Field<R, V, P>(PhantomData<fn(R, P) -> V>);
+
+impl<R, V, P> Field<R, V, P> {
+    #[doc(hidden)]
+    pub const NEW: Self = Self(PhantomData);
+}
+
+impl<'a, R: Record<Actor = A, Fields: Fields<A>>, A: Ord + Clone> View<'a, R> {
+    /// A field of the record; `None` if no update of it is in effect.
+    #[must_use]
+    pub fn field<V: MapValue, P>(self, _name: Field<R, V, P>) -> Option<View<'a, V>>
+    where
+        <R::Fields as Fields<A>>::Store: Select<P, Field = V::Store>,
+    {
+        View::if_present(self.store.select())
+    }
+}
+
+impl<R: Record<Actor = A, Fields: Fields<A>>, A: Ord + Clone> Edit<'_, R> {
+    /// Updates a field of the record.
+    ///
+    /// # Errors
+    ///
+    /// Those of `edit`.
+    pub fn field<V: MapValue<Actor = A>, P>(
+        self,
+        _name: Field<R, V, P>,
+        edit: impl FnOnce(Edit<'_, V>) -> Result<Change<V>, UpdateError>,
+    ) -> Result<Change<R>, UpdateError>
+    where
+        <R::Fields as Fields<A>>::Store: Select<P, Field = V::Store>,
+    {
+        let change = edit(Edit { store: self.store.select(), transaction: self.transaction })?;
+        Ok(Change { created: Select::with_only(change.created) })
+    }
+}
+
+#[diagnostic::do_not_recommend]
+impl<R: Record<Actor = A, Fields: Fields<A>>, A: Ord + Clone> MapValue for R {}
+
+impl<R: Record<Actor = A, Fields: Fields<A>>, A: Ord + Clone> Embed for R {
+    type Actor = A;
+    type Store = <R::Fields as Fields<A>>::Store;
+
+    const HAS_COUNTERS: bool = R::Fields::HAS_COUNTERS;
+
+    fn is_present(store: &Self::Store) -> bool {
+        R::Fields::is_present(store)
+    }
+
+    fn reset(store: &Self::Store, transaction: &mut Transaction<'_, A>) -> Self::Store {
+        R::Fields::reset(store, transaction)
+    }
+
+    fn find_closed(store: &Self::Store, actor: &A, closed: &mut Vec<Dot<A>>) {
+        R::Fields::find_closed(store, actor, closed);
+    }
+
+    fn read_sums(store: &Self::Store, sums: &mut Sums<A>) {
+        R::Fields::read_sums(store, sums);
+    }
+}
+
+/// [`Embed`] for a list of fields.
+pub trait Fields<A> {
+    type Store: DotStore<A>;
+
+    const HAS_COUNTERS: bool;
+
+    fn is_present(store: &Self::Store) -> bool;
+    fn reset(store: &Self::Store, transaction: &mut Transaction<'_, A>) -> Self::Store;
+    fn find_closed(store: &Self::Store, actor: &A, closed: &mut Vec<Dot<A>>);
+    fn read_sums(store: &Self::Store, sums: &mut Sums<A>);
+}
+
+impl<H: MapValue<Actor = A>, T: Fields<A>, A> Fields<A> for (H, T) {
+    type Store = DotPair<H::Store, T::Store>;
+
+    const HAS_COUNTERS: bool = H::HAS_COUNTERS || T::HAS_COUNTERS;
+
+    fn is_present(store: &Self::Store) -> bool {
+        H::is_present(&store.head) || T::is_present(&store.tail)
+    }
+
+    fn reset(store: &Self::Store, transaction: &mut Transaction<'_, A>) -> Self::Store {
+        let head = H::reset(&store.head, transaction);
+        DotPair { head, tail: T::reset(&store.tail, transaction) }
+    }
+
+    fn find_closed(store: &Self::Store, actor: &A, closed: &mut Vec<Dot<A>>) {
+        H::find_closed(&store.head, actor, closed);
+        T::find_closed(&store.tail, actor, closed);
+    }
+
+    fn read_sums(store: &Self::Store, sums: &mut Sums<A>) {
+        H::read_sums(&store.head, sums);
+        T::read_sums(&store.tail, sums);
+    }
+}
+
+impl<A> Fields<A> for () {
+    type Store = ();
+
+    const HAS_COUNTERS: bool = false;
+
+    fn is_present((): &()) -> bool {
+        false
+    }
+
+    fn reset((): &(), _: &mut Transaction<'_, A>) {}
+
+    fn find_closed((): &(), _: &A, _: &mut Vec<Dot<A>>) {}
+
+    fn read_sums((): &(), _: &mut Sums<A>) {}
+}
+
+/// Access to the field at position `P` in the store of a record.
+pub trait Select<P> {
+    type Field;
+
+    fn select(&self) -> &Self::Field;
+
+    /// A store whose other fields are empty.
+    fn with_only(field: Self::Field) -> Self;
+}
+
+impl<H, T: Default> Select<()> for DotPair<H, T> {
+    type Field = H;
+
+    fn select(&self) -> &H {
+        &self.head
+    }
+
+    fn with_only(head: H) -> Self {
+        Self { head, tail: T::default() }
+    }
+}
+
+impl<H: Default, T: Select<P>, P> Select<(P,)> for DotPair<H, T> {
+    type Field = T::Field;
+
+    fn select(&self) -> &T::Field {
+        self.tail.select()
+    }
+
+    fn with_only(field: T::Field) -> Self {
+        Self { head: H::default(), tail: T::with_only(field) }
+    }
+}
+
+/// The fields that are present: `{title: taxes, minutes: 5}`.
+impl<R: Record<Actor = A, Fields: DisplayFields<A>>, A: Ord + Clone> Display for View<'_, R> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str("{")?;
+        R::Fields::display(self.store, R::FIELD_NAMES, "", f)?;
+        f.write_str("}")
+    }
+}
+
+pub trait DisplayFields<A>: Fields<A> {
+    /// `comma` precedes the first field that is present.
+    fn display(
+        store: &Self::Store,
+        names: &[&str],
+        comma: &str,
+        f: &mut Formatter<'_>,
+    ) -> fmt::Result;
+}
+
+impl<H: MapValue<Actor = A>, T: DisplayFields<A>, A> DisplayFields<A> for (H, T)
+where
+    for<'a> View<'a, H>: Display,
+{
+    fn display(
+        store: &Self::Store,
+        names: &[&str],
+        comma: &str,
+        f: &mut Formatter<'_>,
+    ) -> fmt::Result {
+        let (name, later) = names.split_first().ok_or(fmt::Error)?;
+        let Some(value) = View::<H>::if_present(&store.head) else {
+            return T::display(&store.tail, later, comma, f);
+        };
+        write!(f, "{comma}{name}: {value}")?;
+        T::display(&store.tail, later, ", ", f)
+    }
+}
+
+impl<A> DisplayFields<A> for () {
+    fn display((): &(), _: &[&str], _: &str, _: &mut Formatter<'_>) -> fmt::Result {
+        Ok(())
+    }
+}
+
+impl<R, V, P> Clone for Field<R, V, P> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<R, V, P> Copy for Field<R, V, P> {}
+
+impl<R, V, P> Debug for Field<R, V, P> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Field").finish_non_exhaustive()
+    }
+}
