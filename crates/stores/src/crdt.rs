@@ -30,7 +30,7 @@
 
 #[doc(no_inline)]
 pub use ::crdt::{
-    ActorReused, Diff, Merge, OrMap, Summary, TryMerge, UpdateError, impl_merge, map,
+    ActorReused, Diff, Merge, OrMap, Summary, TryMerge, UpdateError, impl_merge, map, record,
 };
 #[doc(no_inline)]
 pub use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};

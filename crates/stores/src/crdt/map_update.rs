@@ -36,7 +36,42 @@ pub enum MapUpdate<K, U> {
 }
 
 /// A value of an [`OrMap`] that takes the same updates as the stand-alone type. Every [`MapValue`]
-/// with the default actor implements it.
+/// with the default actor implements it, except a [`record!`](super::record!), whose updates you
+/// define:
+///
+/// ```
+/// use stores::crdt::map::{Change, Edit};
+/// use stores::crdt::{ClockError, Counter, Crdt, HlcStamp, MapCrdt, UpdateError, Writer, record};
+///
+/// record! {
+///     #[derive(Default)]
+///     struct Votes {
+///         up: Counter,
+///         down: Counter,
+///     }
+/// }
+///
+/// impl Crdt for Votes {
+///     type Update = bool;
+///
+///     fn apply(&mut self, is_up: &bool, writer: Writer) -> Result<(), ClockError> {
+///         if *is_up { self.up.apply(&1, writer) } else { self.down.apply(&1, writer) }
+///     }
+/// }
+///
+/// impl MapCrdt for Votes {
+///     fn edit(
+///         votes: Edit<'_, Self>,
+///         is_up: &bool,
+///         _: HlcStamp,
+///     ) -> Result<Change<Self>, UpdateError> {
+///         match is_up {
+///             true => votes.field(Self::up, |up| up.add(1)),
+///             false => votes.field(Self::down, |down| down.add(1)),
+///         }
+///     }
+/// }
+/// ```
 pub trait MapCrdt: Crdt + MapValue<Actor = ActorId> + Sized {
     /// Applies an update to a value in a map.
     ///

@@ -6,6 +6,7 @@
 mod causal;
 mod counter;
 mod document;
+mod item;
 mod ledger;
 mod merges;
 mod observed;

@@ -1,4 +1,4 @@
-//! One CRDT with a set, a multi-value register and a map of counters, so that their campaigns share
+//! One CRDT with a set, a multi-value register and a map of records, so that their campaigns share
 //! one instance of the simulator.
 //!
 //! Their operands come from a domain of three, so that updates conflict. Such a value does not show
@@ -10,17 +10,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 
 use consistency::crdt::{
-    ClockError, Counter, Crdt, DeltaSet, MapUpdate, Merge, MvRegister, OrMap, OrSet, ReadContext,
-    SetUpdate, Writer,
+    ClockError, Crdt, DeltaSet, MapUpdate, Merge, MvRegister, OrMap, OrSet, ReadContext, SetUpdate,
+    Writer,
 };
 use serde::{Deserialize, Serialize};
 use simulator::Violation;
 
+use super::item::{Item, ItemUpdate};
 use super::ledger::Numbers;
 use super::merges;
 
 /// The numbers of the additions, and the three types under test.
-type Parts = (OrSet<u64>, OrSet<u64>, MvRegister<u64>, OrMap<u64, Counter>);
+type Parts = (OrSet<u64>, OrSet<u64>, MvRegister<u64>, OrMap<u64, Item>);
 
 /// The part that a campaign uses.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -45,11 +46,6 @@ pub(super) const fn operand(number: u64) -> u64 {
     number / 2 % 3
 }
 
-/// The amount of an addition. A counter that sums to zero is still present.
-const fn amount(number: u64) -> i64 {
-    [1, -1, 2, 0, 5][(number % 5) as usize]
-}
-
 #[derive(Clone, Debug, Default, Deserialize, Eq, Hash, PartialEq, Serialize)]
 pub(crate) struct Document(Parts);
 
@@ -62,19 +58,25 @@ impl Document {
     /// Checks that the part has exactly the operands of those additions.
     pub(super) fn check(&self, part: Part) -> Result<(), String> {
         let (numbers, set, register, map) = &self.0;
-        let mut expected = BTreeMap::<u64, i128>::new();
+        let mut expected = BTreeMap::<u64, Content>::new();
         for &number in numbers.iter() {
-            let entry = expected.entry(operand(number)).or_default();
-            match part {
-                Part::Set => *entry = 1,
-                Part::Register => *entry += 1,
-                Part::Map => *entry += i128::from(amount(number)),
+            let content = expected.entry(operand(number)).or_default();
+            match (part, ItemUpdate::of(number)) {
+                (Part::Set, _) => content.amount = Some(1),
+                (Part::Register, _) => content.add(1),
+                (Part::Map, ItemUpdate::Add(amount)) => content.add(amount),
+                (Part::Map, ItemUpdate::Tag(tag)) => content.tags.push(tag),
             }
         }
 
-        let mut found = BTreeMap::from_iter(map.iter().map(|(key, it)| (*key, it.value())));
+        let mut found = BTreeMap::<u64, Content>::new();
+        for (key, item) in map.iter() {
+            let amount = item.field(Item::amount).map(|counter| counter.value());
+            let tags = item.field(Item::tags).into_iter().flat_map(|tags| tags.iter().copied());
+            found.insert(*key, Content { amount, tags: tags.collect() });
+        }
         for &operand in set.iter().chain(register.values()) {
-            *found.entry(operand).or_default() += 1;
+            found.entry(operand).or_default().add(1);
         }
         if found != expected {
             return Err(format!("those additions amount to {expected:?}"));
@@ -91,10 +93,21 @@ impl Document {
             return Ok(());
         };
 
+        // A replica applies its own delta, so an excessive one needs a second opinion.
+        let mut expected = set.clone();
+        expected.remove(&operand);
         let set = DeltaSet::from(set.clone());
+        let mut found = set.clone();
+        found.remove(&operand);
+        if !found.iter().eq(expected.iter()) {
+            return Err(format!("the delta that removes {operand} from {set} leaves {found}"));
+        }
+
         check_delta("an insert", &set, |set| set.insert(actor, operand).ok())?;
         check_delta("a remove", &set, |set| Some(set.remove(&operand)))?;
-        check_delta("an addition", map, |map| map.update(actor, operand, |it| it.add(1)).ok())?;
+        check_delta("an addition", map, |map| {
+            map.update(actor, operand, |item| item.field(Item::amount, |it| it.add(1))).ok()
+        })?;
         check_delta("a remove", map, |map| map.remove(actor, &operand).ok())?;
         check_delta("a clear", map, |map| map.clear(actor).ok())?;
         check_delta("a compaction", map, |map| Some(map.compact(actor)))
@@ -140,7 +153,7 @@ impl Document {
             }
             Update::Add(part, number) => {
                 let insert = SetUpdate::Insert(operand(number));
-                let add = MapUpdate::Update(operand(number), amount(number));
+                let add = MapUpdate::Update(operand(number), ItemUpdate::of(number));
                 vec![set_or_map(part, Some(SetUpdate::Insert(number)), insert, add)]
             }
             Update::Remove(part, target) => {
@@ -153,6 +166,19 @@ impl Document {
                 vec![set_or_map(part, Some(SetUpdate::Clear), SetUpdate::Clear, MapUpdate::Clear)]
             }
         }
+    }
+}
+
+/// The fields of an operand's record, or how often the set or the register has the operand.
+#[derive(Debug, Default, PartialEq)]
+struct Content {
+    amount: Option<i128>,
+    tags: Vec<u64>,
+}
+
+impl Content {
+    fn add(&mut self, amount: i64) {
+        *self.amount.get_or_insert(0) += i128::from(amount);
     }
 }
 

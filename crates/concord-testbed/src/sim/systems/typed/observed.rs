@@ -52,7 +52,7 @@ const CAMPAIGNS: [(Part, About); 3] = [
     ),
     (
         Part::Map,
-        about("map", "observed-remove maps of counters in the eventual store, with session tokens"),
+        about("map", "observed-remove maps of records in the eventual store, with session tokens"),
     ),
 ];
 
