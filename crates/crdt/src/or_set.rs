@@ -185,9 +185,12 @@ impl<T: Ord + Clone, A: Ord + Clone> Merge for OrSet<T, A> {
         let seen = &self.seen;
         let (mut has_changed, mut missing) = (false, Vec::new());
         let mut adopt = |(element, dots): (&T, &Vec<Dot<A>>)| {
-            let unseen: Vec<_> = dots.iter().filter(|dot| !seen.contains(dot)).cloned().collect();
-            if !unseen.is_empty() {
-                missing.push((element.clone(), unseen));
+            let mut unseen = dots.iter().filter(|dot| !seen.contains(dot)).cloned();
+            if let Some(first) = unseen.next() {
+                // Most elements have one dot, for which `collect` would reserve four.
+                let mut adopted = vec![first];
+                adopted.extend(unseen);
+                missing.push((element.clone(), adopted));
             }
         };
         let mut theirs = other.elements.iter().peekable();
