@@ -9,6 +9,7 @@ pub struct Contender {
     name: String,
     operations: u64,
     lap: Box<dyn Lap>,
+    is_timed_by_lap: bool,
 }
 
 impl std::fmt::Debug for Contender {
@@ -70,7 +71,8 @@ impl Contender {
         answer: impl Fn(&S) -> Vec<u64> + 'static,
     ) -> Self {
         let reset = None::<fn(&mut S)>;
-        Self { name: name.into(), operations, lap: Box::new(Parts { state, reset, run, answer }) }
+        let lap = Box::new(Parts { state, reset, run, answer });
+        Self { name: name.into(), operations, lap, is_timed_by_lap: false }
     }
 
     /// Like [`new`](Self::new), with a `reset` that restores the state before each lap. The reset
@@ -84,7 +86,15 @@ impl Contender {
         answer: impl Fn(&S) -> Vec<u64> + 'static,
     ) -> Self {
         let reset = Some(reset);
-        Self { name: name.into(), operations, lap: Box::new(Parts { state, reset, run, answer }) }
+        let lap = Box::new(Parts { state, reset, run, answer });
+        Self { name: name.into(), operations, lap, is_timed_by_lap: false }
+    }
+
+    /// Reads the clock around each lap, instead of subtracting the resets. This suits laps of at
+    /// least some microseconds whose reset takes longer.
+    #[must_use]
+    pub fn timed_by_lap(self) -> Self {
+        Self { is_timed_by_lap: true, ..self }
     }
 
     /// The name of the contender.
@@ -109,6 +119,23 @@ impl Contender {
     pub fn answer(&mut self) -> Vec<u64> {
         self.lap();
         self.lap.answer()
+    }
+
+    /// The time of so many laps, without their resets.
+    fn runs_ns(&mut self, laps: u64) -> u64 {
+        if !self.is_timed_by_lap {
+            let resets = self.resets_ns(laps);
+            return self.laps_ns(laps).saturating_sub(resets);
+        }
+
+        let mut total = 0;
+        for _ in 0..laps {
+            self.lap.reset();
+            let start = cpu_ns();
+            self.lap.run();
+            total += cpu_ns().saturating_sub(start);
+        }
+        total
     }
 
     fn laps_ns(&mut self, laps: u64) -> u64 {
@@ -235,10 +262,8 @@ pub fn time(case: &str, contenders: &mut [Contender], effort: Effort) -> Result<
         .collect();
     for _ in 0..effort.rounds {
         for ((contender, timed), &laps) in contenders.iter_mut().zip(&mut timed).zip(&laps) {
-            let resets = contender.resets_ns(laps);
-            let all = contender.laps_ns(laps);
             let operations = laps * contender.operations;
-            let ns = all.saturating_sub(resets).max(1) as f64 / operations as f64;
+            let ns = contender.runs_ns(laps).max(1) as f64 / operations as f64;
             timed.ns.push(ns);
         }
     }

@@ -1,7 +1,9 @@
 //! The `crdt` benchmark binary: merges and delta sizes of `crdt`, compared with the `crdts` crate.
 //!
-//! Both libraries run the same updates: a common history, then two replicas that diverge. One replica is merged into a
-//! fresh copy of the other. The time of the copy is measured alone and subtracted.
+//! Both libraries run the same updates: a common history, then two replicas that diverge. One
+//! replica is merged into a fresh copy of the other. The time of the copy does not count.
+
+mod deltas;
 
 use std::hint::black_box;
 use std::process::ExitCode;
@@ -38,22 +40,22 @@ fn run(options: Options) -> Result<(), Error> {
     let multi: Contenders = contenders::<MvRegister<u64, u64>, MVReg<u64, u64>>;
     let load = |actors, common, diverging| Load { actors, common, diverging };
     let cases = [
-        ("counter, 3 actors", counter, load(3, 30, 2)),
-        ("counter, 16 actors", counter, load(16, 160, 8)),
-        ("counter, 256 actors", counter, load(256, 2_560, 128)),
-        ("set, 20 + 2 updates", set, load(3, 20, 2)),
-        ("set, 2,000 + 100 updates", set, load(3, 2_000, 100)),
-        ("set, 2,000 + 0 updates", set, load(3, 2_000, 0)),
-        ("set, 0 + 1,000 updates", set, load(3, 0, 1_000)),
-        ("OrSet, 2,000 + 100 updates", or_set, load(3, 2_000, 100)),
-        ("OrSet, 0 + 1,000 updates", or_set, load(3, 0, 1_000)),
-        ("map of counters, 20 + 2", counters, load(3, 20, 2)),
-        ("map of counters, 2,000 + 100", counters, load(3, 2_000, 100)),
-        ("map of counters, 0 + 1,000", counters, load(3, 0, 1_000)),
-        ("map of sets, 2,000 + 100", sets, load(3, 2_000, 100)),
-        ("last-writer-wins register", last, load(3, 3, 1)),
-        ("multi-value, 3 actors", multi, load(3, 30, 1)),
-        ("multi-value, 16 actors", multi, load(16, 160, 8)),
+        ("Counter, 3 actors", counter, load(3, 30, 2)),
+        ("Counter, 16 actors", counter, load(16, 160, 8)),
+        ("Counter, 256 actors", counter, load(256, 2_560, 128)),
+        ("DeltaSet, 20 + 2", set, load(3, 20, 2)),
+        ("DeltaSet, 2,000 + 100", set, load(3, 2_000, 100)),
+        ("DeltaSet, 2,000 + 0", set, load(3, 2_000, 0)),
+        ("DeltaSet, 0 + 1,000", set, load(3, 0, 1_000)),
+        ("OrSet, 2,000 + 100", or_set, load(3, 2_000, 100)),
+        ("OrSet, 0 + 1,000", or_set, load(3, 0, 1_000)),
+        ("OrMap<Counter>, 20 + 2", counters, load(3, 20, 2)),
+        ("OrMap<Counter>, 2,000 + 100", counters, load(3, 2_000, 100)),
+        ("OrMap<Counter>, 0 + 1,000", counters, load(3, 0, 1_000)),
+        ("OrMap<DeltaSet>, 2,000 + 100", sets, load(3, 2_000, 100)),
+        ("LwwRegister", last, load(3, 3, 1)),
+        ("MvRegister, 3 actors", multi, load(3, 30, 1)),
+        ("MvRegister, 16 actors", multi, load(16, 160, 8)),
     ];
     if !options.json {
         print_line(HEADING)?;
@@ -62,6 +64,8 @@ fn run(options: Options) -> Result<(), Error> {
         let timed = time_anew(case, || contenders(load), Effort::of(options))?;
         print_case(case, load, &timed, options.json)?;
     }
+
+    deltas::run(options)?;
 
     if !options.json {
         print_line(SIZES_HEADING)?;
@@ -72,6 +76,7 @@ fn run(options: Options) -> Result<(), Error> {
 const HEADING: &str = "\
 CRDT merge: CPU time per merge. speedup: the time of crdts 7.3.2 / ours.
 crdts merges by value: `owned` leaves out the clone and the drop of the argument.
+`20 + 2`: the replicas share 20 updates, and each has 2 more.
 
                                   crdt      crdts, cloned       crdts, owned
                                       ns         ns speedup         ns speedup";
@@ -192,7 +197,9 @@ fn contender<R: Replica>(
         };
         pairs.iter().flat_map(sorted).collect()
     };
-    Contender::with_reset(name, MERGES as u64, pairs.collect(), reset, run, answer)
+    let contender = Contender::with_reset(name, MERGES as u64, pairs.collect(), reset, run, answer);
+    let is_large = load.common + load.diverging >= 1_000;
+    if is_large { contender.timed_by_lap() } else { contender }
 }
 
 const NO_OVERFLOW: &str = "a few thousand small updates exhaust no counter";
@@ -434,17 +441,17 @@ fn sizes() -> [Sizes; 4] {
     let (actor, old) = (0, 997);
     [
         Sizes::of(
-            "set, insert",
+            "DeltaSet, insert",
             |set: &mut DeltaSet<_, _>| set.insert(&actor, ELEMENTS).expect(NO_OVERFLOW),
             |set: &Orswot<_, _>| set.add(ELEMENTS, set.read_ctx().derive_add_ctx(actor)),
         ),
         Sizes::of(
-            "set, remove",
+            "DeltaSet, remove",
             |set: &mut DeltaSet<_, _>| set.remove(&old),
             |set: &Orswot<_, _>| set.rm(old, set.contains(&old).derive_rm_ctx()),
         ),
         Sizes::of(
-            "map of counters, add",
+            "OrMap<Counter>, add",
             |map: &mut Counters| {
                 Counters::update(map, &actor, old, |counter| counter.add(1)).expect(NO_OVERFLOW)
             },
@@ -454,7 +461,7 @@ fn sizes() -> [Sizes; 4] {
             },
         ),
         Sizes::of(
-            "map of counters, remove",
+            "OrMap<Counter>, remove",
             |map: &mut Counters| map.remove(&actor, &old).expect(NO_OVERFLOW),
             |map: &PeerCounters| map.rm(old, map.get(&old).derive_rm_ctx()),
         ),

@@ -1,0 +1,181 @@
+//! The time to merge one delta into states of three sizes, and the memory of those states.
+//!
+//! Before each lap, the sender updates random keys. Only the receiver's merges are timed.
+
+use std::hint::black_box;
+
+use benches::clocks::{Contender, Effort, Random, Row, time};
+use benches::{Error, Options, print_json, print_line};
+use crdt::{Counter, DeltaSet, OrMap, TryMerge};
+
+use crate::{Counters, NO_OVERFLOW};
+
+type Set = DeltaSet<u64, u64>;
+type Nested = OrMap<u64, OrMap<u64, Counter<u64>>>;
+
+const SIZES: [u64; 3] = [1_000, 10_000, 100_000];
+const DELTAS_PER_LAP: u64 = 100;
+const SENDER: u64 = 0;
+const RECEIVER: u64 = 1;
+
+const HEADING: &str = "
+Merge of one delta in ns, and memory in bytes per entry, by the number of entries.
+
+                                                1,000   10,000  100,000   growth";
+
+pub(crate) fn run(options: Options) -> Result<(), Error> {
+    if !options.json {
+        print_line(HEADING)?;
+    }
+    rows::<Set>("DeltaSet", options)?;
+    rows::<Counters>("OrMap<Counter>", options)?;
+    rows::<Nested>("OrMap<OrMap<Counter>>", options)
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Insert,
+    Removal,
+    Duplicate,
+    Concurrent,
+    Checked,
+}
+
+const KINDS: [(&str, Kind); 5] = [
+    ("insert", Kind::Insert),
+    ("removal", Kind::Removal),
+    ("duplicate", Kind::Duplicate),
+    ("concurrent write", Kind::Concurrent),
+    ("try_merge", Kind::Checked),
+];
+
+fn rows<T: Keyed>(name: &str, options: Options) -> Result<(), Error> {
+    for (label, kind) in KINDS {
+        let case = format!("{name}, {label}");
+        let mut contenders = SIZES.map(|size| contender::<T>(kind, size));
+        let timed = time(&case, &mut contenders, Effort::of(options))?;
+
+        let rows = [0, 1, 2].map(|at| Row::new(&case, SIZES[at] as usize, &timed[at], None));
+        print(rows, |row| row.ns, options.json)?;
+    }
+
+    let rows = SIZES.map(|size| {
+        let mut state = T::default();
+        let usage = allocation_counter::measure(|| state = filled(size));
+        let bytes = usage.bytes_current as usize / size as usize;
+        Row::bytes(&format!("{name}, memory"), size as usize, bytes, None)
+    });
+    print(rows, |row| row.bytes.map(|bytes| bytes as f64), options.json)
+}
+
+fn print(rows: [Row; 3], figure: fn(&Row) -> Option<f64>, is_json: bool) -> Result<(), Error> {
+    if is_json {
+        return rows.into_iter().try_for_each(|row| print_json(&Row { bench: "crdt", ..row }));
+    }
+    let [small, medium, large] = rows.each_ref().map(|row| figure(row).unwrap_or(f64::NAN));
+    let growth = large / small;
+    print_line(&format!("{:<44}{small:>9.0}{medium:>9.0}{large:>9.0}{growth:>8.1}x", rows[0].case))
+}
+
+/// A state with the keys below `size`, written in a scattered order.
+fn filled<T: Keyed>(size: u64) -> T {
+    const PRIME: u64 = 7_919;
+    let mut state = T::default();
+    (0..size).for_each(|step| _ = state.write(SENDER, step * PRIME % size));
+    state
+}
+
+fn contender<T: Keyed>(kind: Kind, size: u64) -> Contender {
+    let sender: T = filled(size);
+    let lap = Lap { receiver: sender.clone(), sender, keys: Vec::new(), deltas: Vec::new() };
+    let mut random = Random::new(size);
+
+    // One key from each stretch, so that no two are equal.
+    let stretch = size / DELTAS_PER_LAP;
+    let reset = move |lap: &mut Lap<T>| {
+        lap.restore();
+        (0..DELTAS_PER_LAP).for_each(|at| lap.prepare(kind, at * stretch + random.below(stretch)));
+    };
+    let run = move |lap: &mut Lap<T>| {
+        for delta in &lap.deltas {
+            let has_changed = match kind {
+                Kind::Checked => lap.receiver.try_merge(black_box(delta)) == Ok(true),
+                _ => lap.receiver.merge(black_box(delta)),
+            };
+            assert_eq!(has_changed, kind != Kind::Duplicate);
+        }
+    };
+    Contender::with_reset("crdt", DELTAS_PER_LAP, lap, reset, run, |_| Vec::new()).timed_by_lap()
+}
+
+struct Lap<T> {
+    sender: T,
+    receiver: T,
+    keys: Vec<u64>,
+    deltas: Vec<T>,
+}
+
+impl<T: Keyed> Lap<T> {
+    /// Writes the keys of the last lap again, so that the size stays constant.
+    fn restore(&mut self) {
+        self.deltas.clear();
+        for key in self.keys.drain(..) {
+            self.receiver.merge(&self.sender.write(SENDER, key));
+        }
+    }
+
+    fn prepare(&mut self, kind: Kind, key: u64) {
+        let Self { sender, receiver, .. } = self;
+        if matches!(kind, Kind::Insert | Kind::Checked) {
+            receiver.merge(&sender.delete(key));
+        }
+
+        let delta =
+            if kind == Kind::Removal { sender.delete(key) } else { sender.write(SENDER, key) };
+        match kind {
+            Kind::Duplicate => _ = receiver.merge(&delta),
+            Kind::Concurrent => _ = sender.merge(&receiver.write(RECEIVER, key)),
+            Kind::Insert | Kind::Removal | Kind::Checked => {}
+        }
+        self.keys.push(key);
+        self.deltas.push(delta);
+    }
+}
+
+/// A set or a map. Its updates return their deltas.
+trait Keyed: Clone + Default + TryMerge<Actor = u64> + 'static {
+    fn write(&mut self, actor: u64, key: u64) -> Self;
+    fn delete(&mut self, key: u64) -> Self;
+}
+
+impl Keyed for Set {
+    fn write(&mut self, actor: u64, key: u64) -> Self {
+        self.insert(&actor, key).expect(NO_OVERFLOW)
+    }
+
+    fn delete(&mut self, key: u64) -> Self {
+        self.remove(&key)
+    }
+}
+
+impl Keyed for Counters {
+    fn write(&mut self, actor: u64, key: u64) -> Self {
+        self.update(&actor, key, |counter| counter.add(1)).expect(NO_OVERFLOW)
+    }
+
+    fn delete(&mut self, key: u64) -> Self {
+        self.remove(&SENDER, &key).expect(NO_OVERFLOW)
+    }
+}
+
+/// Ten inner maps share the keys.
+impl Keyed for Nested {
+    fn write(&mut self, actor: u64, key: u64) -> Self {
+        let delta = self.update(&actor, key % 10, |inner| inner.update(key, |it| it.add(1)));
+        delta.expect(NO_OVERFLOW)
+    }
+
+    fn delete(&mut self, key: u64) -> Self {
+        self.update(&SENDER, key % 10, |inner| inner.remove(&key)).expect(NO_OVERFLOW)
+    }
+}
