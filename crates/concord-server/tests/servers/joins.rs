@@ -56,7 +56,8 @@ fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 fn a_join_waits_for_its_contact() {
     let site = Site::new();
     let two = join(&site, 2, site.ports[0]);
-    two.wait("waits for its contact", Node::log);
+    two.wait("refused", Node::log);
+    assert!(two.log().contains("waits for its contact"));
 
     let _one = site.single(&[]);
     two.wait("is a member", Node::log);
@@ -101,9 +102,12 @@ fn another_cluster_at_the_contacts_address_is_ignored() {
     let other =
         with_cluster_id(site.serve("other", site.ports[0], &["--data=other", &address], &[]));
     let [two, three] = [2, 3].map(|node| join(&site, node, site.ports[0]));
-    three.wait("is a member", Node::log);
+    wait_for("the join", || {
+        let log = three.log();
+        assert!(!log.contains("has not joined:") && other.ask("INFO").contains("raft_learners:\r"));
+        log.contains("is a member").then_some(())
+    });
     two.wait("raft_members:2,3\r", |node| node.ask("INFO"));
-    assert!(other.ask("INFO").contains("raft_members:1\r"));
 }
 
 #[test]
