@@ -540,11 +540,12 @@ impl Recover for Node {
         config: &NodeConfig,
         records: &mut dyn Iterator<Item = Stored<Self::Record>>,
     ) -> Result<Self, RecoverError> {
-        let comparisons = Comparisons::new(config.2.comparison_interval);
+        let mut comparisons = Comparisons::new(config.2.comparison_interval);
         let config = config.0.clone().machine(Service::new(config.1, config.2, config.id().0));
         let routed =
             Routed::recover_from(&config.wait_for_initial_members().track_health(), records)?;
         let raft = routed.raft();
+        comparisons.recall(raft.config().id(), routed.stored_divergence(), crate::Digest(0));
         let statistics = Collector::new(raft.log().last().index);
         routed.machine().progress.borrow_mut().recovered_to = raft.log().last().index;
         Ok(Self {

@@ -11,18 +11,20 @@
 //! | scanning | the scan ends | *idle*; the digest enters the table |
 //! | scanning | the node loads a snapshot | *idle* |
 //! | any | the table changes | sends it to all members, three times |
-//! | any | the table has a difference | sends it until none is left, so that a restarted node learns its verdict again |
+//! | any | the table has a difference | sends it until none is left, so that restarted nodes learn of it |
 //! | idle | it leads, and the interval and the rest after its last scan have passed | requests a comparison |
 //! | idle | it has a verdict against a state that it has reloaded since | requests a comparison |
 //!
-//! A node whose verdict is [`Verdict::Diverged`] is *fenced*, unless it
-//! [only warns](Comparisons::only_warn). It gives up its leadership, wins no election and sends no
-//! snapshot, but still votes and replicates.
+//! A node whose verdict is [`Verdict::Diverged`] hands its leadership over and withholds its
+//! snapshots. Unless it [only warns](Comparisons::only_warn), it is also *fenced*: it serves no
+//! client and wins no election, but still votes and replicates. The process
+//! [stores](crate::Replica::store_divergence) that verdict and [recalls](Comparisons::recall) it
+//! after a restart, so only a later comparison ends it.
 //!
 //! # Invariants
 //!
 //! - *No false alarm*: only digests of one entry are compared. The process must drop the notes of
-//!   builds that define the digest differently.
+//!   builds that define the digest differently, or [distinguish](Comparisons::with_definition) them.
 //! - *Earlier releases see nothing*: no table has a row before the first entry, and an empty one is
 //!   not sent.
 
@@ -35,11 +37,12 @@ use core::fmt::{Display, Write};
 use core::mem;
 use core::time::Duration;
 
-use raft_core::{Index, Members, Raft, Term};
+use raft_core::{Command, Index, Members, Raft, Term};
 use transport::{Context, NodeId, Process, Time, Warning};
 
-use table::Table;
+use fence::Withholding;
 pub use table::{Comparison, Verdict};
+use table::{Definition, Table};
 
 /// The time from one step of a scan to the next, in which the node serves clients.
 const STEP_PAUSE: Duration = Duration::from_millis(1);
@@ -48,7 +51,7 @@ const REPEATS: u8 = 3;
 const REPEAT_PAUSE: Duration = Duration::from_millis(250);
 /// The time after which a comparison that is due, and has not begun, is tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// The first comparison after a restart is early, because a restart of all nodes loses the verdicts.
+/// The first comparison after a restart is early, because only a diverged node stores its verdict.
 const RESTART_PAUSE: Duration = Duration::from_secs(5);
 
 /// The computation of the digest of one state, while the machine applies further entries.
@@ -116,7 +119,7 @@ impl<S> Progress<S> {
         self.running.as_ref().map(|running| running.index)
     }
 
-    /// The members that are fenced, which may include this node. Return them from
+    /// The other members that have diverged, and this node if it is fenced. Return them from
     /// [`Machine::has_diverged`](crate::Machine::has_diverged).
     #[must_use]
     pub fn fenced(&self) -> &[NodeId] {
@@ -141,6 +144,8 @@ pub struct Actions {
     pub compares: bool,
     /// Request a transfer of the leadership to the [successor](crate::Replica::successor).
     pub hands_over: bool,
+    /// The voter to prefer in that transfer, by its verdict.
+    pub successor: Option<NodeId>,
     /// This node has just been fenced.
     pub is_newly_fenced: bool,
 }
@@ -152,6 +157,7 @@ pub struct Comparisons<D> {
     /// `None`: only on request.
     interval: Option<Duration>,
     fences: bool,
+    definition: Definition<D>,
     /// The next step of the scan.
     step_at: Option<Time>,
     /// The next comparison that this node may request.
@@ -161,11 +167,12 @@ pub struct Comparisons<D> {
     repeats: u8,
     /// The earliest of these three times.
     deadline: Option<Time>,
-    is_fenced: bool,
+    /// The entry of the verdict against this node.
+    diverged_at: Option<Index>,
     is_newly_fenced: bool,
-    /// Whether it has withheld a snapshot since it was fenced.
-    has_withheld: bool,
-    /// The term in which this node has led although it was fenced, and the end of its handover.
+    /// Set by the first snapshot that it withholds, until another node can lead.
+    withholding: Option<Withholding>,
+    /// The term in which this node has last begun a handover, and the end of that handover.
     handover: Option<(Term, Time)>,
 }
 
@@ -177,23 +184,41 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
             table: Table::new(),
             interval,
             fences: true,
+            definition: |_| 0,
             step_at: None,
             request_at: None,
             send_at: None,
             repeats: 0,
             deadline: None,
-            is_fenced: false,
+            diverged_at: None,
             is_newly_fenced: false,
-            has_withheld: false,
+            withholding: None,
             handover: None,
         }
     }
 
-    /// Fences no node.
+    /// Fences no node. A diverged one keeps serving, and leads while no other voter can.
     #[must_use]
     pub const fn only_warn(mut self) -> Self {
         self.fences = false;
         self
+    }
+
+    /// Compares two digests only if `definition` returns the same number for both.
+    #[must_use]
+    pub const fn with_definition(mut self, definition: fn(D) -> u32) -> Self {
+        self.definition = definition;
+        self
+    }
+
+    /// Takes the [stored](crate::Replica::stored_divergence) verdict against the node `own`, before
+    /// its start. Its row shows the `placeholder` at entry zero until a digest is known.
+    pub fn recall(&mut self, own: NodeId, diverged_at: Option<Index>, placeholder: D) {
+        if let Some(index) = diverged_at {
+            self.table = Table::of(Comparison::recalled(own, index, placeholder));
+            self.diverged_at = diverged_at;
+            self.send_by(Time::ZERO, REPEATS);
+        }
     }
 
     /// Sets the first timer, at the start of the node.
@@ -222,7 +247,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     }
 
     /// Does what is due. Carry out the actions, and then call [`schedule`](Self::schedule).
-    pub fn advance<S: Scan<Digest = D>, C, P: Process>(
+    pub fn advance<S: Scan<Digest = D>, C: Command, P: Process>(
         &mut self,
         progress: &mut Progress<S>,
         raft: &Raft<C>,
@@ -246,8 +271,14 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         }
 
         let diverged = self.rows().iter().filter(|row| row.verdict().0 == Verdict::Diverged);
-        progress.fenced = diverged.filter(|_| self.fences).map(|row| row.node).collect();
-        actions.hands_over = self.begin_handover(raft, now);
+        progress.fenced = diverged.map(|row| row.node).collect();
+        progress.fenced.retain(|node| self.fences || *node != raft.config().id());
+
+        if self.diverged_at.is_some() {
+            actions.successor = self.successor(raft, now);
+            actions.hands_over = self.begin_handover(actions.successor, raft, now);
+            self.review_withholding(actions.successor, raft, cx);
+        }
         actions.is_newly_fenced = mem::take(&mut self.is_newly_fenced);
         actions
     }
@@ -265,7 +296,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     #[must_use]
     pub fn is_due(&self, is_scanning: bool, now: Time) -> bool {
         let has_begun = self.step_at.is_none() && is_scanning;
-        has_begun || self.is_fenced || self.deadline.is_some_and(|due| due <= now)
+        has_begun || self.diverged_at.is_some() || self.deadline.is_some_and(|due| due <= now)
     }
 
     /// When the process must be woken.
@@ -289,7 +320,13 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     /// Whether this node is fenced. The process must then reject the requests of clients.
     #[must_use]
     pub const fn is_fenced(&self) -> bool {
-        self.is_fenced
+        self.fences && self.diverged_at.is_some()
+    }
+
+    /// The entry of the comparison at which this node has diverged, until it agrees again.
+    #[must_use]
+    pub const fn diverged_at(&self) -> Option<Index> {
+        self.diverged_at
     }
 
     /// Sends the table at least so many more times, the first time by `at`.
@@ -330,7 +367,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     ) {
         let (Some(members), own) = (raft.members(), raft.config().id()) else { return };
         let before = self.table.clone();
-        self.table.merge(rows, members, own);
+        self.table.merge(rows, members, own, self.definition);
         if self.table == before {
             return;
         }
@@ -343,12 +380,15 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
             }
         }
 
-        let is_fenced = self.fences && self.verdict_of(own) == Verdict::Diverged;
-        if is_fenced && !self.is_fenced {
-            self.is_newly_fenced = true;
-            self.has_withheld = false;
+        let verdict = self.rows().iter().find(|row| row.node == own).map(Comparison::verdict);
+        let diverged_at =
+            verdict.and_then(|(it, index)| (it == Verdict::Diverged).then_some(index));
+        if diverged_at.is_some() && self.diverged_at.is_none() {
+            self.is_newly_fenced = self.fences;
+            self.withholding = None;
+            self.handover = None;
         }
-        self.is_fenced = is_fenced;
+        self.diverged_at = diverged_at;
 
         let pause = if has_news { Duration::ZERO } else { REPEAT_PAUSE };
         self.send_by(cx.now() + pause, REPEATS);

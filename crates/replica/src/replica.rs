@@ -14,11 +14,12 @@
 //!
 //! `routes` has the stages of a forwarded request, `apply` the handling of slow commands,
 //! `throttle` the bound of their backlog, and `storage` a state on disk. `planner` has the changes of
-//! the cluster, `health` readiness, and `handover` the stop of a leader. The replica stores no
-//! records besides Raft's.
+//! the cluster, `health` readiness, and `handover` the stop of a leader. `divergence` has the
+//! only record that is not Raft's.
 
 mod apply;
 mod clock;
+mod divergence;
 mod handover;
 mod health;
 mod identity;
@@ -51,6 +52,7 @@ use crate::routes::{Resend, Routes, Timeouts};
 use crate::rules::Agreement;
 use crate::unhashed::Unhashed;
 use crate::{Event, EventOf, Machine, Message, Plan, Refusal, Request};
+use divergence::Marker;
 use handover::Handover;
 use health::Health;
 pub use health::Readiness;
@@ -145,6 +147,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     planner: Planner,
     health: Option<Box<Health>>,
     handover: Option<Handover>,
+    marker: Marker,
     address_entries: Unhashed<AddressEntries>,
     stepped_at: Unhashed<Time>,
     identity: Unhashed<Identity>,
@@ -339,6 +342,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             cx.withdraw_keepalives();
             return self.shut_down_within(Vec::new(), cx);
         }
+        if self.marker.is_due {
+            self.marker.write(cx);
+        }
         self.find_address_entries();
         self.alarm_at = self.next_alarm(cx);
         let has_tasks = self.storage.as_mut().is_some_and(|storage| {
@@ -525,6 +531,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 }
                 Effect::Persist { token, record } => cx.forward(Effect::Persist { token, record }),
                 Effect::Checkpoint { token, record, keep_from } => {
+                    let keep_from = self.marker.on_checkpoint(keep_from);
                     cx.forward(Effect::Checkpoint { token, record, keep_from })
                 }
             }

@@ -144,6 +144,7 @@ impl Node {
     fn run_comparisons(&mut self, cx: &mut Context<'_, Self>) {
         let (raft, progress) = (self.routed.raft(), &self.routed.machine().progress);
         let actions = self.comparisons.advance(&mut progress.borrow_mut(), raft, cx);
+        self.routed.store_divergence(self.comparisons.diverged_at(), cx);
         if actions.is_newly_fenced {
             // Subscribers reconnect to another node, as after any gap in their messages.
             cx.emit_early(Event::Missed);
@@ -158,7 +159,9 @@ impl Node {
             self.blocked.submit_own(calls());
         }
         // A named successor makes the request harmless if it reaches the next leader.
-        if let Some(successor) = actions.hands_over.then(|| self.routed.successor()).flatten() {
+        if actions.hands_over
+            && let Some(successor) = actions.successor.or_else(|| self.routed.successor())
+        {
             self.blocked.submit_own(Calls::new([&["FAILOVER", &successor.0.to_string()][..]]));
         }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use raft_core::{Batch, Index, Record};
 use redis_machine::{Calls, Command, Event, Message, Node, NodeConfig, Refusal, Request, Verdict};
 use transport::cluster::Cluster;
-use transport::{Ends, NodeId, Process, RequestId};
+use transport::{Ends, NodeId, Process, Recover, RequestId};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -317,4 +317,75 @@ fn nothing_is_compared_before_cluster_version_5() {
     world.run(5);
     assert_eq!((last(&world), world.verdicts().as_str()), (before, ""));
     assert_eq!(world.node(ONE).rules().begun, 4);
+}
+
+#[test]
+fn fence_survives_a_restart_of_all_nodes() {
+    let mut world = World::diverged();
+    for node in [ONE, TWO, THREE] {
+        world.cluster.crash(node, 0).unwrap();
+    }
+    for node in [THREE, ONE, TWO] {
+        world.cluster.restart(node).unwrap();
+        assert_eq!(world.ask(THREE, &["GET", "balance"]), "Diverged");
+        world.run(3);
+    }
+
+    world.tamper(THREE, "1000");
+    world.run(2);
+    world.cluster.crash(THREE, 0).unwrap();
+    world.cluster.restart(THREE).unwrap();
+    assert!(!world.node(THREE).is_diverged(), "the agreement is stored too");
+}
+
+#[test]
+fn fence_survives_a_crash_at_each_checkpoint() {
+    let mut world = World::with(3, |config| config.snapshots(30, 1 << 20));
+    world.tamper(THREE, "9000");
+    world.compare();
+
+    let config = NodeConfig::new(world.node(THREE).raft().config().clone());
+    for _ in 0..200 {
+        world.ask(ONE, &["INCR", "other"]);
+        let mut records = world.cluster.nodes()[&THREE].disk().durable().to_vec();
+        assert!(records.len() < 100, "the log is still compacted");
+
+        let checkpoints = records.iter().filter(|it| matches!(it.record, Record::Checkpoint(_)));
+        if let Some(last) = checkpoints.map(|it| it.token).max() {
+            records.retain(|it| it.token <= last);
+        }
+        assert!(Node::recover(&config, records).unwrap().is_diverged());
+    }
+    assert!(world.node(THREE).snapshots().0 > 2);
+}
+
+#[test]
+fn forced_recovery_lifts_the_fence() {
+    let mut world = World::diverged();
+    let config = world.node(THREE).raft().config().clone();
+    let mut records = world.cluster.nodes()[&THREE].disk().durable().to_vec();
+    let alone = raft_core::Members::majority([THREE]).unwrap();
+    let rescue = raft_core::Rescue::plan(&config, records.clone(), alone).unwrap();
+    records.extend(rescue.accept_loss(records.last().unwrap().token));
+
+    world.cluster.partition(&[THREE]);
+    world.cluster.replace_disk(THREE, records.into_iter().map(|it| it.record)).unwrap();
+    world.cluster.restart(THREE).unwrap();
+    assert_eq!(world.ask(THREE, &["GET", "balance"]), "$4\r\n9000\r\n");
+}
+
+#[test]
+fn fenced_voters_elect_a_leader_if_no_other_remains() {
+    let mut world = World::new(5);
+    world.tamper(TWO, "9000");
+    world.tamper(THREE, "9000");
+    world.compare();
+    for node in [5, 4, 1] {
+        world.ask(ONE, &["FORGET", &node.to_string()]);
+        world.cluster.crash(NodeId(node), 0).unwrap();
+    }
+    world.run(3);
+    world.ask(TWO, &["COMPARE"]);
+    world.run(1);
+    assert_eq!(world.verdicts(), "agrees agrees");
 }

@@ -1,24 +1,39 @@
-//! Fencing of a diverged node: it stops leading, and still votes and replicates.
+//! Containment of a diverged node: it stops leading, and still votes and replicates.
 //!
-//! | what | at a fenced node |
-//! |---|---|
-//! | its leadership | transferred. After [`HANDOVER_MAX`] it drops its followers' responses, and so steps down |
-//! | votes for it, and `TimeoutNow` | dropped, so it wins no election |
-//! | its snapshots | not sent, because they would spread its state. Its log is still served |
+//! | what | at a fenced node | at one that only warns |
+//! |---|---|---|
+//! | its leadership | transferred. After [`HANDOVER_MAX`] it drops its followers' responses, and so steps down | transferred whenever another voter can lead |
+//! | votes for it, and `TimeoutNow` | dropped, so it wins no election | accepted |
+//! | its snapshots | withheld, because they would spread its state. Its log is still served | withheld, but from voters only until no other node could lead for [`WITHHOLDING_MAX`] |
+//!
+//! If all voters have diverged, one of them may lead: only a new comparison can end their verdicts.
 //!
 //! Towards Raft the fence only loses messages, as any network may, so Raft's safety does not depend on it.
 
-use core::mem;
+use alloc::vec::Vec;
 use core::time::Duration;
 
-use raft_core::Message as Raft;
+use raft_core::{Command, Message as Raft, Peer};
 use transport::{Context, NodeId, Process, Time, Warning};
 
-use super::Comparisons;
+use super::{Comparisons, Verdict, peers};
 use crate::Message;
 
 /// How long a diverged leader tries to transfer its leadership.
 const HANDOVER_MAX: Duration = Duration::from_secs(1);
+
+/// The pause before a node that only warns tries again. A transfer delays writes.
+const HANDOVER_PAUSE: Duration = Duration::from_secs(2);
+
+/// How long a node that only warns lets the cluster wait for a member with the correct state.
+const WITHHOLDING_MAX: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+pub(super) struct Withholding {
+    since: Time,
+    /// The voters that get a snapshot nevertheless.
+    exempt: Vec<NodeId>,
+}
 
 impl<D> Comparisons<D> {
     /// Whether the process must drop this incoming message.
@@ -29,7 +44,7 @@ impl<D> Comparisons<D> {
         raft: &raft_core::Raft<C>,
         now: Time,
     ) -> bool {
-        let (true, Message::Raft(message)) = (self.is_fenced, message) else {
+        let (true, Message::Raft(message)) = (self.must_not_lead(raft), message) else {
             return false;
         };
         match message {
@@ -52,9 +67,11 @@ impl<D> Comparisons<D> {
         message: &Message<C, Q, R>,
         cx: &mut Context<'_, P>,
     ) -> bool {
-        let withholds =
-            self.is_fenced && matches!(message, Message::Raft(Raft::InstallSnapshot { .. }));
-        if withholds && !mem::replace(&mut self.has_withheld, true) {
+        let withholds = self.diverged_at.is_some()
+            && matches!(message, Message::Raft(Raft::InstallSnapshot { .. }))
+            && self.withholding.as_ref().is_none_or(|it| !it.exempt.contains(&to));
+        if withholds && self.withholding.is_none() {
+            self.withholding = Some(Withholding { since: cx.now(), exempt: Vec::new() });
             let text = format_args!(
                 "node {} needs a snapshot, which this node withholds because it has diverged: start the missing members",
                 to.0
@@ -64,18 +81,76 @@ impl<D> Comparisons<D> {
         withholds
     }
 
-    /// Whether a fenced leader must transfer its leadership now. It does so once in a term.
-    pub(super) fn begin_handover<C>(&mut self, raft: &raft_core::Raft<C>, now: Time) -> bool {
-        if !self.is_fenced || !leads(raft) {
-            self.handover = None;
-            return false;
+    /// Releases the snapshots of a node that only warns, if nothing commits without them.
+    pub(super) fn review_withholding<C, P: Process>(
+        &mut self,
+        successor: Option<NodeId>,
+        raft: &raft_core::Raft<C>,
+        cx: &mut Context<'_, P>,
+    ) {
+        if raft.leader().is_some() && !leads(raft) {
+            self.withholding = None;
         }
-        if self.handover.is_some_and(|(begun, _)| begun == raft.term()) {
-            return false;
+        let Some(Withholding { since, exempt }) = &mut self.withholding else { return };
+
+        if self.fences || successor.is_some() {
+            *since = cx.now();
+            exempt.clear();
+        } else if *since + WITHHOLDING_MAX <= cx.now() && exempt.is_empty() {
+            *exempt = other_voters(raft);
+            *since = cx.now();
+            let text = "no other voter can lead, so this node sends its diverged state to the \
+                        voters that need a snapshot: they may then outvote a correct node";
+            cx.warn(Warning::new("divergence-spreads", text));
         }
-        self.handover = Some((raft.term(), now + HANDOVER_MAX));
-        true
     }
+
+    /// At the leader: a voter that responds, has the committed entries and has not diverged. One
+    /// without a verdict is the second choice, because it may have this node's snapshot.
+    pub(super) fn successor<C: Command>(
+        &self,
+        raft: &raft_core::Raft<C>,
+        now: Time,
+    ) -> Option<NodeId> {
+        let verdict = |peer: &Peer| self.table.verdict_of(peer.id);
+        let can_lead = |peer: &Peer| {
+            let responds = now <= peer.heard + raft.config().election_timeout_min();
+            let has_log = peer.matched >= raft.commit();
+            peer.is_voter && responds && has_log && verdict(peer) != Verdict::Diverged
+        };
+        let candidates = raft.status().peers.into_iter().filter(can_lead);
+        let rank = |peer: &Peer| (verdict(peer) == Verdict::Agrees, peer.matched, peer.heard);
+        candidates.max_by_key(rank).map(|peer| peer.id)
+    }
+
+    /// Whether a diverged node must transfer its leadership now.
+    pub(super) fn begin_handover<C>(
+        &mut self,
+        successor: Option<NodeId>,
+        raft: &raft_core::Raft<C>,
+        now: Time,
+    ) -> bool {
+        let is_due = if self.must_not_lead(raft) {
+            leads(raft) && self.handover.is_none_or(|(term, _)| term != raft.term())
+        } else {
+            successor.is_some() && self.handover.is_none_or(|(_, end)| end + HANDOVER_PAUSE <= now)
+        };
+        if is_due {
+            self.handover = Some((raft.term(), now + HANDOVER_MAX));
+        }
+        is_due
+    }
+
+    fn must_not_lead<C>(&self, raft: &raft_core::Raft<C>) -> bool {
+        let may_lead = |node| self.table.verdict_of(node) != Verdict::Diverged;
+        self.fences && self.diverged_at.is_some() && other_voters(raft).into_iter().any(may_lead)
+    }
+}
+
+fn other_voters<C>(raft: &raft_core::Raft<C>) -> Vec<NodeId> {
+    let mut ids = peers(raft);
+    ids.retain(|id| raft.members().is_some_and(|members| members.is_voter(*id)));
+    ids
 }
 
 fn leads<C>(raft: &raft_core::Raft<C>) -> bool {

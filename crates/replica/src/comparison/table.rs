@@ -64,11 +64,7 @@ pub struct Comparison<D> {
     diverged: Index,
 }
 
-impl<D: Copy + Ord> Comparison<D> {
-    pub(super) const fn new(node: NodeId, index: Index, digest: D) -> Self {
-        Self { node, index, digest, agreed: Index(0), differed: Index(0), diverged: Index(0) }
-    }
-
+impl<D> Comparison<D> {
     /// Returns the verdict, and the entry of the comparison that led to it.
     #[must_use]
     pub fn verdict(&self) -> (Verdict, Index) {
@@ -81,6 +77,17 @@ impl<D: Copy + Ord> Comparison<D> {
         } else {
             (Verdict::Unknown, Index(0))
         }
+    }
+}
+
+impl<D: Copy + Ord> Comparison<D> {
+    pub(super) const fn new(node: NodeId, index: Index, digest: D) -> Self {
+        Self { node, index, digest, agreed: Index(0), differed: Index(0), diverged: Index(0) }
+    }
+
+    /// The row of a node that knows only its verdict. Nothing is decided at entry zero.
+    pub(super) const fn recalled(node: NodeId, diverged: Index, placeholder: D) -> Self {
+        Self { diverged, ..Self::new(node, Index(0), placeholder) }
     }
 
     /// Encodes the row for a note, as six little-endian numbers of 8 bytes: the node, the index,
@@ -111,6 +118,9 @@ impl<D: Copy + Ord> Comparison<D> {
     }
 }
 
+/// Identifies the function that has computed a digest.
+pub(super) type Definition<D> = fn(D) -> u32;
+
 /// At most one row for each member, in the order of their IDs.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Table<D>(Vec<Comparison<D>>);
@@ -120,8 +130,18 @@ impl<D: Copy + Ord> Table<D> {
         Self(Vec::new())
     }
 
+    pub(super) fn of(row: Comparison<D>) -> Self {
+        Self(alloc::vec![row])
+    }
+
     /// Adds what these rows know, drops the rows of other nodes that are no members, and renews the verdicts.
-    pub(super) fn merge(&mut self, rows: &[Comparison<D>], members: &Members, own: NodeId) {
+    pub(super) fn merge(
+        &mut self,
+        rows: &[Comparison<D>],
+        members: &Members,
+        own: NodeId,
+        definition: Definition<D>,
+    ) {
         let mut ids = members.ids();
         // A node can still be elected while its removal is not committed.
         ids.push(own);
@@ -134,14 +154,21 @@ impl<D: Copy + Ord> Table<D> {
             }
         }
         for at in 0..self.0.len() {
-            self.0[at] = self.judged(self.0[at], members);
+            self.0[at] = self.judged(self.0[at], members, definition);
         }
     }
 
     /// A row with the verdict that the digests of its entry give.
-    fn judged(&self, mut row: Comparison<D>, members: &Members) -> Comparison<D> {
+    fn judged(
+        &self,
+        mut row: Comparison<D>,
+        members: &Members,
+        definition: Definition<D>,
+    ) -> Comparison<D> {
         let index = row.index;
         let rivals = self.0.iter().filter(|other| other.index == index);
+        let own_definition = definition(row.digest);
+        let rivals = rivals.filter(|other| definition(other.digest) == own_definition);
         let support = |digest: D| {
             let equal = rivals.clone().filter(|other| other.digest == digest);
             equal.filter(|other| members.voters().contains(&other.node)).count()
@@ -159,7 +186,9 @@ impl<D: Copy + Ord> Table<D> {
         }
         row
     }
+}
 
+impl<D> Table<D> {
     pub(super) fn rows(&self) -> &[Comparison<D>] {
         &self.0
     }
@@ -196,7 +225,9 @@ mod tests {
     /// The verdicts at node 0, which was removed, after the digests have arrived one by one.
     fn verdicts(voters: u32, digests: &[(u32, u64, u64)]) -> String {
         let mut table = Table::new();
-        rows(digests).iter().for_each(|row| table.merge(&[*row], &members(voters), NodeId(0)));
+        rows(digests)
+            .iter()
+            .for_each(|row| table.merge(&[*row], &members(voters), NodeId(0), |_| 0));
         table.rows().iter().map(|row| row.verdict().0.name()).collect::<Vec<_>>().join(" ")
     }
 

@@ -1,5 +1,5 @@
-//! The handover of a leader that is about to stop, so that no request fails and no election
-//! timeout passes.
+//! The handover of a leader that is about to stop or has diverged, so that no request fails and no
+//! election timeout passes.
 //!
 //! | phase | the node | next |
 //! |---|---|---|
@@ -14,7 +14,7 @@
 use core::time::Duration;
 
 use raft_core::Request;
-use transport::{Context, Input, Time};
+use transport::{Context, Input, NodeId, Time};
 
 use super::{Around, HANDOVER, Replica, Routed, Timer};
 use crate::Machine;
@@ -34,6 +34,8 @@ pub(super) struct Handover {
     phase: Phase,
     /// Set in its first step, and again after a wait for busy followers.
     timer: Option<Timer>,
+    /// The successor of the first attempt, if the caller has chosen one.
+    preferred: Option<NodeId>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -53,8 +55,14 @@ impl<M: Machine> Routed<M> {
     /// before a stop, and keep stepping the node while [`is_handing_over`](Self::is_handing_over).
     /// Requests are served meanwhile. It takes at most 2 s, besides long steps at any member.
     pub fn hand_over(&mut self) {
+        self.hand_over_to(None);
+    }
+
+    /// As [`hand_over`](Self::hand_over), and tries the `preferred` voter first.
+    pub fn hand_over_to(&mut self, preferred: Option<NodeId>) {
         if self.handover.is_none() && self.successor().is_some() {
-            self.handover = Some(Handover { phase: Phase::Paused(Time::ZERO), timer: None });
+            self.handover =
+                Some(Handover { phase: Phase::Paused(Time::ZERO), timer: None, preferred });
             self.wake_at = Some(Time::ZERO);
         }
     }
@@ -85,14 +93,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Takes the next step of a handover.
     #[cold]
     pub(super) fn advance_handover<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
-        let Some(Handover { phase, timer }) = self.handover.take() else {
+        let Some(Handover { phase, timer, mut preferred }) = self.handover.take() else {
             return;
         };
         if let Phase::Confirmed(since) = phase
             && cx.now() < since + cx.step_limit()
             && self.has_busy_follower(cx.now())
         {
-            self.handover = Some(Handover { phase, timer: None });
+            self.handover = Some(Handover { phase, timer: None, preferred });
             return;
         }
 
@@ -112,13 +120,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 (Phase::Confirming, Some(Request::Read { id: HANDOVER }))
             }
             Phase::Confirmed(_) => {
-                let to = self.successor();
+                let to = preferred.take().or_else(|| self.successor());
                 (Phase::Transferring, Some(Request::Transfer { id: HANDOVER, to }))
             }
             Phase::Paused(_) | Phase::Confirming | Phase::Transferring => (phase, None),
         };
 
-        self.handover = Some(Handover { phase, timer: Some(timer) });
+        self.handover = Some(Handover { phase, timer: Some(timer), preferred });
         if let Some(request) = request {
             self.step_raft(Input::Request(request), cx);
         }

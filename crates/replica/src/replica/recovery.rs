@@ -17,7 +17,9 @@ use raft_core::{Index, Raft, Record, RecoverError, SnapshotSchedule, Term};
 use transport::sorted::SortedSet;
 use transport::{Context, Effects, Process, Recover, Stored, Time, Token, Warning};
 
-use super::{AddressEntries, Health, Identity, LagMax, Pauses, Planner, Replica, Storage, Waiting};
+use super::{
+    AddressEntries, Health, Identity, LagMax, Marker, Pauses, Planner, Replica, Storage, Waiting,
+};
 use crate::message::Wire;
 use crate::routes::{Routes, Timeouts};
 use crate::rules::Agreement;
@@ -73,7 +75,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         // Every routed node reads by itself when the leader's reply is too long for a link.
         let raft = if W::IS_ROUTED { raft.follower_reads() } else { raft };
         let mut has_log = false;
-        let raft = Raft::recover_from(&raft, &mut records.inspect(|_| has_log = true))?;
+        let mut marker = Marker::NONE;
+        let mut records = records.inspect(|_| has_log = true).inspect(|it| marker.recover(it));
+        let raft = Raft::recover_from(&raft, &mut records)?;
+        marker.end_recovery(&raft);
+
         let is_enforced = config.rejects_state_without_log || position.is_some();
         let compacted = raft.snapshot().map_or(Index(0), |it| it.position().index);
         let log_guard = match applied {
@@ -136,6 +142,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             agreement: Agreement::new(config.raises_version_on_request && !founds_cluster),
             planner: Planner::default(),
             handover: None,
+            marker,
             address_entries: Unhashed(AddressEntries::default()),
             stepped_at: Unhashed(Time::ZERO),
             link_limits: Unhashed(None),

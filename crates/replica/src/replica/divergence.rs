@@ -1,0 +1,96 @@
+//! The divergence marker: a record that keeps the verdict against this node over a restart.
+//!
+//! It has the form of a chunk of a snapshot that is never completed. So Raft's recovery skips it in
+//! every release, and the record type stays that of Raft.
+//!
+//! | event | effect |
+//! |---|---|
+//! | the node diverges, or agrees again | a marker with the entry of that comparison, or with zero |
+//! | a checkpoint while it has diverged | spares the newest marker, and is followed by another |
+//! | it starts as the only voter, as after a forced recovery | the verdict is dropped |
+//!
+//! # Invariant
+//!
+//! No checkpoint deletes the only marker of a diverged node, wherever a crash cuts the log.
+
+use raft_core::{Batch, Index, Position, Raft, Record, Term};
+use transport::{Context, Process, Stored, Token};
+
+use super::Replica;
+use crate::Machine;
+
+/// No snapshot has this term.
+const MARKER_TERM: Term = Term(u64::MAX);
+
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Marker {
+    diverged_at: Option<Index>,
+    /// The newest record, if it says that the node has diverged.
+    token: Option<Token>,
+    /// Whether a record must be written at the end of the step.
+    pub(super) is_due: bool,
+}
+
+impl Marker {
+    pub(super) const NONE: Self = Self { diverged_at: None, token: None, is_due: false };
+
+    /// Takes the next record of the recovered log.
+    pub(super) fn recover<C>(&mut self, stored: &Stored<Record<C>>) {
+        if let Record::Snapshot { position: Position { term: MARKER_TERM, index }, .. } =
+            stored.record
+        {
+            self.diverged_at = (index > Index(0)).then_some(index);
+            self.token = self.diverged_at.map(|_| stored.token);
+        }
+    }
+
+    /// Drops the verdict on a sole voter. Its state is that of the cluster, and a forced recovery
+    /// may have truncated the log before the comparison.
+    pub(super) fn end_recovery<C>(&mut self, raft: &Raft<C>) {
+        let Some(members) = raft.members() else { return };
+        let voters = members.ids().into_iter().filter(|id| members.is_voter(*id));
+        if voters.eq([raft.config().id()]) {
+            self.is_due = self.diverged_at.take().is_some();
+        }
+    }
+
+    /// The first record that a checkpoint must keep, if Raft needs those from `keep_from` on.
+    pub(super) fn on_checkpoint(&mut self, keep_from: Token) -> Token {
+        let Some(token) = self.token else { return keep_from };
+        // A new marker lets the next checkpoint delete this one.
+        self.is_due = true;
+        keep_from.min(token)
+    }
+
+    #[cold]
+    pub(super) fn write<C, P: Process<Record = Record<C>>>(&mut self, cx: &mut Context<'_, P>)
+    where
+        C: raft_core::Command,
+    {
+        let position = Position { term: MARKER_TERM, index: self.diverged_at.unwrap_or(Index(0)) };
+        let commands = Batch::blank(MARKER_TERM, Index(1));
+        let token = cx.persist(Record::Snapshot { position, commands });
+        self.token = self.diverged_at.map(|_| token);
+        self.is_due = false;
+    }
+}
+
+impl<M: Machine, W> Replica<M, W> {
+    /// Stores [`Comparisons::diverged_at`](crate::comparison::Comparisons::diverged_at) in the
+    /// write-ahead log, if it has changed. Call it between the steps of the replica.
+    pub fn store_divergence<P>(&mut self, diverged_at: Option<Index>, cx: &mut Context<'_, P>)
+    where
+        P: Process<Record = Record<M::Command>>,
+    {
+        if self.marker.diverged_at != diverged_at {
+            self.marker.diverged_at = diverged_at;
+            self.marker.write(cx);
+        }
+    }
+
+    /// The value that was [stored](Self::store_divergence) last, also before a restart.
+    #[must_use]
+    pub const fn stored_divergence(&self) -> Option<Index> {
+        self.marker.diverged_at
+    }
+}
