@@ -67,7 +67,10 @@ pub(super) struct View {
     pub(super) server: Status,
     pub(super) awaited: Vec<u32>,
     pub(super) link_errors: BTreeMap<u32, Option<String>>,
+    /// When the server has last reported.
+    pub(super) reported_at: Option<Instant>,
     is_disk_full: bool,
+    is_hung: bool,
     warnings: Warnings,
 }
 
@@ -194,24 +197,28 @@ impl Shared {
     }
 
     pub(super) fn set_disk_full(&self, is_full: bool) {
-        const KIND: &str = "disk-full";
         const MESSAGE: &str = "the disk is full: this node takes no writes until there is room";
 
         let mut view = lock(&self.view);
         view.is_disk_full = is_full;
-        if !is_full {
-            view.warnings.clear(KIND);
-        } else if view.warnings.hold(KIND, MESSAGE, Instant::now()) {
-            let id = view.server.id;
-            drop(view);
-            events::warning(id, KIND, &MESSAGE);
-        }
+        set_problem(view, "disk-full", is_full.then_some(MESSAGE));
+    }
+
+    pub(super) fn set_hung(&self, is_hung: bool) {
+        const MESSAGE: &str = "a command, a query or a database call has blocked this node beyond \
+                               `step_limit`: restart the process if that lasts";
+
+        let mut view = lock(&self.view);
+        view.is_hung = is_hung;
+        set_problem(view, "hung", is_hung.then_some(MESSAGE));
     }
 
     /// Takes a status of the server, and returns the previous one.
     fn set_status(&self, status: &Status) -> Status {
         let mut view = lock(&self.view);
         let previous = mem::replace(&mut view.server, status.clone());
+        view.reported_at = Some(Instant::now());
+        view.is_hung = false;
 
         for old in &previous.problems {
             if status.problems.iter().all(|problem| problem.kind != old.kind) {
@@ -257,9 +264,24 @@ impl Shared {
         let mut status = view.server.clone();
         let readiness = status.readiness.with_disk(view.is_disk_full);
         let is_stopping = self.is_shutting_down.load(SeqCst) || self.must_stop.load(SeqCst);
-        status.is_ready = readiness.is_ready() && !is_stopping;
-        let reason = if is_stopping { "the node is stopping" } else { readiness.description() };
-        status.unready_reason = (!status.is_ready).then_some(reason);
+        status.unready_reason = if is_stopping {
+            Some("the node is stopping")
+        } else if view.is_hung {
+            Some("a step exceeds the limit")
+        } else {
+            (!readiness.is_ready()).then_some(readiness.description())
+        };
+        status.is_ready = status.unready_reason.is_none();
+
+        // The last report of a hung node is outdated: the others elect a leader without it.
+        if view.is_hung {
+            status.leader = None;
+            status.progress.followers.clear();
+            for member in &mut status.members {
+                member.lag = None;
+                member.last_contact = None;
+            }
+        }
 
         status.is_disk_full = view.is_disk_full;
         status.applied = self.applied();
@@ -273,6 +295,16 @@ impl Shared {
             member.link_error = view.link_errors.get(&member.id).cloned().unwrap_or(unknown);
         }
         status
+    }
+}
+
+/// Holds a warning while its problem has a `message`, and logs its beginning.
+fn set_problem(mut view: MutexGuard<'_, View>, kind: &'static str, message: Option<&str>) {
+    let Some(message) = message else { return view.warnings.clear(kind) };
+    if view.warnings.hold(kind, message, Instant::now()) {
+        let id = view.server.id;
+        drop(view);
+        events::warning(id, kind, &message);
     }
 }
 

@@ -32,6 +32,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const SHUTDOWN_MAX: Duration = Duration::from_secs(2);
 /// Added to the longest time that the server may take for a request.
 const HANG_MARGIN: Duration = Duration::from_secs(5);
+/// A busy node that reports no status for so long, and for twice its step limit, hangs.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// Added to the step limit, for the last fsync of a node that stops.
 const STOP_MARGIN: Duration = Duration::from_secs(30);
 
@@ -304,7 +306,18 @@ impl Supervisor {
             self.shared.warn("peer-rejected", &rejection);
         }
         self.shared.set_disk_full(runtime.is_disk_full());
-        let Ok(status) = runtime.status_within(POLL_INTERVAL) else {
+
+        let status = runtime.status_within(POLL_INTERVAL);
+        self.shared.set_hung(match status {
+            Err(Unavailable::Stuck) => true,
+            // The thread can also block between steps, or have no step limit.
+            Err(Unavailable::Busy) => {
+                let silence_max = runtime.step_limit().saturating_mul(2).max(SILENCE_MAX);
+                lock(&self.shared.view).reported_at.is_some_and(|at| at.elapsed() > silence_max)
+            }
+            _ => false,
+        });
+        let Ok(status) = status else {
             return;
         };
         // A peer can have a link in each direction. The outgoing one comes first, and counts.
