@@ -82,6 +82,8 @@ pub(crate) trait InMemory: Application {
     fn check(&self) -> Result<(), String>;
 
     fn save(&self, writer: &mut dyn Write) -> Result<(), String>;
+
+    fn custom_digest(&self) -> Option<u64>;
 }
 
 /// The storage methods of [`DiskService`].
@@ -130,6 +132,10 @@ impl<S: Service> InMemory for S {
 
     fn save(&self, writer: &mut dyn Write) -> Result<(), String> {
         codec::write(self, writer)
+    }
+
+    fn custom_digest(&self) -> Option<u64> {
+        self.digest()
     }
 }
 

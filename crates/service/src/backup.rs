@@ -77,6 +77,17 @@ pub enum BackupError {
     /// The backup is damaged, truncated, or not one of this service.
     #[error("{0}")]
     Invalid(String),
+    /// The state of this node [differs](crate::docs::divergence) from that of a majority.
+    #[error("this node has diverged from the majority: take the backup at {}", any_of(agreeing))]
+    Diverged {
+        /// The voters that agree with the majority. A node that has just restarted may know none.
+        agreeing: Vec<u32>,
+    },
+}
+
+fn any_of(nodes: &[u32]) -> String {
+    let names: Vec<_> = nodes.iter().map(|id| format!("node {id}")).collect();
+    if names.is_empty() { "another node".to_owned() } else { names.join(" or ") }
 }
 
 impl From<io::Error> for BackupError {

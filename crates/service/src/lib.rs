@@ -13,6 +13,7 @@ mod application;
 
 mod backup;
 pub use backup::{Backup, BackupError, Recovery};
+pub use runtime::AtomicFile;
 
 mod codec;
 

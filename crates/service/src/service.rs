@@ -67,6 +67,16 @@ pub trait Service: Default + Serialize + DeserializeOwned + Send + 'static {
     /// All nodes call it at the same log entry: before the first command at or after that time,
     /// or at an entry that the leader appends for the purpose.
     fn on_timer(&mut self, _context: Context) {}
+
+    /// Returns a hash of the state, by which [diverged replicas](crate::docs::divergence) are
+    /// detected. With `None` the serde form is hashed, which ignores the order of every collection,
+    /// even that of a `Vec`. The two kinds of digest are never compared with each other.
+    ///
+    /// It must be equal for equal states in all builds of one [`VERSION`](Self::VERSION) that
+    /// implement it. All nodes call it at the same entry, and wait for it.
+    fn digest(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// The position of a command in the log. It is the same on every node.
@@ -76,7 +86,7 @@ pub trait Service: Default + Serialize + DeserializeOwned + Send + 'static {
 #[non_exhaustive]
 pub struct Context {
     /// The log index. It increases with every command, with gaps, so it can serve as a fencing
-    /// token or a unique ID.
+    /// token or a unique ID. Indexes can repeat after a [restore](crate::docs::backup#restoring).
     pub index: u64,
     /// The log time: how long the cluster has run, by the monotonic clocks of its leaders. It is
     /// not a date. It never decreases and never runs faster than real time, but it can fall behind

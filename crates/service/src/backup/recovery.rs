@@ -23,6 +23,8 @@ use crate::application::{Build, Kind};
 use crate::entry::Entry;
 use crate::machine::{Location, StateMachine};
 
+const NEEDS_ACCESS: &str = "forced recovery needs write access to the data directory and its files";
+
 /// The result of [`Node::force_recovery`](crate::Node::force_recovery). `Display` says what may be
 /// lost, in words for an operator.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -70,12 +72,13 @@ pub(crate) fn recover(
     writer: &mut dyn Write,
 ) -> Result<Recovery, BackupError> {
     // The log locks the directory until it is dropped.
-    let (log, records) = StoppedLog::open::<Record<Entry>>(directory).map_err(Failure::from)?;
+    let (log, records) = StoppedLog::open::<Record<Entry>>(directory).map_err(inaccessible)?;
     let scratch = Scratch(directory.join("state.recovering"));
     let copy = Location::new(&scratch.0, false);
     scratch.empty()?;
     if let Some(database) = Location::new(directory, false).database() {
-        runtime::files::create_private_directory(&scratch.0)?;
+        runtime::files::create_private_directory(&scratch.0)
+            .map_err(|error| io::Error::new(error.kind(), format!("{error}; {NEEDS_ACCESS}")))?;
         copy_directory(&database, &copy.state())?;
     }
     let mut machine = StateMachine::open(build, &copy, true).map_err(Failure::from)?;
@@ -105,6 +108,14 @@ pub(crate) fn recover(
     let other_voters = voters.filter(|id| *id != log.node()).map(|id| id.0).collect();
     let (node, term) = (log.node().0, last.term.0);
     Ok(Recovery { backup, node, term, committed: committed.0, other_voters })
+}
+
+/// The log is opened for writing, which an operator does not expect of a recovery that only reads.
+fn inaccessible(mut error: runtime::Error) -> Failure {
+    if let runtime::Error::Io { reason, .. } = &mut error {
+        *reason = format!("{reason}; {NEEDS_ACCESS}");
+    }
+    error.into()
 }
 
 /// Brings the machine to the end of the log, and returns its position.

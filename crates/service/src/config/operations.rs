@@ -43,7 +43,7 @@ impl Config {
 
     /// Fences this node while its state [differs](crate::docs::divergence) from that of a majority:
     /// it rejects reads and writes, is not ready, and does not lead. Set it on all nodes. By default
-    /// a difference only warns.
+    /// a diverged node keeps serving, and leads while no other voter can.
     pub const fn fence_diverged(mut self) -> Self {
         self.limits.fences_diverged = true;
         self

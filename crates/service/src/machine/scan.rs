@@ -1,9 +1,11 @@
 //! The digest of the user's state, for the comparison of replicas.
 //!
-//! A state in memory is encoded at the entry, and hashed as a [`Job`]. A database supplies its own
-//! digest. The tables do not count: they hold replies as each build has encoded them.
+//! A state in memory is encoded at the entry and hashed as a [`Job`], unless it supplies its own
+//! digest, as a database does. The tables do not count: they hold replies as each build has encoded
+//! them.
 
 use std::fmt;
+use std::path::Path;
 use std::time::Duration;
 
 use raft_core::{Index, Raft};
@@ -12,6 +14,8 @@ use replica::comparison::{self, Scanned};
 
 use super::spool::{Encoded, Job, Poll};
 use super::{State, StateMachine};
+use crate::application::InMemory;
+use crate::codec::DIGEST_DEFINITION;
 use crate::entry::{Action, Call, Entry, Outcome};
 use crate::error::Halt;
 
@@ -21,19 +25,54 @@ const REST_FACTOR: u32 = 100;
 /// A node that is still scanning when it applies a comparison this much later is catching up.
 const BACKLOG_GAP: Duration = Duration::from_secs(10);
 
+/// The definition of the results of `Service::digest`. Earlier releases drop notes that have it.
+const CUSTOM_DEFINITION: u32 = u32::MAX;
+
+type FromHash = fn(u64) -> Digest;
+
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(crate) struct Digest(pub(crate) u64);
+pub(crate) struct Digest {
+    pub(crate) definition: u32,
+    pub(crate) hash: u64,
+}
+
+impl Digest {
+    pub(crate) const DEFINITIONS: [(u32, FromHash); 2] =
+        [(DIGEST_DEFINITION, Self::standard), (CUSTOM_DEFINITION, Self::custom)];
+
+    /// That of an encoded state, or of a database.
+    pub(crate) const fn standard(hash: u64) -> Self {
+        Self { definition: DIGEST_DEFINITION, hash }
+    }
+
+    const fn custom(hash: u64) -> Self {
+        Self { definition: CUSTOM_DEFINITION, hash }
+    }
+}
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}", self.0)
+        write!(f, "{:016x}", self.hash)
     }
 }
 
 /// `None`: the state has no digest.
 pub(crate) enum Scan {
     Hashing(Job<Option<u64>>),
-    Known(Option<u64>),
+    Known(Option<Digest>),
+}
+
+impl Scan {
+    fn of(state: &dyn InMemory, spool: Option<&Path>) -> Self {
+        if let Some(hash) = state.custom_digest() {
+            return Self::Known(Some(Digest::custom(hash)));
+        }
+        match Encoded::of(state, spool) {
+            Ok(encoded) => Self::Hashing(Job::start(encoded, |encoded| encoded.digest())),
+            // The next snapshot warns of this.
+            Err(_) => Self::Known(None),
+        }
+    }
 }
 
 impl comparison::Scan for Scan {
@@ -44,11 +83,11 @@ impl comparison::Scan for Scan {
             Self::Known(digest) => *digest,
             Self::Hashing(job) => match job.poll() {
                 Poll::Pending => return None,
-                Poll::Done(digest) => digest,
+                Poll::Done(hash) => hash.map(Digest::standard),
                 Poll::Failed => None,
             },
         };
-        Some(Scanned::new(digest.map(Digest), elapsed.saturating_mul(REST_FACTOR)))
+        Some(Scanned::new(digest, elapsed.saturating_mul(REST_FACTOR)))
     }
 }
 
@@ -84,14 +123,11 @@ impl StateMachine {
 
         let mut failure = None;
         self.comparison.get_mut().begin(Index(index), || match &mut self.state {
-            State::Memory(state, _) => match Encoded::of(&**state, self.spool.as_deref()) {
-                Ok(encoded) => Scan::Hashing(Job::start(encoded, |encoded| encoded.digest())),
-                // The next snapshot warns of this.
-                Err(_) => Scan::Known(None),
-            },
+            State::Memory(state, _) => Scan::of(&**state, self.spool.as_deref()),
             State::Disk(store) => {
                 let digest = store.database().and_then(|database| database.digest());
-                Scan::Known(digest.map_err(|error| failure = Some(error)).unwrap_or_default())
+                let hash = digest.map_err(|error| failure = Some(error)).unwrap_or_default();
+                Scan::Known(hash.map(Digest::standard))
             }
         });
         failure.map_or(Ok(()), |it| Err(Halt::database(format_args!("compute a digest"), &*it)))

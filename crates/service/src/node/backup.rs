@@ -10,7 +10,7 @@ use futures_channel::oneshot;
 use crate::application::Build;
 use crate::machine::{SharedView, StateMachine};
 use crate::server::Operation;
-use crate::{Backup, BackupError, Error, Node, Reason, Recovery, Replicated};
+use crate::{Backup, BackupError, Error, Node, Reason, Recovery, Replicated, Verdict};
 
 impl<S: Replicated> Node<S> {
     /// Writes a backup of the cluster, and returns the flushed writer. Any node can take one, and
@@ -21,7 +21,8 @@ impl<S: Replicated> Node<S> {
     ///
     /// # Errors
     ///
-    /// No majority is reachable, the writer or the database fails, or the node stops.
+    /// No majority is reachable, the writer or the database fails, or the node stops or has
+    /// diverged.
     pub async fn backup<W: Write + Send + 'static>(
         &self,
         mut writer: W,
@@ -37,20 +38,28 @@ impl<S: Replicated> Node<S> {
         Ok((backup.unwrap_or_else(|panic| resume_unwind(panic))?, writer))
     }
 
-    /// Blocking form of [`backup`](Self::backup), which can borrow its writer.
+    /// Blocking form of [`backup`](Self::backup), which can borrow its writer, and so does not
+    /// return it.
     ///
     /// # Errors
     ///
     /// The same.
     pub fn backup_blocking(&self, mut writer: impl Write) -> Result<Backup, BackupError> {
+        self.check_verdict()?;
         let handle = &self.handle;
         let export = Self::inspect(|it| handle.submit(Operation::Read(it)), StateMachine::export);
-        let export = handle.block_on(export)??;
+        let export = handle.block_on(export);
+
+        // A node that was starting has reported its stored verdict by now.
+        self.check_verdict()?;
+        let export = export??;
 
         // As for a watch, a busy node delays the next part and does not reject it.
         let mut read = |view: SharedView| {
             let submit = |query| handle.submit_for_watch(Operation::ReadStale(query));
-            handle.block_on(Self::inspect(submit, move |_| view.next()))?
+            let part = handle.block_on(Self::inspect(submit, move |_| view.next()));
+            self.check_verdict()?;
+            part?
         };
         export.write(&self.cluster, &mut writer, &mut read)
     }
@@ -60,7 +69,8 @@ impl<S: Replicated> Node<S> {
     /// result says which. [Restore](crate::Config::restore) the backup as a new cluster.
     ///
     /// It blocks until it is done, and changes neither the log nor the state. A database is copied
-    /// meanwhile, inside the data directory.
+    /// meanwhile, inside the data directory. It needs write access to that directory and its files.
+    /// It also works at a node that has diverged.
     ///
     /// # Errors
     ///
@@ -70,5 +80,15 @@ impl<S: Replicated> Node<S> {
         mut writer: impl Write,
     ) -> Result<Recovery, BackupError> {
         crate::backup::recover(Build::of::<S>(), directory.as_ref(), &mut writer)
+    }
+
+    fn check_verdict(&self) -> Result<(), BackupError> {
+        let status = self.status();
+        if status.verdict != Verdict::Diverged {
+            return Ok(());
+        }
+        let voters = status.members.iter().filter(|member| member.is_voter);
+        let agreeing = voters.filter(|voter| voter.verdict == Verdict::Agrees);
+        Err(BackupError::Diverged { agreeing: agreeing.map(|voter| voter.id).collect() })
     }
 }

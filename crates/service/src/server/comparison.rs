@@ -10,7 +10,7 @@
 //! # Invariants
 //!
 //! - *No false alarm*: only builds of one `VERSION` compare their digests. Another may encode an
-//!   equal state differently.
+//!   equal state differently. A note has the rows of one definition of the digest.
 //! - *Earlier releases see nothing*: the entry is proposed only once its entry version is in force.
 
 use replica::comparison::{Comparison, Comparisons};
@@ -18,20 +18,26 @@ use replica::{Forward, Message, MessageOf};
 use transport::{Input, NodeId, Warning};
 
 use super::{Cx, Limits, Operation, Server, tasks};
-use crate::codec::DIGEST_DEFINITION;
 use crate::entry::{Action, COMPARES_REPLICAS, Call, Digests};
 use crate::machine::{Digest, StateMachine};
 use crate::{Reason, Verdict};
 
 pub(super) fn comparisons(limits: &Limits) -> Comparisons<Digest> {
-    let comparisons = Comparisons::new(limits.comparison_interval);
+    let comparisons =
+        Comparisons::new(limits.comparison_interval).with_definition(|it: Digest| it.definition);
     if limits.fences_diverged { comparisons } else { comparisons.only_warn() }
 }
 
 impl Server {
-    /// Handles an input if it is a note with digests, or if the fence stops it.
+    /// Handles an input if it is a note with digests, or if the fence stops it. The start restores
+    /// the fence.
     pub(super) fn intercepts(&mut self, input: &Input<Self>, cx: &mut Cx<'_>) -> bool {
         match input {
+            Input::Start => {
+                let diverged_at = self.replica.stored_divergence();
+                self.comparisons.recall(self.id(), diverged_at, Digest::standard(0));
+                false
+            }
             Input::Message { from, message } => {
                 self.hears_digests(*from, message, cx)
                     || self.comparisons.drops(message, self.replica.raft(), cx.now())
@@ -82,8 +88,11 @@ impl Server {
     ) -> bool {
         let Message::Forward(forward) = message else { return false };
         let Some(Call::Digests(note)) = forward.noted() else { return false };
-        if (note.definition, note.version) == (DIGEST_DEFINITION, self.settings.build.version) {
-            let rows = note.rows.iter().filter_map(|row| Comparison::decode(row, Digest));
+        let known = Digest::DEFINITIONS.into_iter().find(|(number, _)| *number == note.definition);
+        if let Some((_, digest)) = known
+            && note.version == self.settings.build.version
+        {
+            let rows = note.rows.iter().filter_map(|row| Comparison::decode(row, digest));
             self.comparisons.hear(from, &rows.collect::<Vec<_>>(), self.replica.raft(), cx);
             self.run_comparisons(cx);
         }
@@ -93,23 +102,30 @@ impl Server {
     fn run_comparisons(&mut self, cx: &mut Cx<'_>) {
         let progress = &self.replica.machine().comparison;
         let actions = self.comparisons.advance(&mut progress.borrow_mut(), self.replica.raft(), cx);
+        self.replica.store_divergence(self.comparisons.diverged_at(), cx);
         for peer in actions.send_to {
-            let rows = self.comparisons.rows().iter();
-            let note = Digests {
-                definition: DIGEST_DEFINITION,
-                version: self.settings.build.version,
-                rows: rows.map(|row| row.encode(|digest| digest.0).into()).collect(),
-            };
-            cx.send_early(peer, Message::Forward(Forward::note(Call::Digests(note))));
+            self.send_digests(peer, cx);
         }
         if actions.compares && self.machine().tables().entry_version() >= COMPARES_REPLICAS {
             self.begin_internal(Call::Propose(Action::Compare), cx);
         }
         if actions.hands_over {
-            self.replica.hand_over();
+            self.replica.hand_over_to(actions.successor);
         }
         self.comparisons.schedule(self.is_scanning(), cx.now());
         self.report(cx);
+    }
+
+    fn send_digests(&self, peer: NodeId, cx: &mut Cx<'_>) {
+        for (definition, _) in Digest::DEFINITIONS {
+            let rows = self.comparisons.rows().iter();
+            let rows = rows.filter(|row| row.digest.definition == definition);
+            let rows: Vec<_> = rows.map(|row| row.encode(|digest| digest.hash).into()).collect();
+            if !rows.is_empty() {
+                let note = Digests { definition, version: self.settings.build.version, rows };
+                cx.send_early(peer, Message::Forward(Forward::note(Call::Digests(note))));
+            }
+        }
     }
 
     pub(super) fn is_scanning(&self) -> bool {

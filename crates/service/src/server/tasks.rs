@@ -322,6 +322,9 @@ impl Server {
                     task.call = next;
                     return self.attempt(number, cx);
                 }
+                None if task.query.is_some() && self.comparisons.is_fenced() => {
+                    Err(Error::NotExecuted(Reason::Diverged))
+                }
                 None => {
                     let machine = self.replica.machine();
                     Ok(task.query.as_ref().map_or_else(Bytes::default, |query| query.0(machine)))

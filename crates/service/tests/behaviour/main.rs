@@ -7,6 +7,7 @@ mod coverage;
 mod disk;
 #[cfg(feature = "simulate")]
 mod disk_simulation;
+mod health;
 mod journal;
 mod large;
 mod nodes;

@@ -1,5 +1,7 @@
 //! The comparison of replicas, with a node whose build applies commands wrongly.
 
+use transport::environment::{Choose, Seeded};
+
 use super::*;
 use crate::Verdict::{self, Agrees, Diverged, Unknown};
 
@@ -54,8 +56,10 @@ fn by_default_a_diverged_node_is_reported_by_all_and_still_serves() {
         assert_eq!(test.verdicts(node), [Diverged, Agrees, Agrees]);
     }
     let status = test.status(IDS[0]);
-    assert_eq!((status.verdict, status.is_ready, status.leader), (Diverged, true, Some(1)));
-    assert_eq!(test.call(IDS[0], increment(false)), Ok(4));
+    assert_eq!((status.verdict, status.is_ready), (Diverged, true));
+    assert!(status.leader > Some(1), "it has handed over");
+    assert_eq!(test.call(IDS[0], increment(false)), Ok(2));
+    assert!(test.call(IDS[1], Operation::Transfer(IDS[0])).is_err());
 }
 
 #[test]
@@ -129,4 +133,118 @@ fn a_slow_comparison_is_followed_by_a_hundred_times_its_duration() {
     assert!(first > 0 && test.status(IDS[0]).compared == first);
     test.run(3 * SECOND);
     assert!(test.status(IDS[0]).compared > first);
+}
+
+/// The counter [`Old`] with a digest of its own, which is wrong by `ERROR`.
+#[derive(Default, Deserialize, Serialize)]
+struct Hashed<const ERROR: u64>(u64);
+
+impl<const ERROR: u64> Service for Hashed<ERROR> {
+    type Command = OldCommand;
+    type Reply = u64;
+
+    fn apply(&mut self, _: OldCommand, _: crate::Context) -> u64 {
+        self.0 += 1;
+        self.0
+    }
+
+    fn digest(&self) -> Option<u64> {
+        Some(self.0 + ERROR)
+    }
+}
+
+#[test]
+fn custom_digests_are_compared_only_with_each_other() {
+    let mut test = Test::compared(with_one::<Hashed<1>>(IDS[2], true));
+    for node in IDS {
+        assert_eq!(test.verdicts(node), [Agrees, Agrees, Unknown]);
+    }
+
+    for node in [IDS[0], IDS[1]] {
+        test.restart_with(with_one::<Hashed<0>>(node, true)(node));
+    }
+    test.run(5 * SECOND);
+    assert_eq!(test.verdicts(IDS[0]), [Agrees, Agrees, Diverged]);
+}
+
+/// Node 1 has diverged, and the logs are compacted often.
+fn compacting(fences: bool) -> Test {
+    Test::compared(|id| {
+        let mut settings = with_one::<Twice<1>>(IDS[0], fences)(id);
+        settings.limits.snapshot_entries = 8;
+        settings.raft = settings.raft.kept_bytes_max(0);
+        settings
+    })
+}
+
+/// Node 2 is down, and node 3 has missed 40 writes, which only the diverged node 1 has.
+fn stranded() -> Test {
+    let mut test = compacting(false);
+    test.cluster.crash(IDS[2], usize::MAX).unwrap();
+    test.run(5 * SECOND);
+    for _ in 0..40 {
+        test.call(IDS[1], increment(false)).unwrap();
+    }
+    test.cluster.crash(IDS[1], usize::MAX).unwrap();
+    test.cluster.restart(IDS[2]).unwrap();
+    test.run(3 * SECOND);
+    test
+}
+
+#[test]
+fn unfenced_node_withholds_its_snapshot() {
+    let mut test = stranded();
+    test.cluster.restart(IDS[1]).unwrap();
+    test.run(6 * SECOND);
+    assert!(test.status(IDS[0]).leader > Some(1));
+    assert_eq!(test.call(IDS[2], Operation::Read(count())), Ok(41));
+}
+
+#[test]
+fn unfenced_node_keeps_the_cluster_available() {
+    let mut test = stranded();
+    test.run(5 * SECOND);
+    test.call(IDS[2], increment(false)).unwrap();
+}
+
+#[test]
+fn divergence_stays_contained_under_random_faults() {
+    for seed in 0..16 {
+        let fences = seed % 2 == 0;
+        let mut test = compacting(fences);
+        let mut random = Seeded::new(seed);
+        for _ in 0..30 {
+            let node = IDS[random.choose(3) as usize];
+            test.begin(IDS[1], increment(false));
+            for _ in 0..random.choose(5) {
+                test.one_delay();
+            }
+            match random.choose(4) {
+                0 => test.cluster.partition(&[node]),
+                1 => test.cluster.wake(IDS[0]).unwrap(),
+                _ => {
+                    test.cluster.crash(node, random.choose(4) as usize).unwrap();
+                    test.cluster.restart(node).unwrap();
+                }
+            }
+
+            let diverged = test.cluster.running(IDS[0]).unwrap();
+            assert_eq!(diverged.verdict().0, Diverged, "seed {seed}");
+            assert_eq!(diverged.comparisons.is_fenced(), fences, "seed {seed}");
+            assert!(!(fences && diverged.replica.leads()), "seed {seed}");
+
+            test.run(Duration::from_millis(random.choose(600)));
+            test.cluster.heal();
+            // A snapshot of the leader can repair it.
+            if test.status(IDS[0]).verdict == Agrees {
+                break;
+            }
+        }
+
+        test.run(3 * SECOND);
+        test.call(IDS[1], increment(false)).unwrap();
+        test.run(6 * SECOND);
+        assert_eq!(test.verdicts(IDS[1]), [Diverged, Agrees, Agrees], "seed {seed}");
+        assert!(test.status(IDS[1]).leader > Some(1), "seed {seed}");
+    }
 }
