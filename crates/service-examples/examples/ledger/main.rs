@@ -4,6 +4,10 @@
 //! deposits once for each key, and `curl localhost:21412/balances` reads at another node.
 //! `curl localhost:21413/backup -o ledger.backup` takes a backup, and the program restores the one that
 //! is its argument. `/metrics` is for Prometheus.
+//!
+//! `ledger ID DIRECTORY` runs one node that keeps its data. After the first start, and after a restore,
+//! state the cluster ID: set `LEDGER_CLUSTER_ID` to the output of `curl localhost:21411/cluster-id`
+//! for every node. None of them then founds an empty cluster after losing its disk.
 
 mod ledger;
 mod server;
@@ -20,11 +24,16 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         if let [backup] = backup {
             config = config.restore(backup);
         }
+        if let Ok(cluster_id) = env::var("LEDGER_CLUSTER_ID") {
+            config = config.cluster_id(cluster_id.parse()?);
+        }
         return server::serve(config, &format!("127.0.0.1:{}", 21_410 + id));
     }
     let (program, data) = (env::current_exe()?, tempfile::tempdir()?);
     let nodes = ["1", "2", "3"].map(|id| {
         let mut command = Command::new(&program);
+        // Temporary directories always begin a new cluster.
+        command.env_remove("LEDGER_CLUSTER_ID");
         command.arg(id).arg(data.path().join(id)).args(&arguments).stdin(Stdio::piped()).spawn()
     });
     println!("Press Enter to stop the nodes and delete their data.");

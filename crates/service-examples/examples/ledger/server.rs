@@ -40,6 +40,7 @@ pub(crate) async fn serve(config: Config, address: &str) -> Result<(), Box<dyn s
         .route("/members/{id}", put(add).delete(remove))
         .route("/backup", get(backup))
         .route("/metrics", get(metrics))
+        .route("/cluster-id", get(async |node: App| Json(node.cluster_id())))
         .route("/status", get(async |node: App| Json(node.status())));
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("node {} serves http://{address}", node.status().id);
