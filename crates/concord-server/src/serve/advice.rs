@@ -67,6 +67,11 @@ const NO_LEADER: &str = "Do not delete {data}: no leader of the cluster was foun
 Once the cluster has a leader, start this node again for the next steps, and keep {data} until then.";
 const VERDICT: &str = "
 This node does not start again until it is rescued or forked, or {data}/verdict is deleted.";
+/// An empty node must not be rescued: it would continue without the cluster's data.
+const LOST_VERDICT: &str = "
+This node does not start again on {data}. If an address has led into another cluster, correct it, and delete {data}/verdict.";
+const WRONG_CALLER: &str = "
+If it has never lost a disk, another cluster has its address by mistake: correct that, delete the file, and set --cluster-id.";
 
 /// The preface for a sole initial member that has founded a cluster beside the real one.
 const SECOND_CLUSTER: &str = "This node has founded a second cluster. Do not delete {data}: it has the only copy of the writes that it has acknowledged since. Save its keys first:
@@ -159,10 +164,11 @@ impl Serve {
         } else {
             REJOIN.to_owned()
         };
-        if self.data.join("verdict").exists() {
-            if matches!(error, Error::OtherFolder { .. }) {
-                advice.insert_str(0, SECOND_CLUSTER);
-            }
+        if self.has_verdict("second-cluster") {
+            advice = format!("{SECOND_CLUSTER}{advice}{VERDICT}{WRONG_CALLER}");
+        } else if self.has_verdict("lost-disk") {
+            advice.push_str(LOST_VERDICT);
+        } else if self.has_verdict("rolled-back") {
             advice.push_str(VERDICT);
         }
 
@@ -174,9 +180,14 @@ impl Serve {
     fn own_cluster(&self, advice: &str) -> Option<NonZeroU64> {
         let is_leaving = [OTHER_HISTORY, SURVIVOR, GIVEN_UP].contains(&advice);
         // A node that has founded a second cluster has the ID of that one.
-        let is_second = advice == LOST && self.data.join("verdict").exists();
+        let is_second = advice == LOST && self.has_verdict("second-cluster");
         let stored = StoppedLog::cluster_id_in(&self.data).ok().flatten().or(self.cluster_id);
         stored.filter(|_| !is_leaving && !is_second)
+    }
+
+    /// Whether the runtime has stored this cause of an exit.
+    fn has_verdict(&self, cause: &str) -> bool {
+        std::fs::read_to_string(self.data.join("verdict")).is_ok_and(|it| it.starts_with(cause))
     }
 
     fn client(&self, server: &str) -> Option<Client> {
@@ -255,6 +266,16 @@ impl Serve {
 pub(super) fn with_steps(warning: &Warning) -> String {
     match warning.kind {
         "waiting-for-quorum" => format!("{warning}. {}", program::fill(NO_MAJORITY)),
+        "waiting-for-caller" => {
+            format!("{warning}. The options are --cluster-id, --initial-members and --cluster")
+        }
+        "cluster-id-unstated" => {
+            let id = warning.message.rsplit(' ').next().unwrap_or_default();
+            format!(
+                "this node would found a second cluster if it lost its disk: add --cluster-id {id} \
+                 to the options of every node"
+            )
+        }
         _ => warning.to_string(),
     }
 }
