@@ -10,9 +10,10 @@
 //! | is empty, and it is listed | all initial members are empty, with the same list | founds the cluster with them. The IDs are the positions in the list, from 1 |
 //! | is empty | otherwise | waits, without a timeout |
 //!
-//! A node that has seen a cluster, or was dialled by one of its members, never founds another. But
-//! if all initial members are empty and no member reaches them, only [`Bootstrap::cluster_id`] tells
-//! them of an earlier cluster. `src/bootstrap/machine.rs` has the rules.
+//! A node that has seen its cluster never founds another. A member that calls it counts if it has
+//! the same list or the stated ID; any other only makes it wait while the calls last. If all initial
+//! members are empty and no member reaches them, only [`Bootstrap::cluster_id`] tells them of an
+//! earlier cluster. `src/bootstrap/machine.rs` has the rules.
 //!
 //! ```
 //! use std::net::TcpListener;

@@ -140,7 +140,8 @@ impl Config {
     /// Default: 0, for none.
     ///
     /// Initial members found a cluster only with equal origins. A single one with an origin is not
-    /// taken for a member that has lost its disk.
+    /// taken for a member that has lost its disk. This value is not stored: a process that restores
+    /// a backup also reports [`Founding::backup`](transport::environment::Founding::backup).
     #[must_use]
     pub const fn origin(mut self, origin: u64) -> Self {
         self.origin = origin;

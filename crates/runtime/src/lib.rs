@@ -39,6 +39,8 @@ pub mod health;
 
 #[doc(hidden)]
 pub mod lifecycle;
+#[doc(inline)]
+pub use lifecycle::Origin;
 
 mod links;
 pub use links::host_of;

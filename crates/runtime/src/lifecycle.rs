@@ -30,6 +30,7 @@ mod hello;
 mod identity;
 mod storage_ids;
 
+pub use cluster_id::Origin;
 pub(crate) use cluster_id::differ;
 pub(crate) use dialling::LinkView;
 pub use dialling::Route;
@@ -234,6 +235,9 @@ impl Lifecycle {
         // A joining node has no cluster ID of its own yet, but knows the one that admits it.
         let admitting = self.discovery.as_ref().and_then(Discovery::cluster_id);
         identity.expected_cluster = identity.expected_cluster.or(admitting);
+        if let Some(discovery) = &mut self.discovery {
+            discovery.machine.origin = identity.founding_origin();
+        }
 
         self.links.configure(&self.settings.peers);
         self.identity = Some(identity);
@@ -245,6 +249,9 @@ impl Lifecycle {
 
     /// Takes the view of the process.
     pub fn observe(&mut self, standing: Standing, founding: Founding, peers: Option<Peers>) {
+        if standing.members.len() > 1 {
+            self.warn_of_unstated_id(&founding);
+        }
         let Some(identity) = &mut self.identity else { return };
         if let Some(discovery) = &mut self.discovery {
             discovery.observe_standing(&standing);
@@ -315,7 +322,7 @@ impl Lifecycle {
             if let Error::Removed { peer, .. } = error {
                 identity.ids.mark_removed(*peer);
             }
-            if let Some(verdict) = Verdict::of(error, identity.is_sole_founder()) {
+            if let Some(verdict) = identity.verdict(error, self.links.named.is_some()) {
                 let _ = verdict.store(files);
             }
         }
@@ -442,6 +449,11 @@ impl Lifecycle {
         NonZeroU64::new(self.identity.as_ref()?.ids.reported_cluster().id.random)
     }
 
+    /// The encoded [`Origin`] of the cluster.
+    pub(crate) fn origin(&self) -> u64 {
+        self.identity.as_ref().map_or(0, |identity| identity.ids.cluster().origin)
+    }
+
     /// The ID and the initial membership that the bootstrap by name has found and stored.
     #[must_use]
     pub fn assignment(&self) -> Option<Assignment> {
@@ -475,6 +487,25 @@ impl Lifecycle {
     fn share_cluster_id(&mut self) {
         if let (Some(id), Some(discovery)) = (self.cluster_id(), &mut self.discovery) {
             discovery.machine.state.cluster_id = id.get();
+        }
+    }
+
+    /// Warns once if this node would found a cluster alone after the loss of its disk.
+    fn warn_of_unstated_id(&mut self, founding: &Founding) {
+        const KIND: &str = "cluster-id-unstated";
+        if self.settings.cluster_id.is_some() || self.warned.contains_key(KIND) {
+            return;
+        }
+
+        // A joining node is its own only configured member too, but has the addresses of others.
+        let is_sole = match (&self.discovery, &founding.configured_members[..]) {
+            (Some(Discovery { machine, .. }), _) => machine.state.list == [&*machine.address],
+            (None, [own]) => self.settings.peers.iter().all(|(peer, _)| peer == own),
+            (None, _) => false,
+        };
+        if let Some(id) = self.cluster_id().filter(|_| is_sole) {
+            let risk = "this node is the only initial member, and would found a second cluster if it lost its disk";
+            self.warn(Warning::new(KIND, format_args!("{risk}. State the cluster ID {id:016x}")));
         }
     }
 

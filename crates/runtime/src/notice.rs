@@ -26,7 +26,8 @@ pub enum Notice {
     /// | `entry-aborted` | the previous run was aborted or killed while it replayed a log entry |
     /// | `duplicate-node` | two processes have the ID of a peer, or of this node; the later one waits |
     /// | `foreign-cluster` | a node of another cluster of the same name has reached this one, or was dialled |
-    /// | `waiting`, `waiting-for-quorum` | a [bootstrap by name](crate::bootstrap) makes no progress |
+    /// | `cluster-id-unstated` | a sole initial member has peers, and no [`Config::cluster_id`](crate::Config::cluster_id). The last word is the ID, in hexadecimal |
+    /// | `waiting`, `waiting-for-quorum`, `waiting-for-caller` | a [bootstrap by name](crate::bootstrap) makes no progress |
     ///
     /// Each of the first four names the entry that the process has announced with [`Context::applying`](transport::Context::applying).
     Warning(Warning),

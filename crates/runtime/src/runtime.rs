@@ -314,6 +314,12 @@ impl<P: Process> Runtime<P> {
         std::num::NonZeroU64::new(self.published.cluster_id.load(Ordering::Relaxed))
     }
 
+    /// The state from which the cluster began. The call is cheap.
+    #[must_use]
+    pub fn origin(&self) -> crate::Origin {
+        crate::Origin::decode(self.published.origin.load(Ordering::Relaxed))
+    }
+
     /// The nodes that this one must reach before its process starts.
     ///
     /// A process that reports members ([`Process::standing`]) and has no log starts when its node
@@ -478,7 +484,7 @@ fn open_sockets<P: Process>(
             may_lose_disks: config.may_lose_disks,
             supported_version: config.supported_version.unwrap_or(P::RULES),
             cluster_id: config.cluster_id.or(settings.cluster_id),
-            origin: config.origin.max(settings.origin),
+            origin: if config.origin == 0 { settings.origin } else { config.origin },
             address: config.address.clone(),
             peers: config.peers.clone(),
         };

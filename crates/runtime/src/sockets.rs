@@ -84,6 +84,7 @@ pub(crate) struct Published {
     pub(crate) awaited: Mutex<Vec<NodeId>>,
     /// 0: none.
     pub(crate) cluster_id: AtomicU64,
+    pub(crate) origin: AtomicU64,
     /// Rejected peers that the program has not fetched yet.
     pub(crate) rejections: Mutex<Vec<Error>>,
 }
@@ -570,6 +571,7 @@ impl Sockets {
     fn publish_cluster_id(&self) {
         let id = self.lifecycle.cluster_id().map_or(0, u64::from);
         self.published.cluster_id.store(id, Ordering::Relaxed);
+        self.published.origin.store(self.lifecycle.origin(), Ordering::Relaxed);
     }
 
     fn time(&self, instant: Instant) -> Time {

@@ -38,7 +38,7 @@ use std::mem;
 use raft_core::{Index, Record};
 use replica::comparison::Comparisons;
 use replica::{MessageOf, Routed};
-use transport::environment::{Change, Peers};
+use transport::environment::{Change, Founding, Peers};
 use transport::{
     Context, Effect, Effects, Ended, Ends, Input, NodeId, Process, Recover, RequestId, Rules,
     Standing, Stored, Time, Token,
@@ -193,7 +193,7 @@ impl Process for Server {
     // The supported cluster version is a setting of the service, not a constant.
     transport::forward_process!(
         replica: Inner,
-        except RULES, shut_down, rules, standing, peers, change_request, change_outcome
+        except RULES, shut_down, rules, standing, founding, peers, change_request, change_outcome
     );
 
     fn step(&mut self, input: Input<Self>, cx: &mut Cx<'_>) {
@@ -282,6 +282,12 @@ impl Process for Server {
         } else {
             standing
         }
+    }
+
+    fn founding(&self) -> Founding {
+        let mut founding = self.replica.founding();
+        founding.backup = self.seed.as_ref().map_or(0, |seed| seed.origin);
+        founding
     }
 
     fn peers(&self) -> Option<Peers> {

@@ -56,6 +56,10 @@ pub struct Founding {
     /// Whether a node with an empty log must have contacted each of [`Standing::members`] before it
     /// starts. Default: `true`.
     pub waits_for_all: bool,
+    /// The fingerprint of a backup that this node has loaded, and stores when it starts. It must
+    /// exceed `u32::MAX`, and the log must then have no first entry. The environment stores it in
+    /// place of the initial members. Default: 0, for none.
+    pub backup: u64,
 }
 
 impl Founding {
@@ -66,7 +70,7 @@ impl Founding {
         configured_members: Vec<NodeId>,
         waits_for_all: bool,
     ) -> Self {
-        Self { initial_members, configured_members, waits_for_all }
+        Self { initial_members, configured_members, waits_for_all, backup: 0 }
     }
 }
 

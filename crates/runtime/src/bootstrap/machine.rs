@@ -5,10 +5,10 @@
 //!
 //! | stage | the reports of a round | next |
 //! |---|---|---|
-//! | empty | one has this node's token among those of the initial members | member, with the ID of that position |
+//! | empty | one has this node's token among those of the initial members, and its origin | member, with the ID of that position |
 //! | empty | the leader has reserved an ID | reserved |
 //! | empty | one is of a cluster | empty; it requests an ID |
-//! | empty | all initial members are empty, have never seen a cluster and expect none, with the same list and the tokens of the previous round | member, with its position in the list as ID, if it is listed |
+//! | empty | all initial members are empty, have never seen a cluster, expect none and are called by none, with the same list and the tokens of the previous round | member, with its position in the list as ID, if it is listed |
 //! | reserved | the leader has added it, or its log says so | learner |
 //! | learner | the leader has promoted it, or it has committed an entry as the leader | member |
 //! | any | otherwise | the same, without a timeout |
@@ -20,7 +20,9 @@
 //!   was founded before the last such instant has left no trace on them, and each later initial member has
 //!   a token of that instant. One round would not do: its reports can be of different times.
 //! - **A node that has seen a cluster never founds one**, also after a restart. A report of a member,
-//!   and a query or handshake from one, all count.
+//!   and a query from one with this node's list or stated cluster ID, both count.
+//! - **Any other caller leaves no trace.** It may have used this address before. It may also be this
+//!   node's cluster with an edited list, so nothing is founded while its calls last.
 //! - **A node joins one cluster.** It stores the cluster ID with its reserved ID, and ignores reports
 //!   with another one. It takes no address from its log before it votes.
 //! - **An initial member that is late still founds**, by the first row. Otherwise the first one would wait
@@ -29,10 +31,11 @@
 //! - **A namesake is removed only while it is silent**, and while its name leads to the new node.
 //! - The caller stores the state before it reports it or acts on it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
-use transport::NodeId;
 use transport::environment::{Change, Peers};
+use transport::{NodeId, Time};
 
 use crate::lifecycle::differ;
 
@@ -81,6 +84,8 @@ pub(crate) struct Query {
     pub(crate) cluster_id: u64,
     /// Whether the node has a log.
     pub(crate) is_member: bool,
+    /// See [`State::list_checksum`]; 0: the node runs an earlier release.
+    pub(crate) list_checksum: u32,
 }
 
 /// The response to a query.
@@ -91,7 +96,7 @@ pub(crate) struct Report {
     pub(crate) has_leader: bool,
     /// From an empty node: it has seen a cluster, or expects one, and takes no part in founding.
     pub(crate) sees_cluster: bool,
-    /// From an empty node: the backup that it restores; 0: none.
+    /// From an initial member: the backup that it begins with; 0: none.
     pub(crate) origin: u64,
     /// From the leader: the next stage of the querying node, or why it has to wait.
     pub(crate) verdict: Option<Result<Stage, String>>,
@@ -119,6 +124,8 @@ pub enum Waiting {
     NoMember,
     /// The node at this address belongs to a cluster with another ID than the configured one.
     OtherCluster(String),
+    /// These members of a cluster call this node, and have neither its list nor its stated ID.
+    Called(Vec<String>),
 }
 
 /// A running node's view of its cluster.
@@ -148,6 +155,8 @@ pub(crate) struct Machine {
     pub(crate) origin: u64,
     /// The node has just started, and an existing cluster may not have dialled it yet.
     pub(crate) is_listening: bool,
+    /// The recent callers that may be of another cluster, each with the time of its last call.
+    pub(crate) strangers: BTreeMap<String, Time>,
     /// The tokens of the previous round, if all initial members were empty in it.
     previous: Option<Vec<u64>>,
     /// The members that the previous round has named. Empty if it has found no cluster.
@@ -204,6 +213,7 @@ impl Machine {
             stated_cluster: 0,
             origin: 0,
             is_listening: false,
+            strangers: BTreeMap::new(),
             previous: None,
             hints: Vec::new(),
             found_cluster: 0,
@@ -223,12 +233,22 @@ impl Machine {
             reports.extend(reply.as_ref().ok().filter(|report| report.address == *target));
         }
         reports.retain(|report| report.state.token != self.state.token);
-        if reports.iter().any(|report| report.state.has_seen_cluster) {
-            self.hear_of_cluster(None);
+        let own_list = self.state.list_checksum();
+        let has_own_list = |report: &Report| report.state.list_checksum() == own_list;
+        if reports.iter().any(|report| report.state.has_seen_cluster && has_own_list(report)) {
+            self.remember_cluster();
         }
         reports.retain(|report| report.state.stage != Stage::Empty);
 
-        // Listed addresses come first, so their cluster is preferred to that of a caller.
+        // Another cluster may have taken over a listed address. So one with this node's list is
+        // preferred, and gets the time to call.
+        reports.sort_by_key(|report| !has_own_list(report));
+        let is_undecided = self.state.stage == Stage::Empty && self.stated_cluster == 0;
+        if is_undecided && self.is_listening && reports.first().is_some_and(|it| !has_own_list(it))
+        {
+            return;
+        }
+
         let mut known = reports.iter().map(|report| report.state.cluster_id);
         let first = known.find(|id| *id != 0).unwrap_or(0);
         self.found_cluster = if self.cluster_id() == 0 { first } else { self.cluster_id() };
@@ -248,17 +268,29 @@ impl Machine {
         }
     }
 
-    /// Takes evidence of a cluster from outside a round. `caller` is the address of a member.
-    pub(crate) fn hear_of_cluster(&mut self, caller: Option<&str>) {
-        if self.state.stage != Stage::Empty {
+    /// Takes the call of a member, with its list and cluster ID as far as they are known.
+    pub(crate) fn hear_call(
+        &mut self,
+        caller: &str,
+        list_checksum: u32,
+        cluster_id: u64,
+        now: Time,
+    ) {
+        if self.state.stage != Stage::Empty || differ(cluster_id, self.stated_cluster) {
             return;
         }
-        self.state.has_seen_cluster = true;
-        if let Some(caller) = caller
-            && self.callers.len() < ADDRESSES_MAX
-            && self.callers.iter().all(|known| known != caller)
-        {
-            self.callers.push(caller.to_owned());
+
+        let is_stated = cluster_id != 0 && cluster_id == self.stated_cluster;
+        if is_stated || list_checksum == self.state.list_checksum() {
+            self.remember_cluster();
+            if self.callers.len() < ADDRESSES_MAX && self.callers.iter().all(|it| it != caller) {
+                self.callers.push(caller.to_owned());
+            }
+        } else {
+            if self.strangers.len() == ADDRESSES_MAX {
+                self.strangers.pop_last();
+            }
+            self.strangers.insert(caller.to_owned(), now);
         }
     }
 
@@ -320,11 +352,13 @@ impl Machine {
         targets
     }
 
-    /// The listed addresses at which no member is `connected`.
-    pub(crate) fn silent_initial_members(&self, connected: &[NodeId]) -> Vec<String> {
+    /// The addresses of the list and of the members at which no member is `connected`.
+    pub(crate) fn silent_addresses(&self, connected: &[NodeId]) -> Vec<String> {
         let is_connected =
             |address: &str| connected.iter().any(|id| self.state.address_of(*id) == Some(address));
-        let others = self.state.list.iter().filter(|address| **address != self.address);
+        let members = self.state.peers.iter().map(|(_, address)| address);
+        let others =
+            self.state.list.iter().chain(members).filter(|address| **address != self.address);
         others.filter(|address| !is_connected(address)).cloned().collect()
     }
 
@@ -346,6 +380,7 @@ impl Machine {
             stage,
             cluster_id,
             is_member,
+            list_checksum: self.state.list_checksum(),
         }
     }
 
@@ -355,7 +390,7 @@ impl Machine {
             address: self.address.clone(),
             // A fork changes the cluster ID in another file, which is durable already.
             state: State { cluster_id: self.state.cluster_id, ..durable.clone() },
-            sees_cluster: self.knows_cluster(),
+            sees_cluster: self.knows_cluster() || !self.strangers.is_empty(),
             origin: self.origin,
             ..Report::default()
         }
@@ -370,6 +405,10 @@ impl Machine {
         self.state.has_seen_cluster || self.stated_cluster != 0
     }
 
+    fn remember_cluster(&mut self) {
+        self.state.has_seen_cluster |= self.state.stage == Stage::Empty;
+    }
+
     fn join(&mut self, members: &[&Report]) {
         let named = members.iter().flat_map(|report| &report.state.peers);
         self.hints.extend(named.map(|(_, address)| address.clone()));
@@ -378,13 +417,17 @@ impl Machine {
             Some(if has_leader { Waiting::Leader(String::new()) } else { Waiting::NoLeader });
 
         if self.state.stage == Stage::Empty {
-            members.iter().for_each(|report| self.adopt(&report.state));
+            members.iter().for_each(|report| self.adopt(report));
         }
         members.iter().for_each(|report| self.follow(report));
-        self.hear_of_cluster(None);
+        self.remember_cluster();
     }
 
     fn found(&mut self, replies: &[Reply], previous: Option<Vec<u64>>) {
+        if !self.strangers.is_empty() {
+            self.waiting = Some(Waiting::Called(self.strangers.keys().cloned().collect()));
+            return;
+        }
         let Some(position) = self.state.list.iter().position(|it| *it == self.address) else {
             self.waiting = Some(Waiting::Unlisted);
             return;
@@ -423,7 +466,7 @@ impl Machine {
             return Err(format!("it leads to {}", report.address));
         }
         if report.sees_cluster {
-            return Err("it has found a cluster, or expects one".to_owned());
+            return Err("it has found a cluster, expects one, or is called by one".to_owned());
         }
         if report.state.list != self.state.list {
             return Err(format!("it has another list: {}", report.state.list.join(",")));
@@ -438,11 +481,20 @@ impl Machine {
     }
 
     /// Takes the ID that another initial member has recorded for this data directory.
-    fn adopt(&mut self, other: &State) {
+    /// A node that has restarted with another backup since then has to join instead.
+    fn adopt(&mut self, report: &Report) {
+        let other = &report.state;
         let position = other.founders.iter().position(|token| *token == self.state.token);
-        if let Some(id) = position.map(founder).filter(|id| other.address_of(*id).is_some()) {
+        let Some(id) = position.map(founder).filter(|id| other.address_of(*id).is_some()) else {
+            return;
+        };
+
+        if report.origin == self.origin {
             self.state.stage = Stage::Member(id);
             self.state.founders.clone_from(&other.founders);
+        } else if self.waiting == Some(Waiting::NoLeader) {
+            let objection = (report.address.clone(), OTHER_ORIGIN.to_owned());
+            self.waiting = Some(Waiting::InitialMembers(vec![objection]));
         }
     }
 
@@ -483,6 +535,13 @@ impl Machine {
 }
 
 impl State {
+    /// A checksum of the listed addresses, in any order. It is never 0.
+    pub(crate) fn list_checksum(&self) -> u32 {
+        let mut sorted = self.list.clone();
+        sorted.sort();
+        crc32fast::hash(sorted.join(",").as_bytes()).max(1)
+    }
+
     pub(crate) fn address_of(&self, id: NodeId) -> Option<&str> {
         self.peers.iter().find(|peer| peer.0 == id).map(|peer| peer.1.as_str())
     }
@@ -596,6 +655,7 @@ impl Waiting {
     pub(crate) const fn kind(&self) -> &'static str {
         match self {
             Self::NoLeader | Self::NoMember => "waiting-for-quorum",
+            Self::Called(_) => "waiting-for-caller",
             _ => "waiting",
         }
     }
@@ -616,6 +676,11 @@ impl fmt::Display for Waiting {
             Self::OtherCluster(address) => {
                 write!(f, "{address} belongs to a cluster with another ID")
             }
+            Self::Called(callers) => write!(
+                f,
+                "a cluster with other initial members calls this address, from {}. To join it, state its cluster ID or use its list. To found a new cluster, remove this address from the members and lists of that one, or choose another cluster name",
+                callers.join(", ")
+            ),
             Self::Leader(why) if why.is_empty() => f.write_str("the leader is adding this node"),
             Self::Leader(why) => write!(f, "the leader has not added this node yet: {why}"),
         }

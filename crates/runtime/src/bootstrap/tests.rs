@@ -367,7 +367,7 @@ fn lines_of_the_first_release_are_read() {
     let query = line("QUERY cluster=9 address=pod-1:1 token=7 stage=empty");
     assert_eq!(
         Query::decode(query.as_bytes()),
-        Some((9, empty(1, 7).query(Some(Stage::Empty), false)))
+        Some((9, Query { list_checksum: 0, ..empty(1, 7).query(Some(Stage::Empty), false) }))
     );
 }
 

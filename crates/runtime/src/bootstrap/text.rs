@@ -6,10 +6,10 @@
 //! | keyword | fields |
 //! |---|---|
 //! | `STATE` | `token`, `stage`, `founders`, `list`, `peers`, `replaced`, `id` (of the cluster), `seen` |
-//! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, `id`, `member`, and `stage` for a request |
+//! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, `id`, `member`, `listed` (a checksum of the list), and `stage` for a request |
 //! | `REPORT` | `cluster`, `address`, `leader`, `found`, `origin`, those of `STATE`, and `next` or `wait` for a verdict |
 //!
-//! Earlier releases omit `id`, `seen`, `member` and `origin`, which then are 0 or false.
+//! Earlier releases omit `id`, `seen`, `member`, `listed` and `origin`, which then are 0 or false.
 
 use std::str::FromStr;
 
@@ -57,10 +57,12 @@ impl State {
 
 impl Query {
     pub(crate) fn encode(&self, cluster: u32) -> String {
-        let Self { address, token, stage, cluster_id, is_member } = self;
+        let Self { address, token, stage, cluster_id, is_member, list_checksum } = self;
         let stage = stage.map_or(String::new(), |it| format!(" stage={}", encode_stage(it)));
         let head = format!("cluster={cluster} address={address} token={token}");
-        seal(format!("{QUERY}{head} id={cluster_id} member={is_member}{stage}"))
+        seal(format!(
+            "{QUERY}{head} id={cluster_id} member={is_member} listed={list_checksum}{stage}"
+        ))
     }
 
     /// Also returns the cluster.
@@ -72,6 +74,7 @@ impl Query {
             stage: fields.get("stage").and_then(decode_stage),
             cluster_id: fields.number("id").unwrap_or(0),
             is_member: fields.get("member") == Some("true"),
+            list_checksum: fields.number("listed").unwrap_or(0),
         };
         Some((fields.number("cluster")?, query))
     }

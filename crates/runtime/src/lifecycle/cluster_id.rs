@@ -2,7 +2,7 @@
 //!
 //! | value | comes from | known |
 //! |---|---|---|
-//! | a checksum of the initial members | the first entry of the log (`Process::founding`) | as soon as the node has a log |
+//! | the origin | a checksum of the members in the first entry of the log, or the fingerprint of the backup that replaces that entry (`Process::founding`) | as soon as the node has a log |
 //! | a random ID | one leader | some seconds after all members have first followed the same leader |
 //!
 //! Neither needs an entry of its own, so they exist for every process that names members. An absent value matches any.
@@ -20,6 +20,24 @@ use serde::{Deserialize, Serialize};
 use transport::sorted::SortedMap;
 use transport::{NodeId, Standing};
 
+/// The state from which a cluster began. All its members have the same one.
+///
+/// ```
+/// assert_eq!(runtime::Origin::default(), runtime::Origin::Unknown);
+/// ```
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Origin {
+    /// The node has no log yet, or the origin was not recorded. It matches any other.
+    #[default]
+    Unknown,
+    /// The cluster was founded without a backup.
+    Empty,
+    /// The cluster was restored from the backup with this fingerprint.
+    Backup(u64),
+}
+
 /// A term and its leader.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Leadership {
@@ -31,7 +49,8 @@ pub(super) struct Leadership {
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct ClusterId {
     pub(super) random: u64,
-    pub(super) initial_members: u64,
+    /// An encoded [`Origin`].
+    pub(super) origin: u64,
 }
 
 /// The same, as a node reports it.
@@ -50,6 +69,17 @@ pub(super) struct Agreement {
     lacking: SortedMap<NodeId, Leadership>,
 }
 
+impl Origin {
+    /// A checksum of members has 32 bits, and the fingerprint of a backup has more.
+    pub(crate) const fn decode(origin: u64) -> Self {
+        match origin {
+            0 => Self::Unknown,
+            1..=0xffff_ffff => Self::Empty,
+            _ => Self::Backup(origin),
+        }
+    }
+}
+
 impl Leadership {
     pub(super) fn of(standing: &Standing) -> Option<Self> {
         standing.reign.map(|(term, leader)| Self { term, leader })
@@ -59,13 +89,13 @@ impl Leadership {
 impl ClusterId {
     /// Whether a value that both know differs.
     pub(super) const fn contradicts(&self, other: &Self) -> bool {
-        differ(self.random, other.random) || differ(self.initial_members, other.initial_members)
+        differ(self.random, other.random) || differ(self.origin, other.origin)
     }
 
     /// Whether a value that both know is equal.
     pub(super) const fn confirms(&self, other: &Self) -> bool {
         self.random != 0 && self.random == other.random
-            || self.initial_members != 0 && self.initial_members == other.initial_members
+            || self.origin != 0 && self.origin == other.origin
     }
 }
 
@@ -95,7 +125,7 @@ impl Agreement {
         random: impl FnOnce() -> u64,
     ) {
         if !initial_members.is_empty() {
-            self.id.initial_members = checksum(initial_members).max(1);
+            self.id.origin = checksum(initial_members).max(1);
         }
 
         let leads = |it: &Leadership| it.leader == node && standing.commit > 0;
@@ -122,8 +152,8 @@ impl Agreement {
             return;
         };
 
-        if self.id.initial_members == 0 {
-            self.id.initial_members = reported.id.initial_members;
+        if self.id.origin == 0 {
+            self.id.origin = reported.id.origin;
         }
         if self.id.random == 0 {
             self.id.random = reported.id.random;
@@ -185,7 +215,7 @@ mod tests {
 
     #[test]
     fn an_absent_value_matches_any() {
-        let id = |random, initial_members| ClusterId { random, initial_members };
+        let id = |random, origin| ClusterId { random, origin };
         assert!(id(1, 5).contradicts(&id(2, 5)) && id(0, 5).contradicts(&id(1, 6)));
         assert!(!id(1, 0).contradicts(&id(0, 5)) && !id(1, 0).confirms(&id(0, 5)));
     }

@@ -18,7 +18,8 @@
 //! |---|---|
 //! | new, and a member whose log does not name it | the new one: `Stranger` |
 //! | two new ones with different lists | none, and they do not meet |
-//! | a node that has founded a cluster alone and is still its only member, and a peer with a quorum that dials it as a member with another storage ID | the single node, although it is its own quorum: it has lost its disk. `OtherFolder` |
+//! | new, and a member with another origin | none, and they do not meet. A node without a backup may follow a restored quorum |
+//! | a node that has founded a cluster alone, is still its only member and has no stated cluster ID, and a peer with a quorum that dials it as a member with another storage ID | the single node, although it is its own quorum: it has lost its disk. `OtherFolder` |
 //! | members of two clusters (`cluster_id`) | none: they reject each other. A stale address looks like an old data directory, and only the operator can tell them apart |
 //! | members without a common cluster ID, and one has another data directory than the other one knows | the same: they may be of two new clusters |
 //! | the same, and one is a single-node cluster that was configured with the other, which counts it as a member | the single node, although it is its own quorum: its member list was edited |
@@ -36,7 +37,7 @@ use serde::{Deserialize, Serialize};
 use transport::NodeId;
 use transport::environment::Standing;
 
-use super::cluster_id::{Leadership, Reported, checksum, differ};
+use super::cluster_id::{Leadership, Origin, Reported, checksum, differ};
 use super::hello::Response;
 
 /// Two nodes that meet, as one of them sees it.
@@ -82,6 +83,9 @@ pub(super) struct Claim {
     /// Whether it has founded a cluster alone, and is still alone. Only the node itself knows.
     #[serde(skip)]
     pub(super) is_sole_founder: bool,
+    /// The backup that it has loaded and not stored yet; 0: none. Only the node itself knows.
+    #[serde(skip)]
+    pub(super) backup: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -223,6 +227,9 @@ impl Pair {
             (Stage::New | Stage::Begun, Stage::Member) if !peer.has_peer => {
                 Some(Conflict::own(Response::Stranger))
             }
+            (Stage::New | Stage::Begun, Stage::Member) if !own.fits_origin_of(peer) => {
+                Some(Conflict::default())
+            }
             (Stage::New | Stage::Begun, Stage::New | Stage::Begun) if own.list != peer.list => {
                 Some(Conflict::default())
             }
@@ -298,6 +305,19 @@ impl Claim {
         self.leadership.is_some()
     }
 
+    /// Whether this node, which has no log, would get the same initial state as a member.
+    fn fits_origin_of(&self, member: &Self) -> bool {
+        let origin = Origin::decode(member.identity.map_or(0, |it| it.id.origin));
+        match (self.backup, origin) {
+            // Until a majority has the backup, empty nodes could elect one of themselves.
+            (0, Origin::Backup(_)) => member.has_quorum(),
+            (0, _) => true,
+            // An earlier release shows only the backup that it is configured with.
+            (_, Origin::Unknown) => self.list == member.list,
+            (backup, origin) => origin == Origin::Backup(backup),
+        }
+    }
+
     /// Whether this node's committed membership lacks the other node, and is at least as new.
     const fn has_removed(&self, other: &Self) -> bool {
         self.has_quorum() && self.commit > 0 && self.commit >= other.commit && !self.has_peer
@@ -318,7 +338,7 @@ impl Claim {
     /// Whether this is a single node that does not know its initial members, because an earlier
     /// release has compacted its first entry. A former peer would have told it.
     fn is_unknown_single(&self, other: &Self) -> bool {
-        let knows_initial = |it: &Self| it.identity.is_some_and(|it| it.id.initial_members != 0);
+        let knows_initial = |it: &Self| it.identity.is_some_and(|it| it.id.origin != 0);
         let are_members = self.stage == Stage::Member && other.stage == Stage::Member;
         let is_apart = self.is_alone && !self.has_peer && self.leadership != other.leadership;
         are_members && is_apart && !knows_initial(self) && knows_initial(other)
@@ -438,9 +458,8 @@ mod tests {
     }
 
     /// A member without a cluster ID in its log, which follows `leader` in term 1.
-    fn identified(random: u64, initial_members: u64, leader: Option<NodeId>) -> Claim {
-        let identity =
-            Some(Reported { id: ClusterId { random, initial_members }, is_storing: false });
+    fn identified(random: u64, origin: u64, leader: Option<NodeId>) -> Claim {
+        let identity = Some(Reported { id: ClusterId { random, origin }, is_storing: false });
         Claim {
             commit: 9,
             leadership: leader.and_then(|leader| led(1, leader)),
@@ -507,8 +526,8 @@ mod tests {
     fn a_single_node_exits_only_if_its_own_list_was_edited() {
         let others = identified(0, 8, Some(TWO));
         // With a first entry, and without one.
-        for initial_members in [7, 0] {
-            let single = identified(5, initial_members, Some(ONE));
+        for origin in [7, 0] {
+            let single = identified(5, origin, Some(ONE));
             let single = Claim { is_alone: true, has_peer: false, commit: 1, ..single };
             assert_eq!(ends(&single, &others, Storage::Intact), Some((None, None)));
             let edited = Claim { lists_unknown_peer: true, ..single };

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | is no member yet | the listed and the known addresses, in rounds |
 //! | lacks the address of a member | the same, each second |
-//! | is a member | the listed addresses to which it has no link, each second: an empty node there learns of the cluster |
+//! | is a member | the addresses of the list and of the members to which it has no link, each second: an empty node there learns of the cluster |
 //! | leads | the address of a node that asks to be admitted, before each step |
 //!
 //! A connection carries one query and one report. A response never waits: the leader queues a
@@ -23,7 +23,7 @@ use super::dialling::PAUSE_MAX;
 use super::hello::Greeting;
 use super::{Action, ConnectionId, File, Files, Lifecycle, Settings, WARNING_PAUSE, differ};
 use crate::Error;
-use crate::bootstrap::machine::{Machine, Query, Reply, Report, Stage, State};
+use crate::bootstrap::machine::{ADDRESSES_MAX, Machine, Query, Reply, Report, Stage, State};
 use crate::bootstrap::text::{LINE_BYTES_MAX, QUERY, is_address};
 use crate::bootstrap::{Assignment, View, Waiting};
 
@@ -31,6 +31,8 @@ const ROUND_PAUSE: Duration = Duration::from_millis(100);
 /// An empty node listens for this long before it founds a cluster. The members of an existing one
 /// dial it twice meanwhile.
 const LISTEN_MIN: Duration = PAUSE_MAX.saturating_mul(2);
+/// A caller has stopped after this silence. Its rounds can wait some seconds for a slow target.
+const CALL_SILENCE: Duration = Duration::from_secs(5);
 /// How long a node waits before it warns, and between two reasons. Nodes start at different times.
 const QUIET: Duration = Duration::from_secs(3);
 /// The most requests, and the most verdicts, that a leader holds.
@@ -98,6 +100,8 @@ enum Purpose {
     Round(usize),
     /// The report is not needed.
     Notification,
+    /// The target has called without its list, as earlier releases do.
+    Callback,
     Admission,
 }
 
@@ -169,13 +173,26 @@ impl Lifecycle {
                 "belongs to another cluster of the same name, which lists this node's address";
             Warning::new("foreign-cluster", format_args!("{} {text}", query.address))
         });
+        let mut callback = None;
         if is_namesake && !is_foreign {
+            let machine = &mut discovery.machine;
+            if query.is_member && machine.state.stage == Stage::Empty {
+                machine.hear_call(&query.address, query.list_checksum, query.cluster_id, self.now);
+                let lacks_list = query.list_checksum == 0;
+                callback = lacks_list.then(|| (machine.query(None, false), query.address.clone()));
+            }
             report.verdict = discovery.hear_query(query);
         }
 
         self.actions.push_back(Action::Send(id, report.encode(discovery.cluster).into_bytes()));
         self.close_connection(id, "");
         warning.into_iter().for_each(|warning| self.warn(warning));
+
+        if let Some((query, caller)) = callback
+            && self.connections.len() < ADDRESSES_MAX
+        {
+            self.begin_exchange(&query, caller, Purpose::Callback);
+        }
         Ok(())
     }
 
@@ -202,7 +219,7 @@ impl Lifecycle {
         Ok(())
     }
 
-    /// Takes a greeting at a node without an ID. One from a member proves that a cluster exists.
+    /// Takes a greeting at a node without an ID. It has no list, so it only delays founding.
     pub(super) fn hear_greeting_without_id(&mut self, greeting: &Greeting) {
         let Some((discovery, claim)) = self.discovery.as_mut().zip(greeting.credentials.claim)
         else {
@@ -210,8 +227,10 @@ impl Lifecycle {
         };
         if greeting.hello.cluster == self.settings.cluster
             && claim.stage == conflicts::Stage::Member
+            && !greeting.is_guess
         {
-            discovery.machine.hear_of_cluster(None);
+            let caller = format!("node {}", greeting.hello.source.0);
+            discovery.machine.hear_call(&caller, 0, 0, self.now);
         }
     }
 
@@ -228,6 +247,14 @@ impl Lifecycle {
                 self.follow_peers();
             }
             Purpose::Notification => {}
+            Purpose::Callback => {
+                if let Ok(Report { address, state, .. }) = report
+                    && state.stage != Stage::Empty
+                {
+                    let list = state.list_checksum();
+                    discovery.machine.hear_call(&address, list, state.cluster_id, self.now);
+                }
+            }
             Purpose::Admission => self.actions.extend(discovery.admit(report).map(Action::Change)),
         }
     }
@@ -247,7 +274,7 @@ impl Lifecycle {
             }
         } else if discovery.has_log {
             let query = machine.query(None, true);
-            for target in machine.silent_initial_members(connected) {
+            for target in machine.silent_addresses(connected) {
                 if !self.is_querying(&target) {
                     self.begin_exchange(&query, target, Purpose::Notification);
                 }
@@ -425,6 +452,7 @@ impl Discovery {
         };
 
         self.machine.is_listening = now < self.started + LISTEN_MIN;
+        self.machine.strangers.retain(|_, last_call| now < *last_call + CALL_SILENCE);
         self.machine.step(&round.into_iter().flatten().collect::<Vec<_>>());
         let is_member = matches!(self.machine.state.stage, Stage::Member(_));
         self.next_round = now + if is_member { PAUSE_MAX } else { ROUND_PAUSE };
@@ -442,9 +470,6 @@ impl Discovery {
 
     /// Queues the request in a query unless it has succeeded, and returns its last verdict.
     fn hear_query(&mut self, query: Query) -> Option<Result<Stage, String>> {
-        if query.is_member {
-            self.machine.hear_of_cluster(Some(&query.address));
-        }
         if query.stage.is_none() || !self.leads() {
             return None;
         }

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `rolled-back PEER TOKEN: …` | it may have the last copy of writes that the peer has lost |
 //! | `second-cluster PEER: …` | it has founded a cluster, although it is a member of the peer's |
+//! | `lost-disk PEER: …` | the peer knows it with another data directory |
 
 use std::collections::BTreeMap;
 use std::io;
@@ -62,6 +63,7 @@ pub type MemoryFiles = BTreeMap<File, Vec<u8>>;
 pub(super) enum Verdict {
     RolledBack { peer: NodeId, lost: Token },
     SecondCluster { peer: NodeId },
+    LostDisk { peer: NodeId },
 }
 
 /// Gives a copied data directory another cluster ID: see [`StoppedLog::fork`](crate::StoppedLog::fork).
@@ -144,17 +146,6 @@ impl Files for MemoryFiles {
 }
 
 impl Verdict {
-    /// The verdict for an exit, if a restart could do harm.
-    pub(super) const fn of(error: &Error, is_sole_founder: bool) -> Option<Self> {
-        match *error {
-            Error::PeerRolledBack { peer, lost, .. } => Some(Self::RolledBack { peer, lost }),
-            Error::OtherFolder { peer, .. } if is_sole_founder => {
-                Some(Self::SecondCluster { peer })
-            }
-            _ => None,
-        }
-    }
-
     pub(super) fn read(files: &mut dyn Files) -> Result<Option<Self>, Error> {
         let Some(bytes) = File::Verdict.read(files)? else { return Ok(None) };
         Self::parse(&bytes).map(Some).ok_or_else(|| File::Verdict.damaged())
@@ -170,6 +161,9 @@ impl Verdict {
                 "second-cluster {}: this node lost its data, and founded a second cluster",
                 peer.0
             ),
+            Self::LostDisk { peer } => {
+                format!("lost-disk {}: this node is known with another data directory", peer.0)
+            }
         };
         let line = format!("{cause}. The node does not start while this file exists.\n");
         files.replace(File::Verdict, line.as_bytes())
@@ -178,7 +172,9 @@ impl Verdict {
     pub(super) const fn error(self, node: NodeId) -> Error {
         match self {
             Self::RolledBack { peer, lost } => Error::PeerRolledBack { node, peer, lost },
-            Self::SecondCluster { peer } => Error::OtherFolder { node, peer },
+            Self::SecondCluster { peer } | Self::LostDisk { peer } => {
+                Error::OtherFolder { node, peer }
+            }
         }
     }
 
@@ -195,6 +191,7 @@ impl Verdict {
             "rolled-back" => {
                 Some(Self::RolledBack { peer, lost: Token(words.next()?.parse().ok()?) })
             }
+            "lost-disk" => Some(Self::LostDisk { peer }),
             "second-cluster" => Some(Self::SecondCluster { peer }),
             _ => None,
         }

@@ -145,7 +145,6 @@ impl Lifecycle {
             // The peer hears of it when it dials, but this node may be the one that has to exit.
             objection
         } else {
-            identity.meet(peer, credentials.claim.as_ref());
             Response::Welcome.into()
         };
 
@@ -153,7 +152,7 @@ impl Lifecycle {
             Response::Welcome => {
                 let is_duplex = offers_responses;
                 let session = Session { peer, version, credentials, is_inbound: false, is_duplex };
-                self.set_state(id, State::Open(session));
+                self.open_session(id, session);
                 self.links.open(peer);
             }
             response if response.is_deferral() => {
@@ -185,10 +184,18 @@ impl Lifecycle {
             return Ok(());
         };
         match response {
-            Response::Welcome => self.set_state(id, State::Open(session)),
+            Response::Welcome => self.open_session(id, session),
             response => self.hear_rejection(id, session.peer, session.version, response),
         }
         Ok(())
+    }
+
+    /// Opens a connection on which each node has accepted the other.
+    fn open_session(&mut self, id: ConnectionId, session: Session) {
+        if let Some(identity) = &mut self.identity {
+            identity.meet(session.peer, session.credentials.claim.as_ref());
+        }
+        self.set_state(id, State::Open(session));
     }
 
     /// Closes a connection on which the peer has rejected this node.

@@ -13,6 +13,14 @@
 //!
 //! `conflicts` says which node exits.
 //!
+//! # Invariants of founding
+//!
+//! - **Only an open link counts as a meeting**, and only for this process. A stored storage ID
+//!   proves nothing: that peer may have rejected this node, or either may have another backup now.
+//! - **Logs of different origins are never linked.** Raft would take their entries for equal. A
+//!   backup's fingerprint is durable before its first record, and binds the node once it has a log.
+//!   A node without a backup takes the origin of its leader.
+//!
 //! # Delayed handshakes
 //!
 //! A handshake is evidence of a rollback only if it was written after this node had heard of the
@@ -28,10 +36,11 @@ use std::time::Duration;
 use transport::environment::{Choose, Founding, Seeded, Standing};
 use transport::{NodeId, Time, Token, Warning};
 
-use super::cluster_id::{Agreement, Reported, differ};
+use super::cluster_id::{Agreement, ClusterId, Origin, Reported, differ};
 use super::conflicts::{Claim, Conflict, Pair, Stage, Storage};
 use super::duplicates::{Incumbents, Verdict};
 use super::epochs::Mark;
+use super::files;
 use super::hello::{Credentials, Introduction, Lineage, Response, V4, V5};
 use super::storage_ids::{PEERS_MAX, StorageIds};
 use super::{Files, Settings};
@@ -47,11 +56,12 @@ pub(super) struct Identity {
     pub(super) incumbents: Incumbents,
     /// The only cluster that the node works with while it has no cluster ID of its own.
     pub(super) expected_cluster: Option<NonZeroU64>,
-    /// The cluster ID that each peer has shown, while this node had none.
-    shown_clusters: BTreeMap<NodeId, NonZeroU64>,
+    has_stated_cluster: bool,
+    /// The cluster identity that each peer has shown in its last handshake.
+    shown_clusters: BTreeMap<NodeId, ClusterId>,
     agreement: Agreement,
     may_lose_disks: bool,
-    origin: u64,
+    configured_origin: u64,
     random: Seeded,
     /// The random ID of this process.
     run: u64,
@@ -59,7 +69,7 @@ pub(super) struct Identity {
     standing: Standing,
     founding: Founding,
     has_begun: bool,
-    /// The peers that this node has met, since its start or before.
+    /// The peers that this node has been linked with since its start, or that one of them vouches for.
     met: BTreeSet<NodeId>,
     /// The token whose epoch each peer has asked for.
     asked: BTreeMap<NodeId, u64>,
@@ -109,16 +119,17 @@ impl Identity {
         Ok(Self {
             incumbents: Incumbents::default(),
             expected_cluster: settings.cluster_id,
+            has_stated_cluster: settings.cluster_id.is_some(),
             shown_clusters: BTreeMap::new(),
             agreement: Agreement::new(ids.cluster()),
             may_lose_disks: settings.may_lose_disks,
-            origin: settings.origin,
+            configured_origin: settings.origin,
             run: random.choose(u64::MAX),
             random,
             standing: Standing::default(),
             founding: Founding::default(),
             has_begun: false,
-            met: ids.known_peers().into_iter().collect(),
+            met: BTreeSet::new(),
             asked: BTreeMap::new(),
             suspicions: BTreeMap::new(),
             ids,
@@ -136,7 +147,12 @@ impl Identity {
             return Err(Error::WouldFound { node: self.ids.node });
         }
         if would_found && newest == Token::NONE {
-            self.ids.has_founded_alone = self.standing.members.len() == 1 && self.origin == 0;
+            self.ids.has_founded_alone =
+                self.standing.members.len() == 1 && self.configured_origin == 0;
+        }
+        // An earlier start may have ended between the fingerprint of a backup and its records.
+        if would_found && matches!(Origin::decode(self.agreement.id.origin), Origin::Backup(_)) {
+            self.set_origin(0);
         }
 
         self.ids.begin_epoch(self.random.choose(u64::MAX), newest, files)
@@ -144,16 +160,30 @@ impl Identity {
 
     pub(super) fn begin_process(&mut self, files: &mut dyn Files) -> Result<(), Error> {
         self.has_begun = true;
+        if self.founding.backup != 0 {
+            self.set_origin(self.founding.backup);
+            self.ids.store_changes(files)?;
+        }
         self.ids.serve_clients(files)
+    }
+
+    fn set_origin(&mut self, origin: u64) {
+        self.agreement.id.origin = origin;
+        self.ids.set_cluster(self.agreement.id);
     }
 
     pub(super) fn observe(&mut self, standing: Standing, founding: Founding) {
         // A node that follows a leader takes the ID that it knows of at once. Otherwise a leader
         // could draw a second one, and a joining node could meet another cluster without any.
-        if let Some((_, leader)) = standing.reign.filter(|_| self.agreement.id.random == 0) {
-            let shown = self.shown_clusters.get(&leader).copied();
-            self.expected_cluster = self.expected_cluster.or(shown);
-            self.agreement.id.random = self.expected_cluster.map_or(0, NonZeroU64::get);
+        if let Some((_, leader)) = standing.reign {
+            let shown = self.shown_clusters.get(&leader).copied().unwrap_or_default();
+            if self.agreement.id.random == 0 {
+                self.expected_cluster = self.expected_cluster.or(NonZeroU64::new(shown.random));
+                self.agreement.id.random = self.expected_cluster.map_or(0, NonZeroU64::get);
+            }
+            if self.agreement.id.origin == 0 {
+                self.agreement.id.origin = shown.origin;
+            }
         }
 
         let draw = || self.random.choose(u64::MAX);
@@ -224,11 +254,9 @@ impl Identity {
             }
         }
 
-        let cluster = shown.claim.and_then(|claim| NonZeroU64::new(claim.identity?.id.random));
-        if let Some(cluster) = cluster.filter(|_| self.agreement.id.random == 0) {
-            self.shown_clusters.insert(peer, cluster);
+        if let Some(reported) = shown.claim.and_then(|claim| claim.identity) {
+            self.shown_clusters.insert(peer, reported.id);
         }
-        self.meet(peer, shown.claim.as_ref());
         Response::Welcome.into()
     }
 
@@ -338,7 +366,7 @@ impl Identity {
         true
     }
 
-    /// Takes note of a peer that has accepted this node, or is accepted. One that has met the
+    /// Takes note of a peer that has accepted this node, and is accepted. One that has met the
     /// other members vouches for them.
     pub(super) fn meet(&mut self, peer: NodeId, claim: Option<&Claim>) {
         self.met.insert(peer);
@@ -356,16 +384,46 @@ impl Identity {
         members.filter(|id| *id != self.ids.node && !self.met.contains(id)).collect()
     }
 
-    /// Whether this node has founded a cluster alone, and is still its only member.
-    pub(super) fn is_sole_founder(&self) -> bool {
+    /// The verdict for an exit, if a restart could do harm.
+    pub(super) fn verdict(&self, exit: &Error, names_peers: bool) -> Option<files::Verdict> {
+        // A node with data and no cluster ID may have been rejected by another cluster.
+        let has_membership = names_peers || !self.standing.members.is_empty();
+        let is_lost =
+            has_membership && (!self.standing.is_founded || self.agreement.id.random != 0);
+
+        match *exit {
+            Error::PeerRolledBack { peer, lost, .. } => {
+                Some(files::Verdict::RolledBack { peer, lost })
+            }
+            Error::OtherFolder { peer, .. } if self.is_sole_founder() => {
+                Some(files::Verdict::SecondCluster { peer })
+            }
+            Error::OtherFolder { peer, .. } if is_lost => Some(files::Verdict::LostDisk { peer }),
+            _ => None,
+        }
+    }
+
+    /// The backup that other initial members must have; 0: none.
+    pub(super) const fn founding_origin(&self) -> u64 {
+        match Origin::decode(self.agreement.id.origin) {
+            Origin::Backup(stored) => stored,
+            _ if self.founding.backup != 0 => self.founding.backup,
+            _ => self.configured_origin,
+        }
+    }
+
+    /// Whether this node has founded a cluster alone, and is still its only member. With a stated
+    /// ID, the operator has confirmed that cluster.
+    fn is_sole_founder(&self) -> bool {
         self.ids.has_founded_alone
+            && !self.has_stated_cluster
             && self.standing.is_founded
             && self.standing.members == [self.ids.node]
     }
 
     /// This node's view of the cluster, as it reports it to a peer.
     pub(super) fn claim(&self, peer: NodeId) -> Claim {
-        let mut claim = Claim::new(&self.standing, self.has_begun, self.origin, peer);
+        let mut claim = Claim::new(&self.standing, self.has_begun, self.founding_origin(), peer);
         claim.exclusion = self.ids.exclusion(peer);
         claim.identity = Some(self.reported_cluster());
         claim
@@ -386,6 +444,7 @@ impl Identity {
     fn private_claim(&self, peer: NodeId) -> Claim {
         let mut claim = self.claim(peer);
         claim.is_sole_founder = self.is_sole_founder();
+        claim.backup = self.founding.backup;
         claim.lists_unknown_peer =
             self.founding.configured_members.contains(&peer) && !self.ids.knows(peer);
         claim
@@ -427,7 +486,7 @@ fn resolve(pair: &Pair, conflict: Conflict, mark: Mark) -> Judgement {
 
 fn foreign_warning(peer: NodeId) -> Warning {
     let text = format!(
-        "node {} belongs to another cluster of the same name: an address is wrong, or one of the two clusters was founded after a data directory was lost",
+        "node {} belongs to another cluster of the same name: an address is wrong, or one of the two clusters was founded after a data directory was lost, or from another backup",
         peer.0
     );
     Warning::new("foreign-cluster", text)

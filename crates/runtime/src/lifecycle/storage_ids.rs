@@ -307,7 +307,7 @@ impl StorageIds {
     }
 
     /// All peers that this node has met or excluded.
-    pub(super) fn known_peers(&self) -> Vec<NodeId> {
+    fn known_peers(&self) -> Vec<NodeId> {
         self.peers.keys().copied().collect()
     }
 

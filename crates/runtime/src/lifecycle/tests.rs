@@ -1,5 +1,6 @@
 //! Scenarios of life cycles on a network without delays. The processes are scripted views.
 
+mod founding;
 mod guesses;
 
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ struct Host {
     lifecycle: Lifecycle,
     files: MemoryFiles,
     standing: Standing,
+    founding: Founding,
     peers: Option<Peers>,
     /// All actions that the network does not carry out.
     actions: Vec<Action>,
@@ -68,7 +70,14 @@ impl Network {
     }
 
     fn insert(&mut self, host: u32, lifecycle: Lifecycle, files: MemoryFiles, standing: Standing) {
-        let new = Host { lifecycle, files, standing, peers: None, actions: Vec::new() };
+        let new = Host {
+            lifecycle,
+            files,
+            standing,
+            founding: Founding::default(),
+            peers: None,
+            actions: Vec::new(),
+        };
         self.hosts.insert(address(host), new);
     }
 
@@ -153,7 +162,7 @@ impl Network {
             for host in self.hosts.values_mut() {
                 host.lifecycle.tick(self.now, self.now);
                 let peers = host.peers.clone();
-                host.lifecycle.observe(host.standing.clone(), Founding::default(), peers);
+                host.lifecycle.observe(host.standing.clone(), host.founding.clone(), peers);
                 host.lifecycle.begin(&mut host.files).unwrap();
             }
             while let Some((source, action)) = self.next_action() {
@@ -487,9 +496,9 @@ fn empty_nodes_join_through_an_unlisted_member_that_queries_them() {
 }
 
 #[test]
-fn empty_nodes_that_a_member_has_dialled_found_nothing_even_after_a_restart() {
+fn empty_nodes_that_a_member_has_queried_found_nothing_even_after_a_restart() {
     let mut network = Network::default();
-    network.start_member(4, dialling(&[2]), member(&[1, 2, 3, 4], None));
+    network.start_leader_by_name(4, 5);
     start_empty_initial_members(&mut network);
     network.run(1);
     network.stop(4);

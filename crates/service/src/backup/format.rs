@@ -106,6 +106,11 @@ impl<'a> Reader<'a> {
         }))
     }
 
+    /// The [`fingerprint`] of the bytes that were read, once the backup is complete.
+    pub(crate) fn fingerprint(&self) -> u64 {
+        combine(self.offset - 4, self.checksum.clone().finalize())
+    }
+
     fn frame(&mut self) -> Result<(u8, Vec<u8>), BackupError> {
         let offset = self.offset;
         let damaged = || BackupError::Invalid(format!("it is damaged after byte {offset}"));
@@ -143,7 +148,12 @@ pub(crate) fn fingerprint(mut file: File) -> io::Result<u64> {
     let len = file.seek(SeekFrom::End(-4))?;
     let mut checksum = [0; 4];
     file.read_exact(&mut checksum)?;
-    Ok(len << 32 | u64::from(u32::from_le_bytes(checksum)))
+    Ok(combine(len, u32::from_le_bytes(checksum)))
+}
+
+/// The result exceeds `u32::MAX`, also for a multiple of 4 GiB.
+fn combine(len: u64, checksum: u32) -> u64 {
+    (len << 32).max(1 << 32) | u64::from(checksum)
 }
 
 fn truncated() -> BackupError {

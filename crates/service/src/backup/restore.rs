@@ -11,6 +11,8 @@
 //! - The seed enters the log only when the environment starts the node, which is after it has met
 //!   the other initial members. Until then the node is as new as an empty one, so every rule against
 //!   founding a second cluster holds for it.
+//! - The origin that the node shows its peers comes from the bytes that were loaded, because the
+//!   file can be replaced at any time.
 //! - The last record of the seed is the commit point. A database is durable before the first one.
 //! - No database is replaced that holds anything but the backup.
 
@@ -45,10 +47,14 @@ pub(crate) struct Restore {
 }
 
 /// The first records of a restored log, which are not stored yet.
-pub(crate) struct Seed(Vec<Stored<Record<Entry>>>);
+pub(crate) struct Seed {
+    records: Vec<Stored<Record<Entry>>>,
+    /// The fingerprint of the backup.
+    pub(crate) origin: u64,
+}
 
 impl Restore {
-    /// The number that all initial members must agree on. Zero: the file cannot be read.
+    /// The fingerprint of the file as it is now. Zero: the file cannot be read.
     pub(crate) fn origin(&self) -> u64 {
         File::open(&self.path).and_then(format::fingerprint).unwrap_or(0)
     }
@@ -82,15 +88,21 @@ impl Restore {
         Err(BackupError::Invalid(why))
     }
 
-    /// Installs a database, or returns the entries of a state in memory.
-    fn load(&self, verified: &Backup, settings: &Settings) -> Result<Vec<Entry>, BackupError> {
+    /// Installs a database, or returns the entries of a state in memory. Also returns the origin.
+    fn load(
+        &self,
+        verified: &Backup,
+        settings: &Settings,
+    ) -> Result<(Vec<Entry>, u64), BackupError> {
         let mut file = BufReader::new(File::open(&self.path)?);
         let (backup, mut reader) = Reader::open(&mut file)?;
         if backup != *verified {
             return Err(invalid("the file was replaced meanwhile"));
         }
         let (build, location) = (settings.build, &settings.location);
-        StateMachine::restore(build, location, position(&backup), &mut || reader.next())
+        let entries =
+            StateMachine::restore(build, location, position(&backup), &mut || reader.next())?;
+        Ok((entries, reader.fingerprint()))
     }
 
     fn describe(&self, error: &dyn std::fmt::Display) -> String {
@@ -126,13 +138,19 @@ impl Seed {
             }
         }
 
-        let entries = restore.load(&backup, settings).map_err(failed)?;
+        let (entries, origin) = restore.load(&backup, settings).map_err(failed)?;
         let members = Members::majority(settings.raft.voters().iter().copied());
         let members = members.map_err(raft_core::RecoverError::from)?;
-        Ok(Some(Self::new(&backup, entries, members, newest)))
+        Ok(Some(Self::new(&backup, origin, entries, members, newest)))
     }
 
-    fn new(backup: &Backup, entries: Vec<Entry>, members: Members, mut newest: Token) -> Self {
+    fn new(
+        backup: &Backup,
+        origin: u64,
+        entries: Vec<Entry>,
+        members: Members,
+        mut newest: Token,
+    ) -> Self {
         let position = position(backup);
         let commands = if backup.is_on_disk { EXTERNAL } else { Index(entries.len() as u64) };
         let batches = (1..).zip(entries);
@@ -149,18 +167,18 @@ impl Seed {
         let checkpoint =
             Checkpoint { position, members, commands, term, vote: None, log_from: token };
         records.push(Stored { token, record: Record::Checkpoint(Box::new(checkpoint)) });
-        Self(records)
+        Self { records, origin }
     }
 
     /// The records as recovery would read them, once they are stored.
     pub(crate) fn records(&self) -> Vec<Stored<Record<Entry>>> {
-        Record::checkpoint_first(self.0.clone())
+        Record::checkpoint_first(self.records.clone())
     }
 
     /// Writes the records. They precede those of Raft, which waits for its own before it acts.
     pub(crate) fn store<P: Process<Record = Record<Entry>>>(self, cx: &mut Context<'_, P>) {
         let keep_from = cx.last_token().next();
-        for Stored { record, .. } in self.0 {
+        for Stored { record, .. } in self.records {
             match record {
                 Record::Checkpoint(_) => cx.checkpoint(record, keep_from),
                 _ => cx.persist(record),

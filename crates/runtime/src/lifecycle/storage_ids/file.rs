@@ -4,7 +4,7 @@
 //! |---|---|
 //! | 0 | the storage ID of this data directory, and for each peer its node ID, storage ID and its newest known token |
 //! | 1 | the same, and two numbers of `transport::Rules`: stated, begun |
-//! | 2 | as 1, with the epoch after each peer's token; then the random cluster ID and the checksum of the initial members; then the ID and the starting token of each own epoch |
+//! | 2 | as 1, with the epoch after each peer's token; then the random cluster ID and the origin; then the ID and the starting token of each own epoch |
 //! | 3 | as 2, for a node that has founded its cluster alone |
 //!
 //! The token of an excluded peer is [`EXCLUDED`]. Its storage ID is then 0, and 1 once this node has

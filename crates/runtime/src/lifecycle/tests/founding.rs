@@ -1,0 +1,231 @@
+//! Founding across restarts: lost disks, backups, and callers of other clusters.
+
+use super::*;
+use crate::bootstrap::machine::Query;
+
+const MONDAY: u64 = 1 << 40;
+const TUESDAY: u64 = 2 << 40;
+
+impl Network {
+    /// Starts or restarts one of three initial members, without a log.
+    fn start_new(&mut self, id: u32, backup: u64) {
+        let is_running = self.hosts.contains_key(&address(id));
+        let mut files = if is_running { self.stop(id) } else { MemoryFiles::new() };
+        let mut founding = Founding::default();
+        founding.backup = backup;
+
+        let mut lifecycle = self.lifecycle(dialling(&[1, 2, 3]));
+        lifecycle.open(NodeId(id), Token::NONE, new(), founding.clone(), &mut files).unwrap();
+        self.insert(id, lifecycle, files, new());
+        self.host(id).founding = founding;
+    }
+
+    fn start_with_list(&mut self, host: u32, list: &[u32], settings: Settings) {
+        let initial_members = list.iter().copied().map(address).collect();
+        let names = Names { initial_members, ..names(host) };
+        let mut files = MemoryFiles::new();
+        let mut lifecycle = self.lifecycle(settings);
+        lifecycle.look_for_cluster(names, None, &mut files).unwrap();
+        self.insert(host, lifecycle, files, Standing::default());
+    }
+
+    fn awaits(&mut self, host: u32, peer: NodeId) -> bool {
+        self.host(host).lifecycle.awaited().contains(&peer)
+    }
+
+    fn is_asked_to_admit(&mut self, leader: u32, host: u32) -> bool {
+        self.host(leader).actions.contains(&Action::Change(Change::Reserve(address(host))))
+    }
+}
+
+fn new() -> Standing {
+    Standing { members: vec![ONE, TWO, THREE], ..Standing::default() }
+}
+
+/// All three have begun, but only node 3 has a log. It has restarted, and dials the others.
+fn founded(backup: u64) -> Network {
+    let mut network = Network::default();
+    (1..=3).for_each(|id| network.start_new(id, backup));
+    network.run(1);
+    let files = network.stop(3);
+    network.start((3, THREE), dialling(&[1, 2]), (files, 1), member(&[1, 2, 3], None)).unwrap();
+    network
+}
+
+#[test]
+fn rejection_for_a_lost_disk_survives_restarts() {
+    let mut network = founded(0);
+    network.stop(1);
+    network.stop(2);
+    network.start((1, ONE), dialling(&[]), (MemoryFiles::new(), 0), new()).unwrap();
+    network.run(1);
+    let identity = network.host(1).lifecycle.identity.as_ref().unwrap();
+    assert_eq!(identity.unmet(), [TWO, THREE]);
+
+    let mut files = network.stop(1);
+    network.stop(3);
+    let restarted = network.start((1, ONE), dialling(&[]), (files.clone(), 0), new());
+    assert_eq!(restarted, Err(Error::OtherFolder { node: ONE, peer: THREE }));
+
+    // The node can be killed before it stores the verdict.
+    files.remove(&File::Verdict);
+    network.start((1, ONE), dialling(&[]), (files, 0), new()).unwrap();
+    assert!(network.awaits(1, THREE));
+}
+
+#[test]
+fn late_initial_member_needs_the_same_backup() {
+    for (origin, backup) in [(MONDAY, TUESDAY), (MONDAY, 0), (0, MONDAY)] {
+        let mut network = founded(origin);
+        network.stop(2);
+        network.start_new(1, backup);
+        network.run(3);
+        assert!(network.awaits(1, THREE) && !network.reaches(3, ONE), "{origin} {backup}");
+        assert_eq!(network.host(1).lifecycle.origin(), 0);
+
+        network.start_new(1, origin);
+        network.run(3);
+        assert_eq!(network.host(1).lifecycle.awaited(), []);
+    }
+}
+
+#[test]
+fn empty_follower_takes_the_origin_at_once() {
+    let mut network = founded(MONDAY);
+    network.host(3).standing = member(&[1, 2, 3], Some(THREE));
+    network.start_new(1, 0);
+    network.run(2);
+
+    let lifecycle = &mut network.host(1).lifecycle;
+    lifecycle.observe(member(&[1, 2, 3], Some(THREE)), Founding::default(), None);
+    assert_eq!(lifecycle.origin(), MONDAY);
+}
+
+#[test]
+fn logs_of_different_backups_never_link() {
+    let mut network = founded(MONDAY);
+    network.start_new(1, TUESDAY);
+
+    // As by name, it begins without a link. The origin is durable before the first record.
+    let Host { lifecycle, founding, files, .. } = network.host(1);
+    founding.waits_for_all = false;
+    lifecycle.observe(new(), founding.clone(), None);
+    assert_eq!(lifecycle.begin(files), Ok(true));
+    let files = files.clone();
+    network.stop(1);
+
+    network.start((1, ONE), dialling(&[3]), (files, 1), member(&[1, 2, 3], None)).unwrap();
+    network.run(2);
+    assert!(!network.reaches(1, THREE) && network.has_warned(1, "foreign-cluster"));
+}
+
+#[test]
+fn by_name_another_backup_forfeits_the_initial_id() {
+    let mut network = Network::default();
+    start_empty_initial_members(&mut network);
+    let empty = network.host(1).files.clone();
+    network.run(3);
+
+    for (origin, id) in [(MONDAY, None), (0, Some(1))] {
+        network.stop(1);
+        network.start_by_name(1, Settings { origin, ..Settings::new("test") }, empty.clone());
+        network.run(3);
+        assert_eq!(assigned(&mut network)[0], id);
+    }
+}
+
+#[test]
+fn single_node_with_stated_id_never_exits() {
+    let mut network = second_cluster(dialling(&[]), |_| {});
+    let cluster_id = network.host(1).lifecycle.cluster_id();
+    let mut files = network.stop(1);
+    files.remove(&File::Verdict);
+
+    let stated = Settings { cluster_id, ..dialling(&[]) };
+    network.start((1, ONE), stated, (files, 1), member(&[1], Some(ONE))).unwrap();
+    network.run(3);
+    assert!(network.exit(1).is_none() && network.has_warned(1, "foreign-cluster"));
+}
+
+#[test]
+fn foreign_caller_only_delays_founding() {
+    for caller in [address(4), "node 4".to_owned()] {
+        let mut network = Network::default();
+        if caller == address(4) {
+            network.start_leader_by_name(4, 5);
+        } else {
+            network.start_member(4, dialling(&[3]), member(&[3, 4], None));
+        }
+        network.start_with_list(3, &[3, 5], Settings::new("test"));
+        network.start_with_list(5, &[3, 5], Settings::new("test"));
+        let files = network.host(3).files.clone();
+        network.run(12);
+
+        assert_eq!(network.host(3).lifecycle.waiting(), Some(&Waiting::Called(vec![caller])));
+        assert_eq!(network.host(3).files, files);
+        assert_eq!(network.host(4).actions, []);
+        assert_eq!(network.host(5).lifecycle.assignment(), None);
+
+        network.stop(4);
+        network.run(6);
+        assert!(network.host(3).lifecycle.has_joined());
+    }
+}
+
+#[test]
+fn unlisted_silent_member_is_called_and_rejoins() {
+    for (list, cluster_id) in [([3, 2, 1], None), ([7, 8, 9], NonZeroU64::new(5))] {
+        let mut network = Network::default();
+        network.start_leader_by_name(4, 5);
+        network.host(4).peers = logged(&[(4, 4), (6, 6)], Some(NodeId(4)));
+        network.start_with_list(6, &list, Settings { cluster_id, ..Settings::new("test") });
+        network.run(4);
+        assert!(network.is_asked_to_admit(4, 6));
+    }
+}
+
+#[test]
+fn earlier_release_is_asked_for_its_list() {
+    for (list, joins) in [([1, 2, 3], true), ([6, 7, 8], false)] {
+        let mut network = Network::default();
+        network.start_leader_by_name(4, 5);
+        network.start_with_list(6, &list, Settings::new("test"));
+        let query = network.host(4).lifecycle.discovery.as_ref().unwrap().machine.query(None, true);
+        let line = Query { list_checksum: 0, ..query }.encode(crc32fast::hash(b"test"));
+
+        let lifecycle = &mut network.host(6).lifecycle;
+        let id = lifecycle.accepted();
+        lifecycle.received(id, line.as_bytes());
+        network.run(4);
+        assert_eq!(network.is_asked_to_admit(4, 6), joins);
+    }
+}
+
+#[test]
+fn own_list_outranks_a_listed_foreign_node() {
+    let mut network = Network::default();
+    network.start_leader_by_name(1, 6);
+    network.host(1).lifecycle.discovery.as_mut().unwrap().machine.state.list = vec![address(1)];
+    network.run(1);
+    network.start_by_name(2, Settings::new("test"), MemoryFiles::new());
+    network.run(1);
+    network.start_leader_by_name(4, 5);
+    network.run(3);
+    assert!(network.is_asked_to_admit(4, 2) && !network.is_asked_to_admit(1, 2));
+}
+
+#[test]
+fn grown_sole_member_warns_without_stated_id() {
+    let stated = Settings { cluster_id: NonZeroU64::new(5), ..dialling(&[]) };
+    for (settings, warns) in [(dialling(&[]), true), (stated, false), (dialling(&[2]), false)] {
+        let mut network = Network::default();
+        network.start_member(1, settings, member(&[1], Some(ONE)));
+        network.host(1).founding.configured_members = vec![ONE];
+        network.run(1);
+        assert_eq!(network.host(1).actions, []);
+
+        network.host(1).standing = member(&[1, 2], Some(ONE));
+        network.run(1);
+        assert_eq!(network.has_warned(1, "cluster-id-unstated"), warns);
+    }
+}
