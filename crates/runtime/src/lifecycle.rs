@@ -236,7 +236,9 @@ impl Lifecycle {
         let admitting = self.discovery.as_ref().and_then(Discovery::cluster_id);
         identity.expected_cluster = identity.expected_cluster.or(admitting);
         if let Some(discovery) = &mut self.discovery {
-            discovery.machine.origin = identity.founding_origin();
+            // A backup that was configured after the founding is not that of the cluster.
+            let began_empty = Origin::decode(identity.ids.cluster().origin) == Origin::Empty;
+            discovery.machine.origin = if began_empty { 0 } else { identity.founding_origin() };
         }
 
         self.links.configure(&self.settings.peers);

@@ -13,7 +13,7 @@ mod application;
 
 mod backup;
 pub use backup::{Backup, BackupError, Recovery};
-pub use runtime::AtomicFile;
+pub use runtime::{AtomicFile, Origin};
 
 mod codec;
 

@@ -7,6 +7,7 @@ mod backup;
 mod blocking;
 mod controls;
 mod events;
+mod founding;
 
 mod reads;
 
@@ -203,7 +204,7 @@ impl<S: Replicated> Node<S> {
     /// Returns this node's view of the cluster, without waiting.
     #[must_use]
     pub fn status(&self) -> Status {
-        self.handle.shared.status()
+        self.handle.status()
     }
 
     /// Returns the random ID of the cluster, for [`Config::cluster_id`]. A cluster gets it some
@@ -247,6 +248,6 @@ impl<S> Clone for Node<S> {
 
 impl<S> fmt::Debug for Node<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Node").field(&self.handle.shared.status()).finish()
+        f.debug_tuple("Node").field(&self.handle.status()).finish()
     }
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use replica::{MetricsPage, Progress, Readiness};
 use serde::Serialize;
 
-use crate::Verdict;
+use crate::{Origin, Verdict};
 
 /// One node's view of itself and its cluster. It can lag behind the leader's. The figures are
 /// renewed four times a second.
@@ -36,6 +36,11 @@ pub struct Status {
     pub members: Vec<Member>,
     /// The initial members that this node must reach before the cluster forms.
     pub awaited: Vec<u32>,
+    /// The state from which the cluster began.
+    pub origin: Origin,
+    /// Whether [`Config::restore`](crate::Config::restore) names a backup from which the cluster is
+    /// known not to have begun.
+    pub is_restore_ignored: bool,
     /// The entries of the log that no snapshot has replaced.
     pub log_entries: u64,
     /// The approximate size of those entries.

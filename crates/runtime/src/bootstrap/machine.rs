@@ -244,8 +244,8 @@ impl Machine {
         // preferred, and gets the time to call.
         reports.sort_by_key(|report| !has_own_list(report));
         let is_undecided = self.state.stage == Stage::Empty && self.stated_cluster == 0;
-        if is_undecided && self.is_listening && reports.first().is_some_and(|it| !has_own_list(it))
-        {
+        let may_find_own = self.is_listening || !self.callers.is_empty();
+        if is_undecided && may_find_own && reports.first().is_some_and(|it| !has_own_list(it)) {
             return;
         }
 

@@ -116,6 +116,7 @@ impl Network {
         let standing = member(&[host], Some(node));
         lifecycle.look_for_cluster(names(host), Some(node), &mut files).unwrap();
         lifecycle.open(node, Token(1), standing.clone(), Founding::default(), &mut files).unwrap();
+        lifecycle.observe(standing.clone(), Founding::default(), None);
         self.insert(host, lifecycle, files, standing);
         self.host(host).peers = logged(&[(host, host)], Some(node));
     }

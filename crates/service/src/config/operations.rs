@@ -20,7 +20,7 @@ impl Config {
     /// member the same backup and an empty data directory; they wait for one that has another, or none.
     ///
     /// The option can stay in the configuration. It has no effect at a node that has a log, or that
-    /// joins a cluster, and the file need not exist then.
+    /// joins a cluster, and the file need not exist then. See [`Status::origin`](crate::Status::origin).
     pub fn restore(mut self, backup: impl Into<PathBuf>) -> Self {
         self.backup = Some(backup.into());
         self
@@ -103,7 +103,7 @@ impl Config {
         self.backup_error.as_deref()
     }
 
-    pub(super) fn backup(&self) -> Option<Restore> {
+    pub(crate) fn backup(&self) -> Option<Restore> {
         let cluster = self.backup_cluster.as_ref().unwrap_or(&self.cluster).clone();
         Some(Restore { path: self.backup.clone()?, cluster })
     }

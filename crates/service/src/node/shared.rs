@@ -16,6 +16,7 @@ use runtime::Notice;
 use transport::{Bytes, RequestId};
 
 use super::events;
+use super::founding::with_remedy;
 use super::warnings::{STARTING, Warnings};
 use crate::server::{Event, Operation, Request};
 use crate::{Error, Failure, Reason, Status};
@@ -181,8 +182,10 @@ impl Shared {
     pub(super) fn on_notice(&self, notice: &Notice) {
         match notice {
             Notice::Exited(_) => self.stop_now(),
-            Notice::Warning(it) if it.kind.starts_with("waiting") => self.warn(STARTING, it),
-            Notice::Warning(warning) => self.warn(warning.kind, warning),
+            Notice::Warning(it) if it.kind.starts_with("waiting") => {
+                self.warn(STARTING, &with_remedy(it))
+            }
+            Notice::Warning(warning) => self.warn(warning.kind, &with_remedy(warning)),
             _ => self.warn("link", notice),
         }
     }

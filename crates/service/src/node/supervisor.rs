@@ -20,6 +20,7 @@ use runtime::{Notice, Refused, Runtime, Unavailable};
 use transport::{Bytes, NodeId, Time, Warning};
 
 use super::events;
+use super::founding::{RESTORE_IGNORED, is_restore_ignored};
 use super::shared::{Budget, Handler, Response, Shared, lock};
 use crate::application::Build;
 use crate::config::Parts;
@@ -42,6 +43,8 @@ pub(super) struct Handle {
     pub(super) shared: Arc<Shared>,
     queue: Arc<Queue>,
     requests_max: usize,
+    /// The fingerprint of the configured backup.
+    backup: Option<u64>,
     supervisor: Option<JoinHandle<()>>,
 }
 
@@ -61,8 +64,8 @@ struct Supervisor {
     timeout: Duration,
     /// For a node that has started by name.
     controller: Option<Controller>,
-    /// Whether the node is configured to restore a backup.
-    restores: bool,
+    /// The fingerprint of the configured backup.
+    backup: Option<u64>,
 }
 
 /// What a node needs to start its runtime.
@@ -84,12 +87,13 @@ impl Handle {
             started: Instant::now(),
             timeout: limits.timeout,
         });
+        let backup = config.backup().map(|backup| backup.origin());
         let mut supervisor = Supervisor {
             shared: Arc::clone(&shared),
             queue: Arc::clone(&queue),
             timeout: limits.timeout,
             controller: None,
-            restores: false,
+            backup,
         };
         let has_id = bootstrap.as_ref().is_none_or(|bootstrap| bootstrap.assignment().is_some());
         let mut pending = Some(Launch { config, build, listener, bootstrap });
@@ -102,7 +106,7 @@ impl Handle {
             Failure::Runtime(runtime::Error::Io { action, reason })
         })?;
         let requests_max = limits.requests_max;
-        Ok(Self { shared, queue, requests_max, supervisor: Some(thread) })
+        Ok(Self { shared, queue, requests_max, backup, supervisor: Some(thread) })
     }
 
     pub(super) async fn submit(&self, operation: Operation) -> Result<Bytes, Error> {
@@ -134,6 +138,14 @@ impl Handle {
         let (request, response) = self.shared.admit(operation, budget)?;
         self.queue.push(request, &self.shared);
         Ok(response)
+    }
+
+    pub(super) fn status(&self) -> Status {
+        let mut status = self.shared.status();
+        status.origin = self.queue.runtime.get().map(Runtime::origin).unwrap_or_default();
+        status.is_restore_ignored =
+            self.backup.is_some_and(|it| is_restore_ignored(it, status.origin));
+        status
     }
 
     pub(super) fn cluster_id(&self) -> Option<NonZeroU64> {
@@ -253,7 +265,6 @@ impl Supervisor {
             config.assign(assignment);
         }
         let Parts { mut runtime, settings } = config.open(build, listener)?;
-        self.restores = settings.restore.is_some();
         if let Some(bootstrap) = &mut bootstrap {
             runtime = bootstrap.configure(runtime);
         }
@@ -272,7 +283,12 @@ impl Supervisor {
     /// Returns when the runtime must stop.
     fn supervise(&self, runtime: &Runtime<Server>) {
         let (mut sample_at, mut shutdown_until) = (Instant::now(), None);
+        let mut unreported_backup = self.backup;
         while !self.shared.must_stop.load(SeqCst) {
+            if unreported_backup.take_if(|it| is_restore_ignored(*it, runtime.origin())).is_some() {
+                self.shared.warn("restore-ignored", &RESTORE_IGNORED);
+            }
+
             // Requests at a node that is still joining would be rejected, so they wait too.
             let has_joined = self.controller.as_ref().is_none_or(Controller::has_joined);
             let is_member = has_joined || lock(&self.shared.view).server.is_ready;
@@ -330,7 +346,7 @@ impl Supervisor {
         events::links(id, &previous, &links);
 
         // A status has no members yet, so nothing else shows that one has another backup.
-        if self.restores && previous != links {
+        if self.backup.is_some() && previous != links {
             let reason = |node: &NodeId| {
                 Some(format!("; node {}: {}", node.0, links.get(&node.0)?.as_ref()?))
             };

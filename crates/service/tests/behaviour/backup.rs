@@ -6,7 +6,8 @@ use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use service::{
-    Backup, BackupError, Config, Context, Error, Failure, Node, OnDisk, Reason, Replicated, Service,
+    Backup, BackupError, Config, Context, Error, Failure, Node, OnDisk, Origin, Reason, Replicated,
+    Service,
 };
 use testkit::sockets::listen;
 
@@ -213,6 +214,34 @@ fn initial_members_with_different_backups_or_none_found_no_cluster() {
             warnings.iter().all(|warning| warning.matches("another backup").count() == 2)
         });
     }
+}
+
+#[test]
+fn status_shows_origin_and_ignored_restore() {
+    let backup = fixture("backup-1-memory.bin");
+    let has_warned = |node: &Node<Sums<2>>, text: &str| {
+        node.status().warnings.iter().any(|warning| warning.message.contains(text))
+    };
+
+    let empty = Cluster::new(1);
+    assert_eq!(sum(&Node::<Sums<2>>::start(empty.config(0)).unwrap(), 1), 0);
+    let node = Node::start(empty.config(0).restore(&backup)).unwrap();
+    wait("a warning", || has_warned(&node, "`Config::restore` is ignored"));
+    assert_eq!((node.status().origin, node.status().is_restore_ignored), (Origin::Empty, true));
+
+    let restored = Cluster::new(1);
+    let first = Node::start(restored.config(0).restore(&backup)).unwrap();
+    let joiner = Node::start(restored.config(1).restore(fixture("backup-1-disk.bin"))).unwrap();
+    first.add_blocking(1, restored.address(1)).unwrap();
+    wait("a warning", || has_warned(&joiner, "`Config::restore` is ignored"));
+    assert!(matches!(first.status().origin, Origin::Backup(_)));
+    assert_eq!(joiner.status().origin, first.status().origin);
+    assert!(!first.status().is_restore_ignored);
+
+    wait("the option to add", || {
+        first.cluster_id().is_some_and(|id| has_warned(&first, &format!("new(0x{id:016x})")))
+    });
+    assert!(!has_warned(&joiner, "cluster_id"));
 }
 
 #[test]
