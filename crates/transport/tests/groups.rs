@@ -5,7 +5,7 @@ use std::convert::Infallible;
 
 use quickcheck::{Arbitrary, Gen, quickcheck};
 use transport::cluster::Cluster;
-use transport::groups::{Config, Event, GroupId, Groups, Message, Refusal, Request};
+use transport::groups::{Config, Event, GroupId, Groups, Message, Record, Refusal, Request};
 use transport::{
     Context, Disk, Effects, INPUTS_PER_WAKE, Input, LimitError, Limits, NodeId, Process, Recover,
     Rules, Scripted, Stored, Time, Token,
@@ -24,6 +24,7 @@ struct Notebook {
     deadline: Option<Time>,
     is_restless: bool,
     woken: usize,
+    durable: Token,
     bytes_max: usize,
 }
 
@@ -87,7 +88,8 @@ impl Process for Notebook {
                 self.woken += 1;
                 self.deadline = self.deadline.filter(|_| self.is_restless);
             }
-            Input::Start | Input::Durable(_) => {}
+            Input::Durable(token) => self.durable = token,
+            Input::Start => {}
         }
     }
 
@@ -112,7 +114,15 @@ impl Recover for Notebook {
     fn recover((): &(), recovered: Vec<Stored<u64>>) -> Result<Self, Infallible> {
         let (written, deadline) = (vec![], None);
         let (is_restless, woken, bytes_max) = (false, 0, usize::MAX);
-        Ok(Self { recovered, written, deadline, is_restless, woken, bytes_max })
+        Ok(Self {
+            recovered,
+            written,
+            deadline,
+            is_restless,
+            woken,
+            durable: Token::NONE,
+            bytes_max,
+        })
     }
 }
 
@@ -194,6 +204,26 @@ quickcheck! {
         }
         true
     }
+}
+
+#[test]
+fn sync_within_a_step_reaches_its_group() {
+    let mut world = world(&[A]);
+    world.sync_at_once(false);
+    ask(&mut world, A, Act::WriteAll(7, 3));
+    world.sync_first(NODE, 2).unwrap();
+    assert_eq!(world.process(NODE).unwrap().get(A).unwrap().durable, Token(2));
+}
+
+#[test]
+fn checkpoint_never_claims_a_dropped_record() {
+    let mut world = world(&[A]);
+    ask(&mut world, A, Act::Write(1));
+    ask(&mut world, A, Act::CheckpointFrom(2, Token(2)));
+    ask(&mut world, A, Act::CheckpointFrom(3, Token(1)));
+
+    let newest = &world.nodes()[&NODE].disk().durable().last().unwrap().record;
+    assert_eq!(*newest, Record::Checkpoint { group: A, keep_from: Token(2), record: 3 });
 }
 
 #[test]
