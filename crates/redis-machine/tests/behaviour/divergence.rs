@@ -377,7 +377,7 @@ fn forced_recovery_lifts_the_fence() {
 #[test]
 fn fenced_voters_elect_a_leader_if_no_other_remains() {
     let mut world = World::new(5);
-    world.tamper(TWO, "9000");
+    world.tamper(TWO, "8000");
     world.tamper(THREE, "9000");
     world.compare();
     for node in [5, 4, 1] {
@@ -385,7 +385,11 @@ fn fenced_voters_elect_a_leader_if_no_other_remains() {
         world.cluster.crash(NodeId(node), 0).unwrap();
     }
     world.run(3);
-    world.ask(TWO, &["COMPARE"]);
-    world.run(1);
+    assert_eq!(world.verdicts(), "diverged diverged");
+
+    for node in [TWO, THREE] {
+        world.tamper(node, "1000");
+    }
+    world.run(3);
     assert_eq!(world.verdicts(), "agrees agrees");
 }
