@@ -51,6 +51,7 @@ fn a_stale_address_stops_no_member_and_the_advice_harms_no_other_cluster() {
     let commands: Vec<&str> =
         said.lines().filter_map(|line| line.strip_prefix("  concord-server ")).collect();
     assert!(commands.len() == 2 && said.contains("First check that"), "{said}");
+    assert!(!said.contains("second cluster") && !said.contains("rescued"), "{said}");
     for command in &commands {
         let mut words: Vec<&str> = command.split(' ').collect();
         let wrong = format!("127.0.0.1:{}", other.ports[0]);
@@ -81,6 +82,8 @@ fn a_sole_initial_member_that_lost_its_disk_stops_or_does_not_start() {
         joiner
     });
     let id = others[0].ask("CLUSTER ID");
+    first.wait(&format!("add --cluster-id {id}"), Node::log);
+    ctl_until(0, site.ports[0], &["status"]);
     drop((first, others));
     fs::remove_dir_all(site.data(1)).expect("a directory");
 
