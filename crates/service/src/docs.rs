@@ -27,6 +27,7 @@ pub mod monitoring {}
 
 /// [backup]: backup
 /// [monitoring]: monitoring
+/// [upgrades]: upgrades#upgrading-concord
 ///
 #[doc = include_str!("../docs/operations.md")]
 pub mod operations {}
