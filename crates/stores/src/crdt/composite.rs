@@ -9,6 +9,7 @@ use super::{Crdt, Merge, ReadContext, Writer, covers};
 impl<K: Ord + Clone, V: Crdt + Clone> Crdt for BTreeMap<K, V> {
     type Update = (K, V::Update);
     const OBSERVES: bool = V::OBSERVES;
+    const OUTLIVES_RESET: bool = V::OUTLIVES_RESET;
 
     fn apply(&mut self, (key, update): &Self::Update, writer: Writer) -> Result<(), ClockError> {
         self.entry(key.clone()).or_default().apply(update, writer)
@@ -32,8 +33,8 @@ impl<K: Ord + Clone, V: Crdt + Clone> Crdt for BTreeMap<K, V> {
     }
 
     fn reset(&mut self, context: &ReadContext, mut writer: Writer) -> Result<(), ClockError> {
-        // Empty entries would stay visible for ever. `repeat_reset` does their work.
-        self.retain(|_, value| !covers(context, &value.read_context()));
+        // Empty entries stay visible, so they are dropped where `repeat_reset` does their work.
+        self.retain(|_, value| V::OUTLIVES_RESET || !covers(context, &value.read_context()));
         self.values_mut().try_for_each(|value| {
             writer.write_part(value, |value, writer| value.reset(context, writer))
         })
@@ -49,6 +50,7 @@ macro_rules! update_fields {
         impl<$($field: Crdt),+> Crdt for ($($field,)+) {
             type Update = ($(Option<$field::Update>,)+);
             const OBSERVES: bool = $($field::OBSERVES)||+;
+            const OUTLIVES_RESET: bool = $($field::OUTLIVES_RESET)||+;
 
             fn apply(&mut self, update: &Self::Update, mut writer: Writer) -> Result<(), ClockError> {
                 $(if let Some(update) = &update.$index {

@@ -50,6 +50,7 @@ impl<T: Clone> Crdt for LwwRegister<T> {
 macro_rules! observed_reset {
     () => {
         const OBSERVES: bool = true;
+        const OUTLIVES_RESET: bool = false;
 
         fn apply(&mut self, update: &Self::Update, writer: Writer) -> Result<(), ClockError> {
             self.apply_observed(update, &self.context(), writer)

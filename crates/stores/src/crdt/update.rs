@@ -108,7 +108,7 @@ impl Writer {
 /// ```
 ///
 /// To get read contexts and a reset, wrap one of the types above, or a tuple of them, and forward
-/// [`OBSERVES`](Self::OBSERVES) and all methods to it.
+/// all constants and methods to it.
 pub trait Crdt: Merge + Default {
     /// One update.
     type Update;
@@ -120,6 +120,11 @@ pub trait Crdt: Merge + Default {
     /// Whether the type has read contexts and a [`reset`](Self::reset). Otherwise a store deletes a
     /// value by discarding it.
     const OBSERVES: bool = false;
+
+    /// Whether a state must be kept after its [`reset`](Self::reset), because
+    /// [`repeat_reset`](Self::repeat_reset) cannot replace what it remembers, such as the amounts
+    /// that were removed from a map. A `BTreeMap` then empties its entries instead of dropping them.
+    const OUTLIVES_RESET: bool = Self::OBSERVES;
 
     /// Applies an update that has seen the whole state.
     ///
@@ -164,7 +169,7 @@ pub trait Crdt: Merge + Default {
     }
 
     /// Cancels again, after a merge, the updates of earlier resets. It matters inside a `BTreeMap`,
-    /// whose reset drops entries together with what they remember.
+    /// whose reset may drop entries together with what they remember.
     fn repeat_reset(&mut self, cancelled: &ReadContext) {
         let _ = cancelled;
     }

@@ -2,6 +2,8 @@
 //!
 //! <https://github.com/akka/akka-core/pull/27429>
 
+use std::collections::BTreeMap;
+
 use stores::crdt::{Counter, MapUpdate, MvRegister, OrMap, OrSet, SetUpdate};
 use stores::eventual;
 use stores::eventual::typed::{Event, Request};
@@ -130,4 +132,31 @@ fn the_markers_of_deleted_counters_take_room_until_their_node_updates_the_key() 
     world.0.settle().unwrap();
     world.send(0, add(1)).unwrap().unwrap();
     assert_eq!(world.converged("x").unwrap().to_string(), "{1: 2}");
+}
+
+#[test]
+fn delete_of_nested_maps_restores_no_removed_amount() {
+    type Carts = BTreeMap<u8, (BTreeMap<u8, OrMap<char, Counter>>, OrSet<u8>)>;
+    let change = |update| (0, (Some((0, update)), None));
+    let add = |item, amount| change(MapUpdate::Update(item, amount));
+
+    for (deleter, is_rewritten) in [(0, false), (0, true), (1, false), (1, true)] {
+        let mut world = upgraded::<Carts>();
+        world.update(0, "x", add('a', 100));
+        let mut session = reader(&mut world, 1);
+        world.update(0, "x", add('a', 1));
+        world.0.settle().unwrap();
+        world.run(1, Request::update(ID, "x", change(MapUpdate::Remove('a'))), &mut session);
+        world.0.settle().unwrap();
+
+        world.0.partition(&[NodeId(deleter)]);
+        world.delete(deleter, "x");
+        if is_rewritten {
+            world.update(deleter, "x", add('b', 2));
+        }
+        world.update(1 - deleter, "x", add('a', 3));
+
+        let expected = if is_rewritten { "{a: 3, b: 2}" } else { "{a: 3}" };
+        assert_eq!(world.converged("x").unwrap()[&0].0[&0].to_string(), expected);
+    }
 }
