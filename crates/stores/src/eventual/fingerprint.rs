@@ -46,6 +46,14 @@ pub(super) fn of_parts(parts: &[Part]) -> u64 {
     mixer.0
 }
 
+/// The fingerprint of a byte string. Session tokens store it, so it must not change.
+#[cfg(feature = "codec")]
+pub(super) fn of_bytes(bytes: &[u8]) -> u64 {
+    let mut mixer = Mixer(0);
+    mixer.bytes(bytes);
+    mixer.0
+}
+
 struct Mixer(u64);
 
 impl Mixer {

@@ -62,6 +62,11 @@
 //! read a key in the session before you remove from it; [`Session::has_context`] shows whether that
 //! is needed.
 //!
+//! With or without a context, a remove cancels everything that its session has read. So a merge of two
+//! tokens drops a context if the other token may have evicted a later one. A token lists its last 32
+//! evictions, in about 500 bytes. If it has had more since the two diverged, the contexts that only
+//! the other one has are all dropped.
+//!
 //! # Sessions
 //!
 //! A [`Session`] names, for each key, the versions in the client's causal past. Sessions get
@@ -87,6 +92,16 @@
 //! [`Refusal::SessionTooLarge`]. The session can still use keys that add no dependency, and
 //! requests without a session are unaffected. The same token works again when the member returns.
 //!
+//! One read can add several keys: a value keeps the dependencies that were unconfirmed when it was
+//! written, about eight for a busy writer. A node only caches which writes are stable, for 65,536 to
+//! 131,072 keys, and forgets them in a restart. If another member is then down, as in a rolling
+//! restart, even a new session that reads old data can reach the limit after about 30 keys. Retry at a
+//! node that has not restarted, or raise `session_keys_max`.
+//!
+//! A [merged token](Session#concurrent-requests) may exceed the limit. Its request waits while the
+//! node confirms up to 32,768 writes at a time, and the response has a token within the limit. If
+//! that takes longer than `wait_max`, retry with the same token: the cache keeps the progress.
+//!
 //! Tokens are trusted. A forged one can name versions that do not exist, and the readers of its
 //! writes inherit them and time out. Sign a token that leaves your service.
 //!
@@ -99,11 +114,15 @@
 //! |---|---|
 //! | sets, `MvRegister`, `OrMap` | only that update: what the delete saw stays cancelled, and so do earlier removes |
 //! | `Counter`, `LwwRegister`, your own type without a reset | the whole state that the update's node had seen: a counter at 10 that is deleted and concurrently incremented ends at 11 |
-//! | a tuple or `BTreeMap` | each part as its type says; an `OrMap` inside a `BTreeMap` as if it had no reset |
+//! | a tuple or `BTreeMap` | each part as its type says |
 //!
 //! A deleted key keeps the version vector of its reset until the purge, and a map its markers of
 //! removed counters. If the key has updates that the session has not read, it stays, and the
 //! response has its value, which may be empty.
+//!
+//! A `BTreeMap` keeps its entries that contain an `OrMap`, because they remember what was removed. If
+//! the key is written again before the purge, they remain, empty, and count towards its size. Nest
+//! `OrMap`s instead where the entries come and go.
 //!
 //! A session never sees a value again after it has deleted it or seen it deleted, unless a
 //! concurrent update keeps it. A deleted key stores no token, however: its reader does not inherit
@@ -156,6 +175,10 @@
 //!
 //! In a tuple or `BTreeMap`, a context or a reset may also cancel an update that a node of version
 //! 0 accepted before the upgrade, and that had not been replicated yet.
+//!
+//! Earlier releases keep no list of evictions. After a merge with a token that one of them has handled,
+//! read a key again before you remove from it. A delete that they accept drops the `OrMap`s in a
+//! `BTreeMap`, so a concurrent update can restore what was removed from those.
 
 mod config;
 pub use config::Config;
@@ -163,6 +186,8 @@ pub use config::Config;
 mod contexts;
 
 mod display;
+
+mod evictions;
 
 mod message;
 pub use message::Message;

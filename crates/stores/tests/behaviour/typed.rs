@@ -2,6 +2,7 @@
 
 mod contexts;
 mod deletes;
+mod merged;
 mod oversized;
 mod random;
 mod resets;

@@ -30,7 +30,6 @@ fn largest_token(keys: usize) -> usize {
     largest
 }
 
-/// More keys than a node's cache of stable writes holds.
 #[test]
 fn tokens_stay_small_in_a_chain_of_40_000_keys() {
     assert_eq!(largest_token(40_000), 16);

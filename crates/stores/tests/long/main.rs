@@ -5,6 +5,8 @@ mod registers;
 
 #[cfg(feature = "codec")]
 mod causal_chain;
+#[cfg(feature = "codec")]
+mod merged_tokens;
 mod eventual {
     #[path = "../../behaviour/eventual/world.rs"]
     mod world;

@@ -1,82 +1,134 @@
 //! The read contexts of a session's latest keys.
+//!
+//! Invariants:
+//! - A context covers everything that the session has read of its key and that still exists.
+//! - What the session has read of a key without a context is in the eviction log.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::hash::{Hash, Hasher};
 
-use serde::{Deserialize, Serialize};
 use transport::Bytes;
 
+use super::evictions::{Eviction, Evictions};
 use crate::crdt::{Merge, ReadContext};
 
 /// The total size of a session's contexts, in entries of a few bytes each. The context of a map has
 /// one for each counter and node.
 const SIZE_MAX: usize = 4_096;
 
-/// The contexts with their keys, the latest last. The order only decides which are dropped, so `Eq`
-/// and `Hash` ignore it.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(super) struct Contexts(Vec<(Bytes, ReadContext)>);
+/// A key and its context.
+pub(super) type Entry = (Bytes, ReadContext);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Contexts {
+    /// The latest last. The order only decides which are evicted, so `Eq` and `Hash` ignore it.
+    pub(super) entries: Vec<Entry>,
+    pub(super) evictions: Evictions,
+}
 
 impl Contexts {
     pub(super) const fn new() -> Self {
-        Self(Vec::new())
+        Self { entries: Vec::new(), evictions: Evictions::new() }
     }
 
-    /// Replaces the context of a key, and drops the oldest ones beyond the bounds. The new one is
-    /// kept at any size, because it is smaller than the value in the same response.
+    /// Decoded contexts, in which a key may be repeated.
+    pub(super) fn from_parts(entries: &[Entry], evictions: Evictions) -> Self {
+        Self { entries: union(entries, &[]), evictions }
+    }
+
+    /// Replaces the context of a key, and evicts the oldest ones beyond the bounds.
     pub(super) fn record(&mut self, key: &Bytes, context: ReadContext, keys_max: usize) {
-        self.0.retain(|(other, _)| other != key);
-        let mut size = context.size();
-        let older = self.0.iter().rev().take_while(|(_, context)| {
+        // Concurrent requests with one token should log the same evictions, whatever their keys. So
+        // the excess of a merged token goes first, and the oldest context even if it is replaced.
+        self.evict(keys_max);
+        if self.entries.first().is_some_and(|(oldest, _)| oldest == key) {
+            self.evict(keys_max.saturating_sub(1));
+        }
+
+        self.entries.retain(|(other, _)| other != key);
+        self.entries.push((key.clone(), context));
+        self.evict(keys_max);
+        self.evictions.truncate();
+    }
+
+    /// Evicts the contexts beyond the bounds. The latest one is kept at any size, because it is
+    /// smaller than the value in the same response.
+    fn evict(&mut self, keys_max: usize) {
+        let mut size = 0;
+        let fitting = self.entries.iter().rev().take_while(|(_, context)| {
             size += context.size();
             size <= SIZE_MAX
         });
-        let kept = (1 + older.count()).min(keys_max);
+        let kept = fitting.count().max(1).min(keys_max);
 
-        self.0.push((key.clone(), context));
-        self.0.drain(..self.0.len() - kept);
-    }
-
-    /// Adds later contexts. A key may then be repeated, until the result is merged into others.
-    pub(super) fn append(&mut self, mut later: Self) {
-        self.0.append(&mut later.0);
+        // An empty context has read nothing that another one could miss.
+        let evicted = self.entries.drain(..self.entries.len().saturating_sub(kept));
+        let evicted = evicted.filter(|(_, context)| !context.is_empty());
+        self.evictions.extend(evicted.map(|(key, context)| Eviction::of(&key, &context)));
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Option<&ReadContext> {
-        self.0.iter().find(|(other, _)| **other == *key).map(|(_, context)| context)
+        self.entries.iter().find(|(other, _)| **other == *key).map(|(_, context)| context)
     }
 
     pub(super) const fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.entries.is_empty() && self.evictions.is_empty()
+    }
+
+    /// The contexts that may miss something that `other` has read and evicted.
+    fn stale_beside(&self, other: &Self) -> BTreeMap<&Bytes, Eviction> {
+        let unknown = other.evictions.unknown_to(&self.evictions);
+        if unknown.is_empty() {
+            return BTreeMap::new();
+        }
+
+        let theirs = other.by_key();
+        self.entries
+            .iter()
+            .filter(|(key, _)| !theirs.contains_key(key))
+            .map(|(key, context)| (key, Eviction::of(key, context)))
+            .filter(|(_, ours)| unknown.iter().any(|it| it.may_supersede(*ours)))
+            .collect()
     }
 
     fn by_key(&self) -> BTreeMap<&Bytes, &ReadContext> {
-        self.0.iter().map(|(key, context)| (key, context)).collect()
+        self.entries.iter().map(|(key, context)| (key, context)).collect()
     }
 }
 
-/// A key is as recent as in the session that used it last.
+/// The merged contexts of each key. A key is as recent as in the session that used it last.
+fn union(ours: &[Entry], theirs: &[Entry]) -> Vec<Entry> {
+    let mut merged = BTreeMap::<&Bytes, (usize, ReadContext)>::new();
+    for entries in [ours, theirs] {
+        for (age, (key, context)) in entries.iter().rev().enumerate() {
+            let (least_age, union) = merged.entry(key).or_insert((age, ReadContext::new()));
+            *least_age = age.min(*least_age);
+            union.merge(context);
+        }
+    }
+
+    let mut merged = Vec::from_iter(merged);
+    merged.sort_by_key(|(_, (age, _))| Reverse(*age));
+    merged.into_iter().map(|(key, (_, context))| (key.clone(), context)).collect()
+}
+
 impl Merge for Contexts {
     fn merge(&mut self, other: &Self) -> bool {
         if other.is_empty() {
             return false;
         }
 
-        let mut merged = BTreeMap::<&Bytes, (usize, ReadContext)>::new();
-        for contexts in [&*self, other] {
-            for (age, (key, context)) in contexts.0.iter().rev().enumerate() {
-                let (least_age, union) = merged.entry(key).or_insert((age, ReadContext::new()));
-                *least_age = age.min(*least_age);
-                union.merge(context);
-            }
-        }
-        let mut merged = Vec::from_iter(merged);
-        merged.sort_by_key(|(_, (age, _))| Reverse(*age));
+        let mut stale = self.stale_beside(other);
+        stale.append(&mut other.stale_beside(self));
 
-        let merged = merged.into_iter().map(|(key, (_, context))| (key.clone(), context));
-        let merged = Self(merged.collect());
+        let mut entries = union(&self.entries, &other.entries);
+        entries.retain(|(key, _)| !stale.contains_key(key));
+        let mut evictions = self.evictions.union(&other.evictions);
+        evictions.extend(stale.into_values());
+
+        let merged = Self { entries, evictions };
         let has_changed = merged != *self;
         *self = merged;
         has_changed
@@ -85,7 +137,7 @@ impl Merge for Contexts {
 
 impl PartialEq for Contexts {
     fn eq(&self, other: &Self) -> bool {
-        self.by_key() == other.by_key()
+        self.evictions.digest() == other.evictions.digest() && self.by_key() == other.by_key()
     }
 }
 

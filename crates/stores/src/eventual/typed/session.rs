@@ -2,7 +2,8 @@
 //!
 //! The serde form is a timestamp and a sequence of keys with their version vectors. A dependency
 //! never has an empty vector. So the read contexts, if there are any, are one more entry with an
-//! empty vector, whose key is the byte [`CONTEXTS`] and then the contexts in bincode.
+//! empty vector, whose key is the byte [`CONTEXTS`] and then the contexts in bincode. The eviction
+//! log is another such entry, with the byte [`EVICTIONS`]. A reader skips those that it does not know.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -10,31 +11,46 @@ use alloc::vec::Vec;
 
 use clocks::{Dot, HlcStamp, VersionVector};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
-use transport::{Bincode, Bytes, Codec, NodeId};
+use transport::{Bincode, Bytes, Codec, FrameError, NodeId};
 
-use super::contexts::Contexts;
+use super::contexts::{Contexts, Entry};
+use super::evictions::Evictions;
+use super::stability::Write;
 use crate::crdt::Merge;
 
 const CONTEXTS: u8 = 1;
+const EVICTIONS: u8 = 2;
 
 /// A session token: for each key, the versions that a client has written or read, or that those
 /// depend on; and the read contexts of the client's latest keys.
 ///
 /// Send it with each request, and replace it with the token of each response. It is valid at every
-/// node of the cluster that issued it, and survives restarts. Merge the tokens of concurrent
-/// requests, or those of two clients that communicate outside the store; the result has read what
-/// either has read. See the [module](super#sessions) for the guarantees.
+/// node of the cluster that issued it, and survives restarts. See the [module](super#sessions) for
+/// the guarantees.
+///
+/// # Concurrent requests
+///
+/// Merge the tokens of the *responses*, and discard the token that you sent, unless every request
+/// failed. A response includes its past, without the dependencies that have become stable; a merge
+/// with the old token would restore them, and grow without bound. If requests overlap continuously,
+/// keep the latest token of each task, and send the merge of those.
 ///
 /// ```
 /// use stores::crdt::Merge;
 /// use stores::eventual::typed::Session;
 ///
-/// let mut session = Session::new();
-/// let cookie = serde_json::to_string(&session)?;
-/// session.merge(&serde_json::from_str(&cookie)?);
-/// assert_eq!(session.keys().len(), 0);
+/// # let responses = [Session::new(), Session::new()];
+/// let mut next = Session::new();
+/// for token in &responses {
+///     next.merge(token);
+/// }
+/// let cookie = serde_json::to_string(&next)?;
+/// assert_eq!(serde_json::from_str::<Session>(&cookie)?, next);
 /// # Ok::<(), serde_json::Error>(())
 /// ```
+///
+/// Also merge the tokens of two clients that communicate outside the store. The result has read what
+/// either has read, but may lack some of their [read contexts](super#read-contexts).
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Session {
     pub(super) stamp: HlcStamp,
@@ -94,12 +110,26 @@ impl Session {
     /// Removes the dependencies that `is_stable` accepts.
     pub(super) fn drop_stable(&mut self, is_stable: impl Fn(&[u8], &Dot<NodeId>) -> bool) {
         self.versions.retain(|key, vector| {
-            if dots(vector).any(|dot| is_stable(key, &dot)) {
-                let rest = dots(vector).filter(|dot| !is_stable(key, dot));
-                *vector = rest.map(|dot| (dot.actor, dot.number())).collect();
-            }
+            drop_dots(vector, |dot| is_stable(key, dot));
             !vector.is_empty()
         });
+    }
+
+    /// Removes the dependency on a stable write, or on an earlier one of its key and node.
+    pub(super) fn drop_write(&mut self, (key, stable): &Write) {
+        if let Some(vector) = self.versions.get_mut(key) {
+            drop_dots(vector, |dot| dot.actor == stable.actor && dot.number() <= stable.number());
+            if vector.is_empty() {
+                self.versions.remove(key);
+            }
+        }
+    }
+}
+
+fn drop_dots(vector: &mut VersionVector<NodeId>, is_dropped: impl Fn(&Dot<NodeId>) -> bool) {
+    if dots(vector).any(|dot| is_dropped(&dot)) {
+        let rest = dots(vector).filter(|dot| !is_dropped(dot));
+        *vector = rest.map(|dot| (dot.actor, dot.number())).collect();
     }
 }
 
@@ -107,7 +137,8 @@ fn dots(vector: &VersionVector<NodeId>) -> impl Iterator<Item = Dot<NodeId>> {
     vector.iter().filter_map(|(&node, number)| Dot::new(node, number))
 }
 
-/// The union of both causal pasts, and of both read contexts of each key.
+/// The union of both causal pasts, and of both read contexts of each key. A context is dropped if
+/// the other token may have evicted a later one, which can depend on the order of several merges.
 impl Merge for Session {
     fn merge(&mut self, other: &Self) -> bool {
         let is_later = other.stamp > self.stamp;
@@ -120,16 +151,26 @@ impl Merge for Session {
 // The keys are written as a sequence, because JSON allows only strings as the keys of a map.
 impl Serialize for Session {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut contexts = None;
-        if !self.contexts.is_empty() {
-            let mut bytes = vec![CONTEXTS];
-            Bincode.encode(&self.contexts, &mut bytes, usize::MAX).map_err(ser::Error::custom)?;
-            contexts = Some((Bytes::from(bytes), VersionVector::new()));
+        let Contexts { entries, evictions } = &self.contexts;
+        let mut sections = Vec::new();
+        if !entries.is_empty() {
+            sections.push(section(CONTEXTS, entries).map_err(ser::Error::custom)?);
+        }
+        if !evictions.is_empty() {
+            sections.push(section(EVICTIONS, evictions).map_err(ser::Error::custom)?);
         }
 
-        let contexts = contexts.iter().map(|(key, empty)| (key, empty));
-        (self.stamp, Vec::from_iter(self.versions.iter().chain(contexts))).serialize(serializer)
+        let empty = VersionVector::new();
+        let sections = sections.iter().map(|key| (key, &empty));
+        (self.stamp, Vec::from_iter(self.versions.iter().chain(sections))).serialize(serializer)
     }
+}
+
+/// The key of an entry that is not a dependency.
+fn section<T: Serialize>(tag: u8, content: &T) -> Result<Bytes, FrameError> {
+    let mut bytes = vec![tag];
+    Bincode.encode(content, &mut bytes, usize::MAX)?;
+    Ok(bytes.into())
 }
 
 impl<'de> Deserialize<'de> for Session {
@@ -137,15 +178,18 @@ impl<'de> Deserialize<'de> for Session {
         let (stamp, entries) = <(_, Vec<(Bytes, VersionVector<_>)>)>::deserialize(deserializer)?;
         let mut session = Self { stamp, ..Self::new() };
         // A client of an earlier release that merges two tokens keeps the entries of both.
-        let mut contexts = Contexts::new();
+        let mut contexts = Vec::<Entry>::new();
+        let mut evictions = Evictions::new();
         for (key, vector) in entries {
             if !vector.is_empty() {
                 session.versions.entry(key).or_default().merge(&vector);
             } else if let Some(bytes) = key.strip_prefix(&[CONTEXTS]) {
-                contexts.append(Bincode.decode(bytes).map_err(de::Error::custom)?);
+                contexts.append(&mut Bincode.decode(bytes).map_err(de::Error::custom)?);
+            } else if let Some(bytes) = key.strip_prefix(&[EVICTIONS]) {
+                evictions = evictions.union(&Bincode.decode(bytes).map_err(de::Error::custom)?);
             }
         }
-        session.contexts.merge(&contexts);
+        session.contexts = Contexts::from_parts(&contexts, evictions);
         Ok(session)
     }
 }

@@ -28,10 +28,11 @@ use transport::{Bytes, NodeId, Time};
 use super::{Message, Session};
 use crate::eventual::EventualStore;
 
-/// The capacity of each collection, in writes or keys.
-const CAPACITY: usize = 16_384;
+/// The capacity of each collection, in writes or keys. The retries of a token with up to this many
+/// keys continue where the last attempt stopped.
+const CAPACITY: usize = 65_536;
 /// The most writes of one token that are asked about at once.
-pub(super) const TOKEN_WRITES_MAX: usize = CAPACITY / 2;
+const TOKEN_WRITES_MAX: usize = CAPACITY / 2;
 
 /// Upper bounds on the encoded size of a write without its key, and of a message without writes.
 const WRITE_BYTES_MAX: usize = 20;
@@ -80,15 +81,18 @@ pub(super) struct Asked {
 }
 
 impl Stability {
-    /// Notes the writes of a token, from which the stable ones are removed.
+    /// Notes the writes of a token that are not known to be stable.
     pub(super) fn want(&mut self, session: &Session, now: Time, pace: Pace) {
-        for (key, dot) in session.writes().take(TOKEN_WRITES_MAX) {
+        let mut wanted = mem::take(&mut self.wanted);
+        let unknown = session.writes().filter(|(key, dot)| !self.contains(key, dot));
+        for (key, dot) in unknown.take(TOKEN_WRITES_MAX) {
             let write = (key.clone(), dot);
             let is_due = self.asked.get(&write).is_none_or(|it| it.at + pace.retry <= now);
-            if is_due && self.wanted.len() < CAPACITY {
-                self.wanted.insert(write);
+            if is_due && wanted.len() < CAPACITY {
+                wanted.insert(write);
             }
         }
+        self.wanted = wanted;
 
         if !self.wanted.is_empty() {
             let at = if self.wanted.len() >= pace.batch { now } else { now + pace.delay };
@@ -97,16 +101,18 @@ impl Stability {
     }
 
     /// Turns the wanted writes into questions.
-    pub(super) fn ask(&mut self, store: &EventualStore, now: Time) -> Asked {
+    pub(super) fn ask(&mut self, store: &EventualStore, now: Time, pace: Pace) -> Asked {
         self.ask_at = None;
         if self.asked.len() + self.wanted.len() > CAPACITY {
-            self.asked.clear();
+            // Recent questions stay, or large tokens would displace each other's for ever.
+            self.asked.retain(|_, question| now < question.at + pace.retry);
         }
 
         let mut result = Asked::default();
         for write in mem::take(&mut self.wanted) {
             let (key, dot) = &write;
-            if self.contains(key, dot) {
+            let has_room = self.asked.len() < CAPACITY || self.asked.contains_key(&write);
+            if !has_room || self.contains(key, dot) {
                 continue;
             }
             let new = || Question { missing: store.config.peers().collect(), at: now };
@@ -152,6 +158,11 @@ impl Stability {
         }
         let (key, dot) = write;
         self.recent.entry(key.clone()).or_default().witness(*dot);
+    }
+
+    /// Whether every question has been answered.
+    pub(super) fn is_idle(&self) -> bool {
+        self.asked.is_empty()
     }
 
     /// Whether the write is known to be stable.

@@ -4,12 +4,12 @@
 //! |---|---|---|
 //! | request | the node has every write of the key that the token names | execute it |
 //! | request | some are missing | wait, and send `Fetch` to all peers |
-//! | request | the next token would be too large | wait, and ask which of its writes are stable |
+//! | request | its token, or the next one, is too large | wait, and ask which of its writes are stable |
 //! | versions from a peer | | merge; emit `Changed`; execute the requests that miss nothing now |
 //! | `Fetch` | this node has seen one of the writes | send the key's versions |
 //! | `Fetch` | this node accepted one of the writes, and has purged it | send `Purged` |
 //! | `Purged` | | the write is no longer missing |
-//! | `Confirmed`, `Stable` | writes have become stable | retry the requests whose tokens were too large |
+//! | `Confirmed`, `Stable` | writes have become stable | drop them from the tokens that are too large, and retry those requests |
 //! | wake | a request still waits | ask again, or reject it at its deadline |
 //!
 //! `outcome.rs` has the effect of a request, `stability.rs` the confirmation of writes, and
@@ -34,7 +34,7 @@ use serde::de::DeserializeOwned;
 use transport::{Bytes, Context, Effects, Input, NodeId, Process, Recover, Rules, Stored, Time};
 
 use super::outcome::Outcome;
-use super::stability::{self, Stability, TOKEN_WRITES_MAX, Write};
+use super::stability::{self, Stability, Write};
 use super::upgrade::{Negotiation, Statement, VERSION};
 use super::value::Value;
 use super::waiting::{Waiter, Waiting};
@@ -99,9 +99,9 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         match self.admit(&request) {
             Err(refusal) => cx.emit_early(Event::Refused { request, refusal }),
             Ok(missing) if missing.is_empty() => {
-                self.execute(Waiter { request, missing, expires }, cx)
+                self.execute(Waiter::new(request, missing, expires), cx)
             }
-            Ok(missing) => self.fetch(Waiter { request, missing, expires }, cx),
+            Ok(missing) => self.fetch(Waiter::new(request, missing, expires), cx),
         }
     }
 
@@ -115,7 +115,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let Some(session) = &request.session else {
             return Ok(Vec::new());
         };
-        if !self.may_shrink(session) {
+        // Tokens shrink only from cluster version 1.
+        if !self.is_upgraded() {
             self.check_size(session)?;
         }
 
@@ -161,9 +162,15 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         Ok(())
     }
 
-    /// Whether the node can find out which dependencies of this token are stable.
-    fn may_shrink(&self, session: &Session) -> bool {
-        self.is_upgraded() && session.keys().len() <= TOKEN_WRITES_MAX
+    /// Asks which dependencies of a token are stable; without delay if it is too large.
+    fn want_stable(&mut self, session: &Session, now: Time) {
+        if self.is_upgraded() {
+            let mut pace = self.config.pace();
+            if self.check_size(session).is_err() {
+                pace.delay = Duration::ZERO;
+            }
+            self.stability.want(session, now, pace);
+        }
     }
 
     fn may_wait(&self, waiter: &Waiter<T::Update>, now: Time) -> bool {
@@ -179,13 +186,11 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     fn fetch(&mut self, waiter: Waiter<T::Update>, cx: &mut Context<'_, Self>) {
         if !self.may_wait(&waiter, cx.now()) {
             // Purged writes never arrive. Once they are confirmed, a retry need not wait.
-            if let Some(session) = waiter.request.session.as_ref().filter(|it| self.may_shrink(it))
-            {
-                self.stability.want(session, cx.now(), self.config.pace());
+            if let Some(session) = &waiter.request.session {
+                self.want_stable(session, cx.now());
             }
             let origin = waiter.missing.first().map_or(self.store.config.id(), |dot| dot.actor);
-            let (request, refusal) = (waiter.request, Refusal::Behind { origin });
-            return cx.emit_early(Event::Refused { request, refusal });
+            return Self::reject(waiter, Refusal::Behind { origin }, cx);
         }
         for peer in self.store.config.peers() {
             let (key, missing) = (waiter.request.key.clone(), waiter.missing.clone());
@@ -194,38 +199,60 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         self.park(waiter, cx.now());
     }
 
-    /// Executes a request that misses no write, unless its next token is too large.
-    fn execute(&mut self, waiter: Waiter<T::Update>, cx: &mut Context<'_, Self>) {
+    /// Executes a request that misses no write, unless its token or the next one is too large.
+    fn execute(&mut self, mut waiter: Waiter<T::Update>, cx: &mut Context<'_, Self>) {
+        // A merged token must shrink first, because a write stores it with the value.
+        if let Some(session) = waiter.oversized_token(self.config.session_keys_max) {
+            session.drop_stable(|key, dot| self.stability.contains(key, dot));
+            if let Err(refusal) = self.check_size(session) {
+                self.want_stable(session, cx.now());
+                return self.await_stable(waiter, refusal, cx);
+            }
+        }
+
         let outcome = match self.outcome(&waiter.request, cx.wall()) {
             Ok(outcome) => outcome,
             Err(refusal) => {
-                return cx.emit_early(Event::Refused { request: waiter.request, refusal });
+                // With fewer dependencies, the value of a retry may fit.
+                if let Refusal::Store(eventual::Refusal::ValueTooLong { .. }) = refusal
+                    && let Some(session) = &waiter.request.session
+                {
+                    self.want_stable(session, cx.now());
+                }
+                return Self::reject(waiter, refusal, cx);
             }
         };
-        let Some(session) = &outcome.session else {
-            return self.commit(waiter.request, outcome, cx);
-        };
 
-        let size = self.check_size(session);
-        let may_shrink = self.may_shrink(session);
-        if may_shrink {
-            let mut pace = self.config.pace();
-            if size.is_err() {
-                pace.delay = Duration::ZERO;
+        if let Some(session) = &outcome.session {
+            self.want_stable(session, cx.now());
+            if let Err(refusal) = self.check_size(session) {
+                return self.await_stable(waiter, refusal, cx);
             }
-            self.stability.want(session, cx.now(), pace);
         }
+        self.commit(waiter, outcome, cx);
+    }
 
-        match size {
-            Ok(()) => self.commit(waiter.request, outcome, cx),
-            Err(_) if may_shrink && self.may_wait(&waiter, cx.now()) => self.park(waiter, cx.now()),
-            Err(refusal) => cx.emit_early(Event::Refused { request: waiter.request, refusal }),
+    /// Parks a request whose token is too large, or rejects it.
+    fn await_stable(
+        &mut self,
+        waiter: Waiter<T::Update>,
+        refusal: Refusal,
+        cx: &mut Context<'_, Self>,
+    ) {
+        if self.is_upgraded() && self.may_wait(&waiter, cx.now()) {
+            self.park(waiter, cx.now());
+        } else {
+            Self::reject(waiter, refusal, cx);
         }
+    }
+
+    fn reject(waiter: Waiter<T::Update>, refusal: Refusal, cx: &mut Context<'_, Self>) {
+        cx.emit_early(Event::Refused { request: waiter.into_request(), refusal });
     }
 
     fn commit(
         &mut self,
-        request: Request<T::Update>,
+        waiter: Waiter<T::Update>,
         Outcome { request: inner, value, session }: Outcome<T>,
         cx: &mut Context<'_, Self>,
     ) {
@@ -235,8 +262,10 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             Err(refusal) => refused = Some(Refusal::from(refusal)),
         });
         if let Some(refusal) = refused {
-            return cx.emit_early(Event::Refused { request, refusal });
+            return Self::reject(waiter, refusal, cx);
         }
+
+        let request = waiter.request;
         cx.emit_after(Event::Done { id: request.id, value, session }, self.store.newest);
         self.nested(cx, EventualStore::checkpoint);
     }
@@ -286,7 +315,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             }
             Message::Stable { writes } => {
                 writes.iter().for_each(|write| self.stability.insert(write));
-                self.retry_too_large(cx);
+                self.retry_too_large(&writes, cx);
             }
         }
     }
@@ -347,7 +376,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
 impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     fn confirm_if_due(&mut self, cx: &mut Context<'_, Self>) {
         if self.stability.ask_at.is_some_and(|due| due <= cx.now()) {
-            let asked = self.stability.ask(&self.store, cx.now());
+            let asked = self.stability.ask(&self.store, cx.now(), self.config.pace());
             self.broadcast(asked.open, |writes| Message::Confirm { writes }, cx);
             self.announce(asked.stable, cx);
         }
@@ -356,8 +385,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     /// Tells the peers of stable writes, because the session's next request may go to any node.
     fn announce(&mut self, stable: Vec<Write>, cx: &mut Context<'_, Self>) {
         if !stable.is_empty() {
-            self.broadcast(stable, |writes| Message::Stable { writes }, cx);
-            self.retry_too_large(cx);
+            self.broadcast(stable.clone(), |writes| Message::Stable { writes }, cx);
+            self.retry_too_large(&stable, cx);
         }
     }
 
@@ -374,8 +403,20 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         }
     }
 
-    fn retry_too_large(&mut self, cx: &mut Context<'_, Self>) {
-        for waiter in self.waiting.take_too_large() {
+    /// Retries the requests that these stable writes may have released.
+    fn retry_too_large(&mut self, stable: &[Write], cx: &mut Context<'_, Self>) {
+        // A pass over a large token is costly. It waits until the token fits, until the node has no
+        // open question, or for the request's alarm.
+        let keys_max = self.config.session_keys_max;
+        let ready = self.waiting.take_too_large(|waiter| {
+            let Some(session) = waiter.oversized_token(keys_max) else {
+                return true;
+            };
+            stable.iter().for_each(|write| session.drop_write(write));
+            session.keys().len() <= keys_max || self.stability.is_idle()
+        });
+
+        for waiter in ready {
             self.execute(waiter, cx);
         }
     }

@@ -5,18 +5,39 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use core::mem;
 
 use clocks::Dot;
 use transport::{Bytes, NodeId, RequestId, Time};
 
-use super::Request;
+use super::{Request, Session};
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Waiter<U> {
     pub(super) request: Request<U>,
     pub(super) missing: Vec<Dot<NodeId>>,
     pub(super) expires: Time,
+    /// The client's token, if the one in `request` has been shrunk.
+    sent: Option<Session>,
+}
+
+impl<U> Waiter<U> {
+    pub(super) const fn new(request: Request<U>, missing: Vec<Dot<NodeId>>, expires: Time) -> Self {
+        Self { request, missing, expires, sent: None }
+    }
+
+    /// The token, if it has more than `keys_max` keys, for dropping its stable writes. That progress
+    /// then outlasts the node's cache.
+    pub(super) fn oversized_token(&mut self, keys_max: usize) -> Option<&mut Session> {
+        let session = self.request.session.as_mut().filter(|it| it.keys().len() > keys_max)?;
+        self.sent.get_or_insert_with(|| session.clone());
+        Some(session)
+    }
+
+    /// The request as the client sent it. A rejection does not wait for the disk, so its token must
+    /// not rely on what this node holds.
+    pub(super) fn into_request(self) -> Request<U> {
+        Request { session: self.sent.or(self.request.session), ..self.request }
+    }
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -70,9 +91,14 @@ impl<U> Waiting<U> {
         ready.into_iter().filter_map(|id| self.remove(id)).collect()
     }
 
-    /// Removes the requests that wait for their tokens to shrink.
-    pub(super) fn take_too_large(&mut self) -> Vec<Waiter<U>> {
-        mem::take(&mut self.too_large).into_iter().filter_map(|id| self.remove(id)).collect()
+    /// Of the requests that wait for their tokens to shrink, removes those that `is_ready` accepts.
+    pub(super) fn take_too_large(
+        &mut self,
+        mut is_ready: impl FnMut(&mut Waiter<U>) -> bool,
+    ) -> Vec<Waiter<U>> {
+        let mut ready = Vec::from_iter(self.too_large.iter().copied());
+        ready.retain(|id| self.waiters.get_mut(id).is_some_and(|(waiter, _)| is_ready(waiter)));
+        ready.into_iter().filter_map(|id| self.remove(id)).collect()
     }
 
     /// Removes a waiter whose alarm is due.

@@ -1,0 +1,125 @@
+//! The eviction log of a session: hashes of the read contexts that its token has dropped.
+//!
+//! If only one of two tokens has the context of a key, the other may have evicted a later one. Their
+//! merge must not keep the stale context. A flag would detect that too, but a long session would then
+//! lose the contexts of all its concurrent reads. The log shows what each token has evicted since the
+//! two diverged.
+//!
+//! The *digest* of some evictions is the sum of their hashes. A log lists its latest evictions, and
+//! has the digest of the others. Two logs with the same digest at some point agree up to there.
+//!
+//! Invariant: short of a collision of 64-bit hashes, [`Evictions::unknown_to`] omits only reads that
+//! the other session has made too.
+
+use alloc::collections::BTreeSet;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+use transport::{Bincode, Codec};
+
+use crate::crdt::ReadContext;
+use crate::eventual::fingerprint;
+
+/// The number of evictions that the token of a response lists, at 15 bytes each.
+const LISTED_MAX: usize = 32;
+
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub(super) struct Evictions {
+    /// The number of evictions, listed or not.
+    count: u64,
+    /// The digest of those that are no longer listed.
+    unlisted: u64,
+    /// The latest last.
+    listed: Vec<Eviction>,
+}
+
+/// One evicted context, or a whole log that had diverged too far to be compared.
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+pub(super) struct Eviction {
+    /// The hash of the key; `None` for a log, which may have any key.
+    key: Option<u32>,
+    /// The hash of the key and its context, or the digest of the log.
+    digest: u64,
+}
+
+impl Evictions {
+    pub(super) const fn new() -> Self {
+        Self { count: 0, unlisted: 0, listed: Vec::new() }
+    }
+
+    /// Appends the evictions that are not listed yet.
+    pub(super) fn extend(&mut self, evictions: impl IntoIterator<Item = Eviction>) {
+        let mut evictions = evictions.into_iter().peekable();
+        if evictions.peek().is_none() {
+            return;
+        }
+
+        let mut listed: BTreeSet<_> = self.listed.iter().map(|it| it.digest).collect();
+        for eviction in evictions.filter(|it| listed.insert(it.digest)) {
+            self.listed.push(eviction);
+            self.count = self.count.saturating_add(1);
+        }
+    }
+
+    /// Folds the evictions beyond the bound into the digest.
+    pub(super) fn truncate(&mut self) {
+        let excess = self.listed.len().saturating_sub(LISTED_MAX);
+        for eviction in self.listed.drain(..excess) {
+            self.unlisted = self.unlisted.wrapping_add(eviction.digest);
+        }
+    }
+
+    /// The evictions of both. The longer log continues, so that the logs of tasks converge.
+    pub(super) fn union(&self, other: &Self) -> Self {
+        let is_longer = (self.count, self.digest()) >= (other.count, other.digest());
+        let (longer, shorter) = if is_longer { (self, other) } else { (other, self) };
+        let mut union = longer.clone();
+        union.extend(shorter.unknown_to(longer));
+        union
+    }
+
+    /// The evictions of this log that `other` may lack.
+    pub(super) fn unknown_to(&self, other: &Self) -> Vec<Eviction> {
+        let mut known = BTreeSet::from([Self::new().digest()]);
+        known.extend(other.prefix_digests());
+        known.extend(other.listed.iter().map(|it| it.digest));
+
+        let shared = self.prefix_digests().enumerate().filter(|(_, it)| known.contains(it)).last();
+        let Some((shared, _)) = shared else {
+            return vec![Eviction { key: None, digest: self.digest() }];
+        };
+        self.listed.iter().skip(shared).filter(|it| !known.contains(&it.digest)).copied().collect()
+    }
+
+    pub(super) const fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
+    pub(super) fn digest(&self) -> u64 {
+        self.listed.iter().fold(self.unlisted, |sum, it| sum.wrapping_add(it.digest))
+    }
+
+    /// The digests of the log with none, one, two and so on of its listed evictions.
+    fn prefix_digests(&self) -> impl Iterator<Item = u64> {
+        let later = self.listed.iter().scan(self.unlisted, |sum, eviction| {
+            *sum = sum.wrapping_add(eviction.digest);
+            Some(*sum)
+        });
+        [self.unlisted].into_iter().chain(later)
+    }
+}
+
+impl Eviction {
+    pub(super) fn of(key: &[u8], context: &ReadContext) -> Self {
+        let mut bytes = Vec::new();
+        let encoded = Bincode.encode(&(key, context), &mut bytes, usize::MAX);
+        debug_assert!(encoded.is_ok(), "a context consists of integers");
+        Self { key: Some(fingerprint::of_bytes(key) as u32), digest: fingerprint::of_bytes(&bytes) }
+    }
+
+    /// Whether it may include a different context of the key of `other`.
+    pub(super) fn may_supersede(self, other: Self) -> bool {
+        (self.key.is_none() || self.key == other.key) && self.digest != other.digest
+    }
+}
