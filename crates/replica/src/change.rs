@@ -17,7 +17,7 @@ use crate::Machine;
 pub enum ClusterChange {
     /// Adds a learner, whether or not the ID was used before.
     AddLearner(NodeId),
-    /// Adds a learner, unless the leader [has seen](crate::Replica::was_removed) its removal.
+    /// Adds a learner, unless it [was removed](crate::Replica::was_removed).
     Join {
         /// The new node.
         node: NodeId,

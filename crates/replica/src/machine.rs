@@ -26,7 +26,7 @@ use crate::{ChangeReply, ClusterChange, Database, Rule};
 /// | time of day | `clock`, `tolerates_clock` |
 /// | a state in memory that also persists itself | `applied`, `reached` |
 /// | a state larger than memory | `database` |
-/// | membership changes | `cluster_change`, `records_address`, `has_diverged` |
+/// | membership changes | `cluster_change`, `retire`, `is_retired`, `records_address`, `has_diverged` |
 /// | cluster versions: see [`Rule`] | `RULES`, `known_rules`, `rules`, `rule`, `said`, `is_older_than`, `awaits_all_members` |
 ///
 /// ```
@@ -220,6 +220,16 @@ pub trait Machine: Sized {
         None
     }
 
+    /// Applies the removal of a member by the entry `index`. A machine that keeps the ID in its
+    /// state and snapshots lets every later leader reject a [`ClusterChange::Join`] with it. In an
+    /// existing cluster, that needs a new cluster version.
+    fn retire(&mut self, _index: Index, _node: NodeId) {}
+
+    /// Whether the state shows that an ID was [retired](Self::retire).
+    fn is_retired(&self, _node: NodeId) -> bool {
+        false
+    }
+
     /// Whether a command records the address of a node: see
     /// [`Replica::unapplied_addresses`](crate::Replica::unapplied_addresses). It is called for
     /// every entry, so it must be cheap.
@@ -284,7 +294,8 @@ pub trait Machine: Sized {
     }
 
     /// Whether a wrapping process has a version of its own, which waits until all members run. The
-    /// leader then [alerts](crate::Replica::alerts) about any member that is down.
+    /// leader then [alerts](crate::Replica::alerts) about any member that is down, and a
+    /// [`ClusterChange::RaiseVersion`] waits for that version too.
     fn awaits_all_members(&self) -> bool {
         false
     }

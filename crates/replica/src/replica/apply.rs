@@ -122,6 +122,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if batch.entries().is_empty() {
             // Requests wait for the first entry of a leader.
             self.routes.look_by(Some(Time::ZERO));
+            self.retire_removed(batch.first());
         }
         let mut index = batch.first();
         for command in batch.entries() {

@@ -17,6 +17,7 @@
 //! - A rejected change has appended nothing.
 //! - Only `AddLearner` and `Join` add a member, and only as a learner.
 //! - A replaced voter leaves in the configuration that adds its successor.
+//! - A `Join` is decided only when the machine has applied every committed removal.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -42,6 +43,7 @@ pub(super) struct Planner {
     probes: BTreeMap<u64, Probe>,
     /// The members of the last configuration that was applied.
     committed: Vec<NodeId>,
+    /// The removals since the start, for a machine or a cluster version that retires no IDs.
     removed: BTreeSet<NodeId>,
 }
 
@@ -58,8 +60,8 @@ enum Decision {
     Done,
     /// The request waits, and is rejected for this reason when its probe ends.
     Probing(Rejection),
-    /// The version is about to come into force.
-    Raising,
+    /// The request waits until an entry is applied.
+    Applying,
 }
 
 /// The voters and learners that the newest configuration leads to.
@@ -120,10 +122,38 @@ impl Roles {
 
 impl<M: Machine, W> Replica<M, W> {
     /// Whether this node has applied the removal of `node`. A restart forgets the removals that
-    /// the newest snapshot covers.
+    /// the newest snapshot covers, unless the machine has [retired](Machine::retire) their IDs.
     #[must_use]
     pub fn was_removed(&self, node: NodeId) -> bool {
-        self.planner.removed.contains(&node)
+        // `AddLearner` can bring a retired ID back.
+        let is_retired =
+            self.machine.is_retired(node) && !self.ids_at(self.reached).contains(&node);
+        is_retired || self.planner.removed.contains(&node)
+    }
+
+    /// Applies an entry without a command. `Event::Members` cannot serve, because it follows a
+    /// whole page of entries, and pages differ between nodes.
+    #[cold]
+    pub(super) fn retire_removed(&mut self, index: Index) {
+        // Before the first entry, each node has the members of its own configuration.
+        if index <= Index(1) {
+            return;
+        }
+
+        let remaining = self.ids_at(index);
+        for node in self.ids_at(Index(index.0 - 1)) {
+            if !remaining.contains(&node) {
+                self.machine.retire(index, node);
+            }
+        }
+    }
+
+    fn ids_at(&self, index: Index) -> Vec<NodeId> {
+        self.raft.members_at(index).map_or(Vec::new(), Members::ids)
+    }
+
+    fn has_unapplied_members(&self) -> bool {
+        (self.reached.next()..=self.raft.commit()).contains(&self.raft.members_since())
     }
 
     /// At the leader: the voter that has not diverged, and has the longest log. Among equals, the
@@ -156,7 +186,7 @@ impl<M: Machine, W> Replica<M, W> {
             Ok(Decision::Transfer(to)) => Plan::Transfer(to, reply(Ok(()))),
             Ok(Decision::Done) => Plan::Answer(reply(Ok(()))),
             Ok(Decision::Probing(rejection)) if is_over => Plan::Answer(reply(Err(rejection))),
-            Ok(Decision::Probing(_) | Decision::Raising) => {
+            Ok(Decision::Probing(_) | Decision::Applying) => {
                 self.planner.probes.insert(ticket, probe);
                 return None;
             }
@@ -180,6 +210,9 @@ impl<M: Machine, W> Replica<M, W> {
             ClusterChange::AddLearner(node) => roles.add_learner(node),
             ClusterChange::Join { node, .. } if !roles.contains(node) && self.was_removed(node) => {
                 return Err(Rejection::Removed(node));
+            }
+            ClusterChange::Join { .. } if self.has_unapplied_members() => {
+                return Ok(Decision::Applying);
             }
             ClusterChange::Join { node, replaces } => {
                 replaces.map_or(Ok(()), |old| roles.remove(old))?;
@@ -241,7 +274,7 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     fn decide_raise(&mut self, version: u32, probe: &Probe) -> Decision {
-        if self.machine.rules() >= version {
+        if self.machine.rules() >= version && !self.machine.awaits_all_members() {
             self.agreement.allow(self.raft.term(), version);
             return Decision::Done;
         }
@@ -255,12 +288,20 @@ impl<M: Machine, W> Replica<M, W> {
             }
             self.agreement.allow(self.raft.term(), version);
         }
-        Decision::Raising
+        Decision::Applying
     }
 
     /// The members that have not reported support for a version, or were rolled back since.
     pub(super) fn lacking_support(&self, version: u32) -> Vec<NodeId> {
-        let unreported = self.holding_back(version);
+        let unreported = if self.machine.rules() >= version {
+            Vec::new()
+        } else if self.has_new_rules() {
+            self.holding_back(version)
+        } else {
+            // This node lacks the version itself, so it has not collected the reports.
+            Vec::from([self.raft.config().id()])
+        };
+
         let mut ids = self.raft.members().map_or(Vec::new(), Members::ids);
         ids.retain(|id| unreported.contains(id) || self.machine.is_older_than(*id, version));
         ids

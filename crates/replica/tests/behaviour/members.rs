@@ -358,6 +358,12 @@ fn a_version_waits_for_its_request_and_that_for_every_member() {
 }
 
 #[test]
+fn outdated_leader_blames_no_upgraded_member() {
+    let mut test = Test::with(|id| config(id, u32::from(id != ONE)));
+    assert_eq!(test.change(RaiseVersion(1)), Err(Rejection::HeldBack(vec![ONE])));
+}
+
+#[test]
 fn the_leader_alerts_while_a_member_that_is_down_delays_a_version() {
     let mut test = Test::new();
     test.restart_with(config(ONE, 1));
