@@ -117,7 +117,8 @@ pub const V5: u32 = 5;
 /// Cluster version 6: Lua has the global `server`, as in Valkey.
 pub(crate) const V6: u32 = 6;
 
-/// Cluster version 7: a NaN in Lua has the same bytes on every processor.
+/// Cluster version 7: a NaN in Lua has the same bytes on every processor, and the IDs of removed
+/// nodes are retired.
 pub(crate) const V7: u32 = 7;
 
 /// The newest cluster version that this build knows.
@@ -214,6 +215,15 @@ impl Machine {
     /// Iterates over the nodes that have joined the cluster, including any that were removed later.
     pub fn members(&self) -> impl Iterator<Item = &Member> {
         self.members.members()
+    }
+
+    /// Applies the removal of a member by the entry `index`.
+    #[doc(hidden)]
+    pub fn retire(&mut self, index: Index, node: transport::NodeId) {
+        if self.members.rules >= V7 {
+            self.members.retire(node);
+            self.applied = self.applied.max(index);
+        }
     }
 
     /// Returns the addresses in the log, including those with host names.

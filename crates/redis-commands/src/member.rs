@@ -1,12 +1,15 @@
 //! Cluster metadata in the log: member addresses, the cluster version and the cluster ID.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use transport::NodeId;
 
-use crate::machine::V5;
+use crate::machine::{V5, V7};
 use crate::{Calls, Command, Endpoint};
+
+/// How many retired IDs are listed. A full list also stands for all lower IDs.
+const RETIRED_MAX: usize = 1_024;
 
 /// The ID and the addresses of a cluster member.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -49,6 +52,7 @@ impl Member {
 /// |---|---|
 /// | `MEET client peer last` | assigns these addresses a node ID above `last` and above all IDs assigned before |
 /// | `MEMBER id client peer` | restores such a node from a snapshot. From cluster version 5 on also an entry, with which a node records its own addresses |
+/// | `RETIRED id` | only in a snapshot, from cluster version 7 on: this node was removed |
 /// | `KNOWS id version` | none here: the node supports this cluster version |
 /// | `RULES version random` | activates a cluster version. The first random number becomes the cluster ID |
 /// | `CLOCK milliseconds` | none here: the offset of the wall clock from log time |
@@ -56,12 +60,14 @@ impl Member {
 /// From cluster version 5 on, the addresses may have host names.
 ///
 /// An ID is assigned once, and an address that joins again gets a new one: a node that lost its
-/// disk has forgotten its votes, and must not return under its old ID.
+/// disk has forgotten its votes, and must not return under its old ID. The ID is reserved for its
+/// node until that is removed, and *retired* from then on.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct AddressBook {
     members: BTreeMap<NodeId, Member>,
     /// The members with a host name, in the order of their IDs. They are not in `members`.
     named: Vec<Endpoint>,
+    retired: BTreeSet<NodeId>,
     /// A hash of all addresses, which tells cheaply that one has changed. Zero without any.
     pub fingerprint: u64,
     /// The cluster version in force.
@@ -81,16 +87,34 @@ impl AddressBook {
         self.members().map(|member| Endpoint::from(*member)).chain(self.named.clone()).collect()
     }
 
+    /// Whether the reservation of an ID has ended.
+    #[must_use]
+    pub fn is_retired(&self, node: NodeId) -> bool {
+        let is_full = self.retired.len() == RETIRED_MAX;
+        self.retired.contains(&node) || is_full && Some(&node) < self.retired.first()
+    }
+
+    pub(crate) fn retire(&mut self, node: NodeId) {
+        self.retired.insert(node);
+        if self.retired.len() > RETIRED_MAX {
+            self.retired.pop_first();
+        }
+    }
+
     /// Executes a call, if it is one of these, and returns its number. `None`: it is not.
     pub fn apply(&mut self, call: &[&[u8]]) -> Option<u32> {
         let (id, client, peer) = match call {
             [b"MEET", client, peer, last] => {
                 let greatest = self.members.keys().next_back().map_or(0, |id| id.0);
                 let greatest = greatest.max(self.named.last().map_or(0, |it| it.id().0));
+                let greatest = greatest.max(self.retired.last().map_or(0, |id| id.0));
                 let id = greatest.max(parse(last)?).checked_add(1)?;
                 (id, client, peer)
             }
             [b"MEMBER", id, client, peer] => (parse(id)?, client, peer),
+            [b"RETIRED", id] if self.rules >= V7 => {
+                return parse(id).inspect(|id| self.retire(NodeId(*id)));
+            }
             [b"KNOWS", _, rules] => return parse(rules),
             [b"RULES", rules, random] => {
                 self.rules = self.rules.max(parse(rules)?);
@@ -156,6 +180,9 @@ impl AddressBook {
             let id = endpoint.id().0.to_string();
             builder.push(["MEMBER", &id, endpoint.client(), endpoint.peer()].map(str::as_bytes));
         }
+        for node in &self.retired {
+            builder.push(["RETIRED", &node.0.to_string()].map(str::as_bytes));
+        }
         if wall_ahead_ms != 0 {
             builder.push([&b"CLOCK"[..], wall_ahead_ms.to_string().as_bytes()]);
         }
@@ -190,6 +217,15 @@ mod tests {
         let calls = book.calls(0).unwrap();
         copy.hear(&Command { time_ms: 0, calls });
         assert_eq!(copy, book);
+    }
+
+    #[test]
+    fn retired_ids_are_bounded_and_stay_retired() {
+        let mut book = AddressBook::default();
+        (1..=2_000).for_each(|id| book.retire(NodeId(id)));
+        assert_eq!(book.retired.len(), RETIRED_MAX);
+        assert!((1..=2_000).all(|id| book.is_retired(NodeId(id))));
+        assert!(!book.is_retired(NodeId(2_001)));
     }
 
     #[test]

@@ -321,6 +321,14 @@ impl replica::Machine for Service {
         Some((admin::change(&ask.calls)?, admin::reply))
     }
 
+    fn retire(&mut self, index: Index, node: NodeId) {
+        self.machine.retire(index, node);
+    }
+
+    fn is_retired(&self, node: NodeId) -> bool {
+        self.machine.address_book().is_retired(node)
+    }
+
     fn records_address(command: &Command) -> bool {
         AddressBook::is_changed_by(command)
     }

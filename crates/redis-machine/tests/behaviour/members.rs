@@ -114,6 +114,42 @@ fn the_steps_of_a_replacement_have_their_outcomes() {
 }
 
 #[test]
+fn snapshots_keep_open_and_ended_reservations() {
+    let mut cluster = cluster();
+    cluster.run(Duration::from_secs(1)).unwrap();
+    let one = IDS[0];
+    let meet = ["MEET", "10.0.0.4:6379", "10.0.0.4:7379"];
+    assert_eq!(ask(&mut cluster, one, &meet), ":4\r\n");
+    for order in ["LEARN", "FORGET"] {
+        assert_eq!(ask(&mut cluster, one, &[order, "5"]), "+OK\r\n");
+    }
+
+    for _ in 0..120 {
+        ask(&mut cluster, one, &["INCR", "n"]);
+    }
+    cluster.run(Duration::from_secs(1)).unwrap();
+    for node in IDS {
+        cluster.crash(node, usize::MAX).unwrap();
+        cluster.restart(node).unwrap();
+    }
+
+    assert!(ask(&mut cluster, one, &["LEARN", "5"]).contains("was removed"));
+    assert_eq!(ask(&mut cluster, one, &["LEARN", "4"]), "+OK\r\n");
+    assert_eq!(ask(&mut cluster, one, &meet), ":6\r\n");
+}
+
+#[test]
+fn removal_changes_no_state_before_version_7() {
+    let mut machine = redis_machine::Machine::default();
+    let calls = Calls::new([&["RULES", "6", "1"][..]]);
+    machine.apply(raft_core::Index(1), &redis_machine::Command { time_ms: 0, calls }, None);
+
+    let before = machine.clone();
+    machine.retire(raft_core::Index(2), IDS[3]);
+    assert_eq!(machine, before);
+}
+
+#[test]
 fn the_number_of_a_removed_member_is_not_given_again() {
     let mut cluster = cluster();
     assert_eq!(ask(&mut cluster, IDS[0], &["FORGET", "3"]), "+OK\r\n");

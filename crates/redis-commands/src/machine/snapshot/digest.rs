@@ -9,7 +9,7 @@
 //!
 //! So a digest covers whatever a snapshot holds. It depends neither on the platform, nor on the
 //! order and the sizes of the commands from which the state was loaded. Any change to the commands
-//! of a snapshot needs a new [`Digest::VERSION`].
+//! of a snapshot needs a new [`Digest::VERSION`], or a new cluster version.
 
 use std::fmt;
 
