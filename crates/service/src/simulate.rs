@@ -229,17 +229,18 @@ impl<S: Simulated> Simulation<S> {
             return Err(Violation::new(first_seed, "divergence", detail));
         }
 
+        // These come last, because the other runs describe a bug of the service better.
+        for seed in seeds {
+            report.add(&life_cycle::run::<S>(seed, &command)?);
+        }
+
+        // Missing coverage must not hide the violation of a seed that is replayed alone.
         if report.writes == 0 {
             return Err(Violation::new(first_seed, "inconclusive", "no write was applied"));
         }
         if report.has_set_timer && report.timers_fired == 0 {
             let why = "`next_timer` has returned a time, and `on_timer` has run in no seed";
             return Err(Violation::new(first_seed, "inconclusive", why));
-        }
-
-        // These come last, because the other runs describe a bug of the service better.
-        for seed in seeds {
-            report.add(&life_cycle::run::<S>(seed, &command)?);
         }
         Ok(report)
     }
