@@ -15,7 +15,8 @@
 //! | 2 | if the leader has logged it as [`Action::WriteIfKnown`] |
 //!
 //! Version 2 also adds [`Action::OpenLearner`], [`Action::Compare`], [`Call::Join`],
-//! [`Call::Transfer`] and [`Call::Digests`].
+//! [`Call::Transfer`] and [`Call::Digests`]. From version 3 on, the removal of a member retires its
+//! ID in the tables.
 
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ use transport::{Bytes, NodeId, Time};
 
 /// The entry version of a new cluster, and the newest one that this crate supports.
 pub(crate) const ENTRY_VERSION_FIRST: u32 = 1;
-pub(crate) const ENTRY_VERSION: u32 = 2;
+pub(crate) const ENTRY_VERSION: u32 = 3;
 
 /// From this entry version on, the leader decides whether the key table is full.
 pub(crate) const LEADER_ADMITS_KEYS: u32 = 2;
@@ -35,6 +36,9 @@ pub(crate) const HAS_CONTROLS: u32 = 2;
 
 /// From this entry version on, the replicas are compared.
 pub(crate) const COMPARES_REPLICAS: u32 = 2;
+
+/// From this entry version on, the tables record the IDs of removed nodes.
+pub(crate) const RETIRES_IDS: u32 = 3;
 
 /// An upper bound for the encoding of everything besides the byte strings.
 const OVERHEAD_BYTES: usize = 96;

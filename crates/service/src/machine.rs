@@ -76,6 +76,8 @@ pub(crate) struct StateMachine {
     /// At a leader: the entry version that all members support, if it is not in force. It is
     /// proposed as an alarm, because a call could be forwarded to a leader that cannot decode it.
     next_entry_version: Cell<Option<u32>>,
+    /// At a leader: the members that hold back the newest entry version.
+    pub(crate) outdated: RefCell<Vec<NodeId>>,
     pub(crate) comparison: RefCell<Progress<Scan>>,
     /// The log time of the entry at which the last scan began.
     scan_time: Time,
@@ -112,6 +114,7 @@ impl StateMachine {
             snapshot_bytes: 0,
             snapshot_error: None,
             next_entry_version: Cell::new(None),
+            outdated: RefCell::default(),
             comparison: RefCell::default(),
             scan_time: Time::ZERO,
         })
@@ -267,6 +270,16 @@ impl Machine for StateMachine {
         Some((plan::cluster_change(&self.tables, call)?, plan::outcome))
     }
 
+    fn retire(&mut self, _: Index, node: NodeId) {
+        if self.halt.is_none() {
+            self.tables.retire(node);
+        }
+    }
+
+    fn is_retired(&self, node: NodeId) -> bool {
+        self.tables.is_retired(node)
+    }
+
     fn records_address(entry: &Entry) -> bool {
         matches!(
             entry,
@@ -280,6 +293,7 @@ impl Machine for StateMachine {
 
     fn is_older_than(&self, node: NodeId, version: u32) -> bool {
         self.tables.version_of(node).is_some_and(|supported| supported < version)
+            || self.outdated.borrow().contains(&node)
     }
 
     fn awaits_all_members(&self) -> bool {

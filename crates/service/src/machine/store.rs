@@ -104,7 +104,12 @@ impl Store {
             .into());
         }
         let (tables, position) = match stored {
-            Some(stored) if applied > 0 && (has_log || imports) => stored,
+            Some((mut tables, position)) if applied > 0 && (has_log || imports) => {
+                if imports && tables.clear_retired() {
+                    database.commit(&tables.commit(position, true)?)?;
+                }
+                (tables, position)
+            }
             Some(stored) if applied == 0 && !imports => stored,
             Some(_) if !imports => {
                 let advice = "restore the whole data directory, or begin a new cluster with `Config::import`";

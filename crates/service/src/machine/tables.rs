@@ -22,6 +22,8 @@
 //!   start of a node cannot replace the session, or the version, of its present start.
 //! - The cluster version never exceeds the version of an open session.
 //! - From entry version 2 on, no row above depends on the size of a reply.
+//! - An ID is reserved for one node until that is removed, and *retired* from then on. An ID that
+//!   was reserved before entry version 3 stays reserved.
 
 mod rows;
 
@@ -31,8 +33,13 @@ use serde::{Deserialize, Serialize};
 use transport::{NodeId, Time};
 
 use super::keys::Keys;
-use crate::entry::{ENTRY_VERSION_FIRST, Key, LEADER_ADMITS_KEYS, Open, Outcome, Write};
+use crate::entry::{
+    ENTRY_VERSION_FIRST, Key, LEADER_ADMITS_KEYS, Open, Outcome, RETIRES_IDS, Write,
+};
 use rows::{Changes, Row};
+
+/// How many retired IDs are listed. A full list also stands for all lower IDs.
+const RETIRED_MAX: usize = 1_024;
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -51,6 +58,8 @@ pub(crate) struct Tables {
     /// The nodes whose session says that they stay learners.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     learners: BTreeSet<NodeId>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    retired: BTreeSet<NodeId>,
     #[serde(skip)]
     changes: Changes,
 }
@@ -86,6 +95,7 @@ impl Default for Tables {
             reserved: 0,
             entry_version: ENTRY_VERSION_FIRST,
             learners: BTreeSet::new(),
+            retired: BTreeSet::new(),
             changes: Changes::default(),
         }
     }
@@ -99,6 +109,7 @@ impl Tables {
             sessions: BTreeMap::new(),
             learners: BTreeSet::new(),
             reserved: 0,
+            retired: BTreeSet::new(),
             ..self
         }
     }
@@ -199,11 +210,26 @@ impl Tables {
 
     /// Allocates an ID that no node has had. That of a retry is lost, which is harmless.
     pub(super) fn reserve(&mut self, greatest: u32) -> Outcome {
+        let greatest = greatest.max(self.retired.last().map_or(0, |id| id.0));
         let Some(id) = self.reserved.max(greatest).checked_add(1) else {
             return Outcome::Invalid("no node ID is left".to_owned());
         };
         self.reserved = id;
         Outcome::Reply(id.to_le_bytes().to_vec().into())
+    }
+
+    pub(super) fn retire(&mut self, node: NodeId) {
+        if self.entry_version >= RETIRES_IDS {
+            self.retired.insert(node);
+        }
+        if self.retired.len() > RETIRED_MAX {
+            self.retired.pop_first();
+        }
+    }
+
+    /// Frees the IDs that the source of an import has retired. Returns whether there were any.
+    pub(super) fn clear_retired(&mut self) -> bool {
+        !std::mem::take(&mut self.retired).is_empty()
     }
 
     /// Puts a version in force, unless a node was rolled back after the leader proposed it.
@@ -254,6 +280,16 @@ impl Tables {
     /// The version that a node reported when it opened its session.
     pub(crate) fn version_of(&self, node: NodeId) -> Option<u32> {
         self.sessions.get(&node).map(|session| session.version)
+    }
+
+    pub(super) fn is_retired(&self, node: NodeId) -> bool {
+        let is_full = self.retired.len() == RETIRED_MAX;
+        self.retired.contains(&node) || is_full && Some(&node) < self.retired.first()
+    }
+
+    #[cfg(feature = "simulate")]
+    pub(crate) const fn retired(&self) -> &BTreeSet<NodeId> {
+        &self.retired
     }
 
     pub(crate) fn stays_learner(&self, node: NodeId) -> bool {

@@ -183,10 +183,10 @@ fn from_entry_version_2_only_the_entry_says_whether_the_table_is_full() {
 
 #[test]
 fn a_release_halts_at_a_newer_entry_version_in_the_log_or_in_a_snapshot() {
-    let cause = "entry version 3 is in force, and this release of Concord supports 2";
+    let cause = "entry version 4 is in force, and this release of Concord supports 3";
     let halt = |index| Halt::Undecodable { index, cause: cause.to_owned() };
     let mut log = Log::new();
-    log.apply(Action::EntryVersion(3));
+    log.apply(Action::EntryVersion(4));
     assert_eq!(log.machine.halt.take(), Some(halt(2)));
     let mut other = Log::new();
     other.load(&log.machine.snapshot());
@@ -204,6 +204,29 @@ fn entry_version_2_keeps_its_format() {
     Bincode.encode(&actions, &mut bytes, 1 << 16).unwrap();
     assert_eq!(bytes, b"\x07\x02\x08\x01\x01\x03\x00\x01\x01a\n\x00\xc8\x01\x00");
     assert!(codec::encode(&log.machine.tables).unwrap().ends_with(b"dkeys\x80mentry_version\x02"));
+}
+
+#[test]
+fn only_entry_version_3_stores_retired_ids() {
+    let endings: [(u32, &[u8]); 2] = [(2, b"version\x02"), (3, b"version\x03gretired\x81\x04")];
+    for (version, ending) in endings {
+        let mut log = Log::new();
+        log.apply(Action::EntryVersion(version));
+        log.machine.tables.retire(NodeId(4));
+        assert!(codec::encode(&log.machine.tables).unwrap().ends_with(ending), "{version}");
+    }
+}
+
+#[test]
+fn retired_ids_are_bounded_and_stay_retired() {
+    let mut tables = Tables::default();
+    tables.raise_entry_version(3);
+    (1..=2_000).for_each(|id| tables.retire(NodeId(id)));
+
+    assert!(codec::encode(&tables).unwrap().len() < 4_000);
+    assert!((1..=2_000).all(|id| tables.is_retired(NodeId(id))));
+    assert_eq!(tables.reserve(3), Outcome::Reply(2_001_u32.to_le_bytes().to_vec().into()));
+    assert!(!tables.for_new_cluster().is_retired(NodeId(1)));
 }
 
 #[test]

@@ -18,7 +18,7 @@ impl<S: Replicated> Node<S> {
         self.handle.submit(Operation::Transfer(NodeId(id))).await.map(drop)
     }
 
-    /// Puts the version of this node's build in force, in a cluster that
+    /// Puts the version and the entry version of this node's build in force, in a cluster that
     /// [waits for the request](crate::Config::raise_version_on_request). Afterwards no node can be
     /// rolled back.
     ///

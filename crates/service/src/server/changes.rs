@@ -5,7 +5,7 @@
 //! | add | forget an earlier node with the ID, add a learner, record its address, promote it, barrier |
 //! | remove | remove, barrier |
 //! | transfer | transfer, until this node follows the successor |
-//! | raise the version | upgrade, barrier |
+//! | raise the version | upgrade, until this node has applied the cluster version and the entry version |
 //! | a step of the bootstrap by name | the calls of `add` up to the address; or the promotion alone |
 
 use replica::Rejection;

@@ -8,7 +8,8 @@
 //! | who | when | action |
 //! |---|---|---|
 //! | a follower with a session, or a learner whose session needs the version | it learns of a leader, and then periodically | sends a note |
-//! | the leader | it has a recent note from the current session of every other member, and needs no request or has one | proposes `Action::EntryVersion` |
+//! | the leader | periodically | sends a note to every member |
+//! | the leader | it has a recent note from the current session of every other member, and needs no request or has one | proposes `Action::EntryVersion`, with the newest version that all support |
 //! | every node | it applies that entry | uses the new version, and sends no further note |
 //!
 //! # Invariants
@@ -16,10 +17,13 @@
 //! - A note counts only for the session that sent it. So a node that was rolled back holds the
 //!   version back as soon as it is ready.
 //! - A note expires. So a node that is down, perhaps for a rollback, holds the version back too.
+//! - A request to raise the versions is sent only to a leader that supports them. An older one
+//!   would grant it without knowing of the new entry version.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use raft_core::Members;
 use replica::{Forward, Message, MessageOf};
 use transport::{NodeId, Time};
 
@@ -37,7 +41,7 @@ const PROPOSAL_INTERVAL: Duration = Duration::from_millis(500);
 pub(super) struct Agreement {
     /// The latest note of each member.
     notes: BTreeMap<NodeId, Note>,
-    /// The leader that this node has sent a note to, and when the next one is due.
+    /// The leader at the time of this node's last note, and when the next one is due.
     next_note: Option<(NodeId, Time)>,
     propose_from: Time,
     /// Whether the replica must be woken, to see that the machine has a version to propose.
@@ -80,13 +84,18 @@ impl Server {
         let mut proposal = None;
         match session.zip(self.replica.raft().leader()) {
             Some((session, leader)) if leader != self.id() => self.send_note(leader, session, cx),
-            Some(_) => {
-                self.agreement.next_note = None;
+            Some((session, leader)) => {
+                self.send_note(leader, session, cx);
                 let is_allowed = self.replica.may_raise_version(self.machine().tables().version());
                 proposal = self.supported_by_all(cx.now()).filter(|_| is_allowed);
             }
             None => self.agreement.next_note = None,
         }
+
+        let is_deciding = self.replica.leads() && self.has_new_entry_version();
+        let mut outdated = if is_deciding { self.other_members() } else { Vec::new() };
+        outdated.retain(|node| self.lacks_entry_version(*node, cx.now()));
+        self.machine().outdated.replace(outdated);
 
         if proposal.is_none() {
             self.machine().set_next_entry_version(None);
@@ -105,21 +114,55 @@ impl Server {
 
         let version = self.settings.build.entry_versions.supported;
         let open = Open { node: self.id(), previous: session, version, address: String::new() };
-        let note = Forward::note(Call::Propose(Action::Open(open)));
-        cx.send_early(leader, Message::Forward(note));
+        let targets = if leader == self.id() { self.other_members() } else { vec![leader] };
+        for target in targets {
+            let note = Forward::note(Call::Propose(Action::Open(open.clone())));
+            cx.send_early(target, Message::Forward(note));
+        }
     }
 
-    /// The next entry version, if every member is known to support it.
+    /// Whether this build supports a version of either kind that is not in force.
+    pub(super) const fn has_new_version(&self) -> bool {
+        self.has_new_entry_version()
+            || self.machine().tables().version() < self.settings.build.version
+    }
+
+    /// If the leader runs an older build than this node: the members that are known to do so.
+    pub(super) fn outdated_with_leader(&self, now: Time) -> Option<Vec<NodeId>> {
+        let leader = self.replica.raft().leader()?;
+        let mut outdated = self.other_members();
+        outdated.retain(|&node| {
+            let version = self.machine().tables().version_of(node);
+            version.is_some_and(|version| version < self.settings.build.version)
+                || node == leader && self.lacks_entry_version(node, now)
+        });
+        outdated.contains(&leader).then_some(outdated)
+    }
+
+    /// The newest entry version that every member is known to support, unless it is in force.
     fn supported_by_all(&self, now: Time) -> Option<u32> {
+        let others = self.other_members().into_iter().map(|node| self.supported_by(node, now));
+        let common = others.fold(self.settings.build.entry_versions.supported, u32::min);
+        (common > self.machine().tables().entry_version()).then_some(common)
+    }
+
+    fn lacks_entry_version(&self, node: NodeId, now: Time) -> bool {
+        self.supported_by(node, now) < self.settings.build.entry_versions.supported
+    }
+
+    /// The newest entry version that another member is known to support.
+    fn supported_by(&self, node: NodeId, now: Time) -> u32 {
         let tables = self.machine().tables();
-        let next = tables.entry_version() + 1;
-        let supports = |node: NodeId| {
-            self.agreement.notes.get(&node).is_some_and(|note| {
-                let is_current = tables.session_of(node).unwrap_or(0) == note.session;
-                note.version >= next && is_current && now <= note.heard + NOTE_LIFETIME
-            })
-        };
-        let members = self.replica.raft().members()?.ids();
-        members.into_iter().all(|node| node == self.id() || supports(node)).then_some(next)
+        let note = self.agreement.notes.get(&node).filter(|note| {
+            let is_current = tables.session_of(node).unwrap_or(0) == note.session;
+            note.version > tables.entry_version() && is_current && now <= note.heard + NOTE_LIFETIME
+        });
+        note.map_or(tables.entry_version(), |note| note.version)
+    }
+
+    fn other_members(&self) -> Vec<NodeId> {
+        let mut members = self.replica.raft().members().map_or(Vec::new(), Members::ids);
+        members.retain(|node| *node != self.id());
+        members
     }
 }

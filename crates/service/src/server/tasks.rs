@@ -23,11 +23,12 @@
 use std::mem;
 use std::time::Duration;
 
+use replica::Rejection;
 use transport::{Bytes, Input, RequestId, Time, Token};
 
 use super::changes::ADMISSION;
 use super::{Cx, Event, Limits, Operation, Query, Request, Server};
-use crate::entry::{Action, Call, Key, Open, Outcome, Write};
+use crate::entry::{Action, Call, Key, LEADER_ADMITS_KEYS, Open, Outcome, Write};
 use crate::error::Halt;
 use crate::{Error, Reason};
 
@@ -71,6 +72,10 @@ pub(super) struct Task {
 }
 
 impl Task {
+    const fn is_upgrade(&self) -> bool {
+        matches!(self.call, Call::Propose(Action::Upgrade(_)))
+    }
+
     /// The deadline, postponed by the long steps since the task began.
     fn due(&self, stalled: Duration, cx: &Cx<'_>) -> Time {
         let allowance = cx.step_limit().saturating_mul(2);
@@ -127,7 +132,7 @@ impl Server {
             Operation::Transfer(node) => self.calls_to_transfer(node),
             Operation::RaiseVersion => {
                 let upgrade = Action::Upgrade(self.settings.build.version);
-                Ok(vec![Call::Propose(upgrade), Call::Barrier])
+                Ok(vec![Call::Propose(upgrade)])
             }
         };
 
@@ -255,10 +260,37 @@ impl Server {
         }
     }
 
+    /// Pauses a request to raise the versions while the leader seems to run an older build, and
+    /// rejects it if that lasts. Returns whether it did either.
+    fn hold_upgrade(&mut self, number: u64, cx: &mut Cx<'_>) -> bool {
+        if self.replica.raft().leader().is_none() {
+            self.pause(number, cx.now() + PAUSE);
+            return true;
+        }
+        let outdated = self.outdated_with_leader(cx.now());
+        let Some((outdated, task)) = outdated.zip(self.tasks.get_mut(&number)) else {
+            return false;
+        };
+
+        let due = *task.version_due.get_or_insert(cx.now() + version_wait(&self.settings.limits));
+        if cx.now() < due {
+            self.pause(number, cx.now() + PAUSE);
+        } else {
+            self.give_up(number, Reason::Invalid(Rejection::HeldBack(outdated).to_string()), cx);
+        }
+        true
+    }
+
     fn attempt(&mut self, number: u64, cx: &mut Cx<'_>) {
+        if self.tasks.get(&number).is_some_and(Task::is_upgrade) && self.hold_upgrade(number, cx) {
+            return;
+        }
+
         let is_member = self.replica.is_member();
         let may_open_as_learner = self.has_controls() && self.replica.readiness().is_ready();
-        let keys_wait = self.has_new_entry_version() && cx.now() < self.keys_wait_until;
+        let keys_wait = self.has_new_entry_version()
+            && cx.now() < self.keys_wait_until
+            && self.machine().tables().entry_version() < LEADER_ADMITS_KEYS;
         let Some(task) = self.tasks.get_mut(&number) else {
             return;
         };
@@ -299,6 +331,7 @@ impl Server {
         after: Token,
         cx: &mut Cx<'_>,
     ) {
+        let has_new_version = self.has_new_version();
         let Some(task) = self.tasks.get_mut(&number) else {
             return;
         };
@@ -311,6 +344,10 @@ impl Server {
             // Raft reports the end of the term. Another node may have won the election.
             Some(Outcome::Done) if matches!(task.call, Call::Transfer(to) if self.replica.raft().leader() != Some(to)) =>
             {
+                return self.pause(number, cx.now() + PAUSE);
+            }
+            // This node is behind, or the call was passed on to a leader of an earlier release.
+            Some(Outcome::Done) if task.is_upgrade() && has_new_version => {
                 return self.pause(number, cx.now() + PAUSE);
             }
             Some(Outcome::Done) => match task.rest.pop() {

@@ -48,6 +48,10 @@ impl<S: Service> Service for Counted<S> {
         self.state.on_timer(self.timers.shift(context));
         self.timers.after_timer(context, self.state.next_timer());
     }
+
+    fn digest(&self) -> Option<u64> {
+        self.state.digest()
+    }
 }
 
 /// A build in a simulation that compares values of `S`. Its functions return `None` for the state
@@ -126,6 +130,7 @@ struct Parts<S, R> {
     time: transport::Time,
     version: u32,
     entry_version: u32,
+    retired: Vec<transport::NodeId>,
     /// The idempotency keys, by expiry.
     keys: Vec<(transport::Time, transport::Bytes)>,
     /// Their size, while it decides at each replica whether a write is applied.
@@ -159,6 +164,7 @@ impl<S: Simulated> View<S> {
                 time: tables.time(),
                 version: tables.version(),
                 entry_version: tables.entry_version(),
+                retired: tables.retired().iter().copied().collect(),
                 keys: tables.keys().cloned().collect(),
                 key_bytes: tables.deciding_key_bytes(),
             })
@@ -222,19 +228,28 @@ impl<S: Simulated> Debug for View<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.viewed {
             None => f.write_str("Failed"),
-            Some(Ok(Parts { counted, replies, time, version, entry_version, keys, key_bytes })) => {
-                f.debug_struct("Replica")
-                    .field("state", &counted.state)
-                    .field("recent_replies", replies)
-                    .field("commands", &counted.count)
-                    .field("timers", &counted.timers)
-                    .field("time", &format_args!("{time}"))
-                    .field("version", version)
-                    .field("entry_version", entry_version)
-                    .field("keys", keys)
-                    .field("key_bytes", key_bytes)
-                    .finish()
-            }
+            Some(Ok(Parts {
+                counted,
+                replies,
+                time,
+                version,
+                entry_version,
+                retired,
+                keys,
+                key_bytes,
+            })) => f
+                .debug_struct("Replica")
+                .field("state", &counted.state)
+                .field("recent_replies", replies)
+                .field("commands", &counted.count)
+                .field("timers", &counted.timers)
+                .field("time", &format_args!("{time}"))
+                .field("version", version)
+                .field("entry_version", entry_version)
+                .field("retired", retired)
+                .field("keys", keys)
+                .field("key_bytes", key_bytes)
+                .finish(),
             Some(Err(cause)) => {
                 f.debug_struct("Replica").field("cannot_be_decoded", cause).finish()
             }

@@ -43,6 +43,8 @@ struct Head {
     entry_version: u32,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     learners: BTreeSet<NodeId>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    retired: BTreeSet<NodeId>,
 }
 
 /// The rows that have changed since the last commit. `None` for a state in memory.
@@ -84,6 +86,7 @@ impl Tables {
             reserved,
             entry_version,
             learners,
+            retired,
         } = decode(&head.1)?;
         let sessions = sessions.into_iter().map(|(node, (id, version, ended_below))| {
             (node, Session { id, version, ended_below, outcomes: BTreeMap::new() })
@@ -98,6 +101,7 @@ impl Tables {
             reserved,
             entry_version,
             learners,
+            retired,
             changes,
         };
         for (key, value) in rows {
@@ -156,6 +160,7 @@ impl Tables {
                     reserved: self.reserved,
                     entry_version: self.entry_version,
                     learners: self.learners.clone(),
+                    retired: self.retired.clone(),
                 })
             }
             Row::Outcome(node, sequence) => {
@@ -218,7 +223,8 @@ mod tests {
         commit(&mut tables, &mut Rows::new());
         tables.forget(node);
         tables.reserve(3);
-        tables.raise_entry_version(2);
+        tables.raise_entry_version(3);
+        tables.retire(node);
         commit(&mut tables, rows);
     }
 }

@@ -181,3 +181,70 @@ fn the_status_shows_a_silent_follower_the_log_and_a_key_table_that_fills_and_emp
     let status = test.status(IDS[0]);
     assert_eq!((status.keys, status.key_bytes, status.problems), (0, 0, Vec::new()));
 }
+
+/// A node of the release that knows entry version 2.
+fn previous_release(id: NodeId) -> Settings {
+    let mut settings = on_request::<Old>(id);
+    settings.build.entry_versions.supported = 2;
+    settings
+}
+
+#[test]
+fn removed_joiner_stays_out_after_snapshots() {
+    let compacting = |id| {
+        let mut settings = settings::<Old>(id);
+        settings.limits.snapshot_entries = 4;
+        settings
+    };
+    let mut test = Test::led_by_first(compacting);
+    test.cluster.crash(SPARE, 0).unwrap();
+    let learn = Change::Learn(SPARE, "n4:1".into());
+    assert_eq!(test.admit(&Change::Reserve("n4:1".into())), Ok(SPARE));
+    test.admit(&learn).unwrap();
+    test.call(IDS[0], Operation::Remove(SPARE)).unwrap();
+
+    for _ in 0..20 {
+        test.call(IDS[0], increment(false)).unwrap();
+    }
+    IDS.into_iter().for_each(|node| test.restart_with(compacting(node)));
+    assert!(test.admit(&learn).unwrap_err().contains("was removed"));
+}
+
+#[test]
+fn reservation_of_previous_release_stays_open() {
+    let mut test = Test::led_by_first(previous_release);
+    assert_eq!(test.admit(&Change::Reserve("n4:1".into())), Ok(SPARE));
+    IDS.into_iter().chain([SPARE]).for_each(|node| test.restart::<Old>(node));
+    assert_eq!(test.status(IDS[0]).entry_version, 3);
+
+    test.admit(&Change::Learn(SPARE, "n4:1".into())).unwrap();
+    test.admit(&Change::Promote(SPARE, "n4:1".into())).unwrap();
+}
+
+#[test]
+fn raise_names_only_the_member_that_holds_it_back() {
+    let upgrades: [fn(NodeId) -> Settings; 2] = [on_request::<Old>, on_request::<New>];
+    let situations = [(IDS[0], false), (IDS[0], true), (IDS[1], false), (IDS[2], false)];
+    for (upgraded, (leader, is_down)) in
+        upgrades.into_iter().flat_map(|it| situations.map(|situation| (it, situation)))
+    {
+        let mut test = Test::led_by_first(previous_release);
+        IDS[..2].iter().for_each(|node| test.restart_with(upgraded(*node)));
+        test.call(IDS[0], Operation::Transfer(leader)).unwrap();
+        if is_down {
+            test.restart_with(upgraded(IDS[2]));
+            test.cluster.crash(IDS[2], usize::MAX).unwrap();
+        }
+
+        let error = test.call(IDS[1], Operation::RaiseVersion).unwrap_err().to_string();
+        assert!(error.starts_with("not executed: the version is held back by node 3:"), "{error}");
+
+        let versions = |status: Status| (status.version, status.entry_version);
+        test.restart_with(upgraded(IDS[2]));
+        test.run(2 * SECOND);
+        assert_eq!(versions(test.status(IDS[1])), (1, 2), "the request has no later effect");
+
+        assert_eq!(test.call(IDS[1], Operation::RaiseVersion), Ok(0));
+        assert_eq!(versions(test.status(IDS[1])), (upgraded(IDS[1]).build.version, 3));
+    }
+}
