@@ -5,11 +5,11 @@ use core::borrow::Borrow;
 
 use clocks::Dot;
 
-use crate::causal::{Causal, DotFun, DotMap, Transaction};
+use crate::causal::{Causal, DotFun, DotMap, DotRuns, Transaction};
 use crate::{ActorReused, Diff, Merge, OrSet, ReadContext, Summary, TryMerge, UpdateError};
 
 /// The dot store of a set.
-pub(crate) type Elements<T, A> = DotMap<T, DotFun<(), A>>;
+pub(crate) type Elements<T, A> = DotMap<T, DotFun<(), A>, A>;
 
 /// An observed-remove set: a remove cancels only the inserts that it has seen, so a concurrent
 /// insert wins.
@@ -37,30 +37,30 @@ pub(crate) type Elements<T, A> = DotMap<T, DotFun<(), A>>;
 /// ```
 #[doc(alias = "Orswot", alias = "AWSet")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub struct DeltaSet<T, A>(pub(crate) Causal<Elements<T, A>, A, (T, ())>);
+pub struct DeltaSet<T, A>(pub(crate) Causal<T, DotFun<(), A>, A>);
 
 impl<T, A> DeltaSet<T, A> {
     /// An empty set.
     #[must_use]
     pub const fn new() -> Self {
-        Self(Causal::empty())
+        Self(Causal { seen: DotRuns::new(), store: DotMap::new() })
     }
 
     /// The elements in ascending order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &T> + DoubleEndedIterator {
-        self.0.store().0.keys()
+        self.0.store.entries().keys()
     }
 
     /// The number of elements.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.0.store().0.len()
+        self.0.store.entries().len()
     }
 
     /// Whether the set has no elements. The delta of a removal has none, but must still be sent.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.store().0.is_empty()
+        self.0.store.entries().is_empty()
     }
 }
 
@@ -106,7 +106,7 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
 
     /// Removes all elements that this replica has seen, and returns the delta.
     pub fn clear(&mut self) -> Self {
-        self.0 = Causal::new(self.0.seen.clone(), DotMap::new());
+        self.0.store = DotMap::new();
         self.clone()
     }
 
@@ -117,7 +117,7 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
     /// [`UpdateError::Behind`].
     pub fn clear_observed(&mut self, context: &ReadContext<A>) -> Result<Self, UpdateError> {
         context.check_within(&self.0.seen)?;
-        let delta = Self(Causal::new(context.seen.clone(), DotMap::new()));
+        let delta = Self(Causal { seen: context.seen.clone(), store: DotMap::new() });
         self.merge(&delta);
         Ok(delta)
     }
@@ -134,7 +134,7 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
     where
         T: Borrow<Q>,
     {
-        self.0.store().0.contains_key(element)
+        self.0.store.entries().contains_key(element)
     }
 
     /// The context of a client that reads the set now.
@@ -147,13 +147,20 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
     where
         T: Borrow<Q>,
     {
-        let inserts = self.0.store().0.get(element).map_or(&[][..], DotFun::entries);
-        let cancelled: Vec<_> =
-            inserts.iter().map(|(dot, ())| dot.clone()).filter(is_read).collect();
-
-        let delta = Self(Causal::delta(DotMap::new(), &cancelled));
+        let delta = self.removal(element, is_read);
         self.merge(&delta);
         delta
+    }
+
+    /// The delta that cancels the selected inserts of an element.
+    fn removal<Q: Ord + ?Sized>(&self, element: &Q, is_read: impl Fn(&Dot<A>) -> bool) -> Self
+    where
+        T: Borrow<Q>,
+    {
+        let inserts = self.0.store.entries().get(element).map_or(&[][..], DotFun::entries);
+        let cancelled: Vec<_> =
+            inserts.iter().map(|(dot, ())| dot.clone()).filter(is_read).collect();
+        Self(Causal::delta(DotMap::new(), &cancelled))
     }
 }
 
@@ -163,14 +170,15 @@ pub(crate) fn insert<T: Ord + Clone, A: Ord + Clone>(
     element: T,
     mut transaction: Transaction<'_, A>,
 ) -> Elements<T, A> {
-    let created = match elements.0.get(&element) {
+    let created = match elements.entries().get(&element) {
         Some(earlier) => earlier.replace((), &mut transaction),
         None => DotFun::write((), &mut transaction),
     };
     DotMap::single(element, created)
 }
 
-/// O(log elements) for each insert that `other` has or cancels, in any order.
+/// O(log elements) for each insert that `other` has or cancels. A new actor, and a delta
+/// that leaves or fills a gap, also shift the list of actors or of gaps.
 impl<T: Ord + Clone, A: Ord + Clone> Merge for DeltaSet<T, A> {
     fn merge(&mut self, other: &Self) -> bool {
         self.0.merge(&other.0)
@@ -205,7 +213,7 @@ impl<T: Ord, A: Ord + Clone> From<OrSet<T, A>> for DeltaSet<T, A> {
         let elements = set.elements.into_iter().map(|(element, dots)| {
             (element, DotFun::Many(dots.into_iter().map(|dot| (dot, ())).collect()))
         });
-        Self(Causal::unindexed((&set.seen).into(), DotMap(elements.collect())))
+        Self(Causal { seen: (&set.seen).into(), store: DotMap::unindexed(elements.collect()) })
     }
 }
 

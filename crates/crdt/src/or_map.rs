@@ -8,7 +8,7 @@ use core::borrow::Borrow;
 use core::fmt::{self, Debug, Formatter};
 use core::hash::{Hash, Hasher};
 
-use crate::causal::{Causal, DotMap, DotRuns, Keyed, dots_of};
+use crate::causal::{Causal, DotMap, DotRuns, dots_of};
 use crate::map::{Change, Edit, Embed, MapValue, View};
 use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateError};
 
@@ -51,13 +51,13 @@ use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateErro
 /// that actor has received the removal: by [`compact`](Self::compact), or by that actor's next
 /// addition to the counter. If there was a concurrent addition, it stays until that is removed too.
 #[doc(alias = "AWMap", alias = "Map")]
-pub struct OrMap<K, V: MapValue>(pub(crate) Keyed<K, V::Store, V::Actor>);
+pub struct OrMap<K, V: MapValue>(pub(crate) Causal<K, V::Store, V::Actor>);
 
 impl<K, V: MapValue> OrMap<K, V> {
     /// An empty map.
     #[must_use]
     pub const fn new() -> Self {
-        Self(Causal::empty())
+        Self(Causal { seen: DotRuns::new(), store: DotMap::new() })
     }
 }
 
@@ -171,7 +171,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     #[doc(alias = "gc", alias = "prune")]
     pub fn compact(&mut self, actor: &V::Actor) -> Self {
         let mut closed = Vec::new();
-        Self::find_closed(self.0.store(), actor, &mut closed);
+        Self::find_closed(&self.0.store, actor, &mut closed);
 
         let delta = Self(Causal::delta(DotMap::new(), &closed));
         self.merge(&delta);
@@ -221,14 +221,14 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     /// Whether the map has no keys. The delta of a removal has none, but must still be sent.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        !Self::is_present(self.0.store())
+        !Self::is_present(&self.0.store)
     }
 
     /// The context of a client that reads the whole map now. Its size is O(actors + counters).
     #[must_use]
     pub fn context(&self) -> ReadContext<V::Actor> {
         let mut sums = BTreeMap::new();
-        Self::read_sums(self.0.store(), &mut sums);
+        Self::read_sums(&self.0.store, &mut sums);
         ReadContext { seen: self.0.seen.clone(), sums }
     }
 
@@ -239,7 +239,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let Some(value) = self.0.store().0.get(key) else {
+        let Some(value) = self.0.store.entries().get(key) else {
             return ReadContext::new();
         };
         let mut sums = BTreeMap::new();
@@ -248,7 +248,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     }
 
     pub(crate) const fn view(&self) -> View<'_, Self> {
-        View { store: self.0.store() }
+        View { store: &self.0.store }
     }
 
     fn edit(
@@ -264,7 +264,8 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     }
 }
 
-/// O(log size) for each update that `other` has or cancels, at any depth and in any order.
+/// O(log size) for each update that `other` has or cancels, at any depth. A new actor, and a
+/// delta that leaves or fills a gap, also shift the list of actors or of gaps.
 impl<K: Ord + Clone, V: MapValue> Merge for OrMap<K, V> {
     fn merge(&mut self, other: &Self) -> bool {
         self.0.merge(&other.0)

@@ -4,8 +4,9 @@
 ///
 /// It implements [`Merge`](crate::Merge), [`TryMerge`](crate::TryMerge) and [`Diff`](crate::Diff),
 /// field by field. Each field needs those traits and `Default`, with the same actor type; it may be
-/// another record. Attributes are kept, so derive `Clone`, `Default` or serde's traits as usual. The
-/// struct has no generic parameters, and does not contain itself.
+/// another record. Derive `Default`, and `Clone` or serde's traits as usual. The struct has no
+/// generic parameters and no `cfg` attributes, and does not contain itself. The types of its fields
+/// are at least as visible as it is.
 ///
 /// ```
 /// use crdt::{Counter, DeltaSet, Diff, Merge};
@@ -32,14 +33,14 @@
 /// ```
 ///
 /// The summary, `<Post as Diff>::Summary`, is made of the fields' summaries, and serializes if they
-/// do.
+/// do. Only programs with the same list of fields can exchange it.
 ///
 /// # In a map
 ///
 /// A record can be the value of an [`OrMap`](crate::OrMap) if each of its fields
 /// [can](crate::map). The macro defines a constant with the name of each field, which selects it in
 /// [`Edit::field`](crate::map::Edit::field) and [`View::field`](crate::map::View::field). So a
-/// record has no method with the name of a field.
+/// record has no method with the name of a field, and no field named `default`.
 ///
 /// A removal cancels what it has seen in all fields. **A concurrent update keeps the record, with
 /// only that update in it.** To let the removal win, hide records that lack a mandatory field.
@@ -66,7 +67,7 @@
 /// # Ok::<(), crdt::UpdateError>(())
 /// ```
 ///
-/// A map serializes the fields by position, and needs no derive on the record. You may rename
+/// A map serializes the fields by position, so **never reorder or delete one**. You may rename
 /// fields and append new ones, which are empty in earlier data. A program rejects data that has a
 /// value in a field which it lacks, so upgrade all replicas before you write to a new field.
 #[macro_export]

@@ -82,8 +82,6 @@ impl<T: Clone, A: Ord + Clone> DotFun<T, A> {
 }
 
 impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
-    type Path = ();
-
     fn is_empty(&self) -> bool {
         self.entries().is_empty()
     }
@@ -103,31 +101,19 @@ impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
         }
     }
 
-    fn for_each_unseen(&self, seen: &DotRuns<A>, visit: &mut dyn FnMut(&Dot<A>, ())) {
-        for (dot, _) in self.entries().iter().filter(|(dot, _)| !seen.contains(dot)) {
-            visit(dot, ());
+    fn only(&self, dots: &DotRuns<A>) -> Self {
+        let mut part = Self::default();
+        for (dot, value) in self.entries().iter().filter(|(dot, _)| dots.contains(dot)) {
+            part.push(dot.clone(), value.clone());
         }
-    }
-
-    fn unseen(&self, seen: &DotRuns<A>) -> Self {
-        let mut unseen = Self::default();
-        for (dot, value) in self.entries().iter().filter(|(dot, _)| !seen.contains(dot)) {
-            unseen.push(dot.clone(), value.clone());
-        }
-        unseen
-    }
-
-    fn copy_at(&self, (): &(), dot: Dot<&A>, target: &mut Self) {
-        if let Some((dot, value)) = self.find(dot) {
-            target.push(dot.clone(), value.clone());
-        }
+        part
     }
 
     fn cancel(&mut self, cancelled: &DotRuns<A>) -> bool {
         self.drop_if(|dot| cancelled.contains(dot))
     }
 
-    fn cancel_at(&mut self, (): (), dot: Dot<&A>, cancelled: &DotRuns<A>) {
+    fn cancel_at(&mut self, dot: Dot<&A>, cancelled: &DotRuns<A>) {
         if self.find(dot).is_some() {
             self.cancel(cancelled);
         }
@@ -143,7 +129,7 @@ impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
         let mut has_changed =
             self.drop_if(|dot| other.get(dot).is_none() && sides.they_saw.contains(dot));
         for (dot, value) in other.entries() {
-            if !sides.we_saw.contains(dot) {
+            if sides.news.contains(dot) {
                 self.push(dot.clone(), value.clone());
                 has_changed = true;
             }

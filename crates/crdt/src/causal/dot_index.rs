@@ -1,14 +1,16 @@
-//! The index of a large dot store: the path of keys that leads to each of its dots.
+//! The index of a large `DotMap`: the key under which it holds each dot.
 //!
 //! A cancelled dot does not name its key, so without the index each removal would search the whole
 //! store. The index is derived state: it is neither serialized nor compared.
 //!
-//! Invariants: each actor has a dot, and its `edges` describe exactly the numbers in its `paths`.
+//! Each level of a nested map has its own. One index of whole paths would need an associated type,
+//! and generic code could not require that to be `Send`.
+//!
+//! Invariants: each actor has a dot, and its `edges` describe exactly the numbers in its `keys`.
 
 use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
 use alloc::vec::Vec;
-use core::num::NonZeroU64;
 use core::ops::Bound::{Excluded, Included};
 
 use clocks::Dot;
@@ -16,82 +18,71 @@ use clocks::Dot;
 use super::dot_runs::{DotRuns, Run};
 
 #[derive(Clone)]
-pub(super) struct DotIndex<A, P>(BTreeMap<A, Row<P>>);
+pub(super) struct DotIndex<A, K>(BTreeMap<A, Row<K>>);
 
 /// The dots of one actor.
 #[derive(Clone)]
-struct Row<P> {
-    paths: BTreeMap<u64, P>,
+struct Row<K> {
+    keys: BTreeMap<u64, K>,
     edges: Edges,
 }
 
 /// The starts and ends of runs, as the non-zero words of a bitmap. Unlike a list of runs, it
-/// changes in logarithmic time. Unlike `Row::paths`, it is read in the time of its runs.
+/// changes in logarithmic time. Unlike `Row::keys`, it is read in the time of its runs.
 #[derive(Clone, Default)]
 struct Edges(BTreeMap<u64, u64>);
 
-impl<A: Ord + Clone, P> DotIndex<A, P> {
+impl<A: Ord + Clone, K> DotIndex<A, K> {
     pub(super) const fn new() -> Self {
         Self(BTreeMap::new())
     }
 
-    pub(super) fn insert(&mut self, dot: Dot<&A>, path: P) {
-        let row = match self.0.get_mut(dot.actor) {
+    pub(super) fn insert(&mut self, dot: &Dot<A>, key: K) {
+        let row = match self.0.get_mut(&dot.actor) {
             Some(row) => row,
             None => {
-                let empty = Row { paths: BTreeMap::new(), edges: Edges::default() };
+                let empty = Row { keys: BTreeMap::new(), edges: Edges::default() };
                 self.0.entry(dot.actor.clone()).or_insert(empty)
             }
         };
-        if row.paths.insert(dot.number(), path).is_none() {
+        if row.keys.insert(dot.number(), key).is_none() {
             row.edges.toggle(dot.number());
         }
     }
 
-    /// Removes those of `dots` that it has, and visits each with its path.
-    pub(super) fn remove(&mut self, dots: &DotRuns<A>, mut visit: impl FnMut(Dot<&A>, P)) {
-        for (actor, runs) in &dots.rows {
-            let Some(row) = self.0.get_mut(actor) else { continue };
-            let found = runs.iter().flat_map(|run| row.within(run));
-            let counters: Vec<NonZeroU64> = found.map(|(counter, _)| counter).collect();
-
-            for counter in counters {
-                if let Some(path) = row.paths.remove(&counter.get()) {
-                    row.edges.toggle(counter.get());
-                    visit(Dot { actor, counter }, path);
-                }
-            }
-            if row.paths.is_empty() {
-                self.0.remove(actor);
-            }
+    /// Removes a dot, and returns its key.
+    pub(super) fn remove(&mut self, dot: Dot<&A>) -> Option<K> {
+        let row = self.0.get_mut(dot.actor)?;
+        let key = row.keys.remove(&dot.number())?;
+        row.edges.toggle(dot.counter.get());
+        if row.keys.is_empty() {
+            self.0.remove(dot.actor);
         }
+        Some(key)
     }
 
-    /// Visits those of `dots` that it has, in ascending order.
-    pub(super) fn for_each(&self, dots: &DotRuns<A>, mut visit: impl FnMut(Dot<&A>, &P)) {
-        for (actor, runs) in &dots.rows {
-            let Some(row) = self.0.get(actor) else { continue };
-            for (counter, path) in runs.iter().flat_map(|run| row.within(run)) {
-                visit(Dot { actor, counter }, path);
-            }
-        }
+    /// Those of `dots` that it has, each with its key.
+    pub(super) fn within<'a>(
+        &self,
+        dots: &'a DotRuns<A>,
+    ) -> impl Iterator<Item = (Dot<&'a A>, &K)> {
+        let rows =
+            dots.rows.iter().filter_map(|(actor, runs)| Some((actor, runs, self.0.get(actor)?)));
+        rows.flat_map(|(actor, runs, row)| {
+            let range = |run: &Run| row.keys.range((Excluded(run.start), Included(run.end)));
+            let entries = runs.iter().flat_map(range);
+            entries.filter_map(move |(number, key)| Some((Dot::new(actor, *number)?, key)))
+        })
     }
 
     pub(super) fn contains(&self, dot: &Dot<A>) -> bool {
-        self.0.get(&dot.actor).is_some_and(|row| row.paths.contains_key(&dot.number()))
+        self.0.get(&dot.actor).is_some_and(|row| row.keys.contains_key(&dot.number()))
     }
 
     /// All its dots. O(runs).
     pub(super) fn dots(&self) -> DotRuns<A> {
         let rows = self.0.iter().map(|(actor, row)| (actor.clone(), row.edges.runs()));
         DotRuns { rows: rows.collect() }
-    }
-}
-
-impl<P> Row<P> {
-    fn within(&self, run: &Run) -> impl Iterator<Item = (NonZeroU64, &P)> {
-        let entries = self.paths.range((Excluded(run.start), Included(run.end)));
-        entries.filter_map(|(number, path)| Some((NonZeroU64::new(*number)?, path)))
     }
 }
 

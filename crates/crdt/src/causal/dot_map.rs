@@ -1,91 +1,135 @@
 //! The inner node of a dot store: a store for each key.
 //!
-//! Invariant: no key has an empty store.
+//! Invariants:
+//! - no key has an empty store;
+//! - an index has exactly the dots under the map, at any depth;
+//! - a map gets an index when it has more than [`UNINDEXED_MAX`] dots, and keeps it. So a map
+//!   without one contains no map with one.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
 use alloc::vec::Vec;
+use core::fmt::{self, Debug, Formatter};
+use core::hash::{Hash, Hasher};
 
 use clocks::Dot;
 
-use super::{DotRuns, DotStore, Sides};
+use super::{DotIndex, DotRuns, DotStore, Sides};
 use crate::merge::{FEW, insert_sorted};
 
-/// A map from keys to dot stores.
-#[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub struct DotMap<K, S>(pub(crate) BTreeMap<K, S>);
+/// Up to this many dots are searched about as fast as an index is maintained.
+const UNINDEXED_MAX: usize = 64;
 
-impl<K, S> DotMap<K, S> {
+/// A map from keys to dot stores.
+#[derive(Clone)]
+pub struct DotMap<K, S, A> {
+    entries: BTreeMap<K, S>,
+    index: Option<Box<DotIndex<A, K>>>,
+}
+
+impl<K, S, A> DotMap<K, S, A> {
     pub(crate) const fn new() -> Self {
-        Self(BTreeMap::new())
+        Self::unindexed(BTreeMap::new())
+    }
+
+    /// A map of leaves whose keys need not be `Clone`. Its first merge builds the index.
+    pub(crate) const fn unindexed(entries: BTreeMap<K, S>) -> Self {
+        Self { entries, index: None }
+    }
+
+    pub(crate) const fn entries(&self) -> &BTreeMap<K, S> {
+        &self.entries
+    }
+
+    pub(super) fn index(&self) -> Option<&DotIndex<A, K>> {
+        self.index.as_deref()
     }
 }
 
-impl<K: Ord, S> DotMap<K, S> {
-    /// A map with one key, unless its store is empty.
-    pub(crate) fn single<A>(key: K, store: S) -> Self
-    where
-        S: DotStore<A>,
-    {
-        let mut map = Self::new();
-        if !store.is_empty() {
-            map.0.insert(key, store);
-        }
+impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotMap<K, S, A> {
+    pub(crate) fn of(entries: BTreeMap<K, S>) -> Self {
+        let mut map = Self::unindexed(entries);
+        map.index_if_large();
         map
     }
+
+    /// A map with one key, unless its store is empty.
+    pub(crate) fn single(key: K, store: S) -> Self {
+        if store.is_empty() { Self::new() } else { Self::of(BTreeMap::from([(key, store)])) }
+    }
+
+    /// Builds the index of a map that has none.
+    pub(super) fn index_if_large(&mut self) {
+        let mut count = 0;
+        self.for_each_dot(&mut |_| count += 1);
+        if count > UNINDEXED_MAX {
+            let index = self.index.insert(Box::new(DotIndex::new()));
+            for (key, store) in &self.entries {
+                store.for_each_dot(&mut |dot| index.insert(dot, key.clone()));
+            }
+        }
+    }
 }
 
-impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S> {
-    type Path = (K, S::Path);
-
+impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S, A> {
     fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.entries.is_empty()
     }
 
     fn for_each_dot<'a>(&'a self, visit: &mut impl FnMut(&'a Dot<A>))
     where
         A: 'a,
     {
-        self.0.values().for_each(|store| store.for_each_dot(visit));
+        self.entries.values().for_each(|store| store.for_each_dot(visit));
     }
 
     fn for_each_unmatched(&self, other: &Self, visit: &mut impl FnMut(&Dot<A>)) {
-        for (key, ours) in &self.0 {
-            match other.0.get(key) {
+        for (key, ours) in &self.entries {
+            match other.entries.get(key) {
                 Some(theirs) => ours.for_each_unmatched(theirs, visit),
                 None => ours.for_each_dot(visit),
             }
         }
     }
 
-    fn for_each_unseen(&self, seen: &DotRuns<A>, visit: &mut dyn FnMut(&Dot<A>, Self::Path)) {
-        for (key, store) in &self.0 {
-            store.for_each_unseen(seen, &mut |dot, rest| visit(dot, (key.clone(), rest)));
-        }
-    }
+    fn only(&self, dots: &DotRuns<A>) -> Self {
+        let has_few_runs = || dots.runs().nth(self.entries.len()).is_none();
+        let Some(index) = self.index().filter(|_| has_few_runs()) else {
+            return Self::of(self.entries.iter().filter_map(|it| part_of(it, dots)).collect());
+        };
 
-    fn unseen(&self, seen: &DotRuns<A>) -> Self {
-        Self(self.0.iter().filter_map(|entry| unseen_entry(entry, seen)).collect())
-    }
-
-    fn copy_at(&self, (key, rest): &Self::Path, dot: Dot<&A>, target: &mut Self) {
-        if let Some(store) = self.0.get(key) {
-            store.copy_at(rest, dot, target.0.entry(key.clone()).or_default());
-        }
+        let mut keys: Vec<&K> = index.within(dots).map(|(_, key)| key).collect();
+        keys.sort_unstable();
+        keys.dedup();
+        let entries = keys.into_iter().filter_map(|key| self.entries.get_key_value(key));
+        Self::of(entries.filter_map(|entry| part_of(entry, dots)).collect())
     }
 
     fn cancel(&mut self, cancelled: &DotRuns<A>) -> bool {
+        if let Some(index) = self.index() {
+            let dots: Vec<Dot<&A>> = index.within(cancelled).map(|(dot, _)| dot).collect();
+            dots.iter().for_each(|dot| self.cancel_at(*dot, cancelled));
+            return !dots.is_empty();
+        }
+
         let mut has_changed = false;
-        self.0.retain(|_, store| {
+        self.entries.retain(|_, store| {
             has_changed |= store.cancel(cancelled);
             !store.is_empty()
         });
         has_changed
     }
 
-    fn cancel_at(&mut self, (key, rest): Self::Path, dot: Dot<&A>, cancelled: &DotRuns<A>) {
-        if let Entry::Occupied(mut entry) = self.0.entry(key) {
-            entry.get_mut().cancel_at(rest, dot, cancelled);
+    fn cancel_at(&mut self, dot: Dot<&A>, cancelled: &DotRuns<A>) {
+        let Some(index) = &mut self.index else {
+            self.cancel(cancelled);
+            return;
+        };
+        if let Some(key) = index.remove(dot)
+            && let Entry::Occupied(mut entry) = self.entries.entry(key)
+        {
+            entry.get_mut().cancel_at(dot, cancelled);
             if entry.get().is_empty() {
                 entry.remove();
             }
@@ -93,50 +137,85 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
     }
 
     fn join(&mut self, other: &Self, sides: &Sides<'_, A>) -> bool {
+        let may_cancel = !sides.they_saw.is_empty();
+        debug_assert!(!may_cancel || self.index.is_none(), "only `cancel` updates an index");
+
         let mut has_changed = false;
         let mut adopted = Vec::new();
-        let mut adopt = |entry| adopted.extend(unseen_entry(entry, sides.we_saw));
+        let mut join_entry = |ours: Option<&mut S>, key: &K, theirs: &S| {
+            let is_new = match ours {
+                Some(ours) => ours.join(theirs, sides),
+                None => part_of((key, theirs), sides.news).map(|it| adopted.push(it)).is_some(),
+            };
+            if let Some(index) = self.index.as_mut().filter(|_| is_new) {
+                theirs.for_each_dot(&mut |dot| {
+                    if sides.news.contains(dot) {
+                        index.insert(dot, key.clone());
+                    }
+                });
+            }
+            is_new
+        };
 
-        let may_cancel = !sides.they_saw.is_empty();
-        if may_cancel || other.0.len() > self.0.len() / FEW {
+        let mut theirs = other.entries.iter().peekable();
+        if may_cancel || theirs.len() > self.entries.len() / FEW {
             // One pass over both maps.
-            let mut theirs = other.0.iter().peekable();
-            self.0.retain(|key, ours| {
-                while let Some(entry) = theirs.next_if(|(their_key, _)| *their_key < key) {
-                    adopt(entry);
+            self.entries.retain(|our_key, ours| {
+                while let Some((key, store)) = theirs.next_if(|(key, _)| *key < our_key) {
+                    has_changed |= join_entry(None, key, store);
                 }
-                has_changed |= match theirs.next_if(|(their_key, _)| *their_key == key) {
-                    Some((_, theirs)) => ours.join(theirs, sides),
+                has_changed |= match theirs.next_if(|(key, _)| *key == our_key) {
+                    Some((key, store)) => join_entry(Some(ours), key, store),
                     None => may_cancel && ours.cancel(sides.they_saw),
                 };
                 !ours.is_empty()
             });
-            theirs.for_each(adopt);
-        } else {
-            for (key, theirs) in &other.0 {
-                match self.0.get_mut(key) {
-                    Some(ours) => has_changed |= ours.join(theirs, sides),
-                    None => adopt((key, theirs)),
-                }
-            }
+        }
+        for (key, store) in theirs {
+            has_changed |= join_entry(self.entries.get_mut(key), key, store);
         }
 
-        has_changed |= !adopted.is_empty();
-        insert_sorted(&mut self.0, adopted);
+        insert_sorted(&mut self.entries, adopted);
+        if has_changed && self.index.is_none() {
+            self.index_if_large();
+        }
         has_changed
     }
 }
 
-fn unseen_entry<K: Clone, S: DotStore<A>, A>(
+/// A copy of an entry with only these dots, if it has any.
+fn part_of<K: Clone, S: DotStore<A>, A>(
     (key, store): (&K, &S),
-    seen: &DotRuns<A>,
+    dots: &DotRuns<A>,
 ) -> Option<(K, S)> {
-    let unseen = store.unseen(seen);
-    (!unseen.is_empty()).then(|| (key.clone(), unseen))
+    let part = store.only(dots);
+    (!part.is_empty()).then(|| (key.clone(), part))
 }
 
-impl<K, S> Default for DotMap<K, S> {
+impl<K, S, A> Default for DotMap<K, S, A> {
     fn default() -> Self {
         Self::new()
+    }
+}
+
+// A map that has shrunk keeps its index, so equal maps can differ in that.
+
+impl<K: PartialEq, S: PartialEq, A> PartialEq for DotMap<K, S, A> {
+    fn eq(&self, other: &Self) -> bool {
+        self.entries == other.entries
+    }
+}
+
+impl<K: Eq, S: Eq, A> Eq for DotMap<K, S, A> {}
+
+impl<K: Hash, S: Hash, A> Hash for DotMap<K, S, A> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.entries.hash(state);
+    }
+}
+
+impl<K: Debug, S: Debug, A> Debug for DotMap<K, S, A> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("DotMap").field(&self.entries).finish()
     }
 }

@@ -17,7 +17,7 @@ use crate::Merge;
 /// The dots numbered `start + 1..=end`.
 pub(crate) type Run = Range<u64>;
 
-/// Up to this many runs are inserted one by one. More are sorted in, which takes linear time.
+/// Up to this many runs or actors are inserted one by one. More are sorted in, in linear time.
 const INSERTS_MAX: usize = 8;
 
 /// A set of dots.
@@ -74,11 +74,6 @@ impl<A: Ord + Clone> DotRuns<A> {
         self.runs_of(actor).last().map_or(0, |run| run.end)
     }
 
-    /// Whether a dot is in both sets. O(runs of `other` × log runs).
-    pub(crate) fn intersects(&self, other: &Self) -> bool {
-        other.runs().any(|(actor, run)| common(self.runs_of(actor), run).next().is_some())
-    }
-
     /// The dots of this set that are not in `other`.
     pub(crate) fn without(&self, other: &Self) -> Self {
         let rows = self.rows.iter().filter_map(|(actor, runs)| {
@@ -114,13 +109,17 @@ impl<A: Ord + Clone> Merge for DotRuns<A> {
                 Err(_) => newcomers.push(row.clone()),
             }
         }
-        if newcomers.is_empty() {
-            return has_changed;
-        }
+        has_changed |= !newcomers.is_empty();
 
-        self.rows.append(&mut newcomers);
-        self.rows.sort_by(|left, right| left.0.cmp(&right.0));
-        true
+        if newcomers.len() <= INSERTS_MAX {
+            for row in newcomers {
+                self.rows.insert(self.rows.partition_point(|own| own.0 < row.0), row);
+            }
+        } else {
+            self.rows.append(&mut newcomers);
+            self.rows.sort_by(|left, right| left.0.cmp(&right.0));
+        }
+        has_changed
     }
 }
 
@@ -237,7 +236,6 @@ mod tests {
                 assert_eq!(union.merge(&set(right)), left | right != left);
                 assert_eq!(union, set(left | right));
                 assert_eq!(set(left).without(&set(right)), set(left & !right));
-                assert_eq!(set(left).intersects(&set(right)), left & right != 0);
                 for bit in 0..128 {
                     let is_set = (left | right) >> bit & 1 == 1;
                     assert_eq!(union.contains(&dot(bit).map(|actor| *actor)), is_set);

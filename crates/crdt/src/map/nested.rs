@@ -17,7 +17,7 @@ impl<'a, K: Ord + Clone, V: MapValue> View<'a, OrMap<K, V>> {
     where
         K: Borrow<Q>,
     {
-        self.store.0.get(key).and_then(View::if_present)
+        self.store.entries().get(key).and_then(View::if_present)
     }
 
     /// Whether the key is present. O(log keys).
@@ -31,7 +31,7 @@ impl<'a, K: Ord + Clone, V: MapValue> View<'a, OrMap<K, V>> {
 
     /// The keys in ascending order, with their values.
     pub fn iter(self) -> impl DoubleEndedIterator<Item = (&'a K, View<'a, V>)> {
-        self.store.0.iter().filter_map(|(key, store)| Some((key, View::if_present(store)?)))
+        self.store.entries().iter().filter_map(|(key, store)| Some((key, View::if_present(store)?)))
     }
 
     /// The keys in ascending order.
@@ -43,7 +43,7 @@ impl<'a, K: Ord + Clone, V: MapValue> View<'a, OrMap<K, V>> {
     #[must_use]
     #[expect(clippy::len_without_is_empty, reason = "an empty value is absent from its map")]
     pub fn len(self) -> usize {
-        if V::HAS_COUNTERS { self.iter().count() } else { self.store.0.len() }
+        if V::HAS_COUNTERS { self.iter().count() } else { self.store.entries().len() }
     }
 }
 
@@ -59,7 +59,7 @@ impl<K: Ord + Clone, V: MapValue> Edit<'_, OrMap<K, V>> {
         edit: impl FnOnce(Edit<'_, V>) -> Result<Change<V>, UpdateError>,
     ) -> Result<Change<OrMap<K, V>>, UpdateError> {
         let empty = V::Store::default();
-        let store = self.store.0.get(&key).unwrap_or(&empty);
+        let store = self.store.entries().get(&key).unwrap_or(&empty);
         let change = edit(Edit { store, transaction: self.transaction })?;
         Ok(Change { created: DotMap::single(key, change.created) })
     }
@@ -69,7 +69,7 @@ impl<K: Ord + Clone, V: MapValue> Edit<'_, OrMap<K, V>> {
     where
         K: Borrow<Q>,
     {
-        let created = match self.store.0.get_key_value(key) {
+        let created = match self.store.entries().get_key_value(key) {
             Some((key, value)) => {
                 DotMap::single(key.clone(), V::reset(value, &mut self.transaction))
             }
@@ -88,31 +88,31 @@ impl<K: Ord + Clone, V: MapValue> MapValue for OrMap<K, V> {}
 
 impl<K: Ord + Clone, V: MapValue> Embed for OrMap<K, V> {
     type Actor = V::Actor;
-    type Store = DotMap<K, V::Store>;
+    type Store = DotMap<K, V::Store, V::Actor>;
 
     const HAS_COUNTERS: bool = V::HAS_COUNTERS;
 
     fn is_present(store: &Self::Store) -> bool {
-        store.0.values().any(V::is_present)
+        store.entries().values().any(V::is_present)
     }
 
     fn reset(store: &Self::Store, transaction: &mut Transaction<'_, V::Actor>) -> Self::Store {
-        let markers = store.0.iter().filter_map(|(key, value)| {
+        let markers = store.entries().iter().filter_map(|(key, value)| {
             let markers = V::reset(value, transaction);
             (!markers.is_empty()).then(|| (key.clone(), markers))
         });
-        DotMap(markers.collect())
+        DotMap::of(markers.collect())
     }
 
     fn find_closed(store: &Self::Store, actor: &V::Actor, closed: &mut Vec<Dot<V::Actor>>) {
         if V::HAS_COUNTERS {
-            store.0.values().for_each(|value| V::find_closed(value, actor, closed));
+            store.entries().values().for_each(|value| V::find_closed(value, actor, closed));
         }
     }
 
     fn read_sums(store: &Self::Store, sums: &mut Sums<V::Actor>) {
         if V::HAS_COUNTERS {
-            store.0.values().for_each(|value| V::read_sums(value, sums));
+            store.entries().values().for_each(|value| V::read_sums(value, sums));
         }
     }
 }

@@ -209,7 +209,7 @@ where
         let Some(value) = View::<H>::if_present(&store.head) else {
             return T::display(&store.tail, later, comma, f);
         };
-        write!(f, "{comma}{name}: {value}")?;
+        write!(f, "{comma}{}: {value}", name.trim_start_matches("r#"))?;
         T::display(&store.tail, later, ", ", f)
     }
 }

@@ -14,19 +14,19 @@ impl<'a, T: Ord + Clone, A: Ord + Clone> View<'a, DeltaSet<T, A>> {
     where
         T: Borrow<Q>,
     {
-        self.store.0.contains_key(element)
+        self.store.entries().contains_key(element)
     }
 
     /// The elements in ascending order.
     pub fn iter(self) -> impl ExactSizeIterator<Item = &'a T> + DoubleEndedIterator {
-        self.store.0.keys()
+        self.store.entries().keys()
     }
 
     /// The number of elements, which is at least 1.
     #[must_use]
     #[expect(clippy::len_without_is_empty, reason = "an empty value is absent from its map")]
     pub fn len(self) -> usize {
-        self.store.0.len()
+        self.store.entries().len()
     }
 }
 
@@ -45,7 +45,7 @@ impl<T: Ord + Clone, A: Ord + Clone> Edit<'_, DeltaSet<T, A>> {
     where
         T: Borrow<Q>,
     {
-        if let Some(inserts) = self.store.0.get(element) {
+        if let Some(inserts) = self.store.entries().get(element) {
             self.transaction.cancel_read(inserts);
         }
         Ok(Change { created: DotMap::new() })

@@ -18,7 +18,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Items;
-use crate::causal::{Causal, DotFun, DotMap, DotRuns, DotStore, Keyed, dots_of};
+use crate::causal::{Causal, DotFun, DotMap, DotRuns, DotStore, dots_of};
 use crate::context::Sum;
 use crate::map::MapValue;
 use crate::{DeltaSet, OrMap, ReadContext, Summary};
@@ -71,14 +71,19 @@ impl<'de, T: Deserialize<'de>, A: Deserialize<'de> + Ord> Deserialize<'de> for D
     }
 }
 
-impl<K: Serialize, V: Serialize> Serialize for DotMap<K, V> {
+impl<K: Serialize, V: Serialize, A> Serialize for DotMap<K, V, A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Items(&self.0).serialize(serializer)
+        Items(self.entries()).serialize(serializer)
     }
 }
 
 /// An inner map, which is never empty.
-impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Deserialize<'de> for DotMap<K, V> {
+impl<'de, K, V, A> Deserialize<'de> for DotMap<K, V, A>
+where
+    K: Deserialize<'de> + Ord + Clone,
+    V: Deserialize<'de> + DotStore<A>,
+    A: Ord + Clone,
+{
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let entries = Vec::deserialize(deserializer)?;
         require(!entries.is_empty(), "a key has an empty value")?;
@@ -86,12 +91,14 @@ impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Deserialize<'de> for D
     }
 }
 
-fn dot_map<K: Ord, V, E: Error>(entries: Vec<(K, V)>) -> Result<DotMap<K, V>, E> {
+fn dot_map<K: Ord + Clone, V: DotStore<A>, A: Ord + Clone, E: Error>(
+    entries: Vec<(K, V)>,
+) -> Result<DotMap<K, V, A>, E> {
     require(entries.is_sorted_by(|a, b| a.0 < b.0), "the keys are not in ascending order")?;
-    Ok(DotMap(entries.into_iter().collect()))
+    Ok(DotMap::of(entries.into_iter().collect()))
 }
 
-fn causal<'de, K, V, A, D>(deserializer: D) -> Result<Keyed<K, V, A>, D::Error>
+fn causal<'de, K, V, A, D>(deserializer: D) -> Result<Causal<K, V, A>, D::Error>
 where
     K: Deserialize<'de> + Ord + Clone,
     V: Deserialize<'de> + DotStore<A>,
@@ -105,12 +112,12 @@ where
     dots.sort_unstable();
     require(dots.is_sorted_by(|a, b| a < b), "a dot occurs twice")?;
     require(DotRuns::from_dots(dots).without(&seen).is_empty(), "a dot was not seen")?;
-    Ok(Causal::new(seen, store))
+    Ok(Causal { seen, store })
 }
 
 impl<T: Serialize, A: Serialize> Serialize for DeltaSet<T, A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (&self.0.seen, self.0.store()).serialize(serializer)
+        (&self.0.seen, &self.0.store).serialize(serializer)
     }
 }
 
@@ -126,7 +133,7 @@ where
 
 impl<K: Serialize, V: MapValue<Store: Serialize, Actor: Serialize>> Serialize for OrMap<K, V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (&self.0.seen, self.0.store()).serialize(serializer)
+        (&self.0.seen, &self.0.store).serialize(serializer)
     }
 }
 

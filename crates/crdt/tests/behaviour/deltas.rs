@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use crdt::clocks::DotSet;
-use crdt::{Counter, DeltaSet, Diff, Merge, MvRegister, OrSet};
+use crdt::{Counter, DeltaSet, Diff, Merge, MvRegister, OrMap, OrSet};
+use quickcheck::{Arbitrary, Gen};
 
 #[test]
 fn a_diff_has_only_what_the_peer_lacks() {
@@ -104,4 +105,45 @@ fn sets_that_convert_independently_keep_their_history() {
     here.merge(&there);
     assert_eq!(converted, here.into());
     assert_eq!(converted.to_string(), "{eggs, tea}");
+}
+
+/// The model's inner maps are too small for an index. An `OrSet` of pairs has the same semantics.
+#[test]
+fn large_inner_sets_match_a_flat_set() {
+    let mut random = Gen::from_size_and_seed(100, 1);
+    let mut below = |bound: u32| u32::arbitrary(&mut random) % 10_007 % bound;
+    let mut maps = vec![OrMap::<u32, DeltaSet<u32, usize>>::new(); 3];
+    let mut sets = vec![OrSet::new(); 3];
+    let mut largest = 0;
+
+    for step in 1..4_000 {
+        let [at, from] = [below(3) as usize, below(3) as usize];
+        let [key, element] = [below(2), below(150)];
+        match below(20) {
+            _ if step % 900 == 0 => {
+                maps[at].remove(&at, &key).unwrap();
+                (0..150).for_each(|element| _ = sets[at].remove(&(key, element)));
+            }
+            kind @ 0..2 => {
+                let diff = maps[from].diff(&maps[at].summary()).unwrap_or_default();
+                let received = if kind == 0 { diff } else { maps[from].clone() };
+                let flat = sets[from].clone();
+                assert_eq!(maps[at].merge(&received), sets[at].merge(&flat));
+                assert_eq!(maps[at].summary(), sets[at].summary());
+
+                let pairs = maps[at].iter().flat_map(|(key, set)| set.iter().map(|it| (*key, *it)));
+                assert!(pairs.eq(sets[at].iter().copied()), "step {step}");
+            }
+            2..7 => {
+                maps[at].update(&at, key, |set| set.remove(&element)).unwrap();
+                sets[at].remove(&(key, element));
+            }
+            _ => {
+                maps[at].update(&at, key, |set| set.insert(element)).unwrap();
+                sets[at].insert(&at, (key, element)).unwrap();
+            }
+        }
+        largest = largest.max(maps[at].get(&key).map_or(0, |set| set.len()));
+    }
+    assert!(largest > 80, "{largest}");
 }

@@ -1,5 +1,6 @@
 //! Observed removal in maps: known bugs of other maps, and what a removal leaves behind.
 
+use crdt::map::MapValue;
 use crdt::{
     ClockError, Counter, DeltaSet, DriftPolicy, Hlc, HlcStamp, LwwRegister, Merge, MvRegister,
     OrMap, UpdateError,
@@ -150,4 +151,13 @@ fn closure_failing_after_its_edit_changes_nothing() {
     assert!(map.update(&'a', 1, |inner| fail(inner.update(0, |it| it.add(1)))).is_err());
     assert!(map.update(&'b', 0, |inner| fail(inner.clear())).is_err());
     assert_eq!(map, before);
+}
+
+#[test]
+fn generic_map_moves_to_another_thread() {
+    fn count<V: MapValue<Store: Send, Actor: Send> + 'static>(map: OrMap<u8, V>) -> usize {
+        std::thread::spawn(move || map.len()).join().unwrap()
+    }
+    let map = OrMap::<u8, Counter<char>>::new().update(&'a', 0, |it| it.add(1)).unwrap();
+    assert_eq!(count(map), 1);
 }
