@@ -37,7 +37,7 @@ use core::fmt::{Display, Write};
 use core::mem;
 use core::time::Duration;
 
-use raft_core::{Command, Index, Members, Raft, Term};
+use raft_core::{Index, Members, Raft, Term};
 use transport::{Context, NodeId, Process, Time, Warning};
 
 use fence::Withholding;
@@ -247,7 +247,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     }
 
     /// Does what is due. Carry out the actions, and then call [`schedule`](Self::schedule).
-    pub fn advance<S: Scan<Digest = D>, C: Command, P: Process>(
+    pub fn advance<S: Scan<Digest = D>, C, P: Process>(
         &mut self,
         progress: &mut Progress<S>,
         raft: &Raft<C>,

@@ -4,9 +4,9 @@ use alloc::vec::Vec;
 
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
-use crate::{Command, Peer, PeerState, Status};
+use crate::{Peer, PeerState, Status};
 
-impl<T: Command> Raft<T> {
+impl<T> Raft<T> {
     /// Returns the node's state and its peers' replication progress, for monitoring. O(members).
     ///
     /// ```

@@ -13,7 +13,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use raft_core::{Command, Message as Raft, Peer};
+use raft_core::{Message as Raft, Peer};
 use transport::{Context, NodeId, Process, Time, Warning};
 
 use super::{Comparisons, Verdict, peers};
@@ -107,11 +107,7 @@ impl<D> Comparisons<D> {
 
     /// At the leader: a voter that responds, has the committed entries and has not diverged. One
     /// without a verdict is the second choice, because it may have this node's snapshot.
-    pub(super) fn successor<C: Command>(
-        &self,
-        raft: &raft_core::Raft<C>,
-        now: Time,
-    ) -> Option<NodeId> {
+    pub(super) fn successor<C>(&self, raft: &raft_core::Raft<C>, now: Time) -> Option<NodeId> {
         let verdict = |peer: &Peer| self.table.verdict_of(peer.id);
         let can_lead = |peer: &Peer| {
             let responds = now <= peer.heard + raft.config().election_timeout_min();
