@@ -144,6 +144,7 @@ impl<M: Machine, W> Replica<M, W> {
         for node in self.ids_at(Index(index.0 - 1)) {
             if !remaining.contains(&node) {
                 self.machine.retire(index, node);
+                self.planner.removed.insert(node);
             }
         }
     }

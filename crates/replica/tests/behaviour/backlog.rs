@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::{Batch, Entries, Index, Position, Raft, RecoverError, ViewId};
-use replica::{Config, Database, DatabaseFailed, Event, Machine, Plan, Replica, Request};
+use replica::{
+    ChangeReply, ClusterChange, Config, Database, DatabaseFailed, Event, Machine, Plan, Replica,
+    Request,
+};
 use transport::cluster::Cluster;
 use transport::{
     Context, Effect, Effects, Ended, Input, NodeId, Process, Recover, RequestId, Seeded,
@@ -21,6 +24,11 @@ const INTERVAL: u64 = 40;
 const CLIENTS: usize = 16;
 /// One interval that is applied, one that is not, and the entries in flight.
 const LOG_MAX: u64 = 2 * INTERVAL + 2 * CLIENTS as u64;
+
+/// The requests that add and remove a learner.
+const JOIN: u64 = 1_000;
+const REMOVE: u64 = 1_001;
+const LEARNER: NodeId = NodeId(9);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Kind {
@@ -57,6 +65,14 @@ impl Machine for Sum {
 
     fn plan(&self, number: &u64, _: Time, _: &Raft<u64>) -> Plan<Self> {
         if *number == 0 { Plan::Read } else { Plan::Write(*number) }
+    }
+    fn cluster_change(&self, number: &u64) -> Option<(ClusterChange, ChangeReply<Self>)> {
+        let change = match *number {
+            JOIN => ClusterChange::Join { node: LEARNER, replaces: None },
+            REMOVE => ClusterChange::Remove(LEARNER),
+            _ => return None,
+        };
+        Some((change, |result| result.is_ok().into()))
     }
     fn apply(&mut self, _: Index, number: &u64) -> Option<u64> {
         self.sum += number;
@@ -357,4 +373,30 @@ fn a_leader_that_gets_more_than_it_can_apply_holds_requests_and_then_rejects_the
         let sums = test.sums();
         assert!(sums == [sums[0]; 3] && (250..500).contains(&sums[0]), "{sums:?}");
     }
+}
+
+#[test]
+fn join_cannot_overtake_an_unapplied_removal() {
+    let config = |id| {
+        let raft = match id {
+            LEARNER => raft_core::Config::joining(id),
+            _ => raft_core::Config::new(id, [LEADER]),
+        };
+        (Config::new(raft.unwrap().members_change(), Sum::new(Kind::Memory)), MILLISECOND)
+    };
+    let cluster = Cluster::<Paced>::new([LEADER, LEARNER], config).start().unwrap();
+    let mut test = Test { cluster, writes: 0 };
+    test.cluster.run(Duration::from_secs(1)).unwrap();
+    let learners_after = |test: &mut Test, ask, duration| {
+        test.cluster.request(LEADER, Request { id: RequestId(ask), ask }).unwrap();
+        test.cluster.run(duration).unwrap();
+        test.node(LEADER).raft().members().unwrap().learners().len()
+    };
+    assert_eq!(learners_after(&mut test, JOIN, 50 * MILLISECOND), 1);
+
+    (0..CLIENTS).for_each(|_| test.write());
+    test.cluster.run(2 * MILLISECOND).unwrap();
+    assert_eq!(learners_after(&mut test, REMOVE, 3 * MILLISECOND), 0);
+    assert!(!test.node(LEADER).was_removed(LEARNER));
+    assert_eq!(learners_after(&mut test, JOIN, 500 * MILLISECOND), 0);
 }
