@@ -244,6 +244,14 @@ impl Machine {
         // preferred, and gets the time to call.
         reports.sort_by_key(|report| !has_own_list(report));
         let is_undecided = self.state.stage == Stage::Empty && self.stated_cluster == 0;
+        if is_undecided && self.found_cluster != 0 {
+            // The addresses that a member has named can be stale too.
+            reports.retain(|it| {
+                has_own_list(it)
+                    || self.state.list.contains(&it.address)
+                    || it.state.cluster_id == self.found_cluster
+            });
+        }
         let may_find_own = self.is_listening || !self.callers.is_empty();
         if is_undecided && may_find_own && reports.first().is_some_and(|it| !has_own_list(it)) {
             return;
@@ -252,8 +260,12 @@ impl Machine {
         let mut known = reports.iter().map(|report| report.state.cluster_id);
         let first = known.find(|id| *id != 0).unwrap_or(0);
         self.found_cluster = if self.cluster_id() == 0 { first } else { self.cluster_id() };
-        let (foreign, members): (Vec<_>, Vec<_>) =
-            reports.into_iter().partition(|it| differ(it.state.cluster_id, self.found_cluster));
+        // A cluster has no ID in its first seconds, and only its list tells it apart.
+        let is_foreign = |report: &&Report| match report.state.cluster_id {
+            0 => self.found_cluster != 0 && !has_own_list(report),
+            id => differ(id, self.found_cluster),
+        };
+        let (foreign, members): (Vec<_>, Vec<_>) = reports.into_iter().partition(is_foreign);
 
         if !members.is_empty() {
             self.join(&members);
@@ -353,10 +365,12 @@ impl Machine {
     }
 
     /// The addresses of the list and of the members at which no member is `connected`.
-    pub(crate) fn silent_addresses(&self, connected: &[NodeId]) -> Vec<String> {
+    pub(crate) fn silent_addresses(&self, members: &[NodeId], connected: &[NodeId]) -> Vec<String> {
         let is_connected =
             |address: &str| connected.iter().any(|id| self.state.address_of(*id) == Some(address));
-        let members = self.state.peers.iter().map(|(_, address)| address);
+        // The state can keep the address of a removed node, which a new cluster may need.
+        let members = self.state.peers.iter().filter(|(id, _)| members.contains(id));
+        let members = members.map(|(_, address)| address);
         let others =
             self.state.list.iter().chain(members).filter(|address| **address != self.address);
         others.filter(|address| !is_connected(address)).cloned().collect()

@@ -390,3 +390,36 @@ fn a_line_with_any_changed_byte_is_rejected() {
         assert_eq!((Report::decode(&changed), Report::decode(&line[..at])), (None, None));
     }
 }
+
+/// The only member of another cluster.
+fn foreigner(pod: usize, cluster_id: u64) -> Machine {
+    let state =
+        State { token: 99, stage: Stage::Member(NodeId(1)), cluster_id, ..State::default() };
+    Machine::new(name(pod), vec![name(pod)], state)
+}
+
+#[test]
+fn a_stated_id_excludes_young_foreign_clusters() {
+    let mut node = empty(1, 7);
+    node.stated_cluster = 5;
+    node.step(&replies(&[foreigner(0, 0)]));
+    assert_eq!(node.request(), None);
+}
+
+#[test]
+fn a_stale_hint_changes_no_cluster() {
+    let mut node = empty(1, 77);
+    node.step(&replies(&[Machine::new(name(0), list(), State { cluster_id: 5, ..leader().0 })]));
+    assert!(node.targets().contains(&name(3)));
+
+    node.step(&replies(&[foreigner(3, 6)]));
+    assert_eq!(node.request(), None);
+}
+
+#[test]
+fn a_removed_address_is_not_called() {
+    let member = Machine::new(name(0), list(), leader().0);
+    let ids = [1, 2, 3, 4].map(NodeId);
+    assert!(member.silent_addresses(&ids, &[]).contains(&name(3)));
+    assert!(!member.silent_addresses(&ids[..3], &[]).contains(&name(3)));
+}

@@ -17,6 +17,7 @@
 //! | two nodes | the one that exits |
 //! |---|---|
 //! | new, and a member whose log does not name it | the new one: `Stranger` |
+//! | silent, and it dials a node with members that has neither added it nor its cluster ID | none, and they do not meet until it is added |
 //! | two new ones with different lists | none, and they do not meet |
 //! | new, and a member with another origin | none, and they do not meet. A node without a backup may follow a restored quorum |
 //! | a node that has founded a cluster alone, is still its only member and has no stated cluster ID, and a peer with a quorum that dials it as a member with another storage ID | the single node, although it is its own quorum: it has lost its disk. `OtherFolder` |
@@ -318,6 +319,13 @@ impl Claim {
         }
     }
 
+    /// Whether this node waits to be added, and nothing shows that the other one is of its cluster.
+    pub(super) fn is_unknown_joiner(&self, other: &Self) -> bool {
+        let is_joiner = self.stage == Stage::Silent && self.identity.is_some();
+        let is_added = other.stage == Stage::Member && other.has_peer;
+        is_joiner && other.stage != Stage::Silent && !is_added && !self.shares_id(other)
+    }
+
     /// Whether this node's committed membership lacks the other node, and is at least as new.
     const fn has_removed(&self, other: &Self) -> bool {
         self.has_quorum() && self.commit > 0 && self.commit >= other.commit && !self.has_peer
@@ -435,6 +443,16 @@ mod tests {
         // lacks.
         assert_eq!(ends(&new, &new, Storage::Replaced), Some((None, Some(Response::OtherStorage))));
         assert!(member.vouches_for(&new) && !other.vouches_for(&new) && !new.vouches_for(&new));
+    }
+
+    #[test]
+    fn a_joiner_links_only_with_its_cluster() {
+        let joiner =
+            |id| Claim { stage: Stage::Silent, has_peer: false, ..identified(id, 0, None) };
+        let member = |has_peer| Claim { has_peer, ..identified(5, 7, Some(ONE)) };
+        let links = |joiner: Claim, other| !joiner.is_unknown_joiner(&other);
+        assert!(links(joiner(0), member(true)) && links(joiner(5), member(false)));
+        assert!(!links(joiner(0), member(false)) && !links(joiner(5), claim(Stage::New)));
     }
 
     #[test]

@@ -20,6 +20,8 @@
 //! 2. the address at which the link was last up;
 //! 3. an address of the list or of another peer, at which no link is up.
 //!
+//! For a peer that this node has never met, it tries only the first kind.
+//!
 //! Guesses take turns in a queue, so a wrong report cannot starve the others. The `handshake`
 //! makes a wrong guess harmless. A logged address that the configuration replaces is never
 //! guessed: the log of a copy has the addresses of the original.
@@ -226,10 +228,11 @@ impl Lifecycle {
             return;
         };
 
-        // Only a known storage ID can confirm a guess.
+        // Without a known storage ID, only the report of a linked node justifies a guess.
         let peer = self.links.links[index].peer;
         let is_known = self.identity.as_ref().is_some_and(|it| it.ids.storage_id(peer).is_some());
-        let vacant = (is_known && !self.is_excluded(peer)).then(|| self.vacant_addresses());
+        let vacant = if is_known { self.vacant_addresses() } else { BTreeSet::new() };
+        let may_guess = !self.is_excluded(peer) && (is_known || self.cluster_id().is_some());
 
         let link = &mut self.links.links[index];
         let has_failed = matches!(retry, Retry::Backoff | Retry::Rarely) && !link.is_up();
@@ -237,7 +240,7 @@ impl Lifecycle {
             return link.abandon_guess();
         }
         link.go_down(retry, reason, self.now);
-        if let Some(vacant) = vacant.filter(|_| has_failed) {
+        if has_failed && may_guess {
             link.begin_guess(vacant, self.now);
         }
     }

@@ -274,7 +274,8 @@ impl Lifecycle {
             }
         } else if discovery.has_log {
             let query = machine.query(None, true);
-            for target in machine.silent_addresses(connected) {
+            let members = discovery.view.as_ref().map_or(&[][..], |view| &view.members);
+            for target in machine.silent_addresses(members, connected) {
                 if !self.is_querying(&target) {
                     self.begin_exchange(&query, target, Purpose::Notification);
                 }
@@ -471,6 +472,12 @@ impl Discovery {
     /// Queues the request in a query unless it has succeeded, and returns its last verdict.
     fn hear_query(&mut self, query: Query) -> Option<Result<Stage, String>> {
         if query.stage.is_none() || !self.leads() {
+            return None;
+        }
+
+        // A node with another list seeks a cluster that has an ID, and this one has none yet.
+        let has_other_list = query.list_checksum != self.machine.state.list_checksum();
+        if has_other_list && query.cluster_id != 0 && self.machine.cluster_id() == 0 {
             return None;
         }
 

@@ -7,8 +7,9 @@
 //! The last step exists from link version 3 on, and an earlier release omits it if it dials its
 //! peer too. A handshake that is *deferred* has not failed: the next one will get further.
 //!
-//! A greeting to a guessed address names a storage ID. Any other node rejects it without taking note
-//! of it. A conflict with the right node closes the connection, and makes neither node exit.
+//! A greeting to a guessed address names a storage ID, or only the cluster ID if the two nodes have
+//! never met. Any other node rejects it without taking note of it. A conflict with the right node
+//! closes the connection, and makes neither node exit.
 
 use transport::{FrameError, NodeId, Time};
 
@@ -254,7 +255,9 @@ impl Lifecycle {
 /// Checks a peer that has guessed this node's address.
 fn judge_guess(identity: &mut Identity, greeting: &Greeting, now: Time) -> Judgement {
     let expected = greeting.credentials.proof.map(|proof| proof.known_storage_id);
-    if expected != Some(identity.ids.own.storage_id) {
+    // A member that joined while this node was down knows no storage ID of it.
+    let is_newcomer = expected == Some(0) && identity.is_member_with(&greeting.credentials);
+    if expected != Some(identity.ids.own.storage_id) && !is_newcomer {
         return Response::Apart.into();
     }
     without_exits(identity.judge_greeting(greeting.hello.source, &greeting.credentials, now))

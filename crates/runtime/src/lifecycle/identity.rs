@@ -245,6 +245,11 @@ impl Identity {
             return objection;
         }
 
+        // This caller is about to reject this node, and may be of another cluster.
+        if self.expects_other_storage(shown) && !self.standing.is_founded && !self.may_lose_disks {
+            return Response::Welcome.into();
+        }
+
         if let Some(introduction) = shown.introduction {
             let storage = self.ids.compare(peer, shown, mark).unwrap_or(Storage::RolledBack);
             let is_durable = self.ids.remember(peer, introduction.storage_id, storage);
@@ -277,11 +282,15 @@ impl Identity {
         let shown_id = shown.introduction.map(|introduction| introduction.storage_id);
         let knows_storage = shown_id.is_some() && shown_id == self.ids.storage_id(peer);
         let own = Claim { knows_storage, ..self.private_claim(peer) };
-        let expected_id = shown.proof.map_or(0, |proof| proof.known_storage_id);
-        let expects_other_storage = differ(expected_id, self.ids.own.storage_id);
+        let expects_other_storage = self.expects_other_storage(shown);
         let theirs = Claim { expects_other_storage, ..shown.claim.unwrap_or_default() };
         let pair = Pair { own_id: self.ids.node, own, peer_id: peer, peer: theirs, storage };
-        let conflict = pair.conflict();
+
+        // A joiner's list can lead into another cluster. Each node would store the other's storage
+        // ID, and later reject its own peer of that number. Only a caller sends a proof.
+        let (caller, called) = if shown.proof.is_some() { (theirs, own) } else { (own, theirs) };
+        let conflict =
+            pair.conflict().or(caller.is_unknown_joiner(&called).then(Conflict::default));
 
         // A second process is neither a lost disk nor a rollback. One of another cluster is no
         // second process.
@@ -304,6 +313,18 @@ impl Identity {
             return Some(Response::Later.into());
         }
         Some(resolve(&pair, conflict?, mark))
+    }
+
+    /// Whether this node has a log, and has stored the cluster ID that a peer shows.
+    pub(super) fn is_member_with(&self, shown: &Credentials) -> bool {
+        let own = self.ids.cluster().random;
+        let theirs = shown.claim.and_then(|claim| claim.identity).map(|it| it.id.random);
+        self.standing.is_founded && own != 0 && theirs == Some(own)
+    }
+
+    /// Whether a caller knows this node with another data directory.
+    fn expects_other_storage(&self, shown: &Credentials) -> bool {
+        differ(shown.proof.map_or(0, |proof| proof.known_storage_id), self.ids.own.storage_id)
     }
 
     /// Takes a peer's rejection of this node, on a link of this version.

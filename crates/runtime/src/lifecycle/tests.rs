@@ -414,6 +414,21 @@ fn a_node_that_joins_a_copy_is_foreign_to_the_original_once_it_follows_a_leader(
 }
 
 #[test]
+fn a_joiner_stores_nothing_of_a_stranger() {
+    let mut network = Network::default();
+    network.start_member(1, dialling(&[]), member(&[1], Some(ONE)));
+    network.start_member(3, dialling(&[1]), Standing::default());
+    network.run(2);
+    for (host, peer) in [(1, THREE), (3, ONE)] {
+        assert!(!network.host(host).lifecycle.identity.as_ref().unwrap().ids.knows(peer));
+    }
+
+    network.host(1).standing = member(&[1, 3], Some(ONE));
+    network.run(2);
+    assert!(network.reaches(3, ONE));
+}
+
+#[test]
 fn the_node_dials_the_members_that_its_process_names() {
     let mut network = Network::default();
     network.start_member(1, dialling(&[2]), Standing::default());
