@@ -9,6 +9,8 @@ pub use concord_models::lessons::Lesson;
 use concord_models::rows;
 
 mod life_cycle;
+pub use life_cycle::enumerate;
+
 mod simplify;
 
 mod artefact;

@@ -6,6 +6,8 @@ use std::io;
 use raft_core::Raft;
 use transport::{NodeId, Process, Recover, RequestId};
 
+use crate::Backup;
+
 /// A replicated program. Its state counts the writes.
 pub trait Application: 'static {
     /// The process that the program runs in the crate `runtime`.
@@ -20,6 +22,9 @@ pub trait Application: 'static {
 
     /// The part of an address after the host name and a colon.
     const PORTS: &str;
+
+    /// Whether initial members can found a cluster from a [`Backup`].
+    const RESTORES: bool = false;
 
     /// The configuration of a process that starts.
     ///
@@ -64,6 +69,11 @@ pub trait Application: 'static {
     /// The Raft node of a process.
     fn raft(process: &Self::Process) -> &Raft<Self::Command>;
 
+    /// Whether the cluster version that records removals is in force.
+    fn retires_ids(_process: &Self::Process) -> bool {
+        true
+    }
+
     /// Whether a handover continues although its request has ended.
     fn is_handing_over(_process: &Self::Process) -> bool {
         false
@@ -71,6 +81,17 @@ pub trait Application: 'static {
 
     /// The result of the program's readiness probe.
     fn is_ready(process: &Self::Process, is_disk_full: bool) -> bool;
+
+    /// The origin that a node with this backup and so many initial members gives to the runtime.
+    fn origin(&self, _backup: Backup, _initial_members: usize) -> u64 {
+        0
+    }
+
+    /// The documented cause that the text of a failure names, if any.
+    #[must_use]
+    fn start_failure(_reason: &str) -> Option<StartFailure> {
+        None
+    }
 
     /// Whether the program keeps a database beside its log, from which a new cluster can begin.
     fn has_database(&self) -> bool {
@@ -98,6 +119,17 @@ pub struct Launch<'a> {
     pub directory: u32,
     /// Whether it begins a new cluster from the database in that directory.
     pub imports: bool,
+    /// The backup in its options, if it is an initial member.
+    pub restore: Option<Backup>,
+}
+
+/// A documented reason why a program does not start.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum StartFailure {
+    /// It is told to import a database, and has none.
+    NothingToImport,
+    /// Its directory has the remains of a restore from another backup than the configured one.
+    OtherBackup,
 }
 
 /// A request of a client or of the operator.

@@ -12,9 +12,10 @@ use transport::environment::Change;
 use transport::{NodeId, RequestId, Token};
 
 use crate::coverage::{self, Undetectable};
+use crate::network::Socket;
 use crate::process::Running;
 use crate::world::World;
-use crate::{Operation, Outcome};
+use crate::{Operation, Outcome, StartFailure};
 
 /// The ticks of the operator before a node that has exited is started again.
 const RESTART_TICKS: u64 = 7;
@@ -27,8 +28,8 @@ pub(crate) struct Sender {
     volume: u32,
     /// Its newest durable record.
     newest: Token,
-    /// Whether it is a voter of its cluster, with its log.
-    is_member: bool,
+    /// Its ID, if it is a voter of its cluster and has its log.
+    member: Option<NodeId>,
 }
 
 impl World {
@@ -36,7 +37,8 @@ impl World {
         let (cluster, volume) = (self.cluster_of(host), &self.machine(host).volume);
         let is_voter = volume.owner.is_some_and(|node| self.clusters[cluster].has_voter(node));
         let is_member = is_voter && volume.is_intact() && volume.members.is_some();
-        Sender { host, cluster, volume: volume.number, newest: volume.log.durable_to(), is_member }
+        let member = volume.owner.filter(|_| is_member);
+        Sender { host, cluster, volume: volume.number, newest: volume.log.durable_to(), member }
     }
 
     /// Whether the guarantees of a cluster hold at this host.
@@ -76,12 +78,55 @@ impl World {
     }
 
     pub(crate) fn on_begin(&mut self, host: NodeId) {
+        let machine = self.machine_mut(host);
+        if machine.volume.log.durable_to() == Token::NONE {
+            machine.volume.origin = machine.restore;
+        }
+
         if let Some(verdict) = &self.machine(host).volume.verdict {
             let detail = format!(
                 "{} runs again, although no operator has cleared its exit: {verdict}",
                 self.name(host)
             );
             self.violate("stored-verdict", detail);
+        }
+    }
+
+    /// A frame of a handshake or a query, or a pulse, is delivered.
+    pub(crate) fn on_control(
+        &mut self,
+        host: NodeId,
+        process: &mut Running,
+        socket: Socket,
+        sender: &Sender,
+        bytes: &[u8],
+    ) {
+        if sender.cluster != self.cluster_of(host) {
+            self.machine_mut(host).volume.has_met_foreigner = true;
+            return;
+        }
+        process.watch.on_control(socket, sender);
+
+        let machine = self.machine(host);
+        if sender.member.is_none() || machine.volume.members.is_some() {
+            return;
+        }
+
+        // A response counts. A call counts unless it may be a guess, or meant for another cluster.
+        let caller = self.machine(sender.host).process.as_ref().map(|it| &it.options);
+        let is_evidence = if process.options.by_name {
+            let has_same_list = caller.is_some_and(|it| it.list == process.options.list);
+            if has_same_list && socket.has_dialled() {
+                process.watch.on_response_with_own_list();
+            }
+            socket.has_dialled() || has_same_list && bytes.starts_with(b"QUERY ")
+        } else {
+            process.watch.has_met_unaware_member |= !machine.volume.has_witness(sender.volume);
+            let is_listed = caller.is_some_and(|it| it.lists(&machine.address));
+            (socket.has_dialled() || is_listed) && machine.volume.has_witness(sender.volume)
+        };
+        if is_evidence {
+            process.watch.on_call_of_member();
         }
     }
 
@@ -95,6 +140,9 @@ impl World {
     ) {
         let cluster = self.cluster_of(host);
         if sender.cluster != cluster {
+            if self.clusters[cluster].is_merged && self.clusters[sender.cluster].is_merged {
+                return;
+            }
             let (name, source) = (self.name(host), self.name(sender.host));
             return self.violate("copy", format!("{name} takes a message of {source}"));
         }
@@ -109,7 +157,10 @@ impl World {
                 );
                 return self.violate("lost-records", detail);
             }
-            if loss.has_lost_records {
+
+            // Two empty nodes can only found a cluster, which `on_founding` judges.
+            let are_empty = source.members.is_none() && self.machine(host).volume.members.is_none();
+            if loss.has_lost_records && !are_empty && !source.has_seen_cluster && !source.is_rival {
                 self.exempt(cluster, Undetectable::LostRecords);
             }
         }
@@ -140,15 +191,36 @@ impl World {
             | Change::Replace { address, .. } => address,
             Change::Remove(_) => return,
         };
-        let joiner = self.resolve(address);
-        if let Some(joiner) = joiner.filter(|&it| self.machine(it).cluster != Some(cluster)) {
+        let Some(joiner) = self.resolve(address).filter(|&it| self.cluster_of(it) != cluster)
+        else {
+            return;
+        };
+        let pair = [cluster, self.cluster_of(joiner)];
+        if pair.iter().all(|&it| self.clusters[it].is_merged) || self.is_misled(joiner, cluster) {
+            for cluster in pair {
+                self.clusters[cluster].is_merged = true;
+                self.exempt(cluster, Undetectable::WrongCluster);
+            }
+        } else {
             let (name, joiner) = (self.name(host), self.name(joiner));
             self.violate("copy", format!("{name} admits {joiner}, which is of another cluster"));
         }
     }
 
+    /// Whether a node cannot tell that its list leads into another cluster than its own.
+    fn is_misled(&self, host: NodeId, other: usize) -> bool {
+        let Some(Running { options, watch, .. }) = &self.machine(host).process else {
+            return false;
+        };
+        let is_listed = |host| options.lists(&self.machine(host).address);
+        let has_same_list = options.list == self.clusters[other].options.list;
+        options.cluster_id.is_none()
+            && self.hosts_of(other).into_iter().any(is_listed)
+            && (has_same_list || !watch.hears_own_list())
+    }
+
     /// The runtime has ended a process, or has not started it.
-    pub(crate) fn on_exit(&mut self, host: NodeId, error: Error) {
+    pub(crate) fn on_exit(&mut self, host: NodeId, watch: &Watch, error: Error) {
         let (cluster, name) = (self.cluster_of(host), self.name(host));
         self.note(format!("{name} exits: {error}"));
         if self.is_checked(host) && !self.has_cause(host, &error) {
@@ -162,6 +234,7 @@ impl World {
             Error::Io { .. } | Error::Removed { .. } | Error::WouldFound { .. } => None,
             Error::PeerRolledBack { .. } => Some(coverage::WITNESS_EXIT),
             Error::OtherFolder { .. } if volume.is_rival => Some(coverage::RIVAL_EXIT),
+            _ if volume.has_met_foreigner && volume.is_intact() => Some(coverage::FOREIGN_EXIT),
             _ => Some(coverage::CONFLICT_EXIT),
         };
         // These two have acknowledged writes that nobody else has.
@@ -171,6 +244,10 @@ impl World {
         situation.into_iter().for_each(|situation| self.coverage.count(situation));
 
         let machine = self.machine_mut(host);
+        // A rejection for a lost disk must survive the restart.
+        if matches!(error, Error::OtherFolder { .. }) && !machine.volume.is_full {
+            machine.volume.has_seen_cluster |= watch.has_seen_cluster;
+        }
         if is_stored {
             machine.volume.verdict = Some(error.clone());
         }
@@ -184,8 +261,24 @@ impl World {
         let (cluster, machine) = (self.cluster_of(host), self.machine(host));
         let is_removed =
             machine.node().is_some_and(|it| self.clusters[cluster].removed.contains(&it));
+
+        // Another cluster can stop only a new node with an ID, or a single server without a stated one.
+        let history = &self.clusters[cluster];
+        let is_called = machine.volume.has_met_foreigner;
+        let is_new =
+            machine.id.is_some() && (machine.volume.members.is_none() || !history.is_founded());
+        let is_unstated_single = history.options.list.len() == 1
+            && history.member_ids().len() == 1
+            && history.options.cluster_id.is_none();
+
         match error {
             Error::Io { .. } => machine.volume.is_full,
+            Error::OtherFolder { .. } | Error::OtherHistory { .. } | Error::Stranger { .. }
+                if is_called && is_new =>
+            {
+                true
+            }
+            Error::OtherFolder { .. } if is_called && is_unstated_single => true,
             Error::Removed { .. } => is_removed,
             Error::PeerRolledBack { peer, .. } => {
                 self.host_of(cluster, *peer).is_none_or(|it| !self.machine(it).volume.is_intact())
@@ -206,10 +299,14 @@ impl World {
         let detail = format!("{} fails: {reason}", self.name(host));
         self.machine_mut(host).idle_ticks = RESTART_TICKS;
 
-        // A node that is told to import a database, and has lost it, must not start.
-        let has_lost_import =
-            self.clusters[self.cluster_of(host)].imports && !self.machine(host).volume.is_intact();
-        if self.is_checked(host) && !has_lost_import {
+        let volume = &self.machine(host).volume;
+        let has_cause = match self.program.start_failure(reason) {
+            Some(StartFailure::NothingToImport) => !volume.is_intact(),
+            Some(StartFailure::OtherBackup) => volume.has_changed_backup,
+            None => false,
+        };
+        self.machine_mut(host).exit = Some(Error::Recover { reason: reason.to_owned() });
+        if self.is_checked(host) && !has_cause {
             self.violate("exit", detail);
         } else {
             self.note(detail);

@@ -6,15 +6,22 @@ use std::num::NonZeroU64;
 use raft_core::{Index, Members};
 use transport::NodeId;
 
+use crate::Backup;
 use crate::coverage::Undetectable;
 
-/// The original cluster of a run, its copy, or one that began with an import.
+/// The original cluster of a run, its copy, a successor, or an unrelated one.
 #[derive(Clone, Default)]
 pub(crate) struct Cluster {
     /// The last part of the host names of its nodes.
     pub(crate) domain: &'static str,
     /// The options that a node reads when it starts.
     pub(crate) options: Options,
+    /// The old and new addresses that the operator has yet to put into the list, in order.
+    pub(crate) unlisted_moves: Vec<(String, String)>,
+    /// Whether it is unrelated to the original cluster, and only reuses an address.
+    pub(crate) is_foreign: bool,
+    /// The backup that the operator has chosen last.
+    pub(crate) restore: Option<Backup>,
     /// Whether its sole initial member imports a database, until it is ready.
     pub(crate) imports: bool,
     /// The domain of the cluster that this database comes from.
@@ -26,10 +33,18 @@ pub(crate) struct Cluster {
     pub(crate) commit: Index,
     pub(crate) members: Option<Members>,
     pub(crate) removed: BTreeSet<NodeId>,
+    /// Those removed since the cluster version that records removals, once that is committed.
+    pub(crate) retired: Option<BTreeSet<NodeId>>,
     /// The address of each node that has had only one.
     pub(crate) homes: BTreeMap<NodeId, Option<String>>,
+    /// The last node at each address.
+    pub(crate) last_users: BTreeMap<String, NodeId>,
     pub(crate) orders: BTreeMap<NodeId, Orders>,
     pub(crate) writes: Writes,
+    /// The backup from which it was founded.
+    pub(crate) origin: Option<Backup>,
+    /// Whether it shares a node with another cluster, undetectably.
+    pub(crate) is_merged: bool,
     /// Set once its guarantees are void.
     pub(crate) exemption: Option<Undetectable>,
 }
@@ -88,6 +103,15 @@ impl Cluster {
     pub(crate) fn note_address(&mut self, node: NodeId, address: &str) {
         let home = self.homes.entry(node).or_insert_with(|| Some(address.to_owned()));
         home.take_if(|home| home != address);
+        self.last_users.insert(address.to_owned(), node);
+    }
+
+    pub(crate) fn list_moves(&mut self) {
+        for (old, new) in self.unlisted_moves.drain(..) {
+            if let Some((_, listed)) = self.options.list.iter_mut().find(|it| it.1 == old) {
+                *listed = new;
+            }
+        }
     }
 
     pub(crate) fn home(&self, node: NodeId) -> Option<&str> {

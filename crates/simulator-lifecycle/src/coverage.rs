@@ -19,6 +19,12 @@ pub(crate) const EDITED_LIST: &str = "edited list";
 pub(crate) const FORK: &str = "forked copy";
 pub(crate) const IMPORT: &str = "import";
 pub(crate) const REMOVAL_DURING_JOIN: &str = "removal during a join";
+pub(crate) const REUSED_ADDRESS: &str = "address reused by another cluster";
+pub(crate) const FOREIGN_EXIT: &str = "exit because of another cluster";
+pub(crate) const RIVAL: &str = "second cluster of a sole initial member";
+pub(crate) const UNDONE_MOVE: &str = "return to an old address";
+pub(crate) const RESTORE: &str = "cluster founded from a backup";
+pub(crate) const ABANDONED: &str = "abandoned cluster";
 pub(crate) const QUORUM_LOST: &str = "life cycle without a majority of intact disks";
 
 /// The situations that a hundred runs reach.
@@ -44,6 +50,8 @@ pub(crate) enum Undetectable {
     LostRecords,
     /// All initial members are empty, have no stated cluster ID, and hear from no member.
     SecondCluster,
+    /// By name and without a stated cluster ID, the list of an empty node leads only into another cluster.
+    WrongCluster,
 }
 
 /// The outcomes of the requests of a run, and how often each situation occurred.
@@ -63,6 +71,7 @@ impl Undetectable {
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::LostRecords => "undetectable loss of records",
+            Self::WrongCluster => "undetectable join of another cluster",
             Self::SecondCluster => "undetectable second cluster",
         }
     }

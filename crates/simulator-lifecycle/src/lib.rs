@@ -1,7 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod application;
-pub use application::{Application, Launch, Operation, Outcome};
+pub use application::{Application, Launch, Operation, Outcome, StartFailure};
 
 mod checks;
 
@@ -9,6 +9,9 @@ mod cluster;
 
 mod coverage;
 pub use coverage::{Coverage, SITUATIONS};
+
+mod enumeration;
+pub use enumeration::{BadSelection, Enumeration};
 
 mod host;
 pub use host::{Command, Event, Host, HostConfig};
@@ -28,6 +31,9 @@ mod process;
 
 mod progress;
 pub use progress::{LOAD_TICK, NodeProgress, ProgressCheck, RequestKind};
+
+mod sequence;
+pub use sequence::Backup;
 
 mod simulation;
 pub use simulation::Simulation;

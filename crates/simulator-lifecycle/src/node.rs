@@ -11,7 +11,7 @@ use transport::{
     Effect, Founding, NodeId, Process, RequestId, Rules, Standing, Stored, Time, Token,
 };
 
-use crate::{Application, Launch, Operation, Outcome};
+use crate::{Application, Backup, Launch, Operation, Outcome, StartFailure};
 
 pub(crate) type Message = Box<dyn Any>;
 pub(crate) type Record = Rc<dyn Any>;
@@ -26,6 +26,9 @@ pub(crate) trait Program {
     ) -> Result<Box<dyn Node>, String>;
 
     fn assigns_ids(&self) -> bool;
+    fn restores(&self) -> bool;
+    fn origin(&self, backup: Backup, initial_members: usize) -> u64;
+    fn start_failure(&self, reason: &str) -> Option<StartFailure>;
     fn ports(&self) -> &'static str;
     fn supported_version(&self) -> u32;
     fn peer_address(&self) -> fn(&str) -> String;
@@ -47,6 +50,7 @@ pub(crate) trait Node {
 
     fn progress(&self) -> Progress;
     fn members_at(&self, index: Index) -> Option<&Members>;
+    fn retires_ids(&self) -> bool;
     fn is_handing_over(&self) -> bool;
     fn is_ready(&self, is_disk_full: bool) -> bool;
 }
@@ -113,6 +117,18 @@ impl<A: Application> Program for Installed<A> {
 
     fn assigns_ids(&self) -> bool {
         A::ASSIGNS_IDS
+    }
+
+    fn restores(&self) -> bool {
+        A::RESTORES
+    }
+
+    fn origin(&self, backup: Backup, initial_members: usize) -> u64 {
+        self.0.origin(backup, initial_members)
+    }
+
+    fn start_failure(&self, reason: &str) -> Option<StartFailure> {
+        A::start_failure(reason)
     }
 
     fn ports(&self) -> &'static str {
@@ -235,6 +251,10 @@ impl<A: Application> Node for Driven<A> {
 
     fn members_at(&self, index: Index) -> Option<&Members> {
         A::raft(self.driver.process()).members_at(index)
+    }
+
+    fn retires_ids(&self) -> bool {
+        A::retires_ids(self.driver.process())
     }
 
     fn is_handing_over(&self) -> bool {

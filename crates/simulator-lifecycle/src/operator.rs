@@ -3,13 +3,18 @@
 //! | phase | at each tick | ends |
 //! |---|---|---|
 //! | chaos | writes, restarts, sometimes an [action](actions), and sometimes the [repairs](repairs) | with the faults |
-//! | recovery | restarts and the repairs | when every node votes, and then a write is acknowledged |
+//! | or a [script] | writes, restarts, and the next step when it is due | after its last step |
+//! | [recovery] | restarts and the repairs | when every node of every cluster serves |
 
 mod actions;
+mod addresses;
 mod copies;
+mod recovery;
 mod repairs;
+mod script;
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
@@ -18,9 +23,9 @@ use simulator::{Workload, WorkloadContext};
 use transport::{NodeId, RequestId, Time};
 
 use crate::cluster::{Cluster, Options};
-use crate::plan::{Action, RECOVERY_MAX, pick};
+use crate::plan::{Action, pick};
 use crate::world::{Machine, Request, World};
-use crate::{Command, Coverage, Event, Host, Operation, coverage};
+use crate::{Backup, Command, Coverage, Event, Host, Operation, coverage};
 
 const TICK: Duration = Duration::from_millis(100);
 
@@ -30,8 +35,11 @@ pub const WRITES_MAX: u32 = 200;
 /// When a client gives up.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// How long a run continues without its guarantees, for the invariants that still apply.
-const AFTERMATH: Duration = Duration::from_secs(5);
+/// The position of the first cluster.
+const ORIGINAL: usize = 0;
+
+/// The downtime of a node that only the operator starts again, at the latest after the faults.
+const UNTIL_STARTED: u64 = u64::MAX;
 
 type Cx<'a> = WorkloadContext<'a, Host>;
 
@@ -57,19 +65,12 @@ struct Notebook {
     import: Option<(NodeId, copies::ImportStep)>,
     /// The last time at which a node has moved.
     moved_at: Option<Time>,
-    /// The last move, if it was one of two nodes.
-    double_move: Option<DoubleMove>,
+    takeover: Option<addresses::Takeover>,
+    script: Option<script::Script>,
     healed_at: Option<Time>,
     /// The counts of the clusters when all their nodes voted.
-    final_counts: Option<Vec<u64>>,
+    final_counts: BTreeMap<usize, u64>,
     is_done: bool,
-}
-
-/// Two nodes that have moved at once. Only a third one can tell them each other's address.
-struct DoubleMove {
-    hosts: [NodeId; 2],
-    /// The address that the first one had before.
-    old_address: String,
 }
 
 /// One tick.
@@ -136,24 +137,54 @@ impl Workload<Host> for Operator {
 }
 
 impl Shift<'_, '_> {
-    /// Configures the initial members, which start within a second of each other.
+    /// Sets up the original cluster.
     fn deploy(&mut self) {
         self.world.coverage.count(coverage::RUN);
-        let (by_name, count) = (self.world.plan.by_name, self.world.plan.initial_members);
-        let options = Options { by_name, ..Options::default() };
-        let cluster = Cluster { domain: "main", options, last_id: count, ..Cluster::default() };
-        self.world.clusters.push(cluster);
-        self.notebook.growth = self.world.plan.added_members;
+        self.world.clusters.push(Cluster { domain: "main", ..Cluster::default() });
+        let plan = self.world.plan.clone();
+        self.notebook.growth = plan.added_members;
+        self.notebook.script = plan.sequence.as_ref().map(script::Script::new);
+        if self.draws_backups() {
+            self.world.clusters[ORIGINAL].restore = pick(self.cx, &Backup::CHOICES);
+        }
 
-        for (host, id) in self.world.hosts().zip((1..=count).map(NodeId)) {
-            let address = self.new_address(0);
-            self.world.clusters[0].options.list.push((id, address.clone()));
-            self.enlist(host, 0, address);
+        let hosts: Vec<NodeId> = (0..plan.initial_members).map(NodeId).collect();
+        let list =
+            (1..=plan.initial_members).map(|id| (NodeId(id), self.new_address(ORIGINAL))).collect();
+        self.set_up(ORIGINAL, &hosts, list);
+
+        for host in hosts {
+            if plan.sequence.as_ref().is_some_and(|sequence| sequence.is_founding) {
+                self.world.machine_mut(host).idle_ticks = UNTIL_STARTED;
+            } else if self.draws_backups() && self.cx.choose(3) == 1 {
+                self.world.machine_mut(host).restore = pick(self.cx, &Backup::CHOICES);
+            }
+        }
+    }
+
+    /// Configures spare hosts as the initial members, which start within a second of each other.
+    fn set_up(&mut self, cluster: usize, hosts: &[NodeId], list: Vec<(NodeId, String)>) {
+        let by_name = self.world.plan.by_name;
+        let restore = self.world.clusters[cluster].restore;
+        for (&host, (id, address)) in hosts.iter().zip(&list) {
+            self.enlist(host, cluster, address.clone());
+            self.world.clusters[cluster].last_id = id.0;
 
             let machine = self.world.machine_mut(host);
-            machine.id = (!by_name).then_some(id);
+            machine.id = (!by_name).then_some(*id);
+            machine.restore = restore;
             machine.idle_ticks = self.cx.choose(10);
         }
+        self.world.clusters[cluster].options = Options { by_name, list, cluster_id: None };
+    }
+
+    fn draws_backups(&self) -> bool {
+        self.world.program.restores() && self.world.plan.actions.contains(&Action::Restore)
+    }
+
+    /// Whether the faults ended more than so long ago.
+    fn has_waited(&self, duration: Duration) -> bool {
+        self.notebook.healed_at.is_some_and(|at| self.cx.now().since(at) > duration)
     }
 
     fn tick(&mut self) {
@@ -169,9 +200,16 @@ impl Shift<'_, '_> {
         for cluster in self.live_clusters() {
             self.serve(cluster);
         }
-        match self.notebook.healed_at {
-            Some(healed_at) => self.check_recovery(healed_at),
-            None => self.disturb(),
+        if self.notebook.healed_at.is_some() {
+            return self.check_recovery();
+        }
+
+        self.continue_takeover();
+        if let Some(mut script) = self.notebook.script.take() {
+            self.follow(&mut script);
+            self.notebook.script = Some(script);
+        } else {
+            self.disturb();
         }
     }
 
@@ -183,25 +221,40 @@ impl Shift<'_, '_> {
 
     /// The routine work for a cluster.
     fn serve(&mut self, cluster: usize) {
-        if !self.cx.is_healed()
-            && self.notebook.writes < WRITES_MAX / 4 * 3
-            && self.cx.choose(3) == 1
-        {
-            self.notebook.writes += 1;
-            self.request(cluster, Operation::Write);
+        // A cluster without a write gets one even from the last quarter, when it is able to serve.
+        let has_budget = self.notebook.writes < WRITES_MAX / 4 * 3
+            || self.world.clusters[cluster].writes.newest == 0 && self.is_settled(cluster);
+        let ticks_per_read = if self.notebook.script.is_some() { 12 } else { 6 };
+        match self.cx.choose(ticks_per_read) {
+            1 | 2 if has_budget && !self.cx.is_healed() => {
+                self.notebook.writes += 1;
+                self.request(cluster, Operation::Write);
+            }
+            3 => self.request(cluster, Operation::Read),
+            _ => {}
         }
+
+        let repairs =
+            self.cx.is_healed() || self.notebook.script.is_none() && self.cx.choose(12) == 1;
         let history = &self.world.clusters[cluster];
-        if history.exemption.is_some() || !history.is_founded() && !history.imports {
+        if history.exemption.is_some() {
+            return;
+        }
+        if !history.is_founded() && !history.imports {
+            if repairs {
+                self.repair_founding(cluster);
+            }
             return;
         }
 
         self.world.check_replacements(cluster);
-        if self.notebook.growth > 0 && self.join(cluster) {
+        if cluster == ORIGINAL && self.notebook.growth > 0 && self.join(cluster).is_some() {
             self.notebook.growth -= 1;
         }
+        self.continue_replacements(cluster);
         self.state_cluster_id(cluster);
         self.admit_nodes(cluster);
-        if self.cx.is_healed() || self.cx.choose(12) == 1 {
+        if repairs {
             self.repair(cluster);
         }
     }
@@ -218,7 +271,8 @@ impl Shift<'_, '_> {
 
         if !self.world.plan.actions.is_empty() && self.cx.choose(ticks_per_action) == 1 {
             let action = pick(self.cx, &self.world.plan.actions);
-            let clusters = self.live_clusters();
+            let mut clusters = self.live_clusters();
+            clusters.retain(|&cluster| !self.world.clusters[cluster].is_foreign);
             let cluster = pick(self.cx, &clusters);
             self.act(action, cluster);
         }
@@ -235,77 +289,17 @@ impl Shift<'_, '_> {
         }
     }
 
-    /// Ends the run once all clusters have recovered, or have no reason to.
-    fn check_recovery(&mut self, healed_at: Time) {
-        let waited = self.cx.now().since(healed_at);
-        let mut clusters = self.live_clusters();
-        let count = clusters.len();
-        clusters.retain(|&cluster| self.world.clusters[cluster].exemption.is_none());
-        let unexempted = clusters.len();
-        clusters.retain(|&cluster| self.world.has_intact_majority(cluster, &[]));
-
-        let newest = |cluster: &Cluster| cluster.writes.newest;
-        let unsettled = clusters.iter().copied().find(|&cluster| !self.is_settled(cluster));
-        // An import that began during the faults may add a cluster after them.
-        let counted = self.notebook.final_counts.as_ref().map(Vec::len);
-        if unsettled.is_none() && counted != Some(self.world.clusters.len()) {
-            self.notebook.final_counts = Some(self.world.clusters.iter().map(newest).collect());
-        }
-        let lacks_write = |&cluster: &usize| {
-            let before = self.notebook.final_counts.as_ref().and_then(|it| it.get(cluster));
-            before.is_none_or(|&before| newest(&self.world.clusters[cluster]) == before)
-        };
-
-        match unsettled.or_else(|| clusters.iter().copied().find(lacks_write)) {
-            None if clusters.len() < count && waited < AFTERMATH => {}
-            None => {
-                self.notebook.is_done = true;
-                if clusters.len() == count {
-                    self.world.coverage.count(coverage::RECOVERED);
-                } else if clusters.len() < unexempted {
-                    self.world.coverage.count(coverage::QUORUM_LOST);
-                }
-            }
-            Some(cluster) if waited > RECOVERY_MAX => self.report_failure(cluster),
-            Some(cluster) if self.is_settled(cluster) => self.order(cluster, Operation::Write),
-            Some(_) => {}
-        }
-    }
-
-    fn report_failure(&mut self, cluster: usize) {
-        let (seconds, state) = (RECOVERY_MAX.as_secs(), self.world.describe(cluster));
-        let rivals = self.world.hosts_where(|it| it.cluster == Some(cluster) && it.volume.is_rival);
-        let (rule, what) = match rivals.first() {
-            Some(host) => ("second-cluster", format!("{host} still runs a second cluster")),
-            None if self.is_settled(cluster) => ("rejoin", "no write succeeds".to_owned()),
-            None => ("rejoin", "not every node is a ready voter".to_owned()),
-        };
-        self.world.violate(rule, format!("{seconds} s after the last fault, {what}\n{state}"));
-    }
-
-    /// Whether the nodes of a cluster are its members, and all are ready voters.
-    fn is_settled(&self, cluster: usize) -> bool {
-        let history = &self.world.clusters[cluster];
-        let votes = |host| {
-            let machine = self.world.machine(host);
-            let is_current =
-                machine.process.as_ref().is_some_and(|it| it.options == history.options);
-            let is_voter = machine.node().is_some_and(|node| history.has_voter(node));
-            is_current && is_voter && machine.is_ready() && !machine.volume.is_rival
-        };
-        self.world.is_healthy(cluster) && self.world.hosts_of(cluster).into_iter().all(votes)
-    }
-
     /// Sends a request to a host of a cluster that runs or starts. The operator knows the members,
     /// and a client does not.
     fn request(&mut self, cluster: usize, operation: Operation) {
         let history = &self.world.clusters[cluster];
+        let is_of_client = matches!(operation, Operation::Write | Operation::Read);
         let hosts = self.world.hosts_where(|machine| {
             let is_voter = machine.node().is_some_and(|node| history.has_voter(node));
             let is_importer = history.imports && history.options.lists(&machine.address);
             let is_member = is_importer || is_voter && machine.volume.is_intact();
             let runs = machine.process.is_some() || machine.idle_ticks == 0;
-            machine.cluster == Some(cluster) && runs && (is_member || operation == Operation::Write)
+            machine.cluster == Some(cluster) && runs && (is_member || is_of_client)
         });
         if !hosts.is_empty() {
             let host = pick(self.cx, &hosts);
@@ -368,6 +362,9 @@ impl Shift<'_, '_> {
         self.world.note(format!("the operator retires {}", self.world.name(host)));
         self.kill(host);
         *self.world.machine_mut(host) = Machine::default();
+        for machine in &mut self.world.machines {
+            machine.successor.take_if(|successor| *successor == host);
+        }
     }
 }
 

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 use simulator::Settings;
 use transport::{Choose, Time};
 
+use crate::sequence::{Foreigner, Sequence};
+
 /// The length of the chaos phase. Handshakes, pulses and joins each take about a second.
 const CHAOS: Duration = Duration::from_secs(24);
 
@@ -36,6 +38,9 @@ pub struct Plan {
     pub election_timeout_ms: u64,
     /// The entries after which a snapshot is due.
     pub snapshot_entries: u64,
+    /// The steps that take the place of random actions.
+    #[serde(skip)]
+    pub(crate) sequence: Option<Sequence>,
 }
 
 /// A fault or a task of the operator.
@@ -57,10 +62,14 @@ pub(crate) enum Action {
     EditList,
     Fork,
     Import,
+    LoseTwoDisks,
+    Replace,
+    ReuseAddress,
+    Restore,
 }
 
 impl Action {
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 19] = [
         Self::Stop,
         Self::Kill,
         Self::Join,
@@ -76,6 +85,10 @@ impl Action {
         Self::EditList,
         Self::Fork,
         Self::Import,
+        Self::LoseTwoDisks,
+        Self::Replace,
+        Self::ReuseAddress,
+        Self::Restore,
     ];
 }
 
@@ -105,6 +118,22 @@ impl Plan {
             action_interval_ms: pick(choices, &[3_000, 1_500, 700]),
             election_timeout_ms: pick(choices, &[500, 500, 300]),
             snapshot_entries: pick(choices, &[1_000, 40, 8]),
+            sequence: None,
+        }
+    }
+
+    pub(crate) const fn of(sequence: Sequence) -> Self {
+        Self {
+            by_name: sequence.by_name,
+            initial_members: sequence.initial_members,
+            added_members: sequence.added_members,
+            states_cluster_id: sequence.states_cluster_id,
+            is_reckless: true,
+            actions: Vec::new(),
+            action_interval_ms: 0,
+            election_timeout_ms: 500,
+            snapshot_entries: 40,
+            sequence: Some(sequence),
         }
     }
 
@@ -119,8 +148,14 @@ impl Plan {
     /// The number of simulated hosts.
     #[must_use]
     pub fn hosts(&self) -> u32 {
+        if let Some(sequence) = &self.sequence {
+            return sequence.hosts();
+        }
+
+        let reuses = self.actions.contains(&Action::ReuseAddress);
+        let foreigners = if reuses { Foreigner::Empty.hosts() } else { 0 };
         let copies = if self.actions.contains(&Action::Fork) { COPY_HOSTS } else { 0 };
-        (self.initial_members + self.added_members).max(3) + SPARE_HOSTS + copies
+        (self.initial_members + self.added_members).max(3) + SPARE_HOSTS + copies.max(foreigners)
     }
 
     /// Stretches settings and their fault plan to the time scale of a life cycle.

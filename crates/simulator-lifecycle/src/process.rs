@@ -25,6 +25,9 @@ use crate::{Host, Launch, Operation, Outcome, coverage};
 const OBSERVE_INTERVAL: Duration = Duration::from_millis(20);
 const PERIODIC_INTERVAL: Duration = Duration::from_secs(1);
 
+/// How long a slow start cannot resolve names. Its peers redial each second, so they call first.
+const SLOW_START: Duration = Duration::from_millis(1_100);
+
 /// How long a graceful stop may take, as the grace period of a container.
 const STOP_MAX: Duration = Duration::from_secs(3);
 const HAND_OVER: RequestId = RequestId(0);
@@ -67,17 +70,25 @@ pub(crate) struct Running {
     pub(crate) watch: Watch,
     pub(crate) lifecycle: Lifecycle,
     listener: String,
+    /// From when it can dial.
+    resolves_at: Time,
     /// `None` while it looks for its cluster.
     node: Option<Box<dyn Node>>,
     has_begun: bool,
     rules: Rules,
     sockets: BTreeMap<ConnectionId, Socket>,
     connections: BTreeMap<Socket, ConnectionId>,
+    /// Messages that wait for the first handshake with their receiver.
+    held: Vec<(NodeId, Body)>,
+    /// Messages that wait while the runtime compares its peers.
+    unread: VecDeque<(Socket, Frame)>,
     /// Records that wait for room on the disk.
     unwritten: Vec<Write>,
     /// Whether the node has stepped since the runtime's last view of it, and the time of that view.
     is_changed: bool,
     observed_at: Time,
+    /// Whether the node has stepped since the last checks.
+    is_unchecked: bool,
     periodic_at: Time,
     /// The latest end of a graceful stop, and whether its request for a handover has ended.
     stop_at: Option<Time>,
@@ -135,11 +146,15 @@ impl Running {
         Summary { role: role.into(), rank, round, news: String::new(), rest: self.describe() }
     }
 
-    fn connection_to(&self, peer: NodeId) -> Option<Socket> {
+    pub(crate) fn connection_to(&self, peer: NodeId) -> Option<Socket> {
         match self.lifecycle.route(peer) {
             Route::Send(connection) => self.sockets.get(&connection).copied(),
             Route::Hold | Route::Drop => None,
         }
+    }
+
+    fn takes_messages(&self) -> bool {
+        self.has_begun && self.lifecycle.takes_messages()
     }
 
     fn attach(&mut self, connection: ConnectionId, socket: Socket) {
@@ -163,20 +178,30 @@ impl Step<'_, '_> {
         if !self.world.may_start(self.host) {
             return;
         }
+
+        // Who calls first decides what a node learns before a rejection, so both orders must occur.
+        let machine = self.world.machine(self.host);
+        let is_empty = machine.volume.members.is_none();
+        let is_slow = is_empty && (machine.exit.is_some() || self.cx.choose(4) == 1);
+
         let history = &self.world.clusters[self.world.cluster_of(self.host)];
         let mut process = Running {
             options: history.options.clone(),
             watch: Watch::new(history.commit, self.cx.now()),
             lifecycle: Lifecycle::new(self.settings(), self.cx.choose(u64::MAX), self.cx.now()),
             listener: self.world.program.peer_address()(&self.world.machine(self.host).address),
+            resolves_at: if is_slow { self.cx.now() + SLOW_START } else { Time::ZERO },
             node: None,
             has_begun: false,
             rules: Rules::default(),
             sockets: BTreeMap::new(),
             connections: BTreeMap::new(),
+            held: Vec::new(),
+            unread: VecDeque::new(),
             unwritten: Vec::new(),
             is_changed: false,
             observed_at: Time::ZERO,
+            is_unchecked: false,
             periodic_at: Time::ZERO,
             stop_at: None,
             may_stop: false,
@@ -206,7 +231,10 @@ impl Step<'_, '_> {
         let mut settings = Settings::new("simulated");
         settings.supported_version = self.world.program.supported_version();
         settings.cluster_id = cluster.options.cluster_id;
-        settings.origin = u64::from(self.imports());
+        settings.origin = match machine.restore {
+            Some(backup) => self.world.program.origin(backup, cluster.options.list.len()),
+            None => u64::from(self.imports()),
+        };
 
         if !cluster.options.by_name {
             let peer_address = self.world.program.peer_address();
@@ -251,7 +279,9 @@ impl Step<'_, '_> {
         let (program, imports) = (self.world.program.clone(), self.imports());
         let machine = self.world.machine_mut(self.host);
         let volume = &mut machine.volume;
-        let launch = Launch { raft, address: &machine.address, directory: volume.number, imports };
+        let restore = machine.restore.filter(|_| initial_members.contains(&id));
+        let launch =
+            Launch { raft, address: &machine.address, directory: volume.number, imports, restore };
         let node = program.recover(&launch, volume.log.durable(), self.cx.choose(u64::MAX));
         let node = node.map_err(Exit::Failed)?;
 
@@ -356,7 +386,7 @@ impl Step<'_, '_> {
                 process.lifecycle.closed(connection, "the connection was closed");
             }
             Arrival::Frame(Frame { sender, body: Body::Control(bytes) }) => {
-                process.watch.on_control(&sender);
+                self.world.on_control(self.host, process, socket, &sender, &bytes);
                 let mut rest = &bytes[..];
                 while let used @ 1.. = process.lifecycle.received(connection, rest) {
                     rest = &rest[used..];
@@ -365,10 +395,11 @@ impl Step<'_, '_> {
                     }
                 }
             }
+            Arrival::Frame(frame) if !process.takes_messages() => {
+                process.unread.push_back((socket, frame))
+            }
             Arrival::Frame(Frame { sender, body: Body::Message { header, message } }) => {
-                let is_waiting = process.has_begun && !process.lifecycle.takes_messages();
-                let from = (!is_waiting).then(|| process.lifecycle.accept(connection, header));
-                if let Some(from) = from.flatten().filter(|_| process.has_begun) {
+                if let Some(from) = process.lifecycle.accept(connection, header) {
                     self.world.on_message(self.host, process, from, &sender);
                     self.step_node(process, Input::Message(from, message)).map_err(Exit::Failed)?;
                 }
@@ -382,6 +413,7 @@ impl Step<'_, '_> {
         let node = process.node.as_mut().filter(|_| process.has_begun);
         let node = node.ok_or("the node has not started")?;
         process.is_changed = true;
+        process.is_unchecked = true;
         node.step(input, Now { monotonic: self.cx.now(), wall: self.cx.wall() })
     }
 
@@ -394,9 +426,34 @@ impl Step<'_, '_> {
             }
             match process.lifecycle.next_action() {
                 Some(action) => self.act(process, action)?,
-                None if self.advance(process)? => {}
+                None if self.advance(process)? || self.release(process)? => {}
                 None => return Ok(()),
             }
+        }
+    }
+
+    /// Passes on the messages that need not wait any longer. Returns whether the node may have stepped.
+    fn release(&mut self, process: &mut Running) -> Result<bool, Exit> {
+        for (peer, body) in std::mem::take(&mut process.held) {
+            self.route(process, peer, body);
+        }
+
+        if !process.unread.is_empty()
+            && process.takes_messages()
+            && let Some((socket, frame)) = process.unread.pop_front()
+        {
+            self.take_arrival(process, socket, Arrival::Frame(frame))?;
+            return Ok(true);
+        }
+        Ok(false)
+    }
+
+    fn route(&mut self, process: &mut Running, peer: NodeId, body: Body) {
+        let follows_held = process.held.iter().any(|(receiver, _)| *receiver == peer);
+        if follows_held || process.lifecycle.route(peer) == Route::Hold {
+            process.held.push((peer, body));
+        } else if let Some(socket) = process.connection_to(peer) {
+            self.send(socket, body);
         }
     }
 
@@ -430,15 +487,16 @@ impl Step<'_, '_> {
                 .lifecycle
                 .raise(process.rules, &mut self.world.machine_mut(self.host).volume)?;
         }
-        self.world.on_step(self.host, &mut process.watch, &process.options, &**node);
+        if std::mem::take(&mut process.is_unchecked) || self.world.machine(self.host).volume.is_full
+        {
+            self.world.on_step(self.host, &mut process.watch, &process.options, &**node);
+        }
 
         while let Some(output) = process.node.as_mut().and_then(|node| node.next_output()) {
             match output {
                 Output::Send(peer, message) => {
-                    if let Some(socket) = process.connection_to(peer) {
-                        let header = process.lifecycle.header(peer);
-                        self.send(socket, Body::Message { header, message });
-                    }
+                    let header = process.lifecycle.header(peer);
+                    self.route(process, peer, Body::Message { header, message });
                 }
                 Output::Write { token, record, keep_from } => {
                     process.unwritten.push(Write::Record { token, record, keep_from });
@@ -494,7 +552,7 @@ impl Step<'_, '_> {
         if process.watch.leads() {
             self.world.on_dial(self.host, address);
         }
-        match self.world.resolve(address) {
+        match self.world.resolve(address).filter(|_| process.resolves_at <= self.cx.now()) {
             Some(target) => {
                 process.attach(connection, self.world.network.dial(self.host, target, address));
             }
@@ -540,7 +598,7 @@ impl Step<'_, '_> {
                 self.world.coverage.count(coverage::GRACEFUL_STOP);
                 self.world.note(format!("{name} has stopped"));
             }
-            Exit::Runtime(error) => self.world.on_exit(self.host, error),
+            Exit::Runtime(error) => self.world.on_exit(self.host, &process.watch, error),
             Exit::Failed(reason) => self.world.on_failure(self.host, &reason),
         }
     }

@@ -42,7 +42,8 @@ impl Simulation {
         (0..world.plan.hosts()).map(|host| world.describe_host(NodeId(host))).collect()
     }
 
-    /// Runs with the faults of a seed, for a caller that needs no other settings.
+    /// Runs with the faults of a seed, for a caller that needs no other settings. A sequence of
+    /// the enumeration has no faults.
     ///
     /// # Errors
     ///
@@ -56,6 +57,12 @@ impl Simulation {
         settings.timeline_max = 2_000;
         settings.events_max = 2_000_000;
         Plan::adapt(&mut settings);
+
+        if self.0.borrow().plan.sequence.is_some() {
+            // The operator ends the chaos phase after the last step.
+            settings.plan = FaultPlan::none();
+            settings.chaos_ns = Settings::CHAOS_MAX_NS;
+        }
 
         let configs: Vec<HostConfig> = (0..hosts).map(|id| self.host(NodeId(id))).collect();
         let mut operator = self.operator();

@@ -11,6 +11,7 @@ use runtime::lifecycle::{File, Files, MemoryFiles};
 use transport::environment::Disk;
 use transport::{NodeId, Token};
 
+use crate::Backup;
 use crate::node::Record;
 
 /// A data directory, and what the checks know of it.
@@ -32,6 +33,14 @@ pub(crate) struct Volume {
     pub(crate) is_late: bool,
     /// Whether it was empty when a member spoke to it, with time enough to store that.
     pub(crate) has_seen_cluster: bool,
+    /// Whether a frame of another cluster has reached its node.
+    pub(crate) has_met_foreigner: bool,
+    /// The backup in the options of the process that began its log.
+    pub(crate) origin: Option<Backup>,
+    /// Whether its log began with its backup, or before its cluster had committed an entry.
+    pub(crate) is_founder: bool,
+    /// Whether its node has been configured with a backup, and then with another one or none.
+    pub(crate) has_changed_backup: bool,
     /// The newest durable record of each peer that it has had time enough to store.
     pub(crate) marks: BTreeMap<NodeId, Token>,
     /// Set if it stands in for a directory that had more under the same node ID.
@@ -112,6 +121,11 @@ impl Volume {
     /// Whether it has all that its node has ever stored.
     pub(crate) const fn is_intact(&self) -> bool {
         self.loss.is_none()
+    }
+
+    /// Whether that volume knows of a record that this one has lost.
+    pub(crate) fn has_witness(&self, number: u32) -> bool {
+        self.loss.as_ref().is_some_and(|loss| loss.witnesses.contains(&number))
     }
 
     fn overtake(&mut self, overtaken: File) {

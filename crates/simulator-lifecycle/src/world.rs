@@ -12,7 +12,7 @@ use crate::network::Network;
 use crate::node::Program;
 use crate::process::{Frame, Running};
 use crate::volume::{Loss, Volume};
-use crate::{Operation, Outcome, Plan};
+use crate::{Backup, Operation, Outcome, Plan};
 
 pub(crate) struct World {
     pub(crate) plan: Plan,
@@ -34,6 +34,12 @@ pub(crate) struct Machine {
     /// The position of its cluster. `None`: it is a spare.
     pub(crate) cluster: Option<usize>,
     pub(crate) address: String,
+    /// Its address before the moves that no healthy cluster has had time to record.
+    pub(crate) former_address: Option<String>,
+    /// The backup in its options.
+    pub(crate) restore: Option<Backup>,
+    /// The host that the operator has set up to replace it.
+    pub(crate) successor: Option<NodeId>,
     /// The configured ID, unless the cluster is configured by name.
     pub(crate) id: Option<NodeId>,
     /// The members at the time of its join, if the cluster has assigned that ID.
@@ -165,6 +171,12 @@ impl World {
         self.volume_count += 1;
         self.copy_database(self.machine(host).volume.number, self.volume_count);
         self.machine(host).volume.snapshot(self.volume_count)
+    }
+
+    /// Gives a volume without a log a new number, under which no database exists.
+    pub(crate) fn delete_database(&mut self, host: NodeId) {
+        self.volume_count += 1;
+        self.machine_mut(host).volume.number = self.volume_count;
     }
 
     pub(crate) fn copy_database(&self, source: u32, target: u32) {

@@ -13,7 +13,9 @@ use concord_harness::system::{About, Entry, SeedRun, System};
 use concord_harness::tally::Tally;
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, EnvironmentPlan, Outcome, Settings, Tape};
-use simulator_lifecycle::{Host, HostConfig, Operator, Plan, Simulation};
+use simulator_lifecycle::{
+    BadSelection, Enumeration, Host, HostConfig, Operator, Plan, Simulation,
+};
 use transport::{Choose, NodeId};
 
 use self::server::Server;
@@ -40,6 +42,20 @@ pub(super) fn run(
     (Entry::of::<LifeCycle>().run)(&Case { nodes: plan.hosts(), ..*case }, &setup, tape)
 }
 
+/// Runs a selection of the short sequences of an operator's actions on the server's node.
+///
+/// # Errors
+///
+/// The text selects no sequence.
+pub fn enumerate(selection: &str) -> Result<Enumeration, BadSelection> {
+    Enumeration::run(selection, "cargo run -p concord-testbed --example sequences --", &install)
+}
+
+fn install(plan: Plan) -> Simulation {
+    let server = Server { snapshot_entries: plan.snapshot_entries };
+    Simulation::new(plan, server)
+}
+
 struct LifeCycle;
 
 /// A plan, and the hosts of the one run that it is read for.
@@ -53,8 +69,7 @@ struct Run {
 
 impl Run {
     fn simulation(&self) -> &Simulation {
-        let server = Server { snapshot_entries: self.plan.snapshot_entries };
-        self.simulation.get_or_init(|| Simulation::new(self.plan.clone(), server))
+        self.simulation.get_or_init(|| install(self.plan.clone()))
     }
 }
 

@@ -4,12 +4,14 @@
 mod journal;
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::ops::Range;
 use std::time::Duration;
 
 use journal::{CORRECT, Journal};
 use serde::{Deserialize, Serialize};
 use service::{Context, OnDisk, Random, Report, Service, Simulation, Violation};
+use simulator_lifecycle::Enumeration;
 
 /// Blocks of so many seeds alternate between runs with and without an upgrade.
 const BLOCK_SEEDS: u64 = 125;
@@ -43,9 +45,26 @@ fn run_block(state: State, upgrades: bool, seeds: Range<u64>) -> Result<Report, 
         State::OnDisk => {
             let plain = Simulation::<OnDisk<Journal<CORRECT, 2>>>::new();
             let simulation = if upgrades { plain.upgrade_from::<Journal>() } else { plain };
-            simulation.run(seeds, |random| (random.below(12), 1 + random.below(9)))
+            simulation.run(seeds, sum_command)
         }
     }
+}
+
+/// Runs a selection of the short sequences of an operator's actions.
+pub(crate) fn enumerate(state: State, selection: &str) -> Result<Enumeration, Box<dyn Error>> {
+    let rerun = |state| format!("cargo run -p service --example campaign -- {state}");
+    match state {
+        State::InMemory => Simulation::<Leases>::enumerate(selection, &rerun("memory"), |random| {
+            lease_command(random, &[])
+        }),
+        State::OnDisk => {
+            Simulation::<OnDisk<Journal>>::enumerate(selection, &rerun("disk"), sum_command)
+        }
+    }
+}
+
+fn sum_command(random: &mut Random<'_>) -> (u64, u64) {
+    (random.below(12), 1 + random.below(9))
 }
 
 #[derive(Deserialize, Serialize)]

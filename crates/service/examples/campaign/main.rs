@@ -2,6 +2,9 @@
 //!
 //! `cargo run -p service --features simulate --example campaign -- memory|disk SEEDS [FIRST_SEED]`
 //!
+//! In place of the seeds it takes sequences of an operator's actions, such as `running:2` or
+//! `founding:4`: see the README of `simulator-lifecycle`.
+//!
 //! Without arguments it runs a few seeds in memory. It exits with 1 at the first violation, and with 2 for wrong arguments.
 
 mod campaigns;
@@ -13,8 +16,16 @@ use campaigns::State;
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
+    if let [state, selection] = &arguments[..]
+        && let Some(state) = parse_state(state)
+        && selection.starts_with(char::is_alphabetic)
+    {
+        return enumerate(state, selection);
+    }
+
     let Some((state, seeds)) = parse(&arguments) else {
         eprintln!("usage: campaign memory|disk SEEDS [FIRST_SEED]");
+        eprintln!("       campaign memory|disk running:DEPTH|founding:DEPTH|SEQUENCE");
         return ExitCode::from(2);
     };
 
@@ -31,6 +42,27 @@ fn main() -> ExitCode {
     }
 }
 
+fn enumerate(state: State, selection: &str) -> ExitCode {
+    match campaigns::enumerate(state, selection) {
+        Ok(enumeration) => {
+            println!("{enumeration}");
+            ExitCode::from(u8::from(!enumeration.holds()))
+        }
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+fn parse_state(text: &str) -> Option<State> {
+    match text {
+        "memory" => Some(State::InMemory),
+        "disk" => Some(State::OnDisk),
+        _ => None,
+    }
+}
+
 fn parse(arguments: &[String]) -> Option<(State, Range<u64>)> {
     let (state, count, first) = match arguments {
         [] => return Some((State::InMemory, 0..4)),
@@ -38,11 +70,7 @@ fn parse(arguments: &[String]) -> Option<(State, Range<u64>)> {
         [state, count, first] => (state, count, first.parse::<u64>().ok()?),
         _ => return None,
     };
-    let state = match state.as_str() {
-        "memory" => State::InMemory,
-        "disk" => State::OnDisk,
-        _ => return None,
-    };
+    let state = parse_state(state)?;
     let count = count.parse().ok().filter(|count| *count > 0)?;
     Some((state, first..first.checked_add(count)?))
 }

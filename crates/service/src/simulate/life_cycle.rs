@@ -3,30 +3,54 @@
 //! Every fourth seed has such a run besides its own. It has the user's commands and database, but
 //! compares no replicas: it tests founding, joining, dialling and readiness.
 
-use std::cell::RefCell;
+use std::cell::{Cell, OnceCell};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::rc::Rc;
 use std::time::Duration;
 use std::{fs, io};
 
-use raft_core::Raft;
+use raft_core::{Index, Raft};
+use replica::Machine as _;
 use serde::de::IgnoredAny;
 use simulator::Tape;
-use simulator_lifecycle::{self as lifecycle, Application, Launch, Outcome, Plan, WRITES_MAX};
+use simulator_lifecycle::{
+    self as lifecycle, Application, Backup, Enumeration, Launch, Outcome, Plan, StartFailure,
+    WRITES_MAX,
+};
 use tempfile::TempDir;
-use transport::RequestId;
+use transport::{NodeId, RequestId, Time};
 
 use super::clients::count_query;
-use super::{Generator, Random, Report, Simulated, Violation, evidence};
+use super::{Generator, Random, Report, Simulated, Simulation, Violation, evidence};
 use crate::application::{Build, Kind};
-use crate::backup::copy_directory;
+use crate::backup::{Restore, copy_directory};
 use crate::codec::{self, STATE_DEPTH_MAX};
-use crate::entry::Entry;
-use crate::machine::Location;
+use crate::entry::{self, Action, Entry, Open};
+use crate::machine::{Location, StateMachine};
 use crate::server::{Event, Limits, Operation, Query, Request, Server, Settings};
-use crate::{Error, Failure};
+use crate::{BackupError, Error, Failure};
 
 /// The streams of a seed for the plan and the commands, after that of the scenario.
 const PLAN_STREAM: u64 = 101;
 const COMMAND_STREAM: u64 = 102;
+
+const CLUSTER: &str = "simulated";
+
+impl<S: Simulated> Simulation<S> {
+    /// Runs sequences of an operator's actions, to test this crate itself. Not a stable API.
+    #[doc(hidden)]
+    pub fn enumerate(
+        selection: &str,
+        rerun: &str,
+        command: impl Fn(&mut Random<'_>) -> S::Command,
+    ) -> Result<Enumeration, Box<dyn std::error::Error>> {
+        let fixture = Fixture::draw::<S>(0, &|random, _| command(random))?;
+        let install =
+            |plan| Program::install(&fixture, plan).expect("a temporary directory exists");
+        Ok(Enumeration::run(selection, rerun, &install)?)
+    }
+}
 
 /// Runs the life cycle of a seed, if it has one.
 pub(super) fn run<S: Simulated>(
@@ -36,35 +60,14 @@ pub(super) fn run<S: Simulated>(
     if !Plan::is_due(seed) {
         return Ok(Report::default());
     }
-
-    let mut tape = Tape::seeded_stream(seed, COMMAND_STREAM);
-    let write = |_| Operation::write::<S>(None, &generator(&mut Random(&mut tape), &[]));
-    let writes = (0..WRITES_MAX).map(write).collect::<Result<_, _>>();
-    let writes = writes.map_err(|reason| Violation::new(seed, "encoding", reason.to_string()))?;
-
-    let current = S::simulated_build();
-    run_build(seed, current.build, count_query(&[&current]), writes)
+    run_seed(seed, &Fixture::draw::<S>(seed, generator)?)
 }
 
-fn run_build(
-    seed: u64,
-    build: Build,
-    read: Query,
-    writes: Vec<Operation>,
-) -> Result<Report, Violation> {
+fn run_seed(seed: u64, fixture: &Rc<Fixture>) -> Result<Report, Violation> {
     let inconclusive = |why: String| Violation::new(seed, "inconclusive", why);
-    let directory = matches!(build.kind, Kind::Disk(_)).then(tempfile::tempdir).transpose();
-    let directory =
-        directory.map_err(|error| inconclusive(format!("no temporary directory: {error}")))?;
-
     let plan = Plan::draw(&mut Tape::seeded_stream(seed, PLAN_STREAM));
-    let limits = Limits {
-        timeout: Duration::from_secs(3),
-        snapshot_entries: plan.snapshot_entries,
-        ..Limits::default()
-    };
-    let program = Program { build, limits, read, writes: RefCell::new(writes), directory };
-    let simulation = lifecycle::Simulation::new(plan, program);
+    let simulation = Program::install(fixture, plan)
+        .map_err(|error| inconclusive(format!("no temporary directory: {error}")))?;
     let (outcome, _) = simulation.run(seed).map_err(|error| inconclusive(error.to_string()))?;
 
     if let Some(violation) = outcome.violation {
@@ -82,18 +85,101 @@ fn run_build(
     Ok(Report { life_cycles: 1, ..Report::default() })
 }
 
+/// The user's service, with the requests and backups that runs can share.
+struct Fixture {
+    build: Build,
+    read: Query,
+    writes: Vec<Operation>,
+    /// Written when a run first needs one.
+    backups: OnceCell<Result<Backups, BackupError>>,
+}
+
+struct Backups {
+    files: BTreeMap<Backup, Restore>,
+    _directory: TempDir,
+}
+
+impl Fixture {
+    fn draw<S: Simulated>(seed: u64, generator: Generator<'_, S>) -> Result<Rc<Self>, Violation> {
+        let mut tape = Tape::seeded_stream(seed, COMMAND_STREAM);
+        let write = |_| Operation::write::<S>(None, &generator(&mut Random(&mut tape), &[]));
+        let writes = (0..WRITES_MAX).map(write).collect::<Result<_, _>>();
+        let writes =
+            writes.map_err(|reason| Violation::new(seed, "encoding", reason.to_string()))?;
+
+        let current = S::simulated_build();
+        let read = count_query(&[&current]);
+        Ok(Rc::new(Self { build: current.build, read, writes, backups: OnceCell::new() }))
+    }
+
+    fn restore(&self, backup: Backup) -> Result<Restore, String> {
+        let backups = self.backups.get_or_init(|| {
+            let directory = tempfile::tempdir()?;
+            let mut files = BTreeMap::new();
+            for backup in [Backup::Older, Backup::Newer] {
+                files.insert(backup, self.write_backup(backup.writes(), directory.path())?);
+            }
+            Ok(Backups { files, _directory: directory })
+        });
+        Ok(backups.as_ref().map_err(BackupError::to_string)?.files[&backup].clone())
+    }
+
+    /// Writes the backup of a node that has applied the last `count` writes.
+    fn write_backup(&self, count: u64, directory: &Path) -> Result<Restore, BackupError> {
+        let (node, version) = (NodeId(1), self.build.version);
+        let open = Open { node, previous: 0, version, address: "db.backed-up:7000".to_owned() };
+        let mut actions = vec![Action::Open(open), Action::Upgrade(version)];
+        for (sequence, write) in (1..=count).zip(self.writes.iter().rev()) {
+            if let Operation::Write { command, required_version, .. } = write {
+                actions.push(Action::Write(entry::Write {
+                    node,
+                    session: 1,
+                    sequence,
+                    ended_below: sequence,
+                    key: None,
+                    required_version: *required_version,
+                    command: command.clone(),
+                }));
+            }
+        }
+
+        let data = directory.join(count.to_string());
+        let machine = StateMachine::open(self.build, &Location::new(&data, false), false);
+        let mut machine = machine.map_err(Failure::from)?;
+        for (index, action) in (1..).zip(actions) {
+            machine.apply(Index(index), &Entry::Stamped(Time::ZERO, action));
+        }
+        machine.reached(Index(Backup::INDEX));
+
+        let path = data.with_extension("backup");
+        machine.export()?.write(CLUSTER, &mut fs::File::create(&path)?, &mut |view| view.next())?;
+        Ok(Restore { path, cluster: CLUSTER.to_owned() })
+    }
+}
+
 /// A program that runs the user's service, as `Node` does.
 struct Program {
-    build: Build,
+    fixture: Rc<Fixture>,
     limits: Limits,
-    read: Query,
-    /// The writes that no client has sent yet.
-    writes: RefCell<Vec<Operation>>,
+    /// The number of writes that clients have sent.
+    sent: Cell<usize>,
     /// The parent of the data directories, for a state on disk.
     directory: Option<TempDir>,
 }
 
 impl Program {
+    fn install(fixture: &Rc<Fixture>, plan: Plan) -> io::Result<lifecycle::Simulation> {
+        let is_on_disk = matches!(fixture.build.kind, Kind::Disk(_));
+        let directory = is_on_disk.then(tempfile::tempdir).transpose()?;
+        let limits = Limits {
+            timeout: Duration::from_secs(3),
+            snapshot_entries: plan.snapshot_entries,
+            ..Limits::default()
+        };
+        let program = Self { fixture: Rc::clone(fixture), limits, sent: Cell::new(0), directory };
+        Ok(lifecycle::Simulation::new(plan, program))
+    }
+
     fn location(&self, directory: u32, imports: bool) -> Location {
         let data = self.directory.as_ref().map(|parent| parent.path().join(directory.to_string()));
         Location::new(&data.unwrap_or_default(), imports)
@@ -106,27 +192,28 @@ impl Application for Program {
 
     const ASSIGNS_IDS: bool = false;
     const PORTS: &str = "7000";
+    const RESTORES: bool = true;
 
     fn config(&self, launch: &Launch<'_>) -> Result<Settings, String> {
         Ok(Settings {
-            build: self.build,
+            build: self.fixture.build,
             raft: launch.raft.clone(),
             address: launch.address.to_owned(),
             limits: self.limits,
             location: self.location(launch.directory, launch.imports),
-            restore: None,
+            restore: launch.restore.map(|backup| self.fixture.restore(backup)).transpose()?,
         })
     }
 
     fn supported_version(&self) -> u32 {
-        self.build.version
+        self.fixture.build.version
     }
 
     fn request(&self, id: RequestId, operation: &lifecycle::Operation) -> Option<Request> {
         use lifecycle::Operation::{Add, HandOver, Promote, Read, Remove, Reserve, Write};
         let operation = match operation {
-            Write => self.writes.borrow_mut().pop()?,
-            Read => Operation::Read(self.read.clone()),
+            Write => self.fixture.writes.get(self.sent.replace(self.sent.get() + 1))?.clone(),
+            Read => Operation::Read(self.fixture.read.clone()),
             Reserve(_) => return None,
             Add(node, address) | Promote(node, address) => Operation::Add(*node, address.clone()),
             Remove(node) => Operation::Remove(*node),
@@ -155,8 +242,31 @@ impl Application for Program {
         server.raft()
     }
 
+    fn retires_ids(server: &Server) -> bool {
+        server.machine().tables().entry_version() >= entry::RETIRES_IDS
+    }
+
     fn is_ready(server: &Server, is_disk_full: bool) -> bool {
         server.readiness().with_disk(is_disk_full).is_ready()
+    }
+
+    fn origin(&self, backup: Backup, initial_members: usize) -> u64 {
+        self.fixture
+            .restore(backup)
+            .ok()
+            .filter(|_| initial_members > 1)
+            .map_or(0, |it| it.origin())
+    }
+
+    fn start_failure(reason: &str) -> Option<StartFailure> {
+        let causes = [
+            ("there is no database to import", StartFailure::NothingToImport),
+            ("a restore was interrupted", StartFailure::OtherBackup),
+            ("has begun to restore another backup", StartFailure::OtherBackup),
+            ("holds another database", StartFailure::OtherBackup),
+            ("restore the whole data directory", StartFailure::OtherBackup),
+        ];
+        causes.into_iter().find(|(text, _)| reason.contains(text)).map(|(_, cause)| cause)
     }
 
     fn has_database(&self) -> bool {

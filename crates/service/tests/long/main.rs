@@ -32,3 +32,47 @@ fn a_state_on_disk_holds() {
         assert!(report.disk_errors > 0 && report.databases_rolled_back > 0, "{report}");
     }
 }
+
+fn enumerate(state: State, selections: &[&str]) {
+    for selection in selections {
+        let enumeration = campaigns::enumerate(state, selection).unwrap();
+        assert!(enumeration.holds(), "{enumeration}");
+    }
+}
+
+#[test]
+fn short_sequences_in_running_clusters_hold() {
+    enumerate(State::InMemory, &["running:1", "running:2:1/13"]);
+}
+
+#[test]
+fn short_founding_sequences_hold() {
+    enumerate(State::InMemory, &["founding:2", "founding:4:1/23"]);
+    enumerate(State::OnDisk, &["founding:4:1/199"]);
+}
+
+#[test]
+fn two_rejected_nodes_found_no_cluster() {
+    enumerate(State::InMemory, &["by-id,3+0,unstated,lose:1+2,stop:3"]);
+}
+
+#[test]
+fn different_backups_enter_no_cluster() {
+    enumerate(State::InMemory, &["by-id,3+0,new,newer:1,newer:2,older:3,older:2"]);
+}
+
+#[test]
+fn a_reused_address_changes_neither_cluster() {
+    let sequences = [
+        "by-name,3+0,stated,replace:3,foreign-node:3",
+        "by-name,3+0,stated,foreign-node:3,lose:1+2",
+        "by-id,3+0,stated,foreign-server:1",
+        "by-id,3+1,unstated,foreign-server:1,lose:4",
+    ];
+    enumerate(State::InMemory, &sequences);
+}
+
+#[test]
+fn a_new_leader_finds_a_moved_node() {
+    enumerate(State::InMemory, &["by-id,1+2,stated,foreign-node:3,replace:1"]);
+}

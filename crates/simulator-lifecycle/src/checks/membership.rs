@@ -4,9 +4,11 @@ use std::mem;
 use std::time::Duration;
 
 use raft_core::{Index, Members};
+use runtime::health;
 use transport::{NodeId, Token};
 
 use super::Watch;
+use crate::Backup;
 use crate::cluster::{Options, is_majority};
 use crate::coverage::{self, Undetectable};
 use crate::node::{Node, Progress};
@@ -25,13 +27,17 @@ impl World {
     ) {
         let progress = node.progress();
         let before = mem::replace(&mut watch.progress, progress);
+        let is_founded = self.clusters[self.cluster_of(host)].is_founded();
         let volume = &mut self.machine_mut(host).volume;
         watch.is_ready = node.is_ready(volume.is_full);
 
-        // By name, founding is a step of its own. Otherwise it is an election without a log.
-        let founds = volume.members.is_none() && watch.leads() && !options.by_name;
+        // By name, founding is a step of its own. Otherwise it is an election or a restore without a log.
+        let has_only_backup = volume.origin.is_some() && progress.commit == Index(Backup::INDEX);
+        let restores = has_only_backup && progress.leader.is_none();
+        let founds = volume.members.is_none() && (watch.leads() || restores) && !options.by_name;
         let has_new_members = progress.members_since != before.members_since;
         if progress.last > Index(0) && (has_new_members || volume.members.is_none()) {
+            volume.is_founder |= volume.members.is_none() && (restores || !is_founded);
             volume.members = node.members_at(progress.last).cloned();
         }
         if watch.is_ready {
@@ -50,7 +56,9 @@ impl World {
         }
 
         if self.is_checked(host) {
-            self.follow_commits(host, node, progress.commit);
+            if !has_only_backup {
+                self.follow_commits(host, node, progress.commit);
+            }
             self.check_readiness(host, watch);
             if has_new_members && watch.leads() && before.leader == progress.leader {
                 self.check_live_majority(host, watch, node);
@@ -65,11 +73,21 @@ impl World {
             return;
         }
 
+        // That member vouches for the others, so the node takes itself for a late initial member.
+        if watch.has_met_unaware_member && !volume.has_seen_cluster && options.list.len() > 1 {
+            return self.exempt(cluster, Undetectable::LostRecords);
+        }
+
+        let is_initial_witness = |&(node, _): &(NodeId, String)| {
+            let other = self.host_of(cluster, node).map(|host| &self.machine(host).volume);
+            other.is_some_and(|other| volume.has_witness(other.number))
+        };
         let evidence = if options.cluster_id.is_some() {
             Some("its options state a cluster ID")
+        } else if watch.has_seen_cluster || volume.has_seen_cluster {
+            Some("a member has spoken to it")
         } else {
-            (watch.has_seen_cluster || volume.has_seen_cluster)
-                .then_some("a member has spoken to it")
+            options.list.iter().any(is_initial_witness).then_some("an initial member has its data")
         };
         if let Some(evidence) = evidence {
             let (name, state) = (self.name(host), self.describe(cluster));
@@ -82,6 +100,7 @@ impl World {
 
         // It must exit once the members reach it, which the operator checks at the end.
         self.note(format!("{host} founds a second cluster, as the sole initial member"));
+        self.coverage.count(coverage::RIVAL);
         let loss = self.loss(cluster, options.list[0].0, Token::NONE, true);
         let volume = &mut self.machine_mut(host).volume;
         volume.is_rival = true;
@@ -91,6 +110,17 @@ impl World {
     /// Extends the history of the cluster, if this node is the first to commit these entries.
     fn follow_commits(&mut self, host: NodeId, node: &dyn Node, commit: Index) {
         let cluster = self.cluster_of(host);
+
+        // The first leader decides what the counter begins with.
+        let is_first = self.clusters[cluster].commit == Index(0) && commit > Index(0);
+        if let Some(backup) = self.machine(host).volume.origin.filter(|_| is_first) {
+            self.coverage.count(coverage::RESTORE);
+            self.clusters[cluster].origin = Some(backup);
+            let writes = &mut self.clusters[cluster].writes;
+            writes.possible += backup.writes();
+            writes.newest = backup.writes();
+        }
+
         while self.clusters[cluster].commit < commit {
             let history = &mut self.clusters[cluster];
             history.commit = history.commit.next();
@@ -99,6 +129,9 @@ impl World {
             if let Some(members) = members.filter(|&it| history.members.as_ref() != Some(it)) {
                 self.change_members(cluster, members);
             }
+        }
+        if node.retires_ids() {
+            self.clusters[cluster].retired.get_or_insert_default();
         }
     }
 
@@ -114,6 +147,9 @@ impl World {
         for &node in before.iter().filter(|node| !after.contains(node)) {
             self.coverage.count(coverage::MEMBER_REMOVED);
             self.clusters[cluster].removed.insert(node);
+            if let Some(retired) = &mut self.clusters[cluster].retired {
+                retired.insert(node);
+            }
             self.check_orders(cluster, node);
         }
         for &node in after.iter().filter(|node| !before.contains(node)) {
@@ -124,7 +160,8 @@ impl World {
             let orders = self.clusters[cluster].orders(node);
             let is_requested =
                 !self.program.assigns_ids() && orders.additions > orders.completed_additions;
-            if self.clusters[cluster].removed.contains(&node) && !is_requested {
+            let retired = self.clusters[cluster].retired.as_ref();
+            if retired.is_some_and(|retired| retired.contains(&node)) && !is_requested {
                 let detail = format!("entry {index} adds node {}, which was removed", node.0);
                 self.violate("removed-node", detail);
             }
@@ -185,14 +222,18 @@ impl World {
         }
     }
 
-    /// Whether `ctl status` succeeds: all members are ready, and none is a learner.
+    /// Whether `ctl status` succeeds: all members are ready and linked, and none is a learner.
     pub(crate) fn is_healthy(&self, cluster: usize) -> bool {
         let history = &self.clusters[cluster];
         let is_settled = |members: &Members| members.learners().is_empty() && !members.is_joint();
-        let is_ready =
-            |node| self.host_of(cluster, node).is_some_and(|it| self.machine(it).is_ready());
+        let members = history.member_ids();
+        let report_of = |node| {
+            let process = self.machine(self.host_of(cluster, node)?).process.as_ref()?;
+            let linked = members.iter().copied().filter(|&it| process.connection_to(it).is_some());
+            Some(health::Report { is_ready: process.watch.is_ready, linked: linked.collect() })
+        };
         history.members.as_ref().is_some_and(is_settled)
-            && history.member_ids().into_iter().all(is_ready)
+            && health::problems(&members, report_of).is_empty()
     }
 
     /// Checks that a cluster is not healthy between the removal of a replaced voter and the

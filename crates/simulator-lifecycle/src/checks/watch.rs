@@ -11,10 +11,17 @@ use raft_core::Index;
 use transport::{NodeId, Time, Token};
 
 use super::Sender;
+use crate::network::Socket;
 use crate::node::Progress;
 use crate::volume::Volume;
 
 const STORE_TIME: Duration = Duration::from_secs(3);
+
+/// The pause between two rounds of queries of a node that looks for its cluster.
+const ROUND_TIME: Duration = Duration::from_millis(100);
+
+/// A handshake has at most so many frames in one direction. Later ones are the pulses of a link.
+const HANDSHAKE_FRAMES_MAX: u32 = 2;
 
 /// A longer time between two steps is a pause of the host.
 const STEP_INTERVAL_MAX: Duration = Duration::from_millis(300);
@@ -26,14 +33,20 @@ pub(crate) struct Watch {
     pub(crate) is_ready: bool,
     /// The commit index of its cluster when it started.
     pub(super) commit_at_start: Index,
-    /// Whether a member has spoken to it while it had no ID.
+    /// Whether a member has spoken to it while it was empty.
     pub(super) has_seen_cluster: bool,
+    /// Whether a member that knows nothing of its lost disk has spoken to it while it was empty.
+    pub(super) has_met_unaware_member: bool,
 
     /// The time for which it has run, without pauses, and its clock at its last step.
     uptime: Duration,
     stepped_at: Time,
     /// The uptime at the last message of each peer.
     heard: BTreeMap<NodeId, Duration>,
+    /// The uptime at the last response of a member with the same list.
+    own_list_heard: Option<Duration>,
+    /// The number of control frames that each socket has delivered.
+    control_frames: BTreeMap<Socket, u32>,
 
     /// The knowledge since `rotated`, and that of the period before.
     recent: Knowledge,
@@ -52,10 +65,26 @@ impl Watch {
         Self { commit_at_start, stepped_at: now, ..Self::default() }
     }
 
-    pub(crate) const fn on_control(&mut self, sender: &Sender) {
-        if sender.is_member && self.node.is_none() {
-            self.has_seen_cluster = true;
-            self.recent.has_seen_cluster = true;
+    pub(super) const fn on_call_of_member(&mut self) {
+        self.has_seen_cluster = true;
+        self.recent.has_seen_cluster = true;
+    }
+
+    pub(super) const fn on_response_with_own_list(&mut self) {
+        self.own_list_heard = Some(self.uptime);
+    }
+
+    /// Whether a member with its list has responded in its last round of queries.
+    pub(super) fn hears_own_list(&self) -> bool {
+        self.own_list_heard.is_some_and(|at| self.uptime <= at + ROUND_TIME)
+    }
+
+    /// Two followers exchange no messages, but their link shows each that the other is not empty.
+    pub(super) fn on_control(&mut self, socket: Socket, sender: &Sender) {
+        let frames = self.control_frames.entry(socket).or_default();
+        *frames += 1;
+        if let Some(from) = sender.member.filter(|_| *frames > HANDSHAKE_FRAMES_MAX) {
+            self.recent.marks.entry(from).or_insert(sender.newest.min(Token::NONE.next()));
         }
     }
 
@@ -78,7 +107,10 @@ impl Watch {
         self.rotated = self.uptime;
         let stored = mem::replace(&mut self.older, mem::take(&mut self.recent));
         volume.has_seen_cluster |= stored.has_seen_cluster;
-        volume.marks.extend(stored.marks);
+        for (peer, newest) in stored.marks {
+            let mark = volume.marks.entry(peer).or_default();
+            *mark = newest.max(*mark);
+        }
     }
 
     /// For how long it has run without a message of a peer.

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use transport::{NodeId, Token};
 
-use super::{DoubleMove, Shift};
+use super::{ORIGINAL, Shift};
 use crate::plan::{Action, pick};
+use crate::sequence::Foreigner;
 use crate::volume::Volume;
-use crate::{Command, Operation, coverage};
+use crate::{Backup, Command, Operation, coverage};
 
 /// The longest time for which a stopped node stays down, in ticks.
 const IDLE_TICKS_MAX: u64 = 80;
@@ -31,14 +32,25 @@ impl Shift<'_, '_> {
             Action::FillDisk => self.fill_disk(host),
             Action::DelayHandshake => self.delay_handshake(host),
             Action::Join if is_founded || by_name => drop(self.join(cluster)),
+            Action::Restore if self.draws_backups() && cluster == ORIGINAL => {
+                let backup = pick(self.cx, &Backup::CHOICES);
+                self.launch(host, backup);
+            }
             _ if !is_founded => {}
-            Action::Join => {}
+            Action::Join | Action::Restore => {}
             Action::Remove => {
                 let member = pick(self.cx, &history.member_ids());
                 self.order(cluster, Operation::Remove(member));
             }
-            Action::RemoveJoiner => self.notebook.removes_joiner = self.join(cluster),
+            Action::RemoveJoiner => self.notebook.removes_joiner = self.join(cluster).is_some(),
             Action::LoseDisk => self.lose_disks(cluster, &[host]),
+            Action::LoseTwoDisks => {
+                let mut victims = vec![host, pick(self.cx, &hosts)];
+                victims.dedup();
+                self.lose_disks(cluster, &victims);
+            }
+            Action::Replace => drop(self.replace(host)),
+            Action::ReuseAddress => self.reuse_address(),
             Action::LoseInitialDisks => self.lose_disks(cluster, &listed),
             Action::ReplaceVolume if self.world.is_healthy(cluster) => {
                 self.lose_disks(cluster, &[host]);
@@ -88,14 +100,63 @@ impl Shift<'_, '_> {
     }
 
     /// Prepares a new node, if there is a spare host. With IDs, the repairs then add it.
-    pub(super) fn join(&mut self, cluster: usize) -> bool {
-        let Some(&host) = self.world.hosts_where(|it| it.cluster.is_none()).first() else {
-            return false;
-        };
+    pub(super) fn join(&mut self, cluster: usize) -> Option<NodeId> {
+        let host = *self.world.hosts_where(|it| it.cluster.is_none()).first()?;
         let address = self.new_address(cluster);
         self.world.note(format!("the operator sets up {host} at {address}"));
         self.enlist(host, cluster, address);
-        true
+        Some(host)
+    }
+
+    /// Sets up the successor of a machine, if there is a spare host.
+    pub(super) fn replace(&mut self, host: NodeId) -> Option<NodeId> {
+        let successor = self.join(self.world.cluster_of(host))?;
+        self.world.machine_mut(host).successor = Some(successor);
+        Some(successor)
+    }
+
+    /// Removes and retires each machine whose successor votes.
+    pub(super) fn continue_replacements(&mut self, cluster: usize) {
+        for host in self.world.hosts_of(cluster) {
+            let (machine, history) = (self.world.machine(host), &self.world.clusters[cluster]);
+            let successor = machine.successor.map(|it| self.world.machine(it));
+            let successor = successor.filter(|it| it.is_ready()).and_then(|it| it.node());
+            if !successor.is_some_and(|node| history.has_voter(node)) {
+                continue;
+            }
+            match machine.node().filter(|&node| history.has_member(node)) {
+                Some(node) => self.order(cluster, Operation::Remove(node)),
+                None if self.world.has_intact_majority(cluster, &[host]) => self.retire(host),
+                None => {}
+            }
+        }
+    }
+
+    /// Starts or restarts a node with this backup in its options.
+    pub(super) fn launch(&mut self, host: NodeId, backup: Option<Backup>) {
+        let backup = backup.filter(|_| self.world.program.restores());
+        let what = backup
+            .map_or("no backup".to_owned(), |it| format!("a backup of {} writes", it.writes()));
+        self.world.note(format!("the operator starts {host} with {what}"));
+        self.kill(host);
+
+        let cluster = self.world.cluster_of(host);
+        self.world.clusters[cluster].restore = backup;
+        let machine = self.world.machine_mut(host);
+        machine.volume.has_changed_backup |= machine.restore.is_some() && machine.restore != backup;
+        machine.restore = backup;
+        machine.idle_ticks = 0;
+    }
+
+    /// Gives a present or former address of the original cluster to a foreign node, once in a run.
+    fn reuse_address(&mut self) {
+        if self.world.clusters.len() == 1 && self.world.is_healthy(ORIGINAL) {
+            let used: Vec<&String> = self.world.clusters[ORIGINAL].last_users.keys().collect();
+            let address = pick(self.cx, &used).clone();
+            let foreigner = pick(self.cx, &[Foreigner::Empty, Foreigner::Server]);
+            let idle_ticks = self.cx.choose(IDLE_TICKS_MAX);
+            self.give_address(address, foreigner, idle_ticks);
+        }
     }
 
     /// Removes a learner at the leader, as soon as there is one.
@@ -122,12 +183,17 @@ impl Shift<'_, '_> {
             return;
         }
         for &host in victims {
-            self.world.coverage.count(coverage::LOST_DISK);
-            self.world.note(format!("{} loses its data directory", self.world.name(host)));
-            let volume = self.world.empty_volume(cluster);
-            self.replace_volume(host, volume);
-            self.world.machine_mut(host).idle_ticks = self.cx.choose(IDLE_TICKS_MAX / 2);
+            let idle_ticks = self.cx.choose(IDLE_TICKS_MAX / 2);
+            self.lose_disk(host, idle_ticks);
         }
+    }
+
+    pub(super) fn lose_disk(&mut self, host: NodeId, idle_ticks: u64) {
+        self.world.coverage.count(coverage::LOST_DISK);
+        self.world.note(format!("{} loses its data directory", self.world.name(host)));
+        let volume = self.world.empty_volume(self.world.cluster_of(host));
+        self.replace_volume(host, volume);
+        self.world.machine_mut(host).idle_ticks = idle_ticks;
     }
 
     /// Takes snapshots of the volumes at one instant. Some hosts may keep an older one.
@@ -201,34 +267,11 @@ impl Shift<'_, '_> {
         let hosts = self.world.hosts_of(cluster);
         let has_two = self.world.clusters[cluster].member_ids().len() > 2 && self.cx.choose(3) == 1;
         let second = has_two.then(|| pick(self.cx, &hosts)).filter(|&second| second != first);
-        self.notebook.double_move = second.map(|second| DoubleMove {
-            hosts: [first, second],
-            old_address: self.world.machine(first).address.clone(),
-        });
-        for host in [first].into_iter().chain(second) {
-            let address = self.new_address(cluster);
-            self.move_node(cluster, host, &address);
+        for &host in &hosts {
+            self.world.machine_mut(host).former_address = None;
         }
-    }
-
-    pub(super) fn move_node(&mut self, cluster: usize, host: NodeId, address: &str) {
-        self.world.coverage.count(coverage::MOVE);
-        self.world.note(format!("{} moves to {address}", self.world.name(host)));
-        self.kill(host);
-
-        let machine = self.world.machine_mut(host);
-        let node = machine.node();
-        let old = std::mem::replace(&mut machine.address, address.to_owned());
-        machine.predecessor = None;
-        let history = &mut self.world.clusters[cluster];
-        node.into_iter().for_each(|node| history.note_address(node, address));
-
-        // The guides say to update all lists.
-        let joined = self.world.machines.iter_mut().flat_map(|it| &mut it.joined_members);
-        for (_, listed) in joined.flatten().chain(&mut history.options.list) {
-            if *listed == old {
-                address.clone_into(listed);
-            }
+        for host in [first].into_iter().chain(second) {
+            self.move_away(host, 0);
         }
     }
 
@@ -236,7 +279,10 @@ impl Shift<'_, '_> {
     fn edit_list(&mut self, cluster: usize, host: NodeId) {
         let (machine, history) = (self.world.machine(host), &self.world.clusters[cluster]);
         let is_voter = machine.node().is_some_and(|node| history.has_voter(node));
-        if !is_voter || history.options.lists(&machine.address) {
+        if !is_voter
+            || history.options.lists(&machine.address)
+            || !history.unlisted_moves.is_empty()
+        {
             return;
         }
 

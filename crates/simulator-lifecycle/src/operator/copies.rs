@@ -4,12 +4,10 @@ use std::num::NonZeroU64;
 
 use transport::NodeId;
 
-use super::Shift;
+use super::{ORIGINAL, Shift};
 use crate::cluster::{Cluster, Options, Writes};
 use crate::plan::pick;
 use crate::{Command, Operation, coverage};
-
-const ORIGINAL: usize = 0;
 
 /// The next step of a backup, as the guide of `service` has them.
 #[derive(Clone, Copy)]
@@ -36,6 +34,7 @@ impl Shift<'_, '_> {
         };
         let is_possible = self.world.clusters.len() == 1
             && original.exemption.is_none()
+            && original.unlisted_moves.is_empty()
             && self.world.is_healthy(ORIGINAL)
             && sources.iter().all(is_fit)
             && spares.len() >= sources.len();
@@ -117,8 +116,11 @@ impl Shift<'_, '_> {
         match (step, machine.last_read) {
             _ if !is_sound => {}
             (ImportStep::AwaitRead, None) => {
-                let is_open =
-                    self.world.requests.values().any(|it| it.operation == Operation::Read);
+                let is_open = self
+                    .world
+                    .requests
+                    .values()
+                    .any(|it| it.host == host && it.operation == Operation::Read);
                 self.notebook.import = is_open.then_some((host, step));
             }
             (ImportStep::AwaitRead, Some(_)) => {

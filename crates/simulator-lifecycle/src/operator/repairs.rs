@@ -9,16 +9,24 @@
 //! | a node that has exited because of a conflict, or waits without its data | gives it an empty directory, and with IDs a new ID |
 //! | a member without a host | removes it; by name only if no new node has its address, or that node asks for it |
 //! | a removed node that a late request has added again | removes it again |
-//! | a list without a member, by name | appends one |
-//! | no leader, and only two nodes left that have moved at once | returns one to its old address |
+//! | initial members that wait with different backups | restarts them in turn with the one chosen last |
+//! | an initial member that waits with another backup than its cluster | deletes its database, and restarts it with the right one |
+//! | an initial member that is kept out, because its log began with another backup | replaces it |
+//! | a listed address that is outdated, or leads into another cluster | corrects it |
+//! | a single server that another cluster has stopped | states its cluster ID, and deletes its `verdict` |
+//! | a node at a new address whose list names no node, by name | appends a member |
+//! | no leader, and only unlisted nodes left that have all moved | returns one to its old address |
 
 use std::time::Duration;
 
+use runtime::Error;
 use runtime::bootstrap::Waiting;
+use runtime::lifecycle::{File, Files, cluster_id_in};
 use transport::NodeId;
 
-use super::{DoubleMove, Shift};
+use super::Shift;
 use crate::coverage::Undetectable;
+use crate::volume::Loss;
 use crate::world::{Machine, World};
 use crate::{Command, Operation};
 
@@ -28,17 +36,29 @@ const REMOVED_RUNS_FOR: Duration = Duration::from_secs(2);
 /// How long the operator waits for the exit of a node that has lost its disk.
 const LOST_WAITS_FOR: Duration = Duration::from_secs(5);
 
-/// How long after the faults the operator gives up waiting for a leader.
-const LEADERLESS_FOR: Duration = Duration::from_secs(20);
-
 impl Shift<'_, '_> {
     pub(super) fn repair(&mut self, cluster: usize) {
         for host in self.world.hosts_of(cluster) {
+            self.repair_origin(cluster, host);
             self.repair_host(cluster, host);
         }
         self.remove_orphans(cluster);
-        self.extend_list(cluster);
+        self.correct_list(cluster);
         self.undo_double_move(cluster);
+        self.roll_out(cluster);
+    }
+
+    pub(super) fn repair_founding(&mut self, cluster: usize) {
+        let backup = self.world.clusters[cluster].restore;
+        let others =
+            self.world.hosts_where(|it| it.cluster == Some(cluster) && it.restore != backup);
+        // The nodes get time to meet between two restarts.
+        if let Some(&host) =
+            others.first().filter(|_| !self.cx.is_healed() || self.cx.choose(10) == 0)
+        {
+            self.launch(host, backup);
+        }
+        self.correct_list(cluster);
         self.roll_out(cluster);
     }
 
@@ -76,8 +96,38 @@ impl Shift<'_, '_> {
         }
     }
 
+    fn repair_origin(&mut self, cluster: usize, host: NodeId) {
+        let (machine, origin) = (self.world.machine(host), self.world.clusters[cluster].origin);
+        let volume = &machine.volume;
+        let has_failed =
+            volume.has_changed_backup && matches!(machine.exit, Some(Error::Recover { .. }));
+        let is_waiting =
+            !machine.is_ready() && volume.owner.is_some() && self.has_waited(LOST_WAITS_FOR);
+        if !has_failed && !is_waiting {
+            return;
+        }
+
+        if volume.log.durable().is_empty() {
+            if has_failed || machine.restore.is_some() && machine.restore != origin {
+                self.launch(host, origin);
+                self.world.delete_database(host);
+                self.world.machine_mut(host).exit = None;
+            }
+        } else if (has_failed || volume.is_founder && volume.origin != origin) && volume.is_intact()
+        {
+            // Its data is of no use to the cluster, so it counts as a lost disk.
+            self.world.machine_mut(host).volume.loss =
+                Some(Loss { has_lost_records: false, witnesses: Vec::new() });
+            self.empty(cluster, host);
+        }
+    }
+
     fn repair_host(&mut self, cluster: usize, host: NodeId) {
         let (machine, history) = (self.world.machine(host), &self.world.clusters[cluster]);
+        if history.is_foreign && history.options.list.len() == 1 && machine.exit.is_some() {
+            return self.clear_verdict(cluster, host);
+        }
+
         let is_rival = machine.volume.is_rival;
         if is_rival && machine.exit.is_none() {
             if self.cx.is_healed() && !self.world.can_detect_rival(host) {
@@ -109,12 +159,16 @@ impl Shift<'_, '_> {
             return self.retire(host);
         }
 
+        self.empty(cluster, host);
+    }
+
+    fn empty(&mut self, cluster: usize, host: NodeId) {
         // Without a majority, the guides say to keep the directory.
         if !self.world.has_intact_majority(cluster, &[host]) {
             return;
         }
         self.world.note(format!("the operator empties {}", self.world.name(host)));
-        if is_rival {
+        if self.world.machine(host).volume.is_rival {
             self.world.state_cluster_id(cluster);
         }
         self.world.machine_mut(host).id = None;
@@ -146,50 +200,17 @@ impl Shift<'_, '_> {
         }
     }
 
-    fn extend_list(&mut self, cluster: usize) {
-        let history = &self.world.clusters[cluster];
-        let is_member_address = |address: &str| {
-            history.member_ids().into_iter().any(|node| {
-                let host = self.world.host_of(cluster, node);
-                history.home(node) == Some(address)
-                    || host.is_some_and(|host| self.world.machine(host).address == address)
-            })
-        };
-        let list = &history.options.list;
-        if !history.options.by_name || list.iter().any(|(_, address)| is_member_address(address)) {
-            return;
-        }
-
-        let voters = history.member_ids().into_iter().filter(|&node| history.has_voter(node));
-        if let Some(host) = voters.filter_map(|node| self.world.host_of(cluster, node)).next() {
-            let entry = (NodeId(list.len() as u32 + 1), self.world.machine(host).address.clone());
-            self.world.note(format!("the operator appends {} to the list", entry.1));
-            self.world.clusters[cluster].options.list.push(entry);
-        }
+    /// Restarts a single server that has exited with its data intact.
+    fn clear_verdict(&mut self, cluster: usize, host: NodeId) {
+        self.world.note(format!("the operator states the ID of {host}, and deletes its verdict"));
+        let machine = self.world.machine_mut(host);
+        machine.exit = None;
+        machine.volume.remove(File::Verdict).expect("the files are in memory");
+        let id = cluster_id_in(&mut machine.volume).expect("the files are in memory");
+        self.world.clusters[cluster].options.cluster_id = id;
     }
 
-    fn undo_double_move(&mut self, cluster: usize) {
-        let is_due = |at| self.cx.now().since(at) > LEADERLESS_FOR;
-        if !self.notebook.healed_at.is_some_and(is_due) {
-            return;
-        }
-
-        let history = &self.world.clusters[cluster];
-        let survivors = self.world.hosts_where(|machine| {
-            let votes = machine.node().is_some_and(|node| history.has_voter(node));
-            machine.cluster == Some(cluster) && votes && machine.volume.is_intact()
-        });
-        let is_stranded =
-            |host: &NodeId| survivors.contains(host) && !self.world.machine(*host).is_ready();
-        let is_stuck =
-            |it: &mut DoubleMove| survivors.len() == 2 && it.hosts.iter().all(is_stranded);
-        if let Some(DoubleMove { hosts, old_address }) = self.notebook.double_move.take_if(is_stuck)
-        {
-            self.move_node(cluster, hosts[0], &old_address);
-        }
-    }
-
-    fn roll_out(&mut self, cluster: usize) {
+    pub(super) fn roll_out(&mut self, cluster: usize) {
         let options = &self.world.clusters[cluster].options;
         let outdated = self.world.hosts_where(|machine| {
             let is_outdated = machine.process.as_ref().is_some_and(|it| it.options != *options);

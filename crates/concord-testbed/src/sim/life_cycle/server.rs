@@ -38,7 +38,7 @@ impl Application for Server {
         let order = |name, node: &NodeId| Calls::new([&[name, &node.0.to_string()[..]][..]]);
         let calls = match operation {
             Operation::Write => Calls::new([&["INCR", "writes"][..]]),
-            Operation::Read => return None,
+            Operation::Read => Calls::new([&["GET", "writes"][..]]),
             Operation::Reserve(address) => {
                 let own = Endpoint::parse(NodeId(0), address)?;
                 Calls::new([&["MEET", own.client(), own.peer()][..]])
@@ -48,7 +48,7 @@ impl Application for Server {
             Operation::Remove(node) => order("FORGET", node),
             Operation::HandOver => return Some(Request::handover(id)),
         };
-        Some(Request { id, calls, is_read: false })
+        Some(Request { id, calls, is_read: *operation == Operation::Read })
     }
 
     fn periodic_request(node: &Node, address: &str) -> Option<Request> {
@@ -66,6 +66,10 @@ impl Application for Server {
                 let outcome = match reply.trim_end().split_at_checked(1) {
                     Some(("-", error)) => NotExecuted(error.to_owned()),
                     Some((":", number)) => Done(number.parse().map_err(|_| reply.to_string())?),
+                    Some(("$", bulk)) => {
+                        let number = bulk.lines().nth(1).unwrap_or("0");
+                        Done(number.parse().map_err(|_| reply.to_string())?)
+                    }
                     _ => Done(0),
                 };
                 Some((id, outcome))
@@ -78,6 +82,10 @@ impl Application for Server {
 
     fn raft(node: &Node) -> &Raft<Command> {
         node.raft()
+    }
+
+    fn retires_ids(node: &Node) -> bool {
+        node.machine().rules().0 >= 7
     }
 
     fn is_handing_over(node: &Node) -> bool {

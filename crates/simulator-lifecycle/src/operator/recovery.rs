@@ -1,0 +1,129 @@
+//! The end of a run: every cluster must serve, and all its nodes must show one history.
+//!
+//! | a cluster | the operator |
+//! |---|---|
+//! | has lost its majority, is in an undetectable situation, or has a node that exited or stored another backup before the founding | abandons it, and founds a new one at its addresses |
+//! | has a node that is no ready voter | waits for the [repairs](super::repairs) |
+//! | is settled | writes once more, and then reads that write at each node |
+
+use std::time::Duration;
+
+use transport::NodeId;
+
+use super::Shift;
+use crate::cluster::Cluster;
+use crate::plan::RECOVERY_MAX;
+use crate::world::Machine;
+use crate::{Backup, Operation, coverage};
+
+/// How long a cluster runs before it is abandoned, for the invariants that still apply.
+const AFTERMATH: Duration = Duration::from_secs(3);
+
+/// The most initial members of a cluster that replaces an abandoned one.
+const SUCCESSOR_SIZE_MAX: usize = 3;
+
+impl Shift<'_, '_> {
+    /// Ends the run once all clusters serve.
+    pub(super) fn check_recovery(&mut self) {
+        let mut pending = None;
+        for cluster in self.live_clusters() {
+            // A foreign cluster would only exit again while the original one calls it.
+            let is_next = pending.is_none() || self.world.clusters[cluster].is_merged;
+            let may_abandon = is_next && self.has_waited(AFTERMATH);
+            if !self.is_beyond_repair(cluster) {
+                if self.is_settled(cluster) && self.probe(cluster) {
+                    continue;
+                }
+            } else if may_abandon && !self.has_waited(RECOVERY_MAX) {
+                self.abandon(cluster);
+            }
+            pending.get_or_insert(cluster);
+        }
+
+        match pending {
+            None => {
+                self.notebook.is_done = true;
+                if !self.world.coverage.situations.contains_key(coverage::ABANDONED) {
+                    self.world.coverage.count(coverage::RECOVERED);
+                }
+            }
+            Some(cluster) if self.has_waited(RECOVERY_MAX) => self.report_failure(cluster),
+            Some(_) => {}
+        }
+    }
+
+    /// Whether the nodes of a cluster are its members, and all are ready voters.
+    pub(super) fn is_settled(&self, cluster: usize) -> bool {
+        let history = &self.world.clusters[cluster];
+        let votes = |host| {
+            let machine = self.world.machine(host);
+            let is_current =
+                machine.process.as_ref().is_some_and(|it| it.options == history.options);
+            let is_voter = machine.node().is_some_and(|node| history.has_voter(node));
+            is_current && is_voter && machine.successor.is_none() && !machine.volume.is_rival
+        };
+        history.exemption.is_none()
+            && self.world.hosts_of(cluster).into_iter().all(votes)
+            && self.world.is_healthy(cluster)
+    }
+
+    fn is_beyond_repair(&self, cluster: usize) -> bool {
+        let history = &self.world.clusters[cluster];
+        let is_obstacle = |host| {
+            let Machine { volume, exit, .. } = self.world.machine(host);
+            exit.is_some() || !volume.log.durable().is_empty() && volume.origin != history.restore
+        };
+        history.exemption.is_some()
+            || !self.world.has_intact_majority(cluster, &[])
+            || !history.is_founded() && self.world.hosts_of(cluster).into_iter().any(is_obstacle)
+    }
+
+    /// Sends the last requests. Returns whether all have succeeded.
+    fn probe(&mut self, cluster: usize) -> bool {
+        let writes = &self.world.clusters[cluster].writes;
+        let before = *self.notebook.final_counts.entry(cluster).or_insert(writes.newest);
+        if writes.acknowledged.range(before + 1..).next().is_none() {
+            self.order(cluster, Operation::Write);
+            return false;
+        }
+
+        let is_unread = |it: &Machine| it.cluster == Some(cluster) && it.last_read <= Some(before);
+        let unread = self.world.hosts_where(is_unread);
+        for &host in &unread {
+            self.request_at(host, Operation::Read);
+        }
+        unread.is_empty()
+    }
+
+    /// Stops all nodes, empties their directories, and starts them without a cluster ID. They
+    /// restore a backup if the program can.
+    fn abandon(&mut self, cluster: usize) {
+        let Cluster { domain, is_foreign, exemption, .. } = self.world.clusters[cluster];
+        self.world.coverage.count(coverage::ABANDONED);
+        if exemption.is_none() && !self.world.has_intact_majority(cluster, &[]) {
+            self.world.coverage.count(coverage::QUORUM_LOST);
+        }
+        self.world.note(format!("the operator abandons the cluster in `{domain}`"));
+
+        let mut hosts = self.world.hosts_of(cluster);
+        let addresses = hosts.iter().map(|&host| self.world.machine(host).address.clone());
+        let list = (1..).map(NodeId).zip(addresses).take(SUCCESSOR_SIZE_MAX).collect();
+        hosts.iter().for_each(|&host| self.retire(host));
+        hosts.truncate(SUCCESSOR_SIZE_MAX);
+
+        let restore = self.world.program.restores().then_some(Backup::Newer);
+        self.world.clusters.push(Cluster { domain, is_foreign, restore, ..Cluster::default() });
+        self.set_up(self.world.clusters.len() - 1, &hosts, list);
+    }
+
+    fn report_failure(&mut self, cluster: usize) {
+        let rivals = self.world.hosts_where(|it| it.cluster == Some(cluster) && it.volume.is_rival);
+        let (rule, what) = match rivals.first() {
+            Some(host) => ("second-cluster", format!("{host} still runs a second cluster")),
+            None if self.is_settled(cluster) => ("rejoin", "not every node serves".to_owned()),
+            None => ("rejoin", "not every node is a ready and linked voter".to_owned()),
+        };
+        let (seconds, state) = (RECOVERY_MAX.as_secs(), self.world.describe(cluster));
+        self.world.violate(rule, format!("{seconds} s after the last fault, {what}\n{state}"));
+    }
+}

@@ -1,0 +1,242 @@
+//! Sequences of an operator's actions, as plain data, and the lists of all short ones.
+
+use std::fmt;
+
+/// The initial and the added members of the running clusters.
+const RUNNING_SIZES: [(u32, u32); 4] = [(1, 0), (3, 0), (1, 2), (3, 1)];
+
+/// The initial members of the clusters that are founded.
+const FOUNDING_SIZES: [u32; 2] = [1, 3];
+
+/// A cluster, and the actions that its operator takes in turn. It prints as its name.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct Sequence {
+    pub(crate) by_name: bool,
+    pub(crate) initial_members: u32,
+    pub(crate) added_members: u32,
+    pub(crate) states_cluster_id: bool,
+    /// Whether the steps begin before any node has started.
+    pub(crate) is_founding: bool,
+    pub(crate) steps: Vec<Step>,
+}
+
+/// The position of a node in its cluster. A replacement inherits it.
+pub(crate) type Slot = usize;
+
+/// An action, with the stop and the restart that it needs.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Step {
+    Stop(Slot),
+    Start(Slot),
+    LoseDisk(Slot),
+    LoseDisks(Slot, Slot),
+    Move(Slot),
+    Replace(Slot),
+    /// Gives away the address that the slot had before a move or a replacement. Without one, its
+    /// node is stopped and loses its present address.
+    GiveAddress(Slot, Foreigner),
+    /// Starts or restarts an initial member.
+    Launch(Slot, Option<Backup>),
+}
+
+/// A node of an unrelated cluster with the same name.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Foreigner {
+    /// One of two initial members that have never run.
+    Empty,
+    /// A single server that has acknowledged writes.
+    Server,
+}
+
+/// A backup that an initial member can restore.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum Backup {
+    /// The one with fewer writes.
+    Older,
+    /// The one with more writes.
+    Newer,
+}
+
+impl Backup {
+    /// The log index of both, so that only their contents tell them apart.
+    pub const INDEX: u64 = 1_000;
+
+    pub(crate) const CHOICES: [Option<Self>; 3] = [None, Some(Self::Older), Some(Self::Newer)];
+
+    /// The number of writes in it.
+    #[must_use]
+    pub const fn writes(self) -> u64 {
+        match self {
+            Self::Older => 10,
+            Self::Newer => 20,
+        }
+    }
+}
+
+impl Sequence {
+    /// All sequences of at most `depth` steps, the shortest first.
+    pub(crate) fn all(is_founding: bool, depth: usize) -> Vec<Self> {
+        let mut all = Self::roots();
+        all.retain(|root| root.is_founding == is_founding);
+
+        let mut next = 0;
+        while let Some(prefix) = all.get(next).filter(|it| it.steps.len() < depth) {
+            all.extend(prefix.extensions());
+            next += 1;
+        }
+        all
+    }
+
+    /// The sequence that prints as `name`.
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        let terminated = format!("{name},");
+        let mut candidates = Self::roots();
+        loop {
+            let is_prefix = |it: &Self| terminated.starts_with(&format!("{it},"));
+            let prefix = candidates.into_iter().find(is_prefix)?;
+            if prefix.to_string() == name {
+                return Some(prefix);
+            }
+            candidates = prefix.extensions();
+        }
+    }
+
+    /// The hosts that its cluster and its steps need.
+    pub(crate) fn hosts(&self) -> u32 {
+        let spares = self.steps.iter().map(|step| match step {
+            Step::Replace(_) => 1,
+            Step::GiveAddress(_, foreigner) => foreigner.hosts(),
+            _ => 0,
+        });
+        self.initial_members + self.added_members + spares.sum::<u32>()
+    }
+
+    /// The sequences without a step.
+    fn roots() -> Vec<Self> {
+        let mut roots = Vec::new();
+        for by_name in [false, true] {
+            let root = |(initial_members, added_members), states_cluster_id, is_founding| Self {
+                by_name,
+                initial_members,
+                added_members,
+                states_cluster_id,
+                is_founding,
+                steps: Vec::new(),
+            };
+            for is_stated in [false, true] {
+                roots.extend(RUNNING_SIZES.map(|size| root(size, is_stated, false)));
+            }
+            roots.extend(FOUNDING_SIZES.map(|size| root((size, 0), false, true)));
+        }
+        roots
+    }
+
+    /// The sequences with one more step.
+    fn extensions(&self) -> Vec<Self> {
+        let slots = (self.initial_members + self.added_members) as Slot;
+        let mut steps = Vec::new();
+        for slot in 0..slots {
+            if self.is_founding {
+                steps.extend(Backup::CHOICES.map(|backup| Step::Launch(slot, backup)));
+                continue;
+            }
+            steps.extend([
+                if self.leaves_stopped(slot) { Step::Start(slot) } else { Step::Stop(slot) },
+                Step::LoseDisk(slot),
+                Step::Move(slot),
+                Step::Replace(slot),
+                Step::GiveAddress(slot, Foreigner::Empty),
+                Step::GiveAddress(slot, Foreigner::Server),
+            ]);
+            steps.extend((slot + 1..slots).map(|other| Step::LoseDisks(slot, other)));
+        }
+
+        let extend = |step| Self { steps: [&self.steps[..], &[step]].concat(), ..*self };
+        steps.into_iter().map(extend).collect()
+    }
+
+    fn leaves_stopped(&self, slot: Slot) -> bool {
+        let mut is_stopped = false;
+        let mut has_former_address = false;
+        for &step in &self.steps {
+            match step {
+                Step::Stop(it) if it == slot => is_stopped = true,
+                Step::Start(it) | Step::LoseDisk(it) if it == slot => is_stopped = false,
+                Step::LoseDisks(one, other) if one == slot || other == slot => is_stopped = false,
+                Step::Move(it) | Step::Replace(it) if it == slot => {
+                    is_stopped = false;
+                    has_former_address = true;
+                }
+                Step::GiveAddress(it, _) if it == slot => {
+                    is_stopped |= !has_former_address;
+                    has_former_address = false;
+                }
+                _ => {}
+            }
+        }
+        is_stopped
+    }
+}
+
+impl Foreigner {
+    pub(crate) const fn hosts(self) -> u32 {
+        match self {
+            Self::Empty => 2,
+            Self::Server => 1,
+        }
+    }
+}
+
+impl fmt::Display for Sequence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let naming = if self.by_name { "by-name" } else { "by-id" };
+        let state = match (self.is_founding, self.states_cluster_id) {
+            (true, _) => "new",
+            (false, true) => "stated",
+            (false, false) => "unstated",
+        };
+        write!(f, "{naming},{}+{},{state}", self.initial_members, self.added_members)?;
+        self.steps.iter().try_for_each(|step| write!(f, ",{step}"))
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (verb, slot) = match *self {
+            Self::LoseDisks(one, other) => return write!(f, "lose:{}+{}", one + 1, other + 1),
+            Self::Stop(slot) => ("stop", slot),
+            Self::Start(slot) | Self::Launch(slot, None) => ("start", slot),
+            Self::LoseDisk(slot) => ("lose", slot),
+            Self::Move(slot) => ("move", slot),
+            Self::Replace(slot) => ("replace", slot),
+            Self::GiveAddress(slot, Foreigner::Empty) => ("foreign-node", slot),
+            Self::GiveAddress(slot, Foreigner::Server) => ("foreign-server", slot),
+            Self::Launch(slot, Some(Backup::Older)) => ("older", slot),
+            Self::Launch(slot, Some(Backup::Newer)) => ("newer", slot),
+        };
+        write!(f, "{verb}:{}", slot + 1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lists_have_their_exact_sizes() {
+        let up_to = |depth, steps: usize| (0..=depth).map(|it| steps.pow(it)).sum::<usize>();
+        let running = up_to(2, 6) + 2 * up_to(2, 21) + up_to(2, 30);
+        assert_eq!(Sequence::all(false, 2).len(), 4 * running);
+        assert_eq!(Sequence::all(true, 4).len(), 2 * (up_to(4, 3) + up_to(4, 9)));
+    }
+
+    #[test]
+    fn a_name_selects_its_sequence() {
+        let all = [Sequence::all(false, 2), Sequence::all(true, 3)].concat();
+        for sequence in all.into_iter().step_by(11) {
+            assert_eq!(Sequence::named(&sequence.to_string()), Some(sequence));
+        }
+        assert_eq!(Sequence::named("by-id,3+0,stated,start:1"), None);
+        assert_eq!(Sequence::named("by-id,3+0,stated,stop:4"), None);
+    }
+}
