@@ -80,11 +80,7 @@ impl Serve {
     }
 
     /// For a node that has an ID: fails if the options ask it to join another cluster than its own.
-    pub(super) fn check_contact(
-        &self,
-        contact: &str,
-        members: &[Endpoint],
-    ) -> Result<(), BadInput> {
+    pub(super) fn check_contact(&self, contact: &str) -> Result<(), BadInput> {
         let access = self.access()?;
         let saved = Saved::read(&self.data).unwrap_or_default();
         if saved.contact.is_none() && !has_log(&self.data) {
@@ -99,7 +95,8 @@ impl Serve {
         // Another cluster may have taken over the original contact's address. That stops no member.
         let is_original = match &saved.contact {
             Some(original) => original == contact,
-            None => saved.has_joined && members.iter().any(|it| it.client() == contact),
+            // An earlier release has not recorded it.
+            None => saved.has_joined,
         };
         let wanted = match self.cluster_id {
             // The ID of an open join is an option too, but not one that the operator has stated.

@@ -97,7 +97,7 @@ impl Serve {
         listed.clone_from(&own);
 
         if let Some(contact) = &self.join {
-            self.check_contact(contact, &members)?;
+            self.check_contact(contact)?;
         }
         let voters = members.iter().map(Endpoint::id).filter(|_| !has_joined).collect();
         Ok(Some(Topology { own, members, voters }))
