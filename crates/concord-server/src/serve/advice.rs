@@ -69,7 +69,7 @@ const VERDICT: &str = "
 This node does not start again until it is rescued or forked, or {data}/verdict is deleted.";
 /// An empty node must not be rescued: it would continue without the cluster's data.
 const LOST_VERDICT: &str = "
-This node does not start again on {data}. If an address has led into another cluster, correct it, and delete {data}/verdict.";
+This node does not start again on {data}. If an address has led into another cluster, correct it, and delete {data}/verdict. Do the same after you have copied its current files there.";
 const WRONG_CALLER: &str = "
 If it has never lost a disk, another cluster has its address by mistake: correct that, delete the file, and set --cluster-id.";
 
