@@ -20,7 +20,7 @@ use super::hello::{
     GUESS_FLAG, Greeting, Hello, Proof, Reply, Response, V1, V2, V3, V4, V5, V6, Welcome, append,
     take,
 };
-use super::identity::{Identity, Judgement};
+use super::identity::{Identity, Judgement, foreign_warning};
 use super::{Action, ConnectionId, Lifecycle};
 
 impl Lifecycle {
@@ -258,7 +258,9 @@ fn judge_guess(identity: &mut Identity, greeting: &Greeting, now: Time) -> Judge
     // A member that joined while this node was down knows no storage ID of it.
     let is_newcomer = expected == Some(0) && identity.is_member_with(&greeting.credentials);
     if expected != Some(identity.ids.own.storage_id) && !is_newcomer {
-        return Response::Apart.into();
+        // This node may have moved, lost its disk and founded a second cluster.
+        let warning = identity.is_sole_founder().then(|| foreign_warning(greeting.hello.source));
+        return Judgement { warning, ..Response::Apart.into() };
     }
     without_exits(identity.judge_greeting(greeting.hello.source, &greeting.credentials, now))
 }

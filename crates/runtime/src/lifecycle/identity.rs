@@ -435,7 +435,7 @@ impl Identity {
 
     /// Whether this node has founded a cluster alone, and is still its only member. With a stated
     /// ID, the operator has confirmed that cluster.
-    fn is_sole_founder(&self) -> bool {
+    pub(super) fn is_sole_founder(&self) -> bool {
         self.ids.has_founded_alone
             && !self.has_stated_cluster
             && self.standing.is_founded
@@ -505,7 +505,7 @@ fn resolve(pair: &Pair, conflict: Conflict, mark: Mark) -> Judgement {
     Judgement { response, exit, warning }
 }
 
-fn foreign_warning(peer: NodeId) -> Warning {
+pub(super) fn foreign_warning(peer: NodeId) -> Warning {
     let text = format!(
         "node {} belongs to another cluster of the same name: an address is wrong, or one of the two clusters was founded after a data directory was lost, or from another backup",
         peer.0

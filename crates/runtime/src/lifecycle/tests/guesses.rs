@@ -96,3 +96,18 @@ fn rollback_behind_a_guess_stops_no_node() {
     assert!(!network.reaches(3, THREE) && !network.reaches(2, TWO));
     assert_eq!([network.exit(2), network.exit(3)], [None, None]);
 }
+
+#[test]
+fn guess_warns_a_second_single_cluster() {
+    let mut network = cluster();
+    move_node(&mut network, ONE, 1, 6);
+    network.stop(6);
+
+    let empty = Standing { members: vec![ONE], ..Standing::default() };
+    network.start((6, ONE), dialling(&[]), (MemoryFiles::new(), 0), empty).unwrap();
+    network.host(6).standing = member(&[1], Some(ONE));
+    network.run(4);
+
+    assert!(network.has_warned(6, "foreign-cluster"));
+    assert_eq!(network.exit(6), None);
+}
