@@ -122,7 +122,9 @@ impl World {
             socket.has_dialled() || has_same_list && bytes.starts_with(b"QUERY ")
         } else {
             process.watch.has_met_unaware_member |= !machine.volume.has_witness(sender.volume);
-            let is_listed = caller.is_some_and(|it| it.lists(&machine.address));
+            let joined = self.machine(sender.host).joined_members.as_ref();
+            let peers = joined.or(caller.map(|options| &options.list));
+            let is_listed = peers.into_iter().flatten().any(|(_, it)| *it == machine.address);
             (socket.has_dialled() || is_listed) && machine.volume.has_witness(sender.volume)
         };
         if is_evidence {
