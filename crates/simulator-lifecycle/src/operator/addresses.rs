@@ -3,6 +3,7 @@
 use std::mem;
 use std::time::Duration;
 
+use raft_core::Members;
 use transport::NodeId;
 
 use super::{ORIGINAL, Shift};
@@ -13,7 +14,7 @@ use crate::sequence::Foreigner;
 /// How long after the faults the operator corrects the lists of an unhealthy cluster.
 const STALE_FOR: Duration = Duration::from_secs(3);
 
-/// How long after the faults the operator gives up waiting for two moved nodes to meet.
+/// How long after the faults the operator gives up waiting for a moved node to find its cluster.
 const STRANDED_FOR: Duration = Duration::from_secs(20);
 
 /// A foreign server that gets an address of the original cluster, once it has data.
@@ -143,8 +144,8 @@ impl Shift<'_, '_> {
         }
     }
 
-    /// Two unlisted nodes that have moved find each other only through a third member.
-    pub(super) fn undo_double_move(&mut self, cluster: usize) {
+    /// An unlisted node that has moved needs a member that it knows, at an address that it knows.
+    pub(super) fn undo_move(&mut self, cluster: usize) {
         if !self.has_waited(STRANDED_FOR) {
             return;
         }
@@ -159,11 +160,17 @@ impl Shift<'_, '_> {
                 && !machine.is_ready()
                 && !history.options.lists(&machine.address)
         };
-        if survivors.len() < 2 || !survivors.iter().all(is_stranded) {
+        let knows_nobody = |host: &&NodeId| {
+            let known = self.world.machine(**host).volume.members.iter().flat_map(Members::ids);
+            let known = known.filter_map(|node| self.world.host_of(cluster, node));
+            is_stranded(host)
+                && known.filter(|it| survivors.contains(it)).all(|it| is_stranded(&it))
+        };
+        let Some(&host) = survivors.iter().find(knows_nobody).filter(|_| survivors.len() > 1)
+        else {
             return;
-        }
+        };
 
-        let host = survivors[0];
         let address = self.world.machine(host).former_address.clone().expect("it is stranded");
         if let Some(foreigner) = self.world.resolve(&address) {
             self.move_away(foreigner, 0);

@@ -15,7 +15,7 @@
 //! | a listed address that is outdated, or leads into another cluster | corrects it |
 //! | a single server that another cluster has stopped | states its cluster ID, and deletes its `verdict` |
 //! | a node at a new address whose list names no node, by name | appends a member |
-//! | no leader, and only unlisted nodes left that have all moved | returns one to its old address |
+//! | an unlisted node that has moved, while all members that it knows have moved too or are gone | returns it to its old address |
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ impl Shift<'_, '_> {
         }
         self.remove_orphans(cluster);
         self.correct_list(cluster);
-        self.undo_double_move(cluster);
+        self.undo_move(cluster);
         self.roll_out(cluster);
     }
 
