@@ -69,6 +69,8 @@ struct Seen {
 struct Past {
     states: Vec<Machine>,
     digests: SortedMap<Index, Digest>,
+    /// The removed members, each with the entry that removes it.
+    removals: Vec<(Index, NodeId)>,
 }
 
 impl Past {
@@ -98,6 +100,9 @@ impl Past {
         for at in (state.applied().0 + 1..=index.0).map(Index) {
             if let Some(Some(command)) = log.command(at) {
                 state.apply(at, command, None);
+            }
+            for &(_, node) in self.removals.iter().filter(|(entry, _)| *entry == at) {
+                state.retire(at, node);
             }
         }
         // As a machine that has loaded a snapshot of an entry without a command.
@@ -149,6 +154,11 @@ impl Replicas {
             let members = node.raft().members_at(index).map(Members::ids);
             if let Some(members) = members.filter(|members| *members != model.members) {
                 let old = std::mem::replace(&mut model.members, members);
+                for &removed in old.iter().filter(|id| !model.members.contains(id)) {
+                    model.machine.retire(index, removed);
+                    self.past.removals.push((index, removed));
+                }
+
                 let name = if old.len() < model.members.len() {
                     coverage::JOIN
                 } else {
