@@ -57,7 +57,7 @@ pub(super) struct Identity {
     /// The only cluster that the node works with while it has no cluster ID of its own.
     pub(super) expected_cluster: Option<NonZeroU64>,
     has_stated_cluster: bool,
-    /// The cluster identity that each peer has shown in its last handshake.
+    /// The cluster identity that each peer has shown in its last handshake or pulse.
     shown_clusters: BTreeMap<NodeId, ClusterId>,
     agreement: Agreement,
     may_lose_disks: bool,
@@ -379,6 +379,9 @@ impl Identity {
 
         // It may have met the others since its greeting.
         self.meet(peer, Some(theirs));
+
+        // A joining node follows the peer only later, and may lose it before the next pulse.
+        self.shown_clusters.extend(theirs.identity.map(|reported| (peer, reported.id)));
 
         if let Some(reported) = theirs.identity.filter(|_| own.has_peer) {
             self.agreement.hear((own_id, own.leadership), (peer, theirs.leadership), &reported);

@@ -60,6 +60,28 @@ fn a_new_node_begins_when_a_linked_peer_has_met_the_others() {
 }
 
 #[test]
+fn joiner_takes_cluster_id_of_earlier_pulse() {
+    let mut joiner = acquainted(&mut MemoryFiles::new());
+    let standing = Standing {
+        members: vec![NodeId(1), PEER],
+        is_founded: true,
+        was_member: true,
+        commit: 1,
+        reign: Some((1, PEER)),
+        ..Standing::default()
+    };
+
+    // The leader has stored the ID after the handshake, and before its first append arrives.
+    let identity = Some(Reported { id: ClusterId { random: 9, origin: 0 }, is_storing: false });
+    let claim = Claim { identity, ..Claim::new(&standing, true, 0, NodeId(1)) };
+    assert!(joiner.hear_pulse(PEER, &claim));
+    assert_eq!(joiner.ids.cluster().random, 0);
+
+    joiner.observe(standing, Founding::default());
+    assert_eq!(joiner.ids.cluster().random, 9);
+}
+
+#[test]
 fn a_token_that_was_overtaken_is_no_lost_record() {
     let mut identity = acquainted(&mut MemoryFiles::new());
     let known = identity.ids.mark(PEER);
