@@ -222,7 +222,8 @@ impl Machine {
     pub fn retire(&mut self, index: Index, node: transport::NodeId) {
         if self.members.rules >= V7 {
             self.members.retire(node);
-            self.applied = self.applied.max(index);
+            // The index and the revision advance, as with a snapshot of this entry.
+            self.loaded(index);
         }
     }
 
