@@ -78,6 +78,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Handles events of the backlog: at least one, and more until the step has taken long.
     #[cold]
     pub(super) fn work_off<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+        // Raft may hold a peer's snapshot back for an fsync. It has discarded the members of the
+        // waiting entries by then, so their removals could not be applied.
+        if let Some((Event::Committed(batch), _)) = self.backlog.front()
+            && batch.first() <= self.raft.log().base().index
+        {
+            self.skip_waiting_entries();
+        }
+
         while let Some((event, after)) = self.backlog.pop_front() {
             self.on_raft_event(event, after, cx);
             if cx.should_yield() {
