@@ -141,7 +141,8 @@
 //!
 //! A counter that is removed from a map leaves a marker for each other node that added to it, until
 //! that node next updates the key. Markers count towards the limit, so a full map that was cleared or
-//! deleted may at first accept updates only at the nodes that had filled it.
+//! deleted may at first accept updates only at the nodes that had filled it. If the markers exceed
+//! even the size of a merged value, a delete still succeeds, but as for a type without a reset.
 //!
 //! If all members write such a value at once, a message has members² × `value_bytes_max` bytes.
 //! [`Process::fit`](transport::Process::fit) keeps a `value_bytes_max` of which a message holds one
