@@ -6,7 +6,7 @@
 
 use transport::NodeId;
 
-/// What a member reports about itself.
+/// A member's report about itself.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Report {
     /// The result of its readiness probe.

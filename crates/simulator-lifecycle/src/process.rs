@@ -179,7 +179,7 @@ impl Step<'_, '_> {
             return;
         }
 
-        // Who calls first decides what a node learns before a rejection, so both orders must occur.
+        // The first caller decides what a node learns before a rejection, so both orders occur.
         let machine = self.world.machine(self.host);
         let is_empty = machine.volume.members.is_none();
         let is_slow = is_empty && (machine.exit.is_some() || self.cx.choose(4) == 1);
