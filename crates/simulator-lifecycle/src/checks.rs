@@ -116,9 +116,7 @@ impl World {
         let caller = self.machine(sender.host).process.as_ref().map(|it| &it.options);
         let is_evidence = if process.options.by_name {
             let has_same_list = caller.is_some_and(|it| it.list == process.options.list);
-            if has_same_list && socket.has_dialled() {
-                process.watch.on_response_with_own_list();
-            }
+            process.watch.has_heard_own_list |= has_same_list && socket.has_dialled();
             socket.has_dialled() || has_same_list && bytes.starts_with(b"QUERY ")
         } else {
             process.watch.has_met_unaware_member |= !machine.volume.has_witness(sender.volume);
@@ -211,14 +209,14 @@ impl World {
 
     /// Whether a node cannot tell that its list leads into another cluster than its own.
     fn is_misled(&self, host: NodeId, other: usize) -> bool {
-        let Some(Running { options, watch, .. }) = &self.machine(host).process else {
+        let Some(Running { options, .. }) = &self.machine(host).process else {
             return false;
         };
         let is_listed = |host| options.lists(&self.machine(host).address);
         let has_same_list = options.list == self.clusters[other].options.list;
         options.cluster_id.is_none()
             && self.hosts_of(other).into_iter().any(is_listed)
-            && (has_same_list || !watch.hears_own_list())
+            && (has_same_list || self.machine(host).volume.has_sought_foreigner)
     }
 
     /// The runtime has ended a process, or has not started it.

@@ -552,6 +552,11 @@ impl Step<'_, '_> {
         if process.watch.leads() {
             self.world.on_dial(self.host, address);
         }
+        if process.watch.has_missed_own_list(self.cx.now()) {
+            let volume = &mut self.world.machine_mut(self.host).volume;
+            volume.has_sought_foreigner |= volume.has_met_foreigner && volume.owner.is_none();
+        }
+
         match self.world.resolve(address).filter(|_| process.resolves_at <= self.cx.now()) {
             Some(target) => {
                 process.attach(connection, self.world.network.dial(self.host, target, address));

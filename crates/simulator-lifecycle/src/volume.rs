@@ -35,6 +35,8 @@ pub(crate) struct Volume {
     pub(crate) has_seen_cluster: bool,
     /// Whether a frame of another cluster has reached its node.
     pub(crate) has_met_foreigner: bool,
+    /// Whether its node has dialled after that, and had heard no member with its own list.
+    pub(crate) has_sought_foreigner: bool,
     /// The backup in the options of the process that began its log.
     pub(crate) origin: Option<Backup>,
     /// Whether its log began with its backup, or before its cluster had committed an entry.

@@ -23,13 +23,16 @@
 //!   and a query from one with this node's list or stated cluster ID, both count.
 //! - **Any other caller leaves no trace.** It may have used this address before. It may also be this
 //!   node's cluster with an edited list, so nothing is founded while its calls last.
-//! - **A node joins one cluster.** It stores the cluster ID with its reserved ID, and ignores reports
-//!   with another one. It takes no address from its log before it votes.
+//! - **A node joins one cluster.** It stores that cluster's ID and list with its reserved ID, and
+//!   ignores other clusters: see [`selection`]. It takes no address from its log before it votes.
+//! - **A request reaches no other cluster.** It names the token of a member of the previous round.
 //! - **An initial member that is late still founds**, by the first row. Otherwise the first one would wait
 //!   for a majority that waits to be added.
 //! - **A removed node never rejoins**: only the stage *reserved* asks to be added.
 //! - **A namesake is removed only while it is silent**, and while its name leads to the new node.
 //! - The caller stores the state before it reports it or acts on it.
+
+mod selection;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -71,6 +74,9 @@ pub(crate) struct State {
     pub(crate) cluster_id: u64,
     /// Whether this node has learned of a cluster while it was empty.
     pub(crate) has_seen_cluster: bool,
+    /// The list checksum of the leader that has admitted this node. Before that it is the node's
+    /// own, once a member with that list has spoken; 0: neither.
+    pub(crate) cluster_list: u32,
 }
 
 /// A request to the leader. Other nodes only report.
@@ -80,6 +86,8 @@ pub(crate) struct Query {
     pub(crate) token: u64,
     /// The stage that the node wants to leave. `None`: it has no request.
     pub(crate) stage: Option<Stage>,
+    /// The token of the member for which the request is meant. Earlier releases name none.
+    pub(crate) recipient: Option<u64>,
     /// The cluster that the node belongs to or wants to join; 0: any.
     pub(crate) cluster_id: u64,
     /// Whether the node has a log.
@@ -122,7 +130,7 @@ pub enum Waiting {
     Leader(String),
     /// A cluster exists, because this node has seen it or its ID is configured, but no member responds.
     NoMember,
-    /// The node at this address belongs to a cluster with another ID than the configured one.
+    /// The node at this address belongs to another cluster than the configured or known one.
     OtherCluster(String),
     /// These members of a cluster call this node, and have neither its list nor its stated ID.
     Called(Vec<String>),
@@ -161,7 +169,9 @@ pub(crate) struct Machine {
     previous: Option<Vec<u64>>,
     /// The members that the previous round has named. Empty if it has found no cluster.
     hints: Vec<String>,
-    /// The ID of their cluster.
+    /// The token of each member that has responded in the previous round, by address.
+    contacts: BTreeMap<String, u64>,
+    /// The cluster ID in the last reports of members.
     found_cluster: u64,
     /// Members that have queried this empty node, until it has queried them.
     callers: Vec<String>,
@@ -183,6 +193,14 @@ impl Stage {
             Self::Empty => None,
             Self::Reserved(id) | Self::Learner(id) | Self::Member(id) => Some(id),
         }
+    }
+}
+
+impl Query {
+    /// Whether it has a request for the node with this token. The address that it was sent to may
+    /// have changed hands since the previous round.
+    pub(crate) fn is_request_to(&self, token: u64) -> bool {
+        self.stage.is_some() && self.recipient.is_none_or(|recipient| recipient == token)
     }
 }
 
@@ -216,6 +234,7 @@ impl Machine {
             strangers: BTreeMap::new(),
             previous: None,
             hints: Vec::new(),
+            contacts: BTreeMap::new(),
             found_cluster: 0,
             callers: Vec::new(),
         }
@@ -225,6 +244,7 @@ impl Machine {
     pub(crate) fn step(&mut self, replies: &[Reply]) {
         self.callers.retain(|caller| replies.iter().all(|(target, _)| target != caller));
         self.hints.clear();
+        self.contacts.clear();
         let previous = self.previous.take();
 
         // A stale name can lead to another node, whose report says nothing about the one queried.
@@ -240,32 +260,21 @@ impl Machine {
         }
         reports.retain(|report| report.state.stage != Stage::Empty);
 
-        // Another cluster may have taken over a listed address. So one with this node's list is
-        // preferred, and gets the time to call.
-        reports.sort_by_key(|report| !has_own_list(report));
-        let is_undecided = self.state.stage == Stage::Empty && self.stated_cluster == 0;
-        if is_undecided && self.found_cluster != 0 {
-            // The addresses that a member has named can be stale too.
-            reports.retain(|it| {
-                has_own_list(it)
-                    || self.state.list.contains(&it.address)
-                    || it.state.cluster_id == self.found_cluster
-            });
+        if reports.iter().any(|report| has_own_list(report)) {
+            self.remember_own_cluster();
         }
-        let may_find_own = self.is_listening || !self.callers.is_empty();
-        if is_undecided && may_find_own && reports.first().is_some_and(|it| !has_own_list(it)) {
+
+        // Another cluster may have taken over a listed address, so this node's own gets the time
+        // to call.
+        let anchor = self.anchor(&reports);
+        let may_find_own = self.is_listening && self.state.stage == Stage::Empty;
+        if anchor.is_some() && self.is_undecided() && may_find_own {
             return;
         }
 
-        let mut known = reports.iter().map(|report| report.state.cluster_id);
-        let first = known.find(|id| *id != 0).unwrap_or(0);
-        self.found_cluster = if self.cluster_id() == 0 { first } else { self.cluster_id() };
-        // A cluster has no ID in its first seconds, and only its list tells it apart.
-        let is_foreign = |report: &&Report| match report.state.cluster_id {
-            0 => self.found_cluster != 0 && !has_own_list(report),
-            id => differ(id, self.found_cluster),
-        };
-        let (foreign, members): (Vec<_>, Vec<_>) = reports.into_iter().partition(is_foreign);
+        let is_member =
+            |it: &&Report| anchor.is_some_and(|anchor| self.is_same_cluster(anchor, it));
+        let (members, foreign): (Vec<_>, Vec<_>) = reports.into_iter().partition(is_member);
 
         if !members.is_empty() {
             self.join(&members);
@@ -294,7 +303,7 @@ impl Machine {
 
         let is_stated = cluster_id != 0 && cluster_id == self.stated_cluster;
         if is_stated || list_checksum == self.state.list_checksum() {
-            self.remember_cluster();
+            self.remember_own_cluster();
             if self.callers.len() < ADDRESSES_MAX && self.callers.iter().all(|it| it != caller) {
                 self.callers.push(caller.to_owned());
             }
@@ -376,23 +385,21 @@ impl Machine {
         others.filter(|address| !is_connected(address)).cloned().collect()
     }
 
-    /// The stage that this node asks the leader to end.
-    pub(crate) const fn request(&self) -> Option<Stage> {
-        match self.state.stage {
-            Stage::Empty if self.hints.is_empty() => None,
-            Stage::Member(_) => None,
-            stage => Some(stage),
-        }
+    /// The query of a round. For a member of this node's cluster, it has the request.
+    pub(crate) fn query_for(&self, target: &str, is_member: bool) -> Query {
+        let is_joining = !matches!(self.state.stage, Stage::Member(_));
+        let recipient = self.contacts.get(target).copied().filter(|_| is_joining);
+        Query { stage: recipient.map(|_| self.state.stage), recipient, ..self.query(is_member) }
     }
 
-    pub(crate) fn query(&self, stage: Option<Stage>, is_member: bool) -> Query {
-        let cluster_id =
-            if self.cluster_id() == 0 { self.found_cluster } else { self.cluster_id() };
+    /// A query without a request.
+    pub(crate) fn query(&self, is_member: bool) -> Query {
         Query {
             address: self.address.clone(),
             token: self.state.token,
-            stage,
-            cluster_id,
+            stage: None,
+            recipient: None,
+            cluster_id: self.sought_cluster_id(),
             is_member,
             list_checksum: self.state.list_checksum(),
         }
@@ -415,6 +422,16 @@ impl Machine {
         if self.state.cluster_id == 0 { self.stated_cluster } else { self.state.cluster_id }
     }
 
+    /// The same, or else the ID of the cluster that this node has found.
+    const fn sought_cluster_id(&self) -> u64 {
+        if self.cluster_id() == 0 { self.found_cluster } else { self.cluster_id() }
+    }
+
+    /// Whether this node knows neither the ID nor the list of its cluster.
+    const fn is_undecided(&self) -> bool {
+        self.cluster_id() == 0 && self.state.cluster_list == 0
+    }
+
     const fn knows_cluster(&self) -> bool {
         self.state.has_seen_cluster || self.stated_cluster != 0
     }
@@ -423,7 +440,19 @@ impl Machine {
         self.state.has_seen_cluster |= self.state.stage == Stage::Empty;
     }
 
+    /// A member with this node's list or stated ID has spoken. Any cluster found before is another.
+    fn remember_own_cluster(&mut self) {
+        self.remember_cluster();
+        if self.state.stage == Stage::Empty && self.is_undecided() {
+            self.state.cluster_list = self.state.list_checksum();
+            self.found_cluster = 0;
+            self.contacts.clear();
+        }
+    }
+
     fn join(&mut self, members: &[&Report]) {
+        self.found_cluster = members.iter().map(|it| it.state.cluster_id).max().unwrap_or(0);
+        self.contacts.extend(members.iter().map(|it| (it.address.clone(), it.state.token)));
         let named = members.iter().flat_map(|report| &report.state.peers);
         self.hints.extend(named.map(|(_, address)| address.clone()));
         let has_leader = members.iter().any(|report| report.has_leader);
@@ -518,6 +547,7 @@ impl Machine {
             (Stage::Empty, Some(Ok(next @ Stage::Reserved(_)))) => {
                 self.state.stage = *next;
                 self.state.cluster_id = report.state.cluster_id;
+                self.state.cluster_list = report.state.list_checksum();
                 // In a copy, these are the addresses of the original, which the log still has.
                 self.state.replaced.clone_from(&report.state.replaced);
                 self.state.replaced.retain(|address| !self.state.list.contains(address));
@@ -585,6 +615,10 @@ impl State {
     fn relist(&mut self, list: Vec<String>) {
         let old_list = std::mem::replace(&mut self.list, list);
         if self.stage == Stage::Empty {
+            // The operator may have pointed the node at another cluster.
+            if self.cluster_list != self.list_checksum() {
+                self.cluster_list = 0;
+            }
             return;
         }
 
@@ -688,7 +722,7 @@ impl fmt::Display for Waiting {
             Self::NoLeader => f.write_str("a cluster exists, but it has no leader"),
             Self::NoMember => f.write_str("a cluster exists, but none of its members responds"),
             Self::OtherCluster(address) => {
-                write!(f, "{address} belongs to a cluster with another ID")
+                write!(f, "{address} belongs to a cluster with another ID or list")
             }
             Self::Called(callers) => write!(
                 f,

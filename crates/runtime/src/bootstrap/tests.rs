@@ -30,8 +30,8 @@ fn replies(pods: &[Machine]) -> Vec<Reply> {
 
 struct Pod {
     machine: Machine,
-    /// The open round: its query, the targets that have not responded, and the replies so far.
-    round: Option<(Query, Vec<String>, Vec<Reply>)>,
+    /// The open round: the targets that have not responded, and the replies so far.
+    round: Option<(Vec<String>, Vec<Reply>)>,
 }
 
 /// The pods, and an ideal Raft: it has a leader while a majority of its voters has a volume.
@@ -70,10 +70,9 @@ impl World {
 
     /// Begins a round, lets one target respond, or ends the round.
     fn advance(&mut self, pod: usize, is_lossy: bool) {
-        let Some((query, mut targets, mut replies)) = self.pods[pod].round.take() else {
-            let machine = &self.pods[pod].machine;
-            let (query, targets) = (machine.query(machine.request(), false), machine.targets());
-            return self.pods[pod].round = Some((query, targets, Vec::new()));
+        let Some((mut targets, mut replies)) = self.pods[pod].round.take() else {
+            self.pods[pod].round = Some((self.pods[pod].machine.targets(), Vec::new()));
+            return;
         };
         if targets.is_empty() {
             self.pods[pod].machine.step(&replies);
@@ -87,17 +86,22 @@ impl World {
             at = self.below(PODS as u64) as usize;
         }
         let mut response = report(&self.pods[at].machine);
-        if self.leader() == Some(at) && query.stage.is_some() {
+        let query = self.pods[pod].machine.query_for(&target, false);
+        if self.leader() == Some(at) {
             response.verdict = self.admit(at, pod, &query);
         }
         replies.push((target, if fault == 1 { Err("lost".to_owned()) } else { Ok(response) }));
-        self.pods[pod].round = Some((query, targets, replies));
+        self.pods[pod].round = Some((targets, replies));
     }
 
     fn admit(&mut self, leader: usize, pod: usize, query: &Query) -> Option<Result<Stage, String>> {
         self.view.leader = self.stage(leader).id();
         self.view.connected = (0..PODS).filter_map(|pod| self.stage(pod).id()).collect();
         self.pods[leader].machine.observe(&self.view);
+        if !query.is_request_to(self.pods[leader].machine.state.token) {
+            return None;
+        }
+
         let named = Ok(report(&self.pods[pod].machine));
         let change = self.pods[leader].machine.state.admit(&self.view, query, named).ok()?;
         let View { members, voters, addresses, connected, .. } = &mut self.view;
@@ -262,7 +266,7 @@ fn leader() -> (State, View) {
 #[test]
 fn the_leader_replaces_only_a_silent_namesake_and_adds_no_removed_node() {
     let (state, mut view) = leader();
-    let query = |stage| empty(1, 7).query(Some(stage), false);
+    let query = |stage| Query { stage: Some(stage), ..empty(1, 7).query(false) };
     let (new, named) = (query(Stage::Reserved(NodeId(5))), || Ok(report(&empty(1, 7))));
     let replacement = Change::Replace { old: NodeId(2), new: NodeId(5), address: name(1) };
     assert_eq!(state.admit(&view, &new, named()), Ok(replacement));
@@ -277,7 +281,7 @@ fn the_leader_replaces_only_a_silent_namesake_and_adds_no_removed_node() {
     let state = State { stage: Stage::Reserved(NodeId(2)), ..state };
     let mut voter = Machine::new(name(1), list(), state);
     voter.observe(&view);
-    assert_eq!(voter.request(), Some(Stage::Learner(NodeId(2))), "its log names it");
+    assert_eq!(voter.state.stage, Stage::Learner(NodeId(2)), "its log names it");
 }
 
 #[test]
@@ -322,7 +326,7 @@ fn a_node_that_joins_a_copy_never_learns_the_addresses_of_the_original() {
     replay.addresses.remove(1);
     joiner.observe(&replay);
     assert_eq!(joiner.state.address_of(NodeId(1)), Some(&*copies[0]));
-    assert_eq!(joiner.query(None, true).cluster_id, 6);
+    assert_eq!(joiner.query(true).cluster_id, 6);
 }
 
 #[test]
@@ -367,7 +371,10 @@ fn lines_of_the_first_release_are_read() {
     let query = line("QUERY cluster=9 address=pod-1:1 token=7 stage=empty");
     assert_eq!(
         Query::decode(query.as_bytes()),
-        Some((9, Query { list_checksum: 0, ..empty(1, 7).query(Some(Stage::Empty), false) }))
+        Some((
+            9,
+            Query { list_checksum: 0, stage: Some(Stage::Empty), ..empty(1, 7).query(false) }
+        ))
     );
 }
 
@@ -398,22 +405,98 @@ fn foreigner(pod: usize, cluster_id: u64) -> Machine {
     Machine::new(name(pod), vec![name(pod)], state)
 }
 
+/// A member of a cluster that has no ID yet.
+fn young_member(pod: usize, list: Vec<String>) -> Machine {
+    let stage = Stage::Member(NodeId(pod as u32 + 1));
+    Machine::new(name(pod), list, State { token: pod as u64, stage, ..leader().0 })
+}
+
+/// An empty node whose list has only pod 0.
+fn unlisted_joiner() -> Machine {
+    Machine::new(name(9), vec![name(0)], State { token: 77, ..State::default() })
+}
+
+fn restart(node: &Machine, list: Vec<String>) -> Machine {
+    let stored = State::decode(node.state.encode().as_bytes()).unwrap();
+    Machine::new(node.address.clone(), list, stored)
+}
+
+/// The pods that get a request in the next round.
+fn requested_pods(node: &Machine) -> Vec<usize> {
+    (0..PODS).filter(|&pod| node.query_for(&name(pod), false).stage.is_some()).collect()
+}
+
+#[test]
+fn requests_reach_only_the_own_cluster() {
+    for foreign_id in [0, 6] {
+        let mut node = empty(9, 77);
+        let edited = young_member(2, (0..PODS).map(name).collect());
+        node.step(&replies(&[foreigner(0, foreign_id), young_member(1, list()), edited]));
+        assert_eq!(requested_pods(&node), [1, 2]);
+    }
+}
+
+#[test]
+fn a_request_names_its_recipient() {
+    let mut node = empty(9, 77);
+    node.step(&replies(&[young_member(1, list())]));
+
+    let (_, query) = Query::decode(node.query_for(&name(1), false).encode(9).as_bytes()).unwrap();
+    assert!(query.is_request_to(1));
+    assert!(!query.is_request_to(foreigner(1, 0).state.token));
+}
+
+#[test]
+fn a_responding_own_cluster_is_remembered() {
+    let mut node = empty(9, 77);
+    node.step(&replies(&[young_member(1, list())]));
+    node.step(&replies(&[foreigner(0, 6)]));
+    assert_eq!(requested_pods(&node), []);
+}
+
+#[test]
+fn a_calling_own_cluster_is_remembered() {
+    let mut node = empty(9, 77);
+    node.step(&replies(&[foreigner(0, 6)]));
+    node.hear_call(&name(1), node.state.list_checksum(), 0, transport::Time::ZERO);
+    for _ in 0..2 {
+        node.step(&replies(&[foreigner(0, 6)]));
+        assert_eq!(node.waiting, Some(Waiting::OtherCluster(name(0))));
+        node = restart(&node, list());
+    }
+
+    let mut redirected = restart(&node, vec![name(0), name(9)]);
+    redirected.step(&replies(&[foreigner(0, 6)]));
+    assert_eq!(requested_pods(&redirected), [0]);
+}
+
+#[test]
+fn a_reservation_excludes_other_young_clusters() {
+    let mut node = Machine::new(name(9), vec![name(0), name(1)], empty(9, 77).state);
+    let verdict = Some(Ok(Stage::Reserved(NodeId(5))));
+    node.step(&[(name(1), Ok(Report { verdict, ..report(&young_member(1, list())) }))]);
+
+    let mut node = restart(&node, node.state.list.clone());
+    node.step(&replies(&[foreigner(0, 0), young_member(1, list())]));
+    assert_eq!(requested_pods(&node), [1]);
+}
+
 #[test]
 fn a_stated_id_excludes_young_foreign_clusters() {
     let mut node = empty(1, 7);
     node.stated_cluster = 5;
     node.step(&replies(&[foreigner(0, 0)]));
-    assert_eq!(node.request(), None);
+    assert_eq!(requested_pods(&node), []);
 }
 
 #[test]
 fn a_stale_hint_changes_no_cluster() {
-    let mut node = empty(1, 77);
+    let mut node = unlisted_joiner();
     node.step(&replies(&[Machine::new(name(0), list(), State { cluster_id: 5, ..leader().0 })]));
     assert!(node.targets().contains(&name(3)));
 
     node.step(&replies(&[foreigner(3, 6)]));
-    assert_eq!(node.request(), None);
+    assert_eq!(requested_pods(&node), []);
 }
 
 #[test]

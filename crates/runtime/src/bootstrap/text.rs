@@ -5,11 +5,12 @@
 //!
 //! | keyword | fields |
 //! |---|---|
-//! | `STATE` | `token`, `stage`, `founders`, `list`, `peers`, `replaced`, `id` (of the cluster), `seen` |
-//! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, `id`, `member`, `listed` (a checksum of the list), and `stage` for a request |
+//! | `STATE` | `token`, `stage`, `founders`, `list`, `peers`, `replaced`, `id` (of the cluster), `seen`, `known` (a checksum of the cluster's list) |
+//! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, `id`, `member`, `listed` (a checksum of the list), and for a request `stage` and `to` (the recipient's token) |
 //! | `REPORT` | `cluster`, `address`, `leader`, `found`, `origin`, those of `STATE`, and `next` or `wait` for a verdict |
 //!
-//! Earlier releases omit `id`, `seen`, `member`, `listed` and `origin`, which then are 0 or false.
+//! Earlier releases omit `id`, `seen`, `known`, `member`, `listed` and `origin`, which then are 0
+//! or false. Their requests have no `to`, and any leader takes them.
 
 use std::str::FromStr;
 
@@ -42,7 +43,7 @@ impl State {
         let peers: Vec<String> =
             self.peers.iter().map(|(id, address)| format!("{}={address}", id.0)).collect();
         format!(
-            "token={} stage={} founders={} list={} peers={} replaced={} id={} seen={}",
+            "token={} stage={} founders={} list={} peers={} replaced={} id={} seen={} known={}",
             self.token,
             encode_stage(self.stage),
             founders.join(","),
@@ -50,18 +51,20 @@ impl State {
             peers.join(","),
             self.replaced.join(","),
             self.cluster_id,
-            self.has_seen_cluster
+            self.has_seen_cluster,
+            self.cluster_list
         )
     }
 }
 
 impl Query {
     pub(crate) fn encode(&self, cluster: u32) -> String {
-        let Self { address, token, stage, cluster_id, is_member, list_checksum } = self;
+        let Self { address, token, stage, recipient, cluster_id, is_member, list_checksum } = self;
         let stage = stage.map_or(String::new(), |it| format!(" stage={}", encode_stage(it)));
+        let to = recipient.map_or(String::new(), |token| format!(" to={token}"));
         let head = format!("cluster={cluster} address={address} token={token}");
         seal(format!(
-            "{QUERY}{head} id={cluster_id} member={is_member} listed={list_checksum}{stage}"
+            "{QUERY}{head} id={cluster_id} member={is_member} listed={list_checksum}{stage}{to}"
         ))
     }
 
@@ -72,6 +75,7 @@ impl Query {
             address: fields.address()?,
             token: fields.number("token")?,
             stage: fields.get("stage").and_then(decode_stage),
+            recipient: fields.number("to"),
             cluster_id: fields.number("id").unwrap_or(0),
             is_member: fields.get("member") == Some("true"),
             list_checksum: fields.number("listed").unwrap_or(0),
@@ -177,6 +181,7 @@ impl<'a> Fields<'a> {
             replaced: self.list("replaced", address)?,
             cluster_id: self.number("id").unwrap_or(0),
             has_seen_cluster: self.get("seen") == Some("true"),
+            cluster_list: self.number("known").unwrap_or(0),
         })
     }
 }

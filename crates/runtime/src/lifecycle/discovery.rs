@@ -126,7 +126,7 @@ impl Lifecycle {
         self.actions.extend(discovery.warning(now).map(Action::Warn));
         if let Some(query) = discovery.begin_admission() {
             let target = query.address.clone();
-            let query = discovery.machine.query(None, discovery.has_log);
+            let query = discovery.machine.query(discovery.has_log);
             self.begin_exchange(&query, target, Purpose::Admission);
         }
     }
@@ -179,7 +179,7 @@ impl Lifecycle {
             if query.is_member && machine.state.stage == Stage::Empty {
                 machine.hear_call(&query.address, query.list_checksum, query.cluster_id, self.now);
                 let lacks_list = query.list_checksum == 0;
-                callback = lacks_list.then(|| (machine.query(None, false), query.address.clone()));
+                callback = lacks_list.then(|| (machine.query(false), query.address.clone()));
             }
             report.verdict = discovery.hear_query(query);
         }
@@ -266,14 +266,15 @@ impl Lifecycle {
         discovery.next_round = self.now + PAUSE_MAX;
 
         if machine.needs_round(discovery.view.as_ref()) {
-            let query = machine.query(machine.request(), discovery.has_log);
             let targets = machine.targets();
+            let queries: Vec<_> =
+                targets.iter().map(|it| machine.query_for(it, discovery.has_log)).collect();
             discovery.round = Some(vec![None; targets.len()]);
-            for (position, target) in targets.into_iter().enumerate() {
+            for (position, (target, query)) in targets.into_iter().zip(queries).enumerate() {
                 self.begin_exchange(&query, target, Purpose::Round(position));
             }
         } else if discovery.has_log {
-            let query = machine.query(None, true);
+            let query = machine.query(true);
             let members = discovery.view.as_ref().map_or(&[][..], |view| &view.members);
             for target in machine.silent_addresses(members, connected) {
                 if !self.is_querying(&target) {
@@ -471,13 +472,7 @@ impl Discovery {
 
     /// Queues the request in a query unless it has succeeded, and returns its last verdict.
     fn hear_query(&mut self, query: Query) -> Option<Result<Stage, String>> {
-        if query.stage.is_none() || !self.leads() {
-            return None;
-        }
-
-        // A node with another list seeks a cluster that has an ID, and this one has none yet.
-        let has_other_list = query.list_checksum != self.machine.state.list_checksum();
-        if has_other_list && query.cluster_id != 0 && self.machine.cluster_id() == 0 {
+        if !query.is_request_to(self.durable.token) || !self.leads() {
             return None;
         }
 

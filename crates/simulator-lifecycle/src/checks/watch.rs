@@ -17,8 +17,8 @@ use crate::volume::Volume;
 
 const STORE_TIME: Duration = Duration::from_secs(3);
 
-/// The pause between two rounds of queries of a node that looks for its cluster.
-const ROUND_TIME: Duration = Duration::from_millis(100);
+/// An empty node waits for so long before it joins a cluster with another list.
+const LISTEN_TIME: Duration = Duration::from_secs(2);
 
 /// A handshake has at most so many frames in one direction. Later ones are the pulses of a link.
 const HANDSHAKE_FRAMES_MAX: u32 = 2;
@@ -37,14 +37,15 @@ pub(crate) struct Watch {
     pub(super) has_seen_cluster: bool,
     /// Whether a member that knows nothing of its lost disk has spoken to it while it was empty.
     pub(super) has_met_unaware_member: bool,
+    /// Whether a member with the same list has responded to it while it was empty.
+    pub(super) has_heard_own_list: bool,
 
+    started_at: Time,
     /// The time for which it has run, without pauses, and its clock at its last step.
     uptime: Duration,
     stepped_at: Time,
     /// The uptime at the last message of each peer.
     heard: BTreeMap<NodeId, Duration>,
-    /// The uptime at the last response of a member with the same list.
-    own_list_heard: Option<Duration>,
     /// The number of control frames that each socket has delivered.
     control_frames: BTreeMap<Socket, u32>,
 
@@ -62,7 +63,7 @@ struct Knowledge {
 
 impl Watch {
     pub(crate) fn new(commit_at_start: Index, now: Time) -> Self {
-        Self { commit_at_start, stepped_at: now, ..Self::default() }
+        Self { commit_at_start, started_at: now, stepped_at: now, ..Self::default() }
     }
 
     pub(super) const fn on_call_of_member(&mut self) {
@@ -70,13 +71,9 @@ impl Watch {
         self.recent.has_seen_cluster = true;
     }
 
-    pub(super) const fn on_response_with_own_list(&mut self) {
-        self.own_list_heard = Some(self.uptime);
-    }
-
-    /// Whether a member with its list has responded in its last round of queries.
-    pub(super) fn hears_own_list(&self) -> bool {
-        self.own_list_heard.is_some_and(|at| self.uptime <= at + ROUND_TIME)
+    /// Whether it has listened for a member with its list in vain.
+    pub(crate) fn has_missed_own_list(&self, now: Time) -> bool {
+        !self.has_heard_own_list && self.started_at + LISTEN_TIME <= now
     }
 
     /// Two followers exchange no messages, but their link shows each that the other is not empty.

@@ -190,7 +190,7 @@ fn earlier_release_is_asked_for_its_list() {
         let mut network = Network::default();
         network.start_leader_by_name(4, 5);
         network.start_with_list(6, &list, Settings::new("test"));
-        let query = network.host(4).lifecycle.discovery.as_ref().unwrap().machine.query(None, true);
+        let query = network.host(4).lifecycle.discovery.as_ref().unwrap().machine.query(true);
         let line = Query { list_checksum: 0, ..query }.encode(crc32fast::hash(b"test"));
 
         let lifecycle = &mut network.host(6).lifecycle;

@@ -1,0 +1,71 @@
+//! Cluster selection: decides which reports of a round come from this node's cluster.
+//!
+//! Another cluster may have taken over any address, and a cluster has no ID in its first seconds.
+//! So the best report with one of these kinds of evidence is the *anchor*:
+//!
+//! | the reporting member has | counts |
+//! |---|---|
+//! | this node's list, or the stored list of its cluster | always |
+//! | the cluster ID that this node stores, states or has found | always |
+//! | a listed address | only while this node knows neither the list nor the ID of its cluster |
+//!
+//! The other members have the anchor's cluster ID or list, or they and the anchor name each other
+//! as peers. A report with a different cluster ID never counts.
+
+use super::{Machine, Report, Stage};
+use crate::lifecycle::differ;
+
+/// The reason to take a report for one of this node's cluster, the strongest first.
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+enum Evidence {
+    List,
+    ClusterId,
+    Address,
+}
+
+impl Machine {
+    /// The report that identifies this node's cluster.
+    pub(super) fn anchor<'a>(&self, reports: &[&'a Report]) -> Option<&'a Report> {
+        let ranked = reports.iter().filter_map(|&report| Some((self.evidence(report)?, report)));
+        let best =
+            ranked.min_by_key(|&(evidence, report)| (evidence, report.state.cluster_id == 0));
+        best.map(|(_, report)| report)
+    }
+
+    /// Whether a report comes from the cluster of the anchor.
+    pub(super) fn is_same_cluster(&self, anchor: &Report, report: &Report) -> bool {
+        let id = report.state.cluster_id;
+        if differ(id, anchor.state.cluster_id) || differ(id, self.cluster_id()) {
+            return false;
+        }
+
+        let has_same_id = id != 0 && [anchor.state.cluster_id, self.cluster_id()].contains(&id);
+        let has_same_list = report.state.list_checksum() == anchor.state.list_checksum();
+        has_same_id || has_same_list || (names(report, anchor) && names(anchor, report))
+    }
+
+    fn evidence(&self, report: &Report) -> Option<Evidence> {
+        let id = report.state.cluster_id;
+        if differ(id, self.cluster_id()) {
+            return None;
+        }
+
+        let lists = [self.state.list_checksum(), self.state.cluster_list];
+        if lists.contains(&report.state.list_checksum()) {
+            return Some(Evidence::List);
+        }
+        if id != 0 && id == self.sought_cluster_id() {
+            return Some(Evidence::ClusterId);
+        }
+
+        // An empty node has its unlisted addresses from other nodes, and they may be stale.
+        let is_configured =
+            self.state.stage != Stage::Empty || self.state.list.contains(&report.address);
+        (is_configured && self.is_undecided()).then_some(Evidence::Address)
+    }
+}
+
+/// Whether a member has the ID and the address of another among its peers.
+fn names(member: &Report, other: &Report) -> bool {
+    other.state.stage.id().and_then(|id| member.state.address_of(id)) == Some(&other.address)
+}
