@@ -261,6 +261,8 @@ impl Lifecycle {
         identity.observe(standing, founding);
 
         if self.links.named != peers {
+            let members = peers.iter().flat_map(|peers| &peers.members);
+            identity.voters = members.filter(|it| it.is_voter).map(|it| it.id).collect();
             self.links.named = peers;
             self.share_peers();
             self.follow_peers();

@@ -220,7 +220,7 @@ impl View {
 impl Machine {
     /// Starts with a stored state, and with the address and list of the configuration.
     pub(crate) fn new(address: String, list: Vec<String>, mut state: State) -> Self {
-        state.relist(list);
+        state.relist(list, &address);
         if let Some(id) = state.stage.id() {
             state.correct_address(id, &address);
         }
@@ -610,9 +610,9 @@ impl State {
     }
 
     /// Takes an edited list: each new address replaces the one that has left its position, unless
-    /// it is that of another member. If all are replaced, the cluster was moved or copied, and the
-    /// unlisted addresses are outdated too.
-    fn relist(&mut self, list: Vec<String>) {
+    /// it is that of another member. If all are replaced, and this node has a new address too, the
+    /// cluster was moved or copied. Then the unlisted addresses are outdated as well.
+    fn relist(&mut self, list: Vec<String>, own_address: &str) {
         let old_list = std::mem::replace(&mut self.list, list);
         if self.stage == Stage::Empty {
             // The operator may have pointed the node at another cluster.
@@ -622,6 +622,7 @@ impl State {
             return;
         }
 
+        let has_stayed = self.stage.id().and_then(|id| self.address_of(id)) == Some(own_address);
         let is_taken = |address: &String| self.peers.iter().any(|peer| peer.1 == *address);
         let is_fresh = |address: &String| !old_list.contains(address) && !is_taken(address);
         let is_moved = !old_list.is_empty() && self.list.iter().all(is_fresh);
@@ -636,7 +637,7 @@ impl State {
             self.peers.iter_mut().filter(|it| it.1 == *old).for_each(|it| it.1.clone_from(new));
             self.replaced.push(old.clone());
         }
-        if is_moved {
+        if is_moved && !has_stayed {
             let unlisted = self.peers.extract_if(.., |peer| !self.list.contains(&peer.1));
             self.replaced.extend(unlisted.map(|peer| peer.1));
         }

@@ -362,6 +362,13 @@ fn after_an_edit_of_the_whole_list_only_a_member_with_that_list_restores_an_addr
 }
 
 #[test]
+fn an_unmoved_node_keeps_its_unlisted_peers() {
+    let state = State { stage: Stage::Member(NodeId(4)), list: vec![name(0)], ..leader().0 };
+    let edited = Machine::new(name(3), vec![name(9)], state);
+    assert_eq!(edited.targets(), [9, 1, 2, 3].map(name));
+}
+
+#[test]
 fn lines_of_the_first_release_are_read() {
     let line = |text: &str| format!("{text} sum={}\n", crc32fast::hash(text.as_bytes()));
     let stored = line("STATE token=7 stage=learner:4 founders= list=a:1 peers=1=a:1 replaced=");

@@ -18,6 +18,7 @@
 //! |---|---|
 //! | new, and a member whose log does not name it | the new one: `Stranger` |
 //! | silent, and it dials a node with members that has neither added it nor its cluster ID | none, and they do not meet until it is added |
+//! | new with a voter's ID, and a member with a cluster ID and another list that has never met it | none, and they do not meet |
 //! | two new ones with different lists | none, and they do not meet |
 //! | new, and a member with another origin | none, and they do not meet. A node without a backup may follow a restored quorum |
 //! | a node that has founded a cluster alone, is still its only member and has no stated cluster ID, and a peer with a quorum that dials it as a member with another storage ID | the single node, although it is its own quorum: it has lost its disk. `OtherFolder` |
@@ -302,6 +303,11 @@ impl Claim {
         }
     }
 
+    /// Whether it has a list of members and no log.
+    pub(super) const fn is_new(&self) -> bool {
+        matches!(self.stage, Stage::New | Stage::Begun)
+    }
+
     pub(super) const fn has_quorum(&self) -> bool {
         self.leadership.is_some()
     }
@@ -353,7 +359,7 @@ impl Claim {
     }
 
     /// Whether the two nodes have the same cluster ID. That of the log counts only if neither has a random one: a forked copy keeps it.
-    fn shares_id(&self, other: &Self) -> bool {
+    pub(super) fn shares_id(&self, other: &Self) -> bool {
         let random = |claim: &Self| claim.identity.map_or(0, |it| it.id.random);
         match (random(self), random(other)) {
             (0, 0) => self.cluster != 0 && self.cluster == other.cluster,

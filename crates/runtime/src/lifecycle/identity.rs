@@ -56,6 +56,8 @@ pub(super) struct Identity {
     pub(super) incumbents: Incumbents,
     /// The only cluster that the node works with while it has no cluster ID of its own.
     pub(super) expected_cluster: Option<NonZeroU64>,
+    /// The voters of the newest membership, if the process names its peers.
+    pub(super) voters: Vec<NodeId>,
     has_stated_cluster: bool,
     /// The cluster identity that each peer has shown in its last handshake or pulse.
     shown_clusters: BTreeMap<NodeId, ClusterId>,
@@ -119,6 +121,7 @@ impl Identity {
         Ok(Self {
             incumbents: Incumbents::default(),
             expected_cluster: settings.cluster_id,
+            voters: Vec::new(),
             has_stated_cluster: settings.cluster_id.is_some(),
             shown_clusters: BTreeMap::new(),
             agreement: Agreement::new(ids.cluster()),
@@ -245,8 +248,11 @@ impl Identity {
             return objection;
         }
 
-        // This caller is about to reject this node, and may be of another cluster.
-        if self.expects_other_storage(shown) && !self.standing.is_founded && !self.may_lose_disks {
+        // This caller may be of another cluster, and about to reject this node. Otherwise its storage
+        // ID is stored when this node dials it.
+        let may_reject =
+            self.expects_other_storage(shown) || self.is_called_with_other_list(peer, shown);
+        if may_reject && !self.standing.is_founded && !self.may_lose_disks {
             return Response::Welcome.into();
         }
 
@@ -289,8 +295,8 @@ impl Identity {
         // A joiner's list can lead into another cluster. Each node would store the other's storage
         // ID, and later reject its own peer of that number. Only a caller sends a proof.
         let (caller, called) = if shown.proof.is_some() { (theirs, own) } else { (own, theirs) };
-        let conflict =
-            pair.conflict().or(caller.is_unknown_joiner(&called).then(Conflict::default));
+        let is_unproven = caller.is_unknown_joiner(&called) || self.is_empty_voter(&pair);
+        let conflict = pair.conflict().or(is_unproven.then(Conflict::default));
 
         // A second process is neither a lost disk nor a rollback. One of another cluster is no
         // second process.
@@ -320,6 +326,22 @@ impl Identity {
         let own = self.ids.cluster().random;
         let theirs = shown.claim.and_then(|claim| claim.identity).map(|it| it.id.random);
         self.standing.is_founded && own != 0 && theirs == Some(own)
+    }
+
+    /// Whether a new node that this one has never met has the ID of a voter, and another list. Each
+    /// voter of a cluster with an ID has had a log, so this one has lost it, or is of another cluster.
+    fn is_empty_voter(&self, pair: &Pair) -> bool {
+        let Pair { own, peer_id, peer, .. } = pair;
+        let is_established = self.ids.cluster().random != 0 && self.voters.contains(peer_id);
+        let is_unknown = !own.knows_storage && !own.shares_id(peer) && own.list != peer.list;
+        is_established && peer.is_new() && is_unknown && !self.may_lose_disks
+    }
+
+    /// Whether this node is new, and a caller that has never met it has other members.
+    fn is_called_with_other_list(&self, peer: NodeId, shown: &Credentials) -> bool {
+        let own = self.claim(peer);
+        let is_first_call = shown.proof.is_some_and(|proof| proof.known_storage_id == 0);
+        is_first_call && own.is_new() && shown.claim.is_some_and(|claim| claim.list != own.list)
     }
 
     /// Whether a caller knows this node with another data directory.

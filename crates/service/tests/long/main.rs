@@ -73,6 +73,17 @@ fn a_reused_address_changes_neither_cluster() {
 }
 
 #[test]
+fn a_new_member_rejects_a_foreign_node() {
+    enumerate(
+        State::InMemory,
+        &[
+            "by-id,1+2,unstated,stop:2,replace:1,foreign-node:2",
+            "by-id,1+2,stated,lose:1,replace:3,foreign-node:1",
+        ],
+    );
+}
+
+#[test]
 fn a_new_leader_finds_a_moved_node() {
     enumerate(State::InMemory, &["by-id,1+2,stated,foreign-node:3,replace:1"]);
 }

@@ -1,6 +1,7 @@
 //! Storage IDs of nodes that meet, and identities that earlier nodes have written.
 
 use super::*;
+use crate::lifecycle::hello::Proof;
 use crate::lifecycle::{File, MemoryFiles, cluster_id_in, files, fork};
 
 const PEER: NodeId = NodeId(2);
@@ -164,4 +165,40 @@ fn a_fork_is_not_stopped_by_the_original() {
     assert_ne!(copy.ids.own.storage_id, original.ids.own.storage_id);
     assert_eq!(greet(&mut copy, &shown(8, 0)), Response::Later, "the copy of that peer is new");
     assert_eq!(reject(&mut copy), Response::Foreign);
+}
+
+fn standing(members: &[u32], is_founded: bool) -> Standing {
+    let members = members.iter().copied().map(NodeId).collect();
+    Standing { members, is_founded, was_member: true, ..Standing::default() }
+}
+
+/// The greeting of a peer that has never met node 1.
+fn first_call(standing: &Standing) -> Credentials {
+    Credentials {
+        claim: Some(Claim::new(standing, true, 0, NodeId(1))),
+        proof: Some(Proof { known_storage_id: 0, nonce: 0 }),
+        ..shown(7, 0)
+    }
+}
+
+#[test]
+fn an_unknown_empty_voter_is_kept_apart() {
+    let mut files = MemoryFiles::new();
+    fork(&mut files, NodeId(1), NonZeroU64::MAX, 2).unwrap();
+    let mut member = open(1, &mut files).unwrap();
+    member.observe(standing(&[1, 2, 3], true), Founding::default());
+    let empty = first_call(&standing(&[1, 2], false));
+    assert_eq!(greet(&mut member.clone(), &empty), Response::Later, "a learner may be empty");
+
+    member.voters = vec![PEER];
+    assert_eq!(greet(&mut member, &empty), Response::Apart);
+    assert!(!member.ids.knows(PEER));
+}
+
+#[test]
+fn a_caller_with_other_members_is_not_stored() {
+    let mut new = open(1, &mut MemoryFiles::new()).unwrap();
+    new.observe(standing(&[1, 2], false), Founding::default());
+    assert_eq!(greet(&mut new, &first_call(&standing(&[1, 2, 3], true))), Response::Welcome);
+    assert!(!new.ids.knows(PEER));
 }
