@@ -123,7 +123,10 @@ impl World {
             let joined = self.machine(sender.host).joined_members.as_ref();
             let peers = joined.or(caller.map(|options| &options.list));
             let is_listed = peers.into_iter().flatten().any(|(_, it)| *it == machine.address);
-            (socket.has_dialled() || is_listed) && machine.volume.has_witness(sender.volume)
+            // A single node waits for nobody, so it may found between a greeting and its rejection.
+            let is_early = process.options.list.len() == 1 && process.watch.is_first_frame(socket);
+            (socket.has_dialled() || is_listed && !is_early)
+                && machine.volume.has_witness(sender.volume)
         };
         if is_evidence {
             process.watch.on_call_of_member();

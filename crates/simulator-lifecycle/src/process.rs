@@ -285,6 +285,11 @@ impl Step<'_, '_> {
         let node = program.recover(&launch, volume.log.durable(), self.cx.choose(u64::MAX));
         let node = node.map_err(Exit::Failed)?;
 
+        // A crash may have lost the first entries before their fsync.
+        if !node.standing().is_founded {
+            volume.members = None;
+        }
+
         let newest = volume.log.durable_to();
         process.lifecycle.open(id, newest, node.standing(), node.founding(), volume)?;
         process.node = Some(node);

@@ -85,6 +85,10 @@ impl Watch {
         }
     }
 
+    pub(super) fn is_first_frame(&self, socket: Socket) -> bool {
+        self.control_frames.get(&socket) == Some(&1)
+    }
+
     pub(super) fn on_message(&mut self, from: NodeId, sender: &Sender) {
         self.heard.insert(from, self.uptime);
         let mark = self.recent.marks.entry(from).or_default();

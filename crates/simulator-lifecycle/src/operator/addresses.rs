@@ -154,24 +154,23 @@ impl Shift<'_, '_> {
             let votes = machine.node().is_some_and(|node| history.has_voter(node));
             machine.cluster == Some(cluster) && votes && machine.volume.is_intact()
         });
-        let is_stranded = |&host: &NodeId| {
+        let is_hidden = |&host: &NodeId| {
             let machine = self.world.machine(host);
-            machine.former_address.is_some()
-                && !machine.is_ready()
-                && !history.options.lists(&machine.address)
+            machine.former_address.is_some() && !history.options.lists(&machine.address)
         };
         let knows_nobody = |host: &&NodeId| {
             let known = self.world.machine(**host).volume.members.iter().flat_map(Members::ids);
             let known = known.filter_map(|node| self.world.host_of(cluster, node));
-            is_stranded(host)
-                && known.filter(|it| survivors.contains(it)).all(|it| is_stranded(&it))
+            is_hidden(host)
+                && !self.world.machine(**host).is_ready()
+                && known.filter(|it| survivors.contains(it)).all(|it| is_hidden(&it))
         };
         let Some(&host) = survivors.iter().find(knows_nobody).filter(|_| survivors.len() > 1)
         else {
             return;
         };
 
-        let address = self.world.machine(host).former_address.clone().expect("it is stranded");
+        let address = self.world.machine(host).former_address.clone().expect("it has moved");
         if let Some(foreigner) = self.world.resolve(&address) {
             self.move_away(foreigner, 0);
         }

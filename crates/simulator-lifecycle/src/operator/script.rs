@@ -105,7 +105,8 @@ impl Shift<'_, '_> {
             }
             Step::Move(slot) => {
                 let host = script.hosts[slot];
-                script.awaited = self.is_settled(ORIGINAL).then_some(Awaited::Health);
+                let must_heal = self.is_settled(ORIGINAL) && self.has_valid_contact(host);
+                script.awaited = must_heal.then_some(Awaited::Health);
                 script.former_addresses.insert(slot, self.world.machine(host).address.clone());
                 self.move_away(host, 0);
             }
@@ -123,6 +124,21 @@ impl Shift<'_, '_> {
             }
             Step::Launch(slot, backup) => self.launch(script.hosts[slot], backup),
         }
+    }
+
+    /// Whether a restarted node would dial the present address of a peer, if it has any. Configured
+    /// addresses override those of the log, so the guides have the lists updated after a move.
+    fn has_valid_contact(&self, host: NodeId) -> bool {
+        let list = &self.world.clusters[ORIGINAL].options.list;
+        let configured = self.world.machine(host).joined_members.as_ref().unwrap_or(list);
+        let is_valid = |&peer: &NodeId| {
+            let peer = self.world.machine(peer);
+            configured.iter().all(|(id, address)| peer.id != Some(*id) || peer.address == *address)
+        };
+
+        let mut peers = self.world.hosts_of(ORIGINAL);
+        peers.retain(|&peer| peer != host);
+        peers.is_empty() || peers.iter().any(is_valid)
     }
 
     /// Whether a cluster has run for so long that each of its nodes must detect a lost disk.
