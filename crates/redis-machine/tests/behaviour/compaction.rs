@@ -5,7 +5,8 @@ use std::time::Duration;
 use raft_core::Index;
 use redis_machine::{Calls, Compacting, Node, NodeConfig, Request};
 use transport::cluster::Cluster;
-use transport::{NodeId, RequestId};
+use transport::environment::Seeded;
+use transport::{Context, Effects, Input, Limits, NodeId, Process, Recover, RequestId, Time};
 
 const ONE: NodeId = NodeId(1);
 const VALUE_BYTES: usize = 100_000;
@@ -120,4 +121,36 @@ fn a_request_makes_one_snapshot_at_one_node() {
         let taken: u64 = all.map(|node| node.process().unwrap().snapshots().0).sum();
         assert_eq!((nodes.node().snapshots().0, taken), (1, 1));
     }
+}
+
+/// The length of a single node's log after 100 writes to a value that exceeds the frame limit.
+fn log_len_with_oversized_value(version: u32) -> u64 {
+    let config = NodeConfig::new(raft_core::Config::new(ONE, [ONE]).unwrap());
+    let config = config.snapshots(10, 1_000).snapshot_layout(2_000, 1_500, 0);
+    let mut node = Node::recover(&config.cluster_version_max(version), Vec::new()).unwrap();
+    node.fit(Limits::new(8_000).chosen().measured_by(raft_core::Record::weight_bytes)).unwrap();
+
+    let mut effects = Effects::new();
+    let mut choices = Seeded::new(1);
+    let mut now = Time::ZERO;
+    let mut step = |input| {
+        now = now + Duration::from_millis(100);
+        let mut cx = Context::new(now, now, &mut choices, &mut effects);
+        node.step(input, &mut cx);
+        node.step(Input::Durable(cx.last_token()), &mut cx);
+    };
+
+    step(Input::Start);
+    for id in (0..100).map(RequestId) {
+        let calls = Calls::new([&["SETRANGE", "large", "10000", "x"][..]]);
+        step(Input::Request(Request { id, calls, is_read: false }));
+        (0..10).for_each(|_| step(Input::Wake));
+    }
+    node.raft().commit().0 - node.raft().snapshot().map_or(0, |it| it.position().index.0)
+}
+
+#[test]
+fn an_oversized_value_prevents_snapshots_before_version_5() {
+    let [before, after] = [4, 5].map(log_len_with_oversized_value);
+    assert!(before > 90 && after < 30, "{before} and {after} entries");
 }

@@ -7,6 +7,7 @@ use concord_harness::limits::pick;
 use concord_harness::raft_events::{RaftEvents, sent};
 use concord_harness::system::System;
 use raft_core::ConfigError;
+use redis_commands::internal::Layout;
 use redis_machine::{Command, Eviction, Message, Node, NodeConfig};
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, OperatorPlan, Settings, SlowSteps};
@@ -180,10 +181,9 @@ impl Features {
         if self.large_values {
             raft = raft.command_bytes_max(COMMAND_BYTES_MAX)?;
         }
-        // Each node writes its keys in another order.
-        let part_bytes = self.part_bytes.unwrap_or(COMMAND_BYTES_MAX / 2);
+        let Layout { command_bytes, piece_bytes, first_bucket } = self.snapshot_layout(id);
         let mut config =
-            NodeConfig::new(raft).snapshot_layout(part_bytes, 1_500, id.0 as usize * 3_331);
+            NodeConfig::new(raft).snapshot_layout(command_bytes, piece_bytes, first_bucket);
         // A long quiet period needs no more comparisons than a short one.
         let interval_ms = self.comparison_ms.unwrap_or(0).saturating_mul(1 + self.quiet_s / 10);
         config = config.comparison_interval(Duration::from_millis(interval_ms));
@@ -198,6 +198,15 @@ impl Features {
             config = config.cluster_version_max(version);
         }
         Ok(if self.messages { config.report_messages() } else { config })
+    }
+
+    /// Each node writes its keys in another order.
+    pub(super) fn snapshot_layout(&self, id: NodeId) -> Layout {
+        Layout {
+            command_bytes: self.part_bytes.unwrap_or(COMMAND_BYTES_MAX / 2),
+            piece_bytes: 1_500,
+            first_bucket: id.0 as usize * 3_331,
+        }
     }
 
     pub(super) fn environment(&self, settings: &mut Settings) -> Environment<Node> {

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use raft_core::Command as _;
-use redis_machine::{Event, Node};
+use redis_commands::internal::Layout;
+use redis_machine::{Command, Event, Machine, Node};
 use simulator::WorkloadContext;
 use simulator_lifecycle::{NodeProgress, RequestKind};
 use transport::Time;
@@ -76,16 +77,45 @@ pub(super) fn running(features: &Features, cx: &WorkloadContext<'_, Node>) -> Ve
         // A snapshot is due only after as many entries as the state has keys.
         let keys = node.machine().keys_len() as u64;
         let interval = features.snapshot_entries.map(|entries| entries.max(keys));
-        let is_rejected = features.large_values && has_oversized_snapshot(node);
+        let layout = features.snapshot_layout(node.raft().config().id());
+        let has_frame_limit = features.large_values && features.codec;
+        let is_rejected = has_frame_limit && has_oversized_snapshot(node.machine(), layout);
         NodeProgress::new(node.raft(), interval.filter(|_| !is_rejected))
     };
     cx.nodes().filter_map(|id| cx.process(id)).map(view).collect()
 }
 
-/// Whether the node's snapshot may have a command that Raft rejects. Only cluster version 5 can
-/// split one, so the log is documented to grow until the upgrade.
-fn has_oversized_snapshot(node: &Node) -> bool {
-    let machine = node.machine();
-    machine.rules().0 < 5
-        && machine.snapshot().any(|command| command.weight_bytes() > COMMAND_BYTES_MAX)
+/// Whether a snapshot has a command that Raft rejects. Only cluster version 5 can split one, so
+/// the log grows until the upgrade.
+fn has_oversized_snapshot(machine: &Machine, layout: Layout) -> bool {
+    let is_oversized = |command: Command| command.weight_bytes() > COMMAND_BYTES_MAX;
+    machine.rules().0 < 5 && machine.snapshot().with_layout(layout).any(is_oversized)
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::Index;
+    use redis_machine::Calls;
+
+    use super::*;
+
+    #[test]
+    fn only_an_unsplittable_value_lifts_the_log_bound() {
+        let layout = Layout { command_bytes: COMMAND_BYTES_MAX / 2, ..Layout::STANDARD };
+        let mut machine = Machine::default();
+        let mut index = Index(0);
+        let mut is_exempt_after = |call: &[&str]| {
+            index = index.next();
+            machine.apply(index, &Command { time_ms: 1, calls: Calls::new([call]) }, None);
+            has_oversized_snapshot(&machine, layout)
+        };
+
+        // Together these exceed the limit, but the layout spreads them over several commands.
+        let value = "x".repeat(COMMAND_BYTES_MAX / 4);
+        for key in ["a", "b", "c", "d", "e"] {
+            assert!(!is_exempt_after(&["SET", key, &value]));
+        }
+        assert!(is_exempt_after(&["SET", "large", &value.repeat(5)]));
+        assert!(!is_exempt_after(&["RULES", "5", "77"]));
+    }
 }
