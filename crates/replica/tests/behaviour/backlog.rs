@@ -11,7 +11,7 @@ use replica::{
 use transport::cluster::Cluster;
 use transport::{
     Context, Effect, Effects, Ended, Input, NodeId, Process, Recover, RequestId, Seeded,
-    StepMonitor, Stored, Time,
+    StepMonitor, Stored, Time, Token,
 };
 
 use crate::queue::IDS;
@@ -209,8 +209,8 @@ impl Recover for Paced {
         records: Vec<Stored<Self::Record>>,
     ) -> Result<Self, RecoverError> {
         Ok(Self {
+            effects: Effects::resume(records.last().map_or(Token::NONE, |stored| stored.token)),
             replica: Replica::recover(config, records)?,
-            effects: Effects::new(),
             choices: Seeded::new(config.raft().id().0.into()),
             cost: *cost,
             free_at: Time::ZERO,
@@ -357,6 +357,52 @@ fn a_snapshot_replaces_the_backlog_of_a_follower_and_no_read_misses_it() {
         }
         assert_eq!(test.sums(), [test.writes; 3], "{kind:?}");
     }
+}
+
+#[test]
+fn entries_behind_an_unsynced_snapshot_are_skipped() {
+    let mut test = Test::new(Kind::Memory, 100 * MILLISECOND, BY_ENTRIES);
+    (0..30).for_each(|_| test.write());
+    test.cluster.run(200 * MILLISECOND).unwrap();
+
+    // Only the slow follower stores these entries, so the next snapshot conflicts with its log.
+    test.cluster.sync_at_once(false);
+    test.cluster.partition(&[IDS[1]]);
+    (0..CLIENTS).for_each(|_| test.write());
+    test.cluster.run(2 * MILLISECOND).unwrap();
+    test.cluster.crash(LEADER, 0).unwrap();
+
+    test.cluster.sync_at_once(true);
+    test.cluster.heal();
+    test.cluster.partition(&[LAST]);
+    test.cluster.restart(LEADER).unwrap();
+    test.cluster.run(Duration::from_secs(1)).unwrap();
+    let leader = test.node(LEADER).raft().leader().unwrap();
+    for id in (0..CLIENTS as u64).map(RequestId) {
+        test.cluster.request(leader, Request { id, ask: 1 }).unwrap();
+    }
+    test.cluster.run(100 * MILLISECOND).unwrap();
+
+    test.cluster.sync_at_once(false);
+    test.cluster.heal();
+    for _ in 0..300 {
+        test.cluster.run(MILLISECOND).unwrap();
+        if test.node(LAST).raft().log().base().index > Index(0) {
+            break;
+        }
+        IDS.into_iter().for_each(|id| test.cluster.sync(id).unwrap());
+    }
+
+    // Raft no longer has the members of the waiting entries, and holds the snapshot back.
+    assert!(test.node(LAST).raft().log().base().index > Index(0), "no snapshot has arrived");
+    let applied = test.node(LAST).machine().sum;
+    assert!(applied < 25, "the backlog is empty after {applied} entries");
+    test.cluster.run(250 * MILLISECOND).unwrap();
+    assert_eq!(test.node(LAST).machine().sum, applied);
+
+    test.cluster.sync_at_once(true);
+    IDS.into_iter().for_each(|id| test.cluster.sync(id).unwrap());
+    assert_eq!(test.sums(), [test.writes; 3]);
 }
 
 #[test]
