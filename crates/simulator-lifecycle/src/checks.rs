@@ -116,8 +116,9 @@ impl World {
         let caller = self.machine(sender.host).process.as_ref().map(|it| &it.options);
         let is_evidence = if process.options.by_name {
             let has_same_list = caller.is_some_and(|it| it.list == process.options.list);
-            process.watch.has_heard_own_list |= has_same_list && socket.has_dialled();
-            socket.has_dialled() || has_same_list && bytes.starts_with(b"QUERY ")
+            let has_spoken = socket.has_dialled() || has_same_list && bytes.starts_with(b"QUERY ");
+            process.watch.has_heard_own_list |= has_same_list && has_spoken;
+            has_spoken
         } else {
             process.watch.has_met_unaware_member |= !machine.volume.has_witness(sender.volume);
             let joined = self.machine(sender.host).joined_members.as_ref();

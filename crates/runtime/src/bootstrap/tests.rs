@@ -489,6 +489,18 @@ fn a_reservation_excludes_other_young_clusters() {
 }
 
 #[test]
+fn joiners_with_a_longer_list_reach_the_leader() {
+    let longer: Vec<String> = (0..PODS).map(name).collect();
+    let mut first = Machine::new(name(0), longer.clone(), empty(0, 70).state);
+    let verdict = Some(Ok(Stage::Reserved(NodeId(5))));
+    first.step(&[(name(2), Ok(Report { verdict, ..report(&young_member(2, list())) }))]);
+
+    let mut second = Machine::new(name(1), longer, empty(1, 71).state);
+    second.step(&replies(&[first, young_member(2, list())]));
+    assert_eq!(requested_pods(&second), [0, 2]);
+}
+
+#[test]
 fn a_stated_id_excludes_young_foreign_clusters() {
     let mut node = empty(1, 7);
     node.stated_cluster = 5;

@@ -10,7 +10,7 @@
 //! | `REPORT` | `cluster`, `address`, `leader`, `found`, `origin`, those of `STATE`, and `next` or `wait` for a verdict |
 //!
 //! Earlier releases omit `id`, `seen`, `known`, `member`, `listed` and `origin`, which then are 0
-//! or false. Their requests have no `to`, and any leader takes them.
+//! or false. Their requests have no `to`.
 
 use std::str::FromStr;
 

@@ -476,6 +476,11 @@ impl Discovery {
             return None;
         }
 
+        // An earlier release names no recipient. It seeks a cluster with an ID, and this has none.
+        if query.recipient.is_none() && query.cluster_id != 0 && self.machine.cluster_id() == 0 {
+            return None;
+        }
+
         let is_same = |it: &Query| it.token == query.token && it.stage == query.stage;
         let verdict = self.verdicts.iter().find(|it| is_same(&it.0)).map(|it| it.1.clone());
         let is_queued = self.requests.iter().any(|it| it.token == query.token);

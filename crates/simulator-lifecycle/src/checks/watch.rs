@@ -37,7 +37,7 @@ pub(crate) struct Watch {
     pub(super) has_seen_cluster: bool,
     /// Whether a member that knows nothing of its lost disk has spoken to it while it was empty.
     pub(super) has_met_unaware_member: bool,
-    /// Whether a member with the same list has responded to it while it was empty.
+    /// Whether a member with the same list has spoken to it while it was empty.
     pub(super) has_heard_own_list: bool,
 
     started_at: Time,

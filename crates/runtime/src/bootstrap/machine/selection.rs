@@ -9,8 +9,8 @@
 //! | the cluster ID that this node stores, states or has found | always |
 //! | a listed address | only while this node knows neither the list nor the ID of its cluster |
 //!
-//! The other members have the anchor's cluster ID or list, or they and the anchor name each other
-//! as peers. A report with a different cluster ID never counts.
+//! The other members have the anchor's cluster ID or one of its two lists, or they and the anchor
+//! name each other as peers. A report with a different cluster ID never counts.
 
 use super::{Machine, Report, Stage};
 use crate::lifecycle::differ;
@@ -27,8 +27,10 @@ impl Machine {
     /// The report that identifies this node's cluster.
     pub(super) fn anchor<'a>(&self, reports: &[&'a Report]) -> Option<&'a Report> {
         let ranked = reports.iter().filter_map(|&report| Some((self.evidence(report)?, report)));
-        let best =
-            ranked.min_by_key(|&(evidence, report)| (evidence, report.state.cluster_id == 0));
+        // A node that is still joining may be unknown to the others.
+        let best = ranked.min_by_key(|&(evidence, Report { state, .. })| {
+            (evidence, state.cluster_id == 0, !matches!(state.stage, Stage::Member(_)))
+        });
         best.map(|(_, report)| report)
     }
 
@@ -40,7 +42,8 @@ impl Machine {
         }
 
         let has_same_id = id != 0 && [anchor.state.cluster_id, self.cluster_id()].contains(&id);
-        let has_same_list = report.state.list_checksum() == anchor.state.list_checksum();
+        let lists = [anchor.state.list_checksum(), anchor.state.cluster_list];
+        let has_same_list = lists.contains(&report.state.list_checksum());
         has_same_id || has_same_list || (names(report, anchor) && names(anchor, report))
     }
 
