@@ -150,6 +150,16 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
         self.edit(actor, Some(context), |map| map.clear())
     }
 
+    /// Like [`clear`](Self::clear), for a store without room for new markers. The earlier ones stay,
+    /// so a concurrent addition keeps its actor's part of the counter, less the earlier removals.
+    #[doc(hidden)]
+    pub fn clear_without_markers(&mut self, actor: &V::Actor) -> Result<Self, UpdateError> {
+        self.edit(actor, None, |mut map| {
+            map.transaction.creates_markers = false;
+            map.clear()
+        })
+    }
+
     /// Drops the [markers](Self#what-a-removal-leaves-behind) of `actor`'s removed additions, and
     /// returns the delta that drops them at other replicas. No value changes. O(size), so call it
     /// after a sync or on a timer. A map without counters never needs it.

@@ -18,6 +18,8 @@ pub struct Transaction<'a, A> {
     pub(crate) actor: &'a A,
     /// What the client has read; `None` for everything that the replica has seen.
     pub(crate) context: Option<&'a ReadContext<A>>,
+    /// Whether a removed counter gets a marker of its amount.
+    pub(crate) creates_markers: bool,
     /// The greatest sequence number of the actor.
     last: u64,
     touched: &'a mut Vec<Dot<A>>,
@@ -37,7 +39,7 @@ impl<'a, A: Ord + Clone> Transaction<'a, A> {
         if last > NUMBER_MAX {
             return Err(ClockError::CounterExhausted.into());
         }
-        Ok(Self { actor, context, last, touched })
+        Ok(Self { actor, context, creates_markers: true, last, touched })
     }
 
     pub(crate) fn next_dot(&mut self) -> Dot<A> {

@@ -116,6 +116,12 @@ impl<A: Ord + Clone> Embed for Counter<A> {
     }
 
     fn reset(store: &Tallies<A>, transaction: &mut Transaction<'_, A>) -> Tallies<A> {
+        if !transaction.creates_markers {
+            let totals = store.entries().iter().filter(|(_, it)| matches!(it, Tally::Added { .. }));
+            totals.for_each(|(dot, _)| transaction.cancel(dot));
+            return DotFun::default();
+        }
+
         let all = series_by(store, |_| true);
         let mut markers = DotFun::default();
         let mut last_read = BTreeMap::new();

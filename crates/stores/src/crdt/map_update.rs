@@ -112,6 +112,7 @@ impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
                 self.update_observed(actor, key.clone(), &context, edit)
             }
             MapUpdate::Remove(key) => self.remove_observed(actor, key, &context),
+            MapUpdate::Clear if !writer.creates_markers => self.clear_without_markers(actor),
             MapUpdate::Clear => self.clear_observed(actor, &context),
         })?;
 

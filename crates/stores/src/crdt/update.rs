@@ -27,13 +27,15 @@ pub struct Writer {
     renewed: Option<ActorId>,
     /// The number of the actor's last dot in any part of the value.
     pub(super) last: u64,
+    /// Whether a reset leaves markers of the counters in a map.
+    pub(crate) creates_markers: bool,
 }
 
 impl Writer {
     /// A writer with these fields.
     #[must_use]
     pub const fn new(actor: ActorId, stamp: HlcStamp) -> Self {
-        Self { actor, stamp, renewed: None, last: 0 }
+        Self { actor, stamp, renewed: None, last: 0, creates_markers: true }
     }
 
     /// A writer whose `actor` lasts across resets.
@@ -44,7 +46,7 @@ impl Writer {
         last: u64,
         stamp: HlcStamp,
     ) -> Self {
-        Self { actor, stamp, renewed: Some(renewed), last }
+        Self { actor, stamp, renewed: Some(renewed), last, creates_markers: true }
     }
 
     /// The writer for a part of this type.

@@ -141,8 +141,11 @@
 //!
 //! A counter that is removed from a map leaves a marker for each other node that added to it, until
 //! that node next updates the key. Markers count towards the limit, so a full map that was cleared or
-//! deleted may at first accept updates only at the nodes that had filled it. If the markers exceed
-//! even the size of a merged value, a delete still succeeds, but as for a type without a reset.
+//! deleted may at first accept updates only at the nodes that had filled it. A delete whose markers
+//! would exceed even the size of a merged value keeps only the earlier ones. A concurrent addition
+//! then keeps its node's part of that counter, as with a plain `Counter`; what was removed before
+//! stays removed. If the earlier markers do not fit either, the delete is rejected: send it to a
+//! node that added to those counters.
 //!
 //! If all members write such a value at once, a message has members² × `value_bytes_max` bytes.
 //! [`Process::fit`](transport::Process::fit) keeps a `value_bytes_max` of which a message holds one

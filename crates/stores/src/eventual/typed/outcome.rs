@@ -132,24 +132,32 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         if !T::OBSERVES || !self.is_upgraded() {
             return Ok(None);
         }
-        let Ok(Some(mut value)) = Value::<T>::of(self.store.versions(&request.key)) else {
-            return Ok(None);
-        };
 
-        let context = read_context(request).cloned().unwrap_or_else(|| value.state.read_context());
-        let writer = self.begin_write(&mut value, request, false, wall)?;
-        value.reset(&context, writer)?;
-        if value.is_deleted {
-            // The purge would drop the dependencies in any case.
-            value.dependencies.drop_stable(|_, _| true);
-        }
-
+        // The markers of a full map's counters can exceed any limit. A second attempt adds none.
         let limits = self.store.config.write_limits();
-        match value.encode(limits.value_bytes_max, limits.merged_bytes_max) {
-            Ok(bytes) => Ok(Some(Written { value, bytes })),
-            // A key can always be deleted.
-            Err(_) if value.is_deleted => Ok(None),
-            Err(refusal) => Err(refusal),
+        let mut creates_markers = true;
+        loop {
+            let Ok(Some(mut value)) = Value::<T>::of(self.store.versions(&request.key)) else {
+                return Ok(None);
+            };
+
+            let context =
+                read_context(request).cloned().unwrap_or_else(|| value.state.read_context());
+            let mut writer = self.begin_write(&mut value, request, false, wall)?;
+            writer.creates_markers = creates_markers;
+            value.reset(&context, writer)?;
+            if value.is_deleted {
+                // The purge would drop the dependencies in any case.
+                value.dependencies.drop_stable(|_, _| true);
+            }
+
+            match value.encode(limits.value_bytes_max, limits.merged_bytes_max) {
+                Ok(bytes) => return Ok(Some(Written { value, bytes })),
+                // A tombstone would forget the amounts that were removed from a map.
+                Err(_) if value.is_deleted && !T::OUTLIVES_RESET => return Ok(None),
+                Err(_) if value.is_deleted && creates_markers => creates_markers = false,
+                Err(refusal) => return Err(refusal),
+            }
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use stores::crdt::{Counter, MapUpdate, OrMap, OrSet, SetUpdate};
 use stores::eventual::typed::{Config, CrdtStore, Event, Refusal, Request, Session};
 use stores::eventual::{self, Refusal::ValueTooLong};
+use transport::cluster::Cluster;
 use transport::{Ends, NodeId};
 
 use super::world::{ID, Storable, World};
@@ -68,6 +69,38 @@ fn an_oversized_map_can_lose_the_counters_of_other_nodes() {
 
     world.delete(0, "x");
     assert_eq!(world.converged("x"), None);
+}
+
+#[test]
+fn delete_of_a_full_map_restores_no_amount() {
+    let nodes = || (0..5).map(NodeId);
+    let config =
+        |id| eventual::Config::new(id, nodes()).unwrap().value_bytes_max(360).unwrap().into();
+    let mut world = World::<OrMap<u16, Counter>>(Cluster::new(nodes(), config).start().unwrap());
+    world.0.settle().unwrap();
+    world.update(2, "x", MapUpdate::Update(0, 100));
+    world.update(2, "x", MapUpdate::Update(1, 100));
+    world.0.settle().unwrap();
+
+    // Node 0 removes a counter, and receives the full maps of the others.
+    world.update(0, "x", MapUpdate::Remove(0));
+    for node in 0..5 {
+        let mut keys = 10 + 45 * node as u16..;
+        let mut add = || Request::update(ID, "x", MapUpdate::Update(keys.next().unwrap(), 1));
+        while !is_too_long(world.send(node, add())) {}
+    }
+    world.0.wire.retain(|message| message.target == NodeId(0));
+    nodes().for_each(|source| world.0.cut_one_way(source, NodeId(2)));
+    world.0.settle().unwrap();
+
+    world.delete(0, "x");
+    world.update(2, "x", MapUpdate::Update(0, 1));
+    world.update(2, "x", MapUpdate::Update(1, 1));
+
+    // The second amount shows that the delete had no room for markers.
+    let map = world.converged("x").unwrap();
+    let amounts: Vec<_> = map.iter().map(|(_, counter)| counter.value()).collect();
+    assert_eq!(amounts, [1, 101]);
 }
 
 type Set = CrdtStore<OrSet<u32>>;
