@@ -33,7 +33,8 @@ const EVICTIONS: u8 = 2;
 /// Merge the tokens of the *responses*, and discard the token that you sent, unless every request
 /// failed. A response includes its past, without the dependencies that have become stable; a merge
 /// with the old token would restore them, and grow without bound. If requests overlap continuously,
-/// keep the latest token of each task, and send the merge of those.
+/// keep the tokens of the responses, send their merge, and discard those that it included once that
+/// request succeeds. An old token that is merged again can also drop the newer read contexts.
 ///
 /// ```
 /// use stores::crdt::Merge;

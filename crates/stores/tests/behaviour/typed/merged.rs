@@ -1,6 +1,6 @@
 //! Merged tokens: they shrink again, and never keep a stale read context.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use clocks::Dot;
 use stores::crdt::{Merge, OrSet, SetUpdate};
@@ -63,6 +63,30 @@ fn long_session_keeps_the_contexts_of_concurrent_requests() {
             session = fan_out(&mut world, &session, used.clone());
             let has_all = used.all(|key| session.has_context(key.to_string().as_bytes()));
             assert!(has_all, "{width} of {keys} keys, round {round}");
+        }
+    }
+}
+
+#[test]
+fn overlapping_requests_keep_their_read_contexts() {
+    let mut world = upgraded::<Set>();
+    let mut kept = BTreeMap::new();
+    let mut in_flight = VecDeque::new();
+    for key in 0..300 {
+        let mut session = Session::new();
+        for token in kept.values() {
+            session.merge(token);
+        }
+        let included: Vec<u32> = kept.keys().copied().collect();
+        assert!(included.iter().all(|it| session.has_context(it.to_string().as_bytes())), "{key}");
+
+        world.run(0, insert(key, 1), &mut session);
+        world.0.settle().unwrap();
+        in_flight.push_back((key, included, session));
+        if in_flight.len() == 4 {
+            let (key, included, response) = in_flight.pop_front().unwrap();
+            kept.retain(|it, _| !included.contains(it));
+            kept.insert(key, response);
         }
     }
 }
