@@ -14,6 +14,7 @@ use transport::{NodeId, RequestId, Token};
 use crate::coverage::{self, Undetectable};
 use crate::network::Socket;
 use crate::process::Running;
+use crate::volume::Loss;
 use crate::world::World;
 use crate::{Operation, Outcome, StartFailure};
 
@@ -251,6 +252,11 @@ impl World {
         // A rejection for a lost disk must survive the restart.
         if matches!(error, Error::OtherFolder { .. }) && !machine.volume.is_full {
             machine.volume.has_seen_cluster |= watch.has_seen_cluster;
+        }
+        // An initial member that cannot start without its first entry has to be replaced.
+        if matches!(error, Error::WouldFound { .. }) {
+            let loss = Loss { has_lost_records: false, witnesses: Vec::new() };
+            machine.volume.loss.get_or_insert(loss);
         }
         if is_stored {
             machine.volume.verdict = Some(error.clone());
