@@ -119,7 +119,8 @@ impl World {
             let has_same_list = caller.is_some_and(|it| it.list == process.options.list);
             let has_spoken = socket.has_dialled() || has_same_list && bytes.starts_with(b"QUERY ");
             process.watch.has_heard_own_list |= has_same_list && has_spoken;
-            has_spoken
+            // A call comes too late while the decision to found is being written.
+            has_spoken && !machine.volume.is_syncing_files()
         } else {
             process.watch.has_met_unaware_member |= !machine.volume.has_witness(sender.volume);
             let joined = self.machine(sender.host).joined_members.as_ref();
