@@ -12,7 +12,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use benches::clocks::{Chain, Changing, Contender, Curve, Effort, Plot, merge};
+use benches::clocks::{Chain, Changing, Contender, Curve, Effort, Plot, Versions, merge};
 use benches::{Error, Options, ended, has_filter, print_line};
 use criterion::{AxisScale, BenchmarkId, Criterion, PlotConfiguration, Throughput};
 
@@ -34,9 +34,10 @@ fn main() -> ExitCode {
 
 fn table() -> Result<(), Error> {
     let plot = Plot::open(&Path::new(env!("CARGO_TARGET_TMPDIR")).join("merge.svg"))?;
-    let curve = Curve::measure(Effort::of(Options::default()))?;
+    let effort = Effort::of(Options::default());
+    let curve = Curve::measure(effort)?;
     plot.draw(&curve)?;
-    print_line(&curve.table(&plot))
+    print_line(&format!("{}\n\n{}", curve.table(&plot), Versions::measure(effort)?.table()))
 }
 
 fn merges(criterion: &mut Criterion, is_offered: impl Fn(&Contender) -> bool) {

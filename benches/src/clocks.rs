@@ -15,7 +15,7 @@ mod curve;
 pub use curve::{Curve, Plot};
 
 mod data;
-pub use data::{Chain, Changing, Random, at_line};
+pub use data::{Chain, Changing, Meeting, Random, at_line, meetings};
 
 mod map;
 pub use map::{Fx, FxClock, MapClock, SipClock};
@@ -35,6 +35,9 @@ pub use speed::cycles_per_ns;
 
 mod targets;
 pub use targets::merge_targets;
+
+mod versions;
+pub use versions::Versions;
 
 #[cfg(feature = "suite")]
 pub mod array;

@@ -10,7 +10,7 @@ mod graphs;
 pub use graphs::{Survival, survivals};
 
 mod load;
-pub use load::{Load, Mode, PROPOSALS_PER_TICK};
+pub use load::{Load, Mode, PROPOSALS_PER_TICK, READS_PER_WRITE};
 
 #[cfg(feature = "consensus")]
 mod noraft;

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use benches::clocks::{Curve, Effort, Plot};
+use benches::clocks::{Curve, Effort, Plot, Versions};
 use benches::{Error, Options, ended, print_json, print_line};
 use clap::Parser;
 
@@ -31,10 +31,12 @@ fn run(Command { options, svg, targets }: Command) -> Result<(), Error> {
     let plot = Plot::open(&svg.unwrap_or_else(beside_program))?;
     let curve = Curve::measure(Effort::of(options))?;
     plot.draw(&curve)?;
+    let versions = Versions::measure(Effort::of(options))?;
+
     if options.json {
-        return curve.rows(targets).iter().try_for_each(print_json);
+        return curve.rows(targets).iter().chain(&versions.rows()).try_for_each(print_json);
     }
-    print_line(&curve.table(&plot))?;
+    print_line(&format!("{}\n\n{}", curve.table(&plot), versions.table()))?;
     if targets {
         print_line(&format!("\n{}", curve.targets()))?;
     }

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use benches::raft::{Load, Mode, Survival, contenders, survivals};
+use benches::raft::{Load, Survival, contenders, survivals};
 use benches::{Error, Options, Report, ended, interleave};
 use clap::Parser;
 
@@ -32,6 +32,7 @@ Method
   sync b=K: propose K, then sweep until idle.
   pipe b=K: propose K in every sweep while fewer than 1024 are uncommitted.
   timers: one heartbeat interval passes per 64 proposals; in other rows time does not advance.
+  9 reads per write: by ReadIndex at the leader. The figures are for one commit with its reads.
   Every proposal is a fresh copy of the payload, and applying it reads its first byte. A warm-up
   of a tenth of the work comes first. At the end, every node must have applied every command.
   Contenders are interleaved (A B C A B C). CPU is user and system time of the process,
@@ -93,8 +94,7 @@ fn run(options: Options, uncut: bool) -> Result<(), Error> {
     }
     for load in Load::all(options.quick, !uncut) {
         let all = contenders.iter().copied();
-        let contenders: Vec<_> =
-            all.filter(|it| it.has_timers || !matches!(load.mode, Mode::Timed { .. })).collect();
+        let contenders: Vec<_> = all.filter(|it| it.supports(&load)).collect();
         let names: Vec<&str> = contenders.iter().map(|contender| contender.name).collect();
         let rates = interleave(&names, options.samples(), |place| contenders[place].run(&load))?;
         let of = |ours: bool| {

@@ -68,6 +68,42 @@ impl Chain {
     }
 }
 
+/// The actors of a sparse clock, in order, with their counters.
+pub(super) type Entries = Vec<(usize, u64)>;
+
+/// A pair of clocks to join.
+#[derive(Clone, Debug)]
+pub struct Meeting {
+    pub(super) left: Entries,
+    pub(super) right: Entries,
+}
+
+/// Returns 16 pairs of clocks with `n` actors each, `common` of them shared. Actor IDs are random
+/// and below 2^32, which is one peer's limit.
+#[must_use]
+pub fn meetings(n: usize, common: usize) -> Vec<Meeting> {
+    let mut random = Random::new(7);
+    let mut meeting = || {
+        let mut ids = std::collections::BTreeSet::new();
+        while ids.len() < 2 * n - common {
+            ids.insert(usize::try_from(random.below(1 << 32)).unwrap_or(0));
+        }
+        let mut ids: Vec<usize> = ids.into_iter().collect();
+        for index in (1..ids.len()).rev() {
+            let other = usize::try_from(random.below(index as u64 + 1)).unwrap_or(0);
+            ids.swap(index, other);
+        }
+        let mut of = |ids: &[usize]| {
+            let mut sorted = ids.to_vec();
+            sorted.sort_unstable();
+            let entries = sorted.iter().map(|&id| (id, 1 + random.below(1 << 20)));
+            entries.collect()
+        };
+        Meeting { left: of(&ids[..n]), right: of(&ids[n - common..]) }
+    };
+    (0..16).map(|_| meeting()).collect()
+}
+
 /// SplitMix64: the same numbers in every run.
 #[derive(Clone, Debug)]
 pub struct Random(u64);

@@ -5,8 +5,10 @@ use std::hint::black_box;
 use clocks::VersionVector;
 use crdts::{CmRDT, CvRDT};
 
+use super::data::Entries;
+pub use super::data::{Meeting, meetings};
 use super::merge::{self, State, crdts_clock, entries, vclock_clock};
-use super::{Chain, Contender, FxClock, Random, SipClock};
+use super::{Chain, Contender, FxClock, SipClock};
 
 /// Our join into a new vector.
 pub const OURS: &str = "clocks VersionVector";
@@ -23,41 +25,6 @@ pub const MAPS: &[&str] = &[
     merge::VCLOCK,
     merge::MINERVA,
 ];
-
-type Entries = Vec<(usize, u64)>;
-
-/// A pair of clocks to join.
-#[derive(Clone, Debug)]
-pub struct Meeting {
-    left: Entries,
-    right: Entries,
-}
-
-/// Returns 16 pairs of clocks with `n` actors each, `common` of them shared. Actor IDs are random
-/// and below 2^32, which is one peer's limit.
-#[must_use]
-pub fn meetings(n: usize, common: usize) -> Vec<Meeting> {
-    let mut random = Random::new(7);
-    let mut meeting = || {
-        let mut ids = std::collections::BTreeSet::new();
-        while ids.len() < 2 * n - common {
-            ids.insert(usize::try_from(random.below(1 << 32)).unwrap_or(0));
-        }
-        let mut ids: Vec<usize> = ids.into_iter().collect();
-        for place in (1..ids.len()).rev() {
-            let other = usize::try_from(random.below(place as u64 + 1)).unwrap_or(0);
-            ids.swap(place, other);
-        }
-        let mut of = |ids: &[usize]| {
-            let mut sorted = ids.to_vec();
-            sorted.sort_unstable();
-            let entries = sorted.iter().map(|&id| (id, 1 + random.below(1 << 20)));
-            entries.collect()
-        };
-        Meeting { left: of(&ids[..n]), right: of(&ids[n - common..]) }
-    };
-    (0..16).map(|_| meeting()).collect()
-}
 
 /// Returns the contenders that join each pair into a new clock, ours first.
 ///

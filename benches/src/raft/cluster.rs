@@ -7,7 +7,7 @@
 
 use crate::{Error, Sample, measure};
 
-use super::{Load, Mode, PROPOSALS_PER_TICK};
+use super::{Load, Mode, PROPOSALS_PER_TICK, READS_PER_WRITE};
 
 /// The byte that every payload begins with, so that applied payloads can be checked.
 const FIRST_BYTE: u8 = 7;
@@ -45,6 +45,8 @@ pub trait Cluster: Sized {
     const OURS: bool = false;
     /// Whether it has timers, and [`tick`](Self::tick) works.
     const HAS_TIMERS: bool = false;
+    /// Whether it has linearizable reads, and [`read`](Self::read) works.
+    const HAS_READS: bool = false;
 
     /// Creates a cluster of `nodes` voters, led by the first. With `cuts_log`, a library that
     /// supports log compaction compacts every 8192 applied entries, and keeps 1024.
@@ -60,6 +62,16 @@ pub trait Cluster: Sized {
     ///
     /// The library rejected a proposal.
     fn propose(&mut self, payload: &[u8], count: usize) -> Result<(), Error>;
+
+    /// Requests `count` linearizable reads at the leader.
+    fn read(&mut self, count: u64) {
+        let _ = count;
+    }
+
+    /// The reads that a quorum has confirmed, and whose index the leader has applied.
+    fn served_reads(&self) -> u64 {
+        0
+    }
 
     /// Runs one sweep. Returns `false` if there was nothing to do.
     ///
@@ -95,6 +107,7 @@ pub struct Contender {
     pub ours: bool,
     /// Whether it can run a load in which time passes.
     pub has_timers: bool,
+    has_reads: bool,
     run: fn(&Load) -> Result<Sample, Error>,
 }
 
@@ -107,7 +120,18 @@ impl Contender {
             features: C::FEATURES,
             ours: C::OURS,
             has_timers: C::HAS_TIMERS,
+            has_reads: C::HAS_READS,
             run: drive::<C>,
+        }
+    }
+
+    /// Whether the library has the features that `load` needs.
+    #[must_use]
+    pub const fn supports(&self, load: &Load) -> bool {
+        match load.mode {
+            Mode::Sync { .. } | Mode::Pipe { .. } => true,
+            Mode::Timed { .. } => self.has_timers,
+            Mode::Reads { .. } => self.has_reads,
         }
     }
 
@@ -170,6 +194,14 @@ fn work<C: Cluster>(
                     return Err(stalled);
                 }
             }
+            Mode::Reads { are_concurrent } => {
+                let wanted = cluster.served_reads() + READS_PER_WRITE;
+                write_and_read(cluster, payload, are_concurrent)?;
+                if cluster.served_reads() != wanted || cluster.applied(0).count - start == committed
+                {
+                    return Err(stalled);
+                }
+            }
             Mode::Pipe { batch, window } => {
                 let left = usize::try_from(proposals - proposed).unwrap_or(batch);
                 let batch = if proposed - committed < window { batch.min(left) } else { 0 };
@@ -183,6 +215,25 @@ fn work<C: Cluster>(
             }
         }
     }
+    Ok(())
+}
+
+/// Requests one command and its reads, and sweeps until the cluster is idle.
+fn write_and_read<C: Cluster>(
+    cluster: &mut C,
+    payload: &[u8],
+    are_concurrent: bool,
+) -> Result<(), Error> {
+    cluster.propose(payload, 1)?;
+    if are_concurrent {
+        cluster.read(READS_PER_WRITE);
+    } else {
+        for _ in 0..READS_PER_WRITE {
+            while cluster.sweep()? {}
+            cluster.read(1);
+        }
+    }
+    while cluster.sweep()? {}
     Ok(())
 }
 
@@ -207,6 +258,7 @@ fn check<C: Cluster>(cluster: &mut C, load: &Load, payload: &[u8]) -> Result<(),
 mod tests {
     use super::{Cluster, Tally, drive};
     use crate::Error;
+    use crate::raft::raft_core::RaftCore;
     use crate::raft::{Load, Mode};
 
     /// Applies at every sweep all that was proposed; `DEAF` never does.
@@ -281,6 +333,15 @@ mod tests {
             super::work(&mut cluster, load.mode, &payload, 640).unwrap();
             // Before each 64 proposals but the first.
             assert_eq!(cluster.ticks, ticks, "{load}");
+        }
+    }
+
+    #[test]
+    fn every_read_must_be_served() {
+        for (load, are_concurrent) in loads().zip([false, true]) {
+            let load = Load { mode: Mode::Reads { are_concurrent }, proposals: 20, ..load };
+            assert!(matches!(drive::<Instant<false>>(&load), Err(Error::Stalled { .. })));
+            assert_eq!(drive::<RaftCore>(&load).unwrap().operations, 20);
         }
     }
 

@@ -23,7 +23,15 @@ pub enum Mode {
         /// Proposals per round.
         batch: usize,
     },
+    /// Nine linearizable reads (ReadIndex) for each command, all at the leader.
+    Reads {
+        /// Whether the ten requests arrive together. Otherwise each completes before the next.
+        are_concurrent: bool,
+    },
 }
+
+/// The reads for each command of [`Mode::Reads`].
+pub const READS_PER_WRITE: u64 = 9;
 
 /// Some 2,000 commits a second, with a heartbeat every 30 ms: a lightly loaded cluster.
 pub const PROPOSALS_PER_TICK: u64 = 64;
@@ -48,7 +56,7 @@ impl Load {
     ///
     /// ```
     /// use benches::raft::Load;
-    /// assert_eq!(Load::all(false, true).len(), 20);
+    /// assert_eq!(Load::all(false, true).len(), 24);
     /// assert!(Load::all(true, true).iter().all(|load| load.payload_bytes == 128));
     /// ```
     #[must_use]
@@ -74,6 +82,10 @@ impl Load {
         for batch in [1, 64] {
             loads.push(Self { mode: Mode::Timed { batch }, ..loads[usize::from(batch > 1)] });
         }
+        for are_concurrent in [false, true] {
+            let mode = Mode::Reads { are_concurrent };
+            loads.extend([3, 5].map(|nodes| Self { nodes, mode, proposals: 10_240, ..loads[0] }));
+        }
         loads
     }
 }
@@ -84,6 +96,8 @@ impl fmt::Display for Load {
             Mode::Sync { batch } => write!(f, "sync b={batch}")?,
             Mode::Pipe { batch, .. } => write!(f, "pipe b={batch}")?,
             Mode::Timed { batch } => write!(f, "sync b={batch}, timers")?,
+            Mode::Reads { are_concurrent: false } => f.write_str("9 reads per write, in turn")?,
+            Mode::Reads { are_concurrent: true } => f.write_str("9 reads per write, at once")?,
         }
         write!(f, ", n={}, {} B", self.nodes, self.payload_bytes)?;
         if self.cuts_log { Ok(()) } else { f.write_str(", logs uncut") }

@@ -34,6 +34,7 @@ struct Replica {
     effects: Effects<Raft<Bytes>>,
     patience: Patience,
     tally: Tally,
+    served_reads: u64,
     /// The last entry that was applied, and the last one of a snapshot.
     applied: Index,
     cut: Index,
@@ -69,6 +70,7 @@ impl Cluster for RaftCore {
         answer per proposal, appends up to 1 MiB and 1024 entries, 256 appends in flight, limits in bytes";
     const OURS: bool = true;
     const HAS_TIMERS: bool = true;
+    const HAS_READS: bool = true;
 
     fn new(nodes: usize, cuts_log: bool) -> Result<Self, Error> {
         let ids: Vec<NodeId> = (0..nodes as u32).map(NodeId).collect();
@@ -83,6 +85,7 @@ impl Cluster for RaftCore {
                 effects: Effects::new(),
                 patience: if id == NodeId(0) { Patience::Least } else { Patience::Most },
                 tally: Tally::default(),
+                served_reads: 0,
                 applied: Index(0),
                 cut: Index(0),
                 cuts_log,
@@ -112,6 +115,18 @@ impl Cluster for RaftCore {
             self.replicas[0].step(self.now, Input::Request(request));
         }
         Ok(())
+    }
+
+    fn read(&mut self, count: u64) {
+        for _ in 0..count {
+            self.next_id += 1;
+            let request = Request::Read { id: RequestId(self.next_id) };
+            self.replicas[0].step(self.now, Input::Request(request));
+        }
+    }
+
+    fn served_reads(&self) -> u64 {
+        self.replicas[0].served_reads
     }
 
     fn sweep(&mut self) -> Result<bool, Error> {
@@ -173,6 +188,7 @@ impl Replica {
                                 self.tally.apply(command);
                             }
                         }
+                        Event::Readable { .. } => self.served_reads += 1,
                         Event::Proposed { outcome: Outcome::Committed { .. }, .. }
                         | Event::Leader { .. }
                         | Event::Members { .. }

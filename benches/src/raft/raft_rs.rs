@@ -18,6 +18,7 @@ pub(crate) struct RaftRs {
     replicas: Vec<Replica>,
     mail: Vec<Message>,
     messages: u64,
+    requested_reads: u64,
 }
 
 /// One node.
@@ -26,6 +27,7 @@ struct Replica {
     applied: u64,
     cuts_log: bool,
     tally: Tally,
+    served_reads: u64,
 }
 
 impl Cluster for RaftRs {
@@ -33,6 +35,7 @@ impl Cluster for RaftRs {
     const FEATURES: &'static str = "pre_vote, check_quorum, batch_append, skip_bcast_commit, \
         max_size_per_msg 1 MiB, max_inflight_msgs 256, 64 entries in one MsgPropose, discarding logger";
     const HAS_TIMERS: bool = true;
+    const HAS_READS: bool = true;
 
     fn new(nodes: usize, cuts_log: bool) -> Result<Self, Error> {
         let ids: Vec<u64> = (1..=nodes as u64).collect();
@@ -57,9 +60,10 @@ impl Cluster for RaftRs {
                 applied: 0,
                 cuts_log,
                 tally: Tally::default(),
+                served_reads: 0,
             });
         }
-        let mut cluster = Self { replicas, mail: Vec::new(), messages: 0 };
+        let mut cluster = Self { replicas, mail: Vec::new(), messages: 0, requested_reads: 0 };
         cluster.replicas[0].node.campaign().map_err(refused)?;
         while cluster.sweep()? {}
         if cluster.replicas[0].node.raft.state == StateRole::Leader {
@@ -83,6 +87,17 @@ impl Cluster for RaftRs {
         message.from = node.raft.id;
         message.set_entries(entries.into());
         node.raft.step(message).map_err(refused)
+    }
+
+    /// The library starts a round for each call, so concurrent reads share one, as in TiKV. Its
+    /// context is the number of reads so far.
+    fn read(&mut self, count: u64) {
+        self.requested_reads += count;
+        self.replicas[0].node.read_index(self.requested_reads.to_le_bytes().to_vec());
+    }
+
+    fn served_reads(&self) -> u64 {
+        self.replicas[0].served_reads
     }
 
     fn sweep(&mut self) -> Result<bool, Error> {
@@ -124,6 +139,10 @@ impl Replica {
         let mut ready = self.node.ready();
         mail.append(&mut ready.take_messages());
         self.apply(ready.take_committed_entries());
+        for read in ready.read_states().iter().filter(|read| read.index <= self.applied) {
+            self.served_reads =
+                u64::from_le_bytes(read.request_ctx[..].try_into().map_err(refused)?);
+        }
         let storage = self.node.raft.raft_log.store.clone();
         if !ready.entries().is_empty() {
             storage.wl().append(ready.entries()).map_err(refused)?;
