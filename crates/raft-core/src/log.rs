@@ -174,7 +174,8 @@ impl<T: Command> Log<T> {
         let follows = batch.first() == last.index.next() && batch.term() >= last.term;
         if follows {
             self.last = batch.end();
-            self.batches.push(batch);
+            // `push` is not inlined here, and would copy the batch through the stack.
+            self.batches.extend([batch]);
         }
         follows
     }

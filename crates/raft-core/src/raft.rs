@@ -386,6 +386,7 @@ impl<T: Command> Process for Raft<T> {
         debug_assert!(self.durability.index() <= self.log.last().index, "durable within log");
     }
 
+    #[inline]
     fn deadline(&self) -> Option<Time> {
         // Work is deferred to an immediate wake-up, so that the inputs already queued join the same
         // batch.

@@ -122,6 +122,7 @@ fn fitting_entries<T: Command>(
     log.chain_between(from, to, append_entries_max, append_bytes_max, |slice| sizer.weigh(slice))
 }
 
+#[inline]
 pub(super) fn position_before<T>(log: &Log<T>, next: Index) -> Position {
     let index = next.previous();
     let term = log.term_at(index);

@@ -84,6 +84,7 @@ impl Durability {
     }
 
     /// Notes that every record up to `token` is durable.
+    #[inline]
     pub(super) fn advance(&mut self, token: Token) {
         while let Some(&write) = self.pending.front()
             && write.token <= token

@@ -120,6 +120,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Accepts `from` as the leader of this term.
+    #[inline]
     pub(super) fn follow(&mut self, from: NodeId, cx: &mut Context<'_, Self>) {
         if self.leader() != Some(from) {
             let known = self.known_leader();
@@ -155,6 +156,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Stores the payload. Returns `false` if no correct leader could have sent it.
+    #[inline(always)]
     pub(super) fn add(
         &mut self,
         previous: Position,
@@ -235,6 +237,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Appends a batch to the log in memory and on disk.
+    #[inline(always)]
     pub(super) fn append_durably(&mut self, batch: Batch<T>, cx: &mut Context<'_, Self>) {
         // The term precedes its entries on disk: recovery rejects an entry of a later term.
         self.persist_ballot(cx);
@@ -252,6 +255,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// The first index of a batch at which this log holds nothing, or an entry of another term.
+    #[inline]
     fn first_difference(&self, term: Term, first: Index, last: Index) -> Option<Index> {
         let end = self.log.last().index;
         // Compacted entries are committed, so they match.

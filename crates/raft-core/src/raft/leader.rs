@@ -186,7 +186,14 @@ impl<T: Command> Raft<T> {
         }
     }
 
+    #[inline]
     fn replicate_to(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
+        // Most responses leave nothing to send, which is cheaper to find out before the call.
+        if let RoleState::Leader(leadership) = &self.role
+            && leadership.peers.get(slot).is_some_and(|it| it.lacks_nothing(self.log.last().index))
+        {
+            return;
+        }
         self.send_entries(slot, &mut None, false, cx);
     }
 

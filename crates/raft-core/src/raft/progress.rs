@@ -88,6 +88,7 @@ impl Progress {
     }
 
     /// Notes that entries up to `last` were sent.
+    #[inline]
     pub(super) fn sent(&mut self, last: Index, bytes: usize) {
         match &mut self.mode {
             Mode::Probing { waiting } => {
@@ -106,6 +107,7 @@ impl Progress {
     }
 
     /// Handles a successful response: the peer's durable log matches up to `index`.
+    #[inline]
     pub(super) fn matches(&mut self, index: Index) {
         // Responses can be reordered, so an older one must not lower the match index.
         self.matched = self.matched.max(index);

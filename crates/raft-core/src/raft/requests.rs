@@ -108,6 +108,7 @@ impl<T> Raft<T> {
 
 impl<T: Command> Raft<T> {
     /// Whether the node needs an immediate wake-up.
+    #[inline]
     pub(super) fn wants_flush(&self) -> bool {
         let has_batch = !self.waiting.buffer.is_empty() && self.may_write();
         has_batch || self.waiting.reads.is_round_wanted() || self.has_undelivered()
@@ -115,6 +116,7 @@ impl<T: Command> Raft<T> {
 
     /// Whether another batch may be appended. Proposals stay buffered while the disk or the quorum
     /// lags, and while the leader is about to hand over.
+    #[inline(never)]
     fn may_write(&self) -> bool {
         let bytes_max = self.config.open_bytes_max;
         let is_leaving = match &self.role {

@@ -77,7 +77,12 @@ impl<T: Command> Sizer<T> {
 
     /// Corrects the weight of a batch whose commands underestimate it.
     #[inline]
+    #[inline(always)]
     pub(super) fn weigh(self, batch: Batch<T>) -> Batch<T> {
+        if self.is_known() { self.measure(batch) } else { batch }
+    }
+
+    fn measure(self, batch: Batch<T>) -> Batch<T> {
         let Some(limits) = self.0.filter(|_| !batch.is_blank()) else {
             return batch;
         };
