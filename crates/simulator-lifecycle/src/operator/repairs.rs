@@ -7,6 +7,7 @@
 //! | a new node, with IDs | adds it, and repeats that after any error |
 //! | a node that was removed | retires its host; a listed one, by name, gets an empty directory |
 //! | a node that has exited because of a conflict, or waits without its data | gives it an empty directory, and with IDs a new ID |
+//! | a node that has joined after the loss of an empty disk, and that a member rejects | the same |
 //! | a member without a host | removes it; by name only if no new node has its address, or that node asks for it |
 //! | a removed node that a late request has added again | removes it again |
 //! | initial members that wait with different backups | restarts them in turn with the one chosen last |
@@ -35,6 +36,9 @@ const REMOVED_RUNS_FOR: Duration = Duration::from_secs(2);
 
 /// How long the operator waits for the exit of a node that has lost its disk.
 const LOST_WAITS_FOR: Duration = Duration::from_secs(5);
+
+/// How long the operator waits for all members to link with a node that has lost an empty disk.
+const DISPUTED_FOR: Duration = Duration::from_secs(20);
 
 impl Shift<'_, '_> {
     pub(super) fn repair(&mut self, cluster: usize) {
@@ -147,9 +151,12 @@ impl Shift<'_, '_> {
         } else {
             // An empty node exits only if it reaches a member, and its list may have none.
             let is_lost = machine.id.is_some() && !machine.volume.is_intact();
+            let is_empty = machine.volume.members.is_none();
+            // A member may have met its former directory before that had a record, and no other has.
+            let is_disputed = machine.volume.loss.as_ref().is_some_and(|it| !it.has_lost_records);
             is_lost
-                && machine.volume.members.is_none()
-                && waited.is_some_and(|it| it > LOST_WAITS_FOR)
+                && (is_empty && self.has_waited(LOST_WAITS_FOR)
+                    || is_disputed && self.has_waited(DISPUTED_FOR))
         };
         if machine.exit.is_none() && !is_due {
             return;
