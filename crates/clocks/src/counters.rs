@@ -169,6 +169,19 @@ impl Counters {
         }
     }
 
+    /// [`join`](Self::join) for a caller that also sets single counters.
+    #[inline]
+    pub(crate) fn join_between_ticks(&mut self, other: &Self) {
+        match (&mut self.room, &other.room) {
+            (Room::Inline(own), Room::Inline(other)) if self.slots > FEW => {
+                kernel::join_line_scalar(own, other)
+            }
+            _ => {
+                self.join(other);
+            }
+        }
+    }
+
     /// [`join`](Self::join) where at least one of them lies on the heap.
     // Never inlined, to keep the call sites of small merges short.
     #[inline(never)]

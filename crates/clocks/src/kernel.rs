@@ -181,8 +181,15 @@ pub(crate) fn join_lines(own: &mut [Line], other: &[Line], bound: u64) -> bool {
     }
 }
 
+/// [`join`] of one line, in scalar instructions. They can load a counter that was just stored
+/// alone, whereas a vector load waits until that store has reached the cache.
+#[inline]
+pub(crate) fn join_line_scalar(own: &mut Line, other: &Line) {
+    loops::each(own, other, loops::raise);
+}
+
 /// [`join`] of one line.
-#[inline(never)]
+#[inline(always)]
 pub(crate) fn join_line(own: &mut Line, other: &Line) -> bool {
     match best() {
         Some(target) => target.join_line(own, other),

@@ -198,7 +198,7 @@ impl VectorClock {
         self.check_fits(remote)?;
         let own = self.counters.get(slot).ok_or(ClockError::UnknownSlot { slot, slots })?;
         let dot = kernel::next(slot, (*own).max(remote.get(slot)))?;
-        self.counters.join(&remote.counters);
+        self.counters.join_between_ticks(&remote.counters);
         self.counters.set(slot, dot.number());
         Ok(dot)
     }

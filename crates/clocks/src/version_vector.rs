@@ -285,6 +285,7 @@ impl<A: Ord + Clone> VersionVector<A> {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[doc(alias = "join")]
+    #[inline]
     pub fn merge(&mut self, other: &Self) -> bool {
         merge::merge(&mut self.entries, other.entries.as_slice())
     }

@@ -16,6 +16,11 @@ const PEEK: usize = 4;
 pub(super) fn join(own: &mut [u64], other: &[u64]) -> bool {
     let mut difference = 0;
     for (own, &other) in own.iter_mut().zip(other) {
+        // NEON has a saturating subtraction of 64-bit numbers, which x86-64 lacks.
+        if cfg!(target_arch = "aarch64") {
+            difference |= raise(own, other);
+            continue;
+        }
         let change = (*own ^ other) & mask(*own < other);
         difference |= change;
         *own ^= change;

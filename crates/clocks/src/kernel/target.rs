@@ -132,7 +132,12 @@ impl Target {
         // Direct branches for the kernels of current CPUs are cheaper than a jump table.
         #[cfg(all(feature = "std", target_arch = "x86_64"))]
         match self {
-            Self::Avx512Wide(token) => return avx512_wide::join(token, own, other),
+            Self::Avx512Wide(token) => {
+                return match ((&mut *own).try_into(), other.try_into()) {
+                    (Ok(own), Ok(other)) => avx512_wide::join_pair(token, own, other),
+                    _ => avx512_wide::join(token, own, other),
+                };
+            }
             Self::Avx2(token) if u32::try_from(bound).is_ok() => {
                 return avx2::join_small(token, own, other);
             }
@@ -151,6 +156,16 @@ impl Target {
     /// [`join`](Self::join) of one line, without a loop.
     #[inline(always)]
     pub(super) fn join_line(self, own: &mut Line, other: &Line) -> bool {
+        // An inline line is not aligned, so a 512-bit access would always span two cache lines.
+        #[cfg(all(feature = "std", target_arch = "x86_64"))]
+        if let Self::Avx512Wide(token) = self {
+            return avx512_narrow::join_line(token, own, other);
+        }
+        self.join_line_outlined(own, other)
+    }
+
+    #[inline(never)]
+    fn join_line_outlined(self, own: &mut Line, other: &Line) -> bool {
         call!(self, join_line(own, other))
     }
 

@@ -328,4 +328,19 @@ pub(super) mod avx512_wide {
         _mm512_ternarylogic_epi64,
         _mm512_test_epi64_mask
     );
+
+    /// [`join`] of two lines, for which setting up the loop would take as long as the work.
+    #[arcane]
+    pub(in crate::kernel) fn join_pair(
+        _: X64V4Token,
+        own: &mut [Line; 2],
+        other: &[Line; 2],
+    ) -> bool {
+        let mut changes = none();
+        for line in 0..2 {
+            let joined = greater(load(&own[line]), load(&other[line]), &mut changes);
+            store(&mut own[line], joined);
+        }
+        is_any(changes)
+    }
 }

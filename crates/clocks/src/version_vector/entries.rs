@@ -89,6 +89,7 @@ impl<A> Entries<A> {
     /// Drops the empty slots `start..end`: the slots after them move up.
     pub(super) fn close_gap(&mut self, start: usize, end: usize) {
         match self {
+            Self::Heap(heap) if end == heap.len() => heap.truncate(start),
             Self::Heap(heap) if start < end && end <= heap.len() => drop(heap.drain(start..end)),
             Self::Heap(_) => {}
             Self::Inline { slots, .. } => {

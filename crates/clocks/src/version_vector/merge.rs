@@ -8,6 +8,7 @@ use core::cmp::Ordering;
 use core::hint::select_unpredictable;
 use core::mem::needs_drop;
 use core::num::NonZeroU64;
+use core::ops::Range;
 
 use super::entries::{Entries, Entry, INLINE};
 use super::order::{SKEW, missing, seek};
@@ -18,17 +19,29 @@ const EXACT_FROM: usize = 128;
 
 /// Raises every entry of `own` to that of `other`, and adds the actors that it lacks. Returns
 /// whether something changed.
+#[inline]
 pub(super) fn merge<A: Ord + Clone>(own: &mut Entries<A>, other: &[Entry<A>]) -> bool {
-    if own.as_slice().len() / SKEW > other.len() {
-        return merge_few(own, other);
+    let (same, has_raised) = raise_in_step(own.as_mut_slice(), other);
+    if same == other.len() {
+        return has_raised;
     }
-    let entries = own.as_mut_slice();
-    let (same, has_raised) = raise_in_step(entries, other);
+    merge_rest(own, other, same) | has_raised
+}
+
+/// Continues a merge after the first `same` entries, whose actors are equal.
+// Never inlined, so that a merge of equal actors saves no registers for it.
+#[inline(never)]
+fn merge_rest<A: Ord + Clone>(own: &mut Entries<A>, other: &[Entry<A>], same: usize) -> bool {
     let rest = other.get(same..).unwrap_or_default();
+    if own.as_slice().len() / SKEW > other.len() {
+        return merge_few(own, rest);
+    }
+
+    let entries = own.as_mut_slice();
     let own_rest = entries.get_mut(same..).unwrap_or_default();
-    let (at, from, has_raised_more) = raise_until_missing(own_rest, rest);
+    let (at, from, has_raised) = raise_until_missing(own_rest, rest);
     match rest.get(from..) {
-        None | Some([]) => has_raised | has_raised_more,
+        None | Some([]) => has_raised,
         Some(rest) => {
             weave_in(own, same + at, rest);
             true
@@ -38,6 +51,7 @@ pub(super) fn merge<A: Ord + Clone>(own: &mut Entries<A>, other: &[Entry<A>]) ->
 
 /// Raises entries as long as both lists have the same actors. Returns their number, and whether one
 /// changed.
+#[inline]
 fn raise_in_step<A: Ord>(own: &mut [Entry<A>], other: &[Entry<A>]) -> (usize, bool) {
     let mut difference = 0;
     let mut same = 0;
@@ -86,20 +100,23 @@ fn raise<A>(own: &mut Dot<A>, counter: NonZeroU64) -> u64 {
 fn weave_in<A: Ord + Clone>(own: &mut Entries<A>, start: usize, other: &[Entry<A>]) {
     let length = own.as_slice().len();
     let tail = own.as_slice().get(start..).unwrap_or_default();
-    if needs_drop::<A>() {
-        // Actors that are costly to copy are moved instead.
-        own.grow(length + missing(tail, other));
-        let tail = own.as_mut_slice().get_mut(start..).unwrap_or_default();
-        weave_moving(tail, length - start, other);
-        return;
-    }
     let added = if length <= INLINE || length >= EXACT_FROM {
         missing(tail, other)
     } else {
         // The upper bound: the exact number takes another walk.
         other.len()
     };
-    let mut joined = Entries::new();
+
+    // Actors that are costly to copy are moved instead.
+    if needs_drop::<A>() {
+        own.grow(length + added);
+        let tail = own.as_mut_slice().get_mut(start..).unwrap_or_default();
+        let gap = weave_moving(tail, length - start, other);
+        own.close_gap(start + gap.start, start + gap.end);
+        return;
+    }
+
+    let mut joined = Entries::with_capacity(length + added);
     joined.grow(length + added);
     let front = own.as_slice().get(..start).unwrap_or_default();
     copy(joined.as_mut_slice(), 0, front);
@@ -108,9 +125,12 @@ fn weave_in<A: Ord + Clone>(own: &mut Entries<A>, start: usize, other: &[Entry<A
 }
 
 /// Moves the first `length` entries of `own` towards its end, joined with `other`: from the back,
-/// so that no entry is overwritten before it has moved. The list has exactly the length for the
-/// missing ones.
-fn weave_moving<A: Ord + Clone>(own: &mut [Entry<A>], length: usize, other: &[Entry<A>]) {
+/// so that no entry is overwritten before it has moved. Returns the slots that stay empty.
+fn weave_moving<A: Ord + Clone>(
+    own: &mut [Entry<A>],
+    length: usize,
+    other: &[Entry<A>],
+) -> Range<usize> {
     let (mut at, mut from, mut end) = (length, other.len(), own.len());
     while let Some(Some(theirs)) = from.checked_sub(1).and_then(|last| other.get(last)) {
         let order = match at.checked_sub(1).and_then(|last| own.get_mut(last)) {
@@ -134,6 +154,7 @@ fn weave_moving<A: Ord + Clone>(own: &mut [Entry<A>], length: usize, other: &[En
         }
         from -= usize::from(order != Ordering::Greater);
     }
+    at..end
 }
 
 /// As [`merge`], when `own` is much longer: seeks each actor instead of passing all others.
