@@ -76,7 +76,6 @@ impl<T: Command> Sizer<T> {
     }
 
     /// Corrects the weight of a batch whose commands underestimate it.
-    #[inline]
     #[inline(always)]
     pub(super) fn weigh(self, batch: Batch<T>) -> Batch<T> {
         if self.is_known() { self.measure(batch) } else { batch }
