@@ -40,7 +40,8 @@ Method
 Caveats
   By default raft-rs sends one entry per message. Here it has batch_append, 1 MiB messages, 256
   in flight, and one MsgPropose per batch. With skip_bcast_commit, its followers learn the
-  commit index from the next append, as in the other libraries.
+  commit index from the next append, as in the other libraries. Concurrent reads share one call
+  of its read_index, whereas raft-core gets each request.
   noraft does not handle payloads, so its driver stores and sends them. It has no PreVote,
   CheckQuorum, flow control or reads.
   Every contender compacts its log after 8192 applied entries. With --uncut none does, so

@@ -82,6 +82,11 @@ pub struct Meeting {
 /// and below 2^32, which is one peer's limit.
 #[must_use]
 pub fn meetings(n: usize, common: usize) -> Vec<Meeting> {
+    random_meetings(16, n, common)
+}
+
+/// Like [`meetings`], with `count` pairs.
+pub(super) fn random_meetings(count: usize, n: usize, common: usize) -> Vec<Meeting> {
     let mut random = Random::new(7);
     let mut meeting = || {
         let mut ids = std::collections::BTreeSet::new();
@@ -101,7 +106,7 @@ pub fn meetings(n: usize, common: usize) -> Vec<Meeting> {
         };
         Meeting { left: of(&ids[..n]), right: of(&ids[n - common..]) }
     };
-    (0..16).map(|_| meeting()).collect()
+    (0..count).map(|_| meeting()).collect()
 }
 
 /// SplitMix64: the same numbers in every run.

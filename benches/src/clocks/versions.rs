@@ -8,7 +8,7 @@ use std::hint::black_box;
 use clocks::VersionVector;
 use crdts::{CmRDT, CvRDT};
 
-use super::data::{Meeting, meetings};
+use super::data::{Meeting, random_meetings};
 use super::merge::{CRDTS, CRDTS_BY_REFERENCE, State, VCLOCK};
 use super::row::{nanoseconds, times};
 use super::{Chain, Changing, Contender, Effort, Row, Timed, time_anew};
@@ -16,6 +16,9 @@ use crate::Error;
 
 /// The numbers of actors in each clock.
 const SIZES: [usize; 3] = [5, 16, 64];
+
+/// The entries of the clocks that one lap extends. A branch predictor would learn a short lap.
+const LAP_ENTRIES: usize = 2_048;
 
 /// The headings of the peers, in the order of [`Case::contenders`].
 const HEADINGS: [&str; 4] = ["HashMap", "crdts", "crdts dots", "vclock"];
@@ -107,7 +110,8 @@ impl Case {
     }
 
     fn contender<C: Clock>(self, name: &str, merge: impl Fn(&mut C, &C) + 'static) -> Contender {
-        let meetings = meetings(self.actors, self.actors.div_ceil(2));
+        let count = if self.has_same_actors { 1 } else { LAP_ENTRIES / self.actors };
+        let meetings = random_meetings(count, self.actors, self.actors.div_ceil(2));
         if self.has_same_actors {
             let ids = || meetings[0].left.iter().map(|&(id, _)| id);
             let make = |counters: &[u64]| C::of(ids().zip(counters.iter().copied()));
@@ -129,6 +133,7 @@ impl Case {
             },
             |pairs| pairs.iter().flat_map(|pair| pair.own.counters()).collect(),
         )
+        .timed_by_lap()
     }
 }
 
