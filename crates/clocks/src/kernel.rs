@@ -7,7 +7,8 @@
 //!
 //! Kernels process *lines* of eight counters. Clocks are zero-padded to whole lines, so there is no
 //! remainder loop. Small operations are inlined and bypass the selection: merges and comparisons of
-//! at most 4 slots, and all operations of an [`ArrayClock`](crate::ArrayClock) with at most 7.
+//! at most 4 slots, a receive of at most 8, and all operations of an
+//! [`ArrayClock`](crate::ArrayClock) with at most 7.
 //!
 //! Without the `std` feature there is no CPU detection, and the baseline kernel is used. It is also
 //! the only kernel outside x86-64; on ARM the compiler vectorizes it with NEON.
@@ -57,6 +58,7 @@ pub enum Kernel {
     Avx2,
     /// x86-64 with AVX-512, which has an unsigned 64-bit maximum. It processes eight counters at
     /// once on Ice Lake, Zen 4 and later, and four on older CPUs, which throttle on wider vectors.
+    /// A merge of up to eight slots always takes four.
     Avx512,
 }
 
@@ -181,15 +183,15 @@ pub(crate) fn join_lines(own: &mut [Line], other: &[Line], bound: u64) -> bool {
     }
 }
 
-/// [`join`] of one line, in scalar instructions. They can load a counter that was just stored
-/// alone, whereas a vector load waits until that store has reached the cache.
+/// [`join`] of one line, which default x86-64 builds compile to scalar code. That can load a
+/// counter that was just stored alone, whereas a vector load waits for the store to complete.
 #[inline]
 pub(crate) fn join_line_scalar(own: &mut Line, other: &Line) {
     loops::each(own, other, loops::raise);
 }
 
 /// [`join`] of one line.
-#[inline(always)]
+#[inline(never)]
 pub(crate) fn join_line(own: &mut Line, other: &Line) -> bool {
     match best() {
         Some(target) => target.join_line(own, other),

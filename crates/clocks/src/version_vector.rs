@@ -52,6 +52,7 @@ pub use iter::{VersionVectorIntoIter, VersionVectorIter};
 /// vector; [`merge_within`](Self::merge_within) is for vectors from untrusted peers.
 ///
 /// Space: up to 4 entries inline. Beyond that, the actor plus 8 bytes per entry on the heap.
+/// A merge that adds actors may leave spare capacity.
 /// `clone_from` and [`join_into`](Self::join_into) reuse the allocation.
 ///
 /// Sources: Parker, Popek, Rudisin et al., "Detection of Mutual Inconsistency in Distributed

@@ -10,7 +10,7 @@ const PEEK: usize = 4;
 /// Raises each entry of `own` to that of `other`, up to the shorter length. Returns whether one
 /// changed.
 ///
-/// By a mask, not by `max`, of which the compiler makes masked stores for some targets, and here
+/// It avoids `max`, of which the compiler makes masked stores for some targets, and here
 /// SSE2 code that is a seventh slower.
 #[inline(always)]
 pub(super) fn join(own: &mut [u64], other: &[u64]) -> bool {
