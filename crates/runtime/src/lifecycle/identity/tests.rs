@@ -202,3 +202,10 @@ fn a_caller_with_other_members_is_not_stored() {
     assert_eq!(greet(&mut new, &first_call(&standing(&[1, 2, 3], true))), Response::Welcome);
     assert!(!new.ids.knows(PEER));
 }
+
+#[test]
+fn a_stored_peer_is_still_awaited() {
+    let mut new = acquainted(&mut MemoryFiles::new());
+    new.observe(standing(&[1, 2], false), Founding::default());
+    assert_eq!(new.unmet(), [PEER]);
+}
