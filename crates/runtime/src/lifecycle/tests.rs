@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use transport::environment::Peer;
 
 use super::*;
-use crate::bootstrap::machine::{Stage, State};
+use crate::bootstrap::machine::{Query, Stage, State};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -565,6 +565,14 @@ fn a_leader_executes_no_request_of_another_cluster() {
     // The address of the leader now leads into a copy.
     network.stop(1);
     network.start_leader_by_name(1, 6);
+    network.run(1);
+
+    // An earlier release names no recipient, so only the cluster ID protects the copy.
+    let query = network.host(2).lifecycle.discovery.as_ref().unwrap().machine.query(false);
+    let request = Query { stage: Some(Stage::Reserved(NodeId(8))), ..query };
+    let leader = &mut network.host(1).lifecycle;
+    let id = leader.accepted();
+    leader.received(id, request.encode(crc32fast::hash(b"test")).as_bytes());
     network.run(2);
     assert_eq!(network.host(1).actions, []);
     assert_eq!(network.host(2).lifecycle.waiting(), Some(&Waiting::OtherCluster(address(1))));

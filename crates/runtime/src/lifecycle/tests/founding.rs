@@ -1,7 +1,6 @@
 //! Founding across restarts: lost disks, backups, and callers of other clusters.
 
 use super::*;
-use crate::bootstrap::machine::Query;
 
 const MONDAY: u64 = 1 << 40;
 const TUESDAY: u64 = 2 << 40;
