@@ -18,7 +18,6 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use transport::{Bincode, Codec};
 
-use crate::crdt::ReadContext;
 use crate::eventual::fingerprint;
 
 /// The number of evictions that the token of a response lists, at 15 bytes each.
@@ -111,7 +110,7 @@ impl Evictions {
 }
 
 impl Eviction {
-    pub(super) fn of(key: &[u8], context: &ReadContext) -> Self {
+    pub(super) fn of(key: &[u8], context: &impl Serialize) -> Self {
         let mut bytes = Vec::new();
         let encoded = Bincode.encode(&(key, context), &mut bytes, usize::MAX);
         debug_assert!(encoded.is_ok(), "a context consists of integers");

@@ -70,8 +70,14 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         value: Option<&Value<T>>,
         is_write: bool,
     ) -> Session {
+        // A token with contexts comes from a node that has learned of version 1 before this one.
+        let has_contexts = T::OBSERVES && (self.is_upgraded() || !session.contexts.is_empty());
+        if has_contexts {
+            session.begin_contexts();
+        }
+
         if let Some(value) = value {
-            session.merge(&value.dependencies);
+            session.merge_past(&value.dependencies);
         }
         let mut seen = self.seen(key);
         let next = self.next_write(key);
@@ -81,8 +87,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         session.set(key, seen);
         session.drop_stable(|key, dot| self.stability.contains(key, dot));
 
-        // A token with contexts comes from a node that has learned of version 1 before this one.
-        if T::OBSERVES && (self.is_upgraded() || !session.contexts.is_empty()) {
+        if has_contexts {
             let context = value.map(|value| value.state.read_context()).unwrap_or_default();
             session.contexts.record(key, context, self.config.session_contexts_max);
         }
@@ -133,7 +138,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             return Ok(None);
         }
 
-        // The markers of a full map's counters can exceed any limit. A second attempt adds none.
+        // The markers of a full map's counters can exceed any limit. A second attempt adds none,
+        // and keeps only the entries of a `BTreeMap` that have earlier ones.
         let limits = self.store.config.write_limits();
         let mut creates_markers = true;
         loop {

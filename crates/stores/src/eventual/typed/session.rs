@@ -14,7 +14,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use transport::{Bincode, Bytes, Codec, FrameError, NodeId};
 
 use super::contexts::{Contexts, Entry};
-use super::evictions::Evictions;
+use super::evictions::{Eviction, Evictions};
 use super::stability::Write;
 use crate::crdt::Merge;
 
@@ -89,6 +89,22 @@ impl Session {
         Self { stamp: self.stamp, versions: self.versions.clone(), contexts: Contexts::new() }
     }
 
+    /// Merges the causal past of another token, without its read contexts.
+    pub(super) fn merge_past(&mut self, other: &Self) -> bool {
+        let is_later = other.stamp > self.stamp;
+        self.stamp = self.stamp.max(other.stamp);
+        Merge::merge(&mut self.versions, &other.versions) || is_later
+    }
+
+    /// Logs each key of a token from cluster version 0 as evicted. Such a token has no contexts, but
+    /// it has never dropped a dependency, so it still names every key that it has read.
+    pub(super) fn begin_contexts(&mut self) {
+        if self.contexts.is_empty() {
+            let reads = self.versions.iter().map(|(key, versions)| Eviction::of(key, versions));
+            self.contexts.evictions.extend(reads);
+        }
+    }
+
     /// The last write of each node that the token names for a key.
     pub(super) fn dots(&self, key: &[u8]) -> impl Iterator<Item = Dot<NodeId>> {
         self.versions.get(key).into_iter().flat_map(dots)
@@ -142,10 +158,22 @@ fn dots(vector: &VersionVector<NodeId>) -> impl Iterator<Item = Dot<NodeId>> {
 /// the other token may have evicted a later one, which can depend on the order of several merges.
 impl Merge for Session {
     fn merge(&mut self, other: &Self) -> bool {
-        let is_later = other.stamp > self.stamp;
-        self.stamp = self.stamp.max(other.stamp);
-        let has_read_more = self.contexts.merge(&other.contexts);
-        Merge::merge(&mut self.versions, &other.versions) || is_later || has_read_more
+        let has_read_more = match (self.contexts.is_empty(), other.contexts.is_empty()) {
+            // The result must remain readable at cluster version 0.
+            (true, true) => false,
+            (false, false) => self.contexts.merge(&other.contexts),
+            (true, false) => {
+                self.begin_contexts();
+                self.contexts.merge(&other.contexts);
+                true
+            }
+            (false, true) => {
+                let mut other = other.clone();
+                other.begin_contexts();
+                self.contexts.merge(&other.contexts)
+            }
+        };
+        self.merge_past(other) || has_read_more
     }
 }
 

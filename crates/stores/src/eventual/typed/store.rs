@@ -202,7 +202,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     /// Executes a request that misses no write, unless its token or the next one is too large.
     fn execute(&mut self, mut waiter: Waiter<T::Update>, cx: &mut Context<'_, Self>) {
         // A merged token must shrink first, because a write stores it with the value.
-        if let Some(session) = waiter.oversized_token(self.config.session_keys_max) {
+        if let Some(session) = waiter.oversized_token::<T>(self.config.session_keys_max) {
             session.drop_stable(|key, dot| self.stability.contains(key, dot));
             if let Err(refusal) = self.check_size(session) {
                 self.want_stable(session, cx.now());
@@ -409,7 +409,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         // open question, or for the request's alarm.
         let keys_max = self.config.session_keys_max;
         let ready = self.waiting.take_too_large(|waiter| {
-            let Some(session) = waiter.oversized_token(keys_max) else {
+            let Some(session) = waiter.oversized_token::<T>(keys_max) else {
                 return true;
             };
             stable.iter().for_each(|write| session.drop_write(write));

@@ -10,6 +10,7 @@ use clocks::Dot;
 use transport::{Bytes, NodeId, RequestId, Time};
 
 use super::{Request, Session};
+use crate::crdt::Crdt;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Waiter<U> {
@@ -27,9 +28,12 @@ impl<U> Waiter<U> {
 
     /// The token, if it has more than `keys_max` keys, for dropping its stable writes. That progress
     /// then outlasts the node's cache.
-    pub(super) fn oversized_token(&mut self, keys_max: usize) -> Option<&mut Session> {
+    pub(super) fn oversized_token<T: Crdt>(&mut self, keys_max: usize) -> Option<&mut Session> {
         let session = self.request.session.as_mut().filter(|it| it.keys().len() > keys_max)?;
         self.sent.get_or_insert_with(|| session.clone());
+        if T::OBSERVES {
+            session.begin_contexts();
+        }
         Some(session)
     }
 

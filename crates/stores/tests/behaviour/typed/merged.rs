@@ -161,3 +161,29 @@ fn waiting_token_keeps_later_writes_and_returns_unchanged() {
     let refusal = Refusal::SessionTooLarge { keys: 3, keys_max: 2 };
     assert_eq!(world.0.take_events(NodeId(0)), [Event::Refused { request: sent, refusal }]);
 }
+
+#[test]
+fn remove_covers_reads_of_version_0_token() {
+    // The token is merged as it was issued, or after a request at cluster version 1.
+    for is_used_again in [false, true] {
+        let mut world = World::<Set>::new();
+        let mut early = Session::new();
+        world.run(0, insert(0, 1), &mut early);
+        assert!(!early.has_context(b"0"), "cluster version 1 is not in force yet");
+
+        // Node 1 upgrades, but misses the insert.
+        world.0.wire.retain(|it| !matches!(it.message, Message::Store(_)));
+        world.0.settle().unwrap();
+        let mut merged = Session::new();
+        assert_eq!(world.run(1, insert(0, 2), &mut merged).unwrap().to_string(), "{2}");
+        assert!(merged.has_context(b"0"));
+
+        world.converged("0");
+        if is_used_again {
+            world.run(0, insert(1, 1), &mut early);
+        }
+        merged.merge(&through_json(&early));
+        let rest = world.run(1, Request::update(ID, "0", SetUpdate::Remove(1)), &mut merged);
+        assert_eq!(rest.unwrap().to_string(), "{2}");
+    }
+}
