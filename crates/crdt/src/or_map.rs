@@ -150,14 +150,26 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
         self.edit(actor, Some(context), |map| map.clear())
     }
 
-    /// Like [`clear`](Self::clear), for a store without room for new markers. The earlier ones stay,
-    /// so a concurrent addition keeps its actor's part of the counter, less the earlier removals.
+    /// Like [`clear_observed`](Self::clear_observed), for a store without room for new markers. The
+    /// earlier ones stay, so a concurrent addition keeps its actor's part of the counter, less the
+    /// earlier removals.
     #[doc(hidden)]
-    pub fn clear_without_markers(&mut self, actor: &V::Actor) -> Result<Self, UpdateError> {
-        self.edit(actor, None, |mut map| {
+    pub fn clear_without_markers(
+        &mut self,
+        actor: &V::Actor,
+        context: &ReadContext<V::Actor>,
+    ) -> Result<Self, UpdateError> {
+        self.edit(actor, Some(context), |mut map| {
             map.transaction.creates_markers = false;
             map.clear()
         })
+    }
+
+    /// Whether the map holds a value or a marker.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_dots(&self) -> bool {
+        !self.0.store.entries().is_empty()
     }
 
     /// Drops the [markers](Self#what-a-removal-leaves-behind) of `actor`'s removed additions, and

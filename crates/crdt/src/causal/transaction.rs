@@ -57,10 +57,12 @@ impl<'a, A: Ord + Clone> Transaction<'a, A> {
 
     /// Cancels the dots of a store that the client has read.
     pub(crate) fn cancel_read(&mut self, store: &impl DotStore<A>) {
-        store.for_each_dot(&mut |dot| {
-            if self.context.is_none_or(|context| context.covers(dot)) {
-                self.cancel(dot);
-            }
-        });
+        store.for_each_dot(&mut |dot| self.cancel_if_read(dot));
+    }
+
+    pub(crate) fn cancel_if_read(&mut self, dot: &Dot<A>) {
+        if self.context.is_none_or(|context| context.covers(dot)) {
+            self.cancel(dot);
+        }
     }
 }

@@ -118,7 +118,7 @@ impl<A: Ord + Clone> Embed for Counter<A> {
     fn reset(store: &Tallies<A>, transaction: &mut Transaction<'_, A>) -> Tallies<A> {
         if !transaction.creates_markers {
             let totals = store.entries().iter().filter(|(_, it)| matches!(it, Tally::Added { .. }));
-            totals.for_each(|(dot, _)| transaction.cancel(dot));
+            totals.for_each(|(dot, _)| transaction.cancel_if_read(dot));
             return DotFun::default();
         }
 

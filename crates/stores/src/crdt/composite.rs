@@ -37,11 +37,20 @@ impl<K: Ord + Clone, V: Crdt + Clone> Crdt for BTreeMap<K, V> {
         self.retain(|_, value| V::OUTLIVES_RESET || !covers(context, &value.read_context()));
         self.values_mut().try_for_each(|value| {
             writer.write_part(value, |value, writer| value.reset(context, writer))
-        })
+        })?;
+
+        if !writer.creates_markers {
+            self.retain(|_, value| value.has_markers());
+        }
+        Ok(())
     }
 
     fn repeat_reset(&mut self, cancelled: &ReadContext) {
         self.values_mut().for_each(|value| value.repeat_reset(cancelled));
+    }
+
+    fn has_markers(&self) -> bool {
+        self.values().any(V::has_markers)
     }
 }
 
@@ -86,6 +95,10 @@ macro_rules! update_fields {
 
             fn repeat_reset(&mut self, cancelled: &ReadContext) {
                 $(self.$index.repeat_reset(cancelled);)+
+            }
+
+            fn has_markers(&self) -> bool {
+                $(self.$index.has_markers())||+
             }
         }
     };

@@ -112,7 +112,9 @@ impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
                 self.update_observed(actor, key.clone(), &context, edit)
             }
             MapUpdate::Remove(key) => self.remove_observed(actor, key, &context),
-            MapUpdate::Clear if !writer.creates_markers => self.clear_without_markers(actor),
+            MapUpdate::Clear if !writer.creates_markers => {
+                self.clear_without_markers(actor, &context)
+            }
             MapUpdate::Clear => self.clear_observed(actor, &context),
         })?;
 
@@ -123,6 +125,20 @@ impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
 
     fn reset(&mut self, context: &ReadContext, writer: Writer) -> Result<(), ClockError> {
         self.apply_observed(&MapUpdate::Clear, context, writer)
+    }
+
+    fn repeat_reset(&mut self, cancelled: &ReadContext) {
+        // No dot is created, so any actor whose counter is not exhausted will do.
+        let cancelled = cancelled.restricted_to(&self.context());
+        for actor in cancelled.actors() {
+            if self.clear_without_markers(actor, &cancelled).is_ok() {
+                break;
+            }
+        }
+    }
+
+    fn has_markers(&self) -> bool {
+        self.has_dots()
     }
 }
 

@@ -175,6 +175,12 @@ pub trait Crdt: Merge + Default {
     fn repeat_reset(&mut self, cancelled: &ReadContext) {
         let _ = cancelled;
     }
+
+    /// Whether this state, which was reset, remembers amounts that were removed from a map. A delete
+    /// without room for all entries of a `BTreeMap` keeps only those that do.
+    fn has_markers(&self) -> bool {
+        Self::OUTLIVES_RESET
+    }
 }
 
 /// Whether `context` covers every update of `other`. A store replicates whole states, so its

@@ -65,7 +65,7 @@
 //! With or without a context, a remove cancels everything that its session has read. So a merge of two
 //! tokens drops a context if the other token may have evicted a later one. A token lists its last 32
 //! evictions, in about 500 bytes. If it has had more since the two diverged, every context that only
-//! one of them has may be dropped.
+//! one of them has may be dropped. The keys of a token from cluster version 0 count as evicted.
 //!
 //! # Sessions
 //!
@@ -144,8 +144,9 @@
 //! deleted may at first accept updates only at the nodes that had filled it. A delete whose markers
 //! would exceed even the size of a merged value keeps only the earlier ones. A concurrent addition
 //! then keeps its node's part of that counter, as with a plain `Counter`; what was removed before
-//! stays removed. If the earlier markers, or the empty entries of a `BTreeMap`, do not fit either,
-//! the delete is rejected. Try a node that added to those counters, or raise the limits.
+//! stays removed. Such a delete also drops the entries of a `BTreeMap` that have no marker. If the
+//! earlier markers alone do not fit, the delete is rejected, because it would restore their
+//! amounts. Try a node that added to those counters, or raise the limits.
 //!
 //! If all members write such a value at once, a message has members² × `value_bytes_max` bytes.
 //! [`Process::fit`](transport::Process::fit) keeps a `value_bytes_max` of which a message holds one
@@ -180,8 +181,8 @@
 //! In a tuple or `BTreeMap`, a context or a reset may also cancel an update that a node of version
 //! 0 accepted before the upgrade, and that had not been replicated yet.
 //!
-//! Earlier releases keep no list of evictions, and cluster version 0 keeps no contexts. After a
-//! merge with a token from either, read a key again before you remove from it. A delete that an
+//! Earlier releases with cluster version 1 keep no list of evictions. After a
+//! merge with a token from one, read a key again before you remove from it. A delete that an
 //! earlier release accepts drops the `OrMap`s in a `BTreeMap`, so a concurrent update can restore
 //! what was removed from those.
 

@@ -1,5 +1,6 @@
 //! Values that merge beyond `value_bytes_max`.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::time::Duration;
 
@@ -101,6 +102,37 @@ fn delete_of_a_full_map_restores_no_amount() {
     let map = world.converged("x").unwrap();
     let amounts: Vec<_> = map.iter().map(|(_, counter)| counter.value()).collect();
     assert_eq!(amounts, [1, 101]);
+}
+
+#[test]
+fn delete_drops_empty_entries_that_do_not_fit() {
+    let nodes = || (0..5).map(NodeId);
+    let config =
+        |id| eventual::Config::new(id, nodes()).unwrap().value_bytes_max(360).unwrap().into();
+    let cluster = Cluster::new(nodes(), config).start().unwrap();
+    let mut world = World::<BTreeMap<u16, OrMap<u8, Counter>>>(cluster);
+    world.0.settle().unwrap();
+    world.update(2, "x", (0, MapUpdate::Update(0, 100)));
+    world.update(2, "x", (1, MapUpdate::Update(0, 100)));
+    world.0.settle().unwrap();
+
+    // Node 0 removes a counter, and receives many empty entries from each node.
+    world.update(0, "x", (0, MapUpdate::Remove(0)));
+    for node in 0..5 {
+        let mut keys = 1_000 * (node as u16 + 1)..;
+        let mut add = || Request::update(ID, "x", (keys.next().unwrap(), MapUpdate::Clear));
+        while !is_too_long(world.send(node, add())) {}
+    }
+    world.0.wire.retain(|message| message.target == NodeId(0));
+    nodes().for_each(|source| world.0.cut_one_way(source, NodeId(2)));
+    world.0.settle().unwrap();
+
+    world.delete(0, "x");
+    world.update(2, "x", (0, MapUpdate::Update(0, 1)));
+
+    let maps = world.converged("x").unwrap();
+    assert_eq!(maps[&0].to_string(), "{0: 1}", "the marker is kept");
+    assert!(maps[&1].is_empty(), "the dropped entry stays cancelled");
 }
 
 type Set = CrdtStore<OrSet<u32>>;
