@@ -152,8 +152,16 @@ impl<D: Inspect<Reply: Debug + PartialEq>> Simulation<OnDisk<D>> {
 impl<S: Simulated> Simulation<S> {
     /// A simulation in which all nodes run `S`.
     pub const fn new() -> Self {
-        let options = Options { clients: None, timeout: None, key_bytes_max: None, duration: None };
+        let options =
+            Options { nodes: 3, clients: None, timeout: None, key_bytes_max: None, duration: None };
         Self { previous: None, options }
+    }
+
+    /// Sets the number of initial members, at least one. The default is three. The runs of a
+    /// cluster's life cycle choose their own sizes.
+    pub const fn nodes(mut self, nodes: u32) -> Self {
+        self.options.nodes = if nodes == 0 { 1 } else { nodes };
+        self
     }
 
     /// Sets the number of clients, at least one. By default a run has two to five, or 16 to 24

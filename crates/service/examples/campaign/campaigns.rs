@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use journal::{CORRECT, Journal};
 use serde::{Deserialize, Serialize};
-use service::{Context, OnDisk, Random, Report, Service, Simulation, Violation};
+use service::{Context, OnDisk, Random, Report, Service, Simulated, Simulation, Violation};
 use simulator_lifecycle::Enumeration;
 
 /// Blocks of so many seeds alternate between runs with and without an upgrade.
@@ -22,28 +22,61 @@ pub(crate) enum State {
     OnDisk,
 }
 
+/// Parameters that are fixed for all seeds.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Options {
+    pub(crate) nodes: Option<u32>,
+    pub(crate) clients: Option<u32>,
+    pub(crate) seconds: Option<u32>,
+}
+
+impl Options {
+    fn simulation<S: Simulated>(self) -> Simulation<S> {
+        let mut simulation = Simulation::new();
+        if let Some(nodes) = self.nodes {
+            simulation = simulation.nodes(nodes);
+        }
+        if let Some(clients) = self.clients {
+            simulation = simulation.clients(clients);
+        }
+        if let Some(seconds) = self.seconds {
+            simulation = simulation.duration(Duration::from_secs(seconds.into()));
+        }
+        simulation
+    }
+}
+
 /// Returns a report for each block of seeds.
-pub(crate) fn run(state: State, seeds: Range<u64>) -> Result<Vec<Report>, Violation> {
+pub(crate) fn run(
+    state: State,
+    options: Options,
+    seeds: Range<u64>,
+) -> Result<Vec<Report>, Violation> {
     let mut reports = Vec::new();
     let mut first = seeds.start;
     while first < seeds.end {
         let block = first / BLOCK_SEEDS;
         let end = seeds.end.min((block + 1).saturating_mul(BLOCK_SEEDS));
-        reports.push(run_block(state, block.is_multiple_of(2), first..end)?);
+        reports.push(run_block(state, options, block.is_multiple_of(2), first..end)?);
         first = end;
     }
     Ok(reports)
 }
 
-fn run_block(state: State, upgrades: bool, seeds: Range<u64>) -> Result<Report, Violation> {
+fn run_block(
+    state: State,
+    options: Options,
+    upgrades: bool,
+    seeds: Range<u64>,
+) -> Result<Report, Violation> {
     match state {
         State::InMemory => {
-            let plain = Simulation::<Leases>::new();
+            let plain = options.simulation::<Leases>();
             let simulation = if upgrades { plain.upgrade_from::<OldLeases>() } else { plain };
             simulation.run_with_replies(seeds, lease_command)
         }
         State::OnDisk => {
-            let plain = Simulation::<OnDisk<Journal<CORRECT, 2>>>::new();
+            let plain = options.simulation::<OnDisk<Journal<CORRECT, 2>>>();
             let simulation = if upgrades { plain.upgrade_from::<Journal>() } else { plain };
             simulation.run(seeds, sum_command)
         }

@@ -2,6 +2,8 @@
 //!
 //! `cargo run -p service --features simulate --example campaign -- memory|disk SEEDS [FIRST_SEED]`
 //!
+//! `--nodes`, `--clients` and `--seconds` may follow, each with a number.
+//!
 //! In place of the seeds it takes sequences of an operator's actions, such as `running:2` or
 //! `founding:4`: see the README of `simulator-lifecycle`.
 //!
@@ -12,7 +14,7 @@ mod campaigns;
 use std::ops::Range;
 use std::process::ExitCode;
 
-use campaigns::State;
+use campaigns::{Options, State};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -23,13 +25,16 @@ fn main() -> ExitCode {
         return enumerate(state, selection);
     }
 
-    let Some((state, seeds)) = parse(&arguments) else {
+    let first_flag = arguments.iter().position(|argument| argument.starts_with("--"));
+    let (positional, flags) = arguments.split_at(first_flag.unwrap_or(arguments.len()));
+    let Some(((state, seeds), options)) = parse(positional).zip(parse_options(flags)) else {
         eprintln!("usage: campaign memory|disk SEEDS [FIRST_SEED]");
+        eprintln!("                [--nodes N] [--clients N] [--seconds N]");
         eprintln!("       campaign memory|disk running:DEPTH|founding:DEPTH|SEQUENCE");
         return ExitCode::from(2);
     };
 
-    match campaigns::run(state, seeds) {
+    match campaigns::run(state, options, seeds) {
         Ok(reports) => {
             reports.iter().for_each(|report| println!("{report}"));
             ExitCode::SUCCESS
@@ -73,4 +78,18 @@ fn parse(arguments: &[String]) -> Option<(State, Range<u64>)> {
     let state = parse_state(state)?;
     let count = count.parse().ok().filter(|count| *count > 0)?;
     Some((state, first..first.checked_add(count)?))
+}
+
+fn parse_options(flags: &[String]) -> Option<Options> {
+    let mut options = Options::default();
+    for pair in flags.chunks(2) {
+        let (option, max) = match pair[0].as_str() {
+            "--nodes" => (&mut options.nodes, 63),
+            "--clients" => (&mut options.clients, 1_000),
+            "--seconds" => (&mut options.seconds, 3_600),
+            _ => return None,
+        };
+        *option = Some(pair.get(1)?.parse().ok().filter(|value| (1..=max).contains(value))?);
+    }
+    Some(options)
 }

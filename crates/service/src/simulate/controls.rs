@@ -7,11 +7,12 @@ use simulator::Violation;
 use transport::{Bytes, NodeId, RequestId};
 
 use super::operator::Cx;
-use super::scenario::{SPARE, Scenario};
+use super::scenario::Scenario;
 use crate::machine::StateMachine;
 use crate::server::{Event, Operation, Query};
 
 pub(super) struct Controls {
+    spare: NodeId,
     has_learner: bool,
     /// The version that must stay in force, until the next one is requested.
     held_version: Option<u32>,
@@ -24,7 +25,13 @@ pub(super) struct Controls {
 impl Controls {
     pub(super) fn new(scenario: &Scenario<'_>) -> Self {
         let held_version = scenario.previous.map(|previous| previous.version);
-        Self { has_learner: scenario.has_learner(), held_version, applied: 0, read: None }
+        Self {
+            spare: scenario.spare,
+            has_learner: scenario.has_learner(),
+            held_version,
+            applied: 0,
+            read: None,
+        }
     }
 
     /// Draws a request, to be submitted with this ID.
@@ -69,7 +76,7 @@ impl Controls {
             }
             Event::Status(status) => {
                 // An initial member without a log founds the cluster, which needs no request.
-                if is_upgraded && node != SPARE && status.commit + status.log_entries == 0 {
+                if is_upgraded && node != self.spare && status.commit + status.log_entries == 0 {
                     self.held_version = None;
                 }
                 if self.held_version.is_some_and(|held| status.version > held) {
@@ -78,9 +85,10 @@ impl Controls {
                     return Err(Violation::new("upgrade", detail));
                 }
 
-                let spare = status.members.iter().find(|member| member.id == SPARE.0);
+                let spare = status.members.iter().find(|member| member.id == self.spare.0);
                 if self.has_learner && spare.is_some_and(|spare| spare.is_voter) {
-                    let detail = format!("{SPARE} votes, although it is configured as a learner");
+                    let detail =
+                        format!("{} votes, although it is configured as a learner", self.spare);
                     return Err(Violation::new("learner", detail));
                 }
             }

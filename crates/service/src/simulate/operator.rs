@@ -20,7 +20,7 @@ use transport::{NodeId, RequestId};
 use super::controls::Controls;
 use super::load::Load;
 use super::probes::{self, Probes};
-use super::scenario::{Profile, SPARE, Scenario, address};
+use super::scenario::{Profile, Scenario, address};
 use super::timers::Timers;
 use super::{Report, disk, late_view, progress};
 use crate::application::Build;
@@ -253,7 +253,8 @@ impl Workload<Server> for Operator<'_> {
     fn start(&mut self, cx: &mut Cx<'_>) {
         if self.scenario.changes_members {
             let removed = self.any_node(cx);
-            self.changes = vec![Operation::Remove(removed), Operation::Add(SPARE, address(SPARE))];
+            let spare = self.scenario.spare;
+            self.changes = vec![Operation::Remove(removed), Operation::Add(spare, address(spare))];
         }
         if let Some(load) = &mut self.load {
             load.start(cx);

@@ -9,7 +9,7 @@
 //! | bit of the seed | clear | set |
 //! |---|---|---|
 //! | 0 | sessions alone prevent duplicates; some writes have keys, which expire and fill the table | all writes have keys, and are repeated at other nodes |
-//! | 1 | three fixed members | in an ordinary run, a fourth node is added, and any node is removed |
+//! | 1 | fixed members | in an ordinary run, a spare node is added, and any node is removed |
 //!
 //! Unless the run has load, the nodes compare their digests in a third of the seeds, and in those that
 //! apply entries in batches. One seed in seven begins from a backup.
@@ -31,11 +31,6 @@ use crate::backup::Restore;
 use crate::machine::Location;
 use crate::server::{Limits, Settings};
 
-const INITIAL_MEMBERS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
-pub(super) const SPARE: NodeId = NodeId(3);
-
-pub(super) const NODES_MAX: u32 = 4;
-
 pub(super) const SNAPSHOT_ENTRIES: u64 = 8;
 
 /// The operations of all clients in a second, unless the run has sustained load.
@@ -55,6 +50,8 @@ const STREAM: u64 = 100;
 /// The parameters that the user has set. The seed selects the others.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Options {
+    /// The number of initial members.
+    pub(super) nodes: u32,
     pub(super) clients: Option<u32>,
     pub(super) timeout: Option<Duration>,
     pub(super) key_bytes_max: Option<u64>,
@@ -74,6 +71,8 @@ pub(super) enum Profile {
 #[derive(Clone, Copy)]
 pub(super) struct Scenario<'a> {
     pub(super) profile: Profile,
+    /// The node that may be added. Those with lower IDs are the initial members.
+    pub(super) spare: NodeId,
     pub(super) current: Build,
     pub(super) previous: Option<Build>,
     pub(super) has_retries: bool,
@@ -156,6 +155,7 @@ impl<'a> Scenario<'a> {
 
         Self {
             profile,
+            spare: NodeId(options.nodes),
             current,
             previous: previous.filter(|_| profile != Profile::Load),
             has_retries,
@@ -175,10 +175,10 @@ impl<'a> Scenario<'a> {
     }
 
     pub(super) fn nodes(&self) -> u32 {
-        3 + u32::from(self.changes_members)
+        self.spare.0 + u32::from(self.changes_members)
     }
 
-    /// Whether the fourth node stays a learner. An earlier build may lack the option.
+    /// Whether the spare node stays a learner. An earlier build may lack the option.
     pub(super) const fn has_learner(&self) -> bool {
         self.uses_controls && self.previous.is_none()
     }
@@ -214,9 +214,10 @@ impl<'a> Scenario<'a> {
     }
 
     pub(super) fn settings(&self, node: NodeId, build: Build) -> Settings {
-        let mut raft = match node {
-            SPARE => raft_core::Config::joining(node),
-            _ => raft_core::Config::new(node, INITIAL_MEMBERS),
+        let mut raft = if node == self.spare {
+            raft_core::Config::joining(node)
+        } else {
+            raft_core::Config::new(node, (0..self.spare.0).map(NodeId))
         };
         if self.profile == Profile::Load {
             // An append must be small against the snapshot interval, as it is in production.
@@ -230,12 +231,12 @@ impl<'a> Scenario<'a> {
         }
 
         let limits = Limits {
-            stays_learner: self.has_learner() && node == SPARE,
+            stays_learner: self.has_learner() && node == self.spare,
             raises_version_on_request: self.uses_controls && self.previous.is_some(),
             ..self.limits
         };
         let (address, location) = (address(node), self.location(node));
-        let restore = self.backup.filter(|_| node != SPARE).cloned();
+        let restore = self.backup.filter(|_| node != self.spare).cloned();
         Settings { build, raft, address, limits, location, restore }
     }
 

@@ -9,7 +9,7 @@ use simulator::{Campaign, Environment, SimulationReport, SlowSteps, Specificatio
 
 use super::clients::{Access, Clients, Unusable};
 use super::operator::Operator;
-use super::scenario::{NODES_MAX, Profile, Scenario};
+use super::scenario::{Profile, Scenario};
 use super::view::{Candidate, View};
 use super::volume::Volume;
 use super::{Generator, Report, Simulated, Simulation, Violation};
@@ -45,8 +45,9 @@ impl<S: Simulated> Simulation<S> {
         let directory = directory
             .transpose()
             .map_err(|error| inconclusive(format!("no temporary directory: {error}")))?;
-        let roots =
-            directory.iter().flat_map(|it| (0..NODES_MAX).map(|n| it.path().join(n.to_string())));
+        let roots = directory
+            .iter()
+            .flat_map(|it| (0..=self.options.nodes).map(|n| it.path().join(n.to_string())));
         let volumes: Vec<_> = roots.map(Volume::new).collect();
         let mut scenario = Scenario::draw(
             seed,

@@ -3,14 +3,15 @@
 #[path = "../../examples/campaign/campaigns.rs"]
 mod campaigns;
 
-use campaigns::State;
+use campaigns::{Options, State};
 use service::Report;
 
 const SEEDS: u64 = 500;
 
 /// Runs a campaign, and checks that it has reached what both kinds of state have in common.
 fn run(state: State) -> Vec<Report> {
-    let reports = campaigns::run(state, 0..transport::testing::times(SEEDS)).unwrap();
+    let reports =
+        campaigns::run(state, Options::default(), 0..transport::testing::times(SEEDS)).unwrap();
     for report in &reports {
         let counts = [report.snapshots_loaded, report.membership_changes, report.timers_fired];
         assert!(!counts.contains(&0), "{report}");
