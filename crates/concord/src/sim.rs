@@ -101,10 +101,13 @@ pub(crate) struct Sim {
     /// response.
     #[arg(long, value_name = "N", default_value_t = OPERATIONS, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     ops: u64,
-    /// Number of seeds per protocol, starting at 0. The default depends on the protocol; --list
-    /// shows it.
+    /// Number of seeds per protocol. The default depends on the protocol; --list shows it.
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..=1_000_000_000_000))]
     seeds: Option<u64>,
+    /// The first of those seeds.
+    #[arg(long, value_name = "S", default_value_t = 0, conflicts_with_all = ["one-run", "shard"])]
+    #[arg(value_parser = clap::value_parser!(u64).range(..1 << 63))]
+    first_seed: u64,
     /// Run only shard I of N of the seeds; `concord merge` combines the results. Requires --json.
     #[arg(long, value_name = "I/N", conflicts_with = "seed", requires = "json")]
     shard: Option<Share>,
@@ -307,7 +310,7 @@ impl Sim {
         match (self.seed, self.shard) {
             (Some(seed), _) => seed..seed.saturating_add(1),
             (None, Some(share)) => share.seeds(self.seed_count(protocol)),
-            (None, None) => 0..self.seed_count(protocol),
+            (None, None) => self.first_seed..self.first_seed + self.seed_count(protocol),
         }
     }
 
