@@ -1,4 +1,4 @@
-# The checks that take hours: every mutant, and compatibility with every release.
+# The checks that take hours: a soak test, every mutant, and compatibility with every release.
 name: Weekly
 
 on:
@@ -10,6 +10,17 @@ permissions:
   contents: read
 
 jobs:
+  soak:
+    runs-on: ubuntu-latest
+    container: rust:bookworm
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+        with:
+          cache: soak
+      - run: cargo xtask integration --minutes 60
+
   mutants:
     runs-on: ubuntu-latest
     container: rust:bookworm

@@ -1,10 +1,31 @@
-//! `cargo xtask integration`: long simulation campaigns over protocols, cluster sizes and fault
-//! sets, the determinism check, and the tests marked `ignore`.
+//! `cargo xtask integration`: simulation campaigns across protocols, cluster sizes and fault sets,
+//! followed by the determinism check and the tests marked `ignore`. With `--minutes`, a soak test.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `subject` | the protocols and services, and the faults that apply to each |
+//! | `job` | one campaign: its command and its result |
+//! | `plan` | the campaigns of the matrix, and those of a soak test |
+//! | `summary` | the final table and the failures |
+
+mod job;
+mod plan;
+mod subject;
+mod summary;
+
+use std::num::NonZero;
+use std::sync::{Mutex, mpsc};
+use std::thread;
+use std::time::{Duration, Instant, SystemTime};
+
+use clap::value_parser;
 
 use crate::Answer;
 use crate::campaign::{self, Profile};
 use crate::ci::ignored_tests;
 use crate::workspace::Workspace;
+use job::{Job, Programs};
+use summary::Summary;
 
 /// A random subset of all faults, no faults, and each fault family alone.
 const FAULT_SETS: [&str; 6] = [
@@ -16,70 +37,134 @@ const FAULT_SETS: [&str; 6] = [
     "pause,clock-offset,clock-drift,clock-jump",
 ];
 
+/// The distance between the first seeds of soak tests that start a second apart. It exceeds the
+/// number of seeds that a machine runs in a second, so consecutive tests do not overlap.
+const SEEDS_PER_SECOND_MAX: u64 = 100_000;
+
 /// `cargo xtask integration`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Example: cargo xtask integration --seeds 2000 --nodes 3,5 --faults all")]
+#[command(after_help = "\
+Examples:
+  cargo xtask integration --seeds 2000 --nodes 3,5 --faults all
+  cargo xtask integration --minutes 10 --protocol raft")]
 pub(crate) struct Args {
-    /// Seeds for each protocol, cluster size and set of faults.
-    #[arg(long, default_value_t = 2_000, value_name = "N")]
-    seeds: u64,
+    /// Seeds for each protocol, cluster size and fault set. The default is the protocol's own
+    /// number with all faults, and a tenth of it with each other set.
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=1_000_000_000_000))]
+    seeds: Option<u64>,
     /// Cluster sizes.
-    #[arg(long, value_delimiter = ',', default_value = "3,4,5,7", value_name = "LIST")]
+    #[arg(long, value_delimiter = ',', default_value = "1,2,3,4,5,7", value_name = "LIST")]
+    #[arg(value_parser = value_parser!(u32).range(1..=64))]
     nodes: Vec<u32>,
     /// Fault sets, as for `concord sim --faults`: `all` picks a random subset for each seed, and a
     /// list enables all its faults in every seed. Repeat the option for several sets.
     #[arg(long, default_values = FAULT_SETS, value_name = "SET")]
     faults: Vec<String>,
-    /// One protocol only, by the name that `concord sim --protocol` takes.
+    /// A name that `concord sim --protocol` takes, or `service-memory` or `service-disk`.
     #[arg(long, default_value = "all", value_name = "NAME")]
     protocol: String,
-    /// Skip the tests marked `ignore`, which take half an hour.
+    /// Skip the tests marked `ignore`.
     #[arg(long)]
     only_campaigns: bool,
+    /// Run a soak test of this length instead: fresh seeds, with random cluster sizes, clients,
+    /// run lengths and faults.
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
+    minutes: Option<u32>,
+    /// The first seed of the soak test, to repeat one. The default depends on the time.
+    #[arg(long, value_name = "S", requires = "minutes")]
+    #[arg(value_parser = value_parser!(u64).range(..1 << 62))]
+    first_seed: Option<u64>,
 }
 
 pub(crate) fn run(args: &Args) -> Answer {
     let workspace = Workspace::load()?;
-    let program = campaign::build(&workspace, Profile::Release)?;
-    let mut table = campaign::table();
-    let mut failures = Vec::new();
-    for faults in &args.faults {
-        for nodes in &args.nodes {
-            eprintln!("     {nodes} nodes, faults {faults}, {} seeds ...", args.seeds);
-            let (nodes, seeds) = (nodes.to_string(), args.seeds.to_string());
-            let words = [
-                ["--protocol", &args.protocol],
-                ["--nodes", &nodes],
-                ["--seeds", &seeds],
-                ["--faults", faults],
-            ];
-            match program.sim(words.as_flattened()) {
-                Err(failure) => failures.push(failure),
-                Ok(campaigns) => {
-                    for campaign in &campaigns {
-                        table.row(campaign::row(campaign, &nodes, faults));
-                        let place = format!("{nodes} nodes, faults {faults}");
-                        failures.extend(campaign.failures(&place));
-                    }
-                }
-            }
+    eprintln!("building the release binaries ...");
+    let concord = campaign::build(&workspace, Profile::Release)?;
+    let subjects = subject::select(&concord, &args.protocol, &args.faults)?;
+
+    let matrix = plan::matrix(&subjects, args);
+    if matrix.is_empty() {
+        return Err("none of these faults applies to these protocols and cluster sizes".to_owned());
+    }
+    let programs = Programs::build(&workspace, concord, &matrix)?;
+
+    let mut summary = Summary::new(&matrix);
+    if let Some(minutes) = args.minutes {
+        soak(&programs, &matrix, args, minutes, &mut summary);
+    } else {
+        let total = matrix.len();
+        let progress = |finished| format!("{finished}/{total}");
+        run_jobs(&programs, matrix.into_iter(), progress, &mut summary);
+        check_rest(&workspace, args, &mut summary);
+    }
+
+    println!("\n{summary}");
+    Ok(summary.has_passed())
+}
+
+fn soak(programs: &Programs, matrix: &[Job<'_>], args: &Args, minutes: u32, summary: &mut Summary) {
+    let unix_time = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let first_seed = args.first_seed.unwrap_or(unix_time.as_secs() * SEEDS_PER_SECOND_MAX);
+    let title = format!("soak test: --minutes {minutes} --first-seed {first_seed}");
+    println!("{title}");
+    summary.note(title);
+
+    let start = Instant::now();
+    let length = Duration::from_secs(60) * minutes;
+    let jobs = plan::soak(matrix, args.seeds, first_seed).take_while(|_| start.elapsed() < length);
+    let progress = |_| format!("{}/{minutes} min", start.elapsed().as_secs() / 60);
+    run_jobs(programs, jobs, progress, summary);
+}
+
+/// Runs one job per core at a time, and prints each result as it arrives.
+fn run_jobs<'a>(
+    programs: &Programs,
+    jobs: impl Iterator<Item = Job<'a>> + Send,
+    progress: impl Fn(usize) -> String,
+    summary: &mut Summary,
+) {
+    let start = Instant::now();
+    let jobs = Mutex::new(jobs);
+    let next_job = || jobs.lock().ok()?.next();
+    let (sender, results) = mpsc::sync_channel(0);
+
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, NonZero::get) {
+            let sender = sender.clone();
+            scope.spawn(move || {
+                std::iter::from_fn(next_job)
+                    .try_for_each(|job| sender.send((job.run(programs), job)).ok())
+            });
         }
-    }
-    println!("{table}");
-    let (hashes, differences) = campaign::determinism(&workspace)?;
-    for hash in hashes {
-        println!("same in two processes, debug and release: {hash}");
-    }
-    failures.extend(differences);
-    if !args.only_campaigns {
-        eprintln!("     the tests marked `ignore` ...");
-        if !ignored_tests(&workspace)? {
-            failures.push("the tests marked `ignore`: see their output above".to_owned());
+        drop(sender);
+
+        for (index, (outcome, job)) in results.into_iter().enumerate() {
+            let verdict = if outcome.failures.is_empty() { "ok" } else { "FAILED" };
+            eprintln!("[{}] {job}: {verdict}", progress(index + 1));
+            summary.add(&job, outcome);
         }
+    });
+    summary.note(format!("campaigns: {} s", start.elapsed().as_secs()));
+}
+
+/// The determinism check and the ignored tests. An error in them must not hide the table.
+fn check_rest(workspace: &Workspace, args: &Args, summary: &mut Summary) {
+    eprintln!("the determinism check ...");
+    match campaign::determinism(workspace) {
+        Ok((_, differences)) if differences.is_empty() => {
+            summary.note("determinism: equal runs in two processes, debug and release".to_owned());
+        }
+        Ok((_, differences)) => differences.into_iter().for_each(|it| summary.fail(it)),
+        Err(error) => summary.fail(error),
     }
-    for failure in &failures {
-        println!("FAIL {failure}");
+    if args.only_campaigns {
+        return;
     }
-    println!("{} violated or failed", failures.len());
-    Ok(failures.is_empty())
+
+    eprintln!("the tests marked `ignore` ...");
+    match ignored_tests(workspace) {
+        Ok(true) => summary.note("the tests marked `ignore`: passed".to_owned()),
+        Ok(false) => summary.fail("the tests marked `ignore`: see their output above".to_owned()),
+        Err(error) => summary.fail(error),
+    }
 }
