@@ -416,4 +416,17 @@ mod tests {
         assert!(!is_long("sim --seed 7000"));
         assert!(!is_long("sim --seeds 1000 --shard 1/100 --json"));
     }
+
+    #[test]
+    fn first_seed_shifts_the_range() {
+        let parse = |line: &str| {
+            let command = Sim::augment_args(Command::new("sim"));
+            Sim::from_arg_matches(&command.try_get_matches_from(line.split(' '))?)
+        };
+        let sim = parse("sim --first-seed 700 --seeds 20").unwrap();
+        assert_eq!(sim.seeds_of(Protocol::Raft), 700..720);
+
+        assert!(parse("sim --first-seed 700 --seed 3").is_err());
+        assert!(parse("sim --first-seed 700 --shard 1/2 --json").is_err());
+    }
 }
