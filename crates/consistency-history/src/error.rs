@@ -13,8 +13,8 @@ use crate::{Consistency, OperationId, ProcessId};
 /// # use consistency_history as consistency;
 /// use consistency::{Error, Format, parse};
 ///
-/// let refused = parse(b"{\"process\":0,\"type\":\"invoked\"}", Format::JsonLines);
-/// assert!(matches!(refused, Err(Error::Parse { line: 1, column: 21, .. })));
+/// let result = parse(b"{\"process\":0,\"type\":\"invoked\"}", Format::JsonLines);
+/// assert!(matches!(result, Err(Error::Parse { line: 1, column: 21, .. })));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -75,7 +75,7 @@ pub enum Error {
         /// Line of the first event beyond the limit.
         line: u64,
     },
-    /// A process invoked an operation while an earlier one of it was open.
+    /// A process invoked an operation while its previous operation was still open.
     #[error(
         "line {line}: process {process} invokes while its operation of line {opened_line} is still open"
     )]
@@ -105,7 +105,7 @@ pub enum Error {
         /// The process.
         process: ProcessId,
     },
-    /// A completion that names another function or key than its invocation.
+    /// A completion with a different function or key than its invocation.
     #[error(
         "line {line}: this completion differs in function or key from its invocation in line {opened_line}"
     )]

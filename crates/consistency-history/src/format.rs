@@ -1,6 +1,7 @@
 //! History file formats: parsers for seven formats, and a writer for JSON Lines.
 
 mod annotations;
+mod context;
 mod cursor;
 mod dbcop;
 mod detect;
@@ -8,12 +9,10 @@ mod digits;
 mod edn;
 mod edn_bytes;
 mod fields;
-mod forms;
-mod found;
 mod gather;
+mod item;
 mod jepsen_log;
 mod json;
-mod memory;
 mod node;
 mod parse;
 mod plume;
@@ -22,8 +21,9 @@ mod recorded;
 mod scan;
 mod separator;
 mod sessions;
-mod taken;
-mod timeless;
+mod simple_event;
+mod templates;
+mod untimed;
 mod whole;
 mod write;
 

@@ -96,7 +96,8 @@ pub fn priority_queue(settings: &Settings) -> Operations<PriorityQueue> {
     generate(PoolObject::greatest(), settings)
 }
 
-/// A history of one counter that begins at 0: half adds of 1 to 5, half reads. A wrong read is a tenth too low. O(operations).
+/// A history of one counter that begins at 0: half adds of 1 to 5, half reads. A wrong read is
+/// about 10 % too low. O(operations).
 ///
 /// ```
 /// # use consistency_history as consistency;

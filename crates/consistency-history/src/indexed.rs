@@ -296,7 +296,7 @@ mod tests {
     use super::*;
 
     quickcheck! {
-        fn the_map_agrees_with_btree_map_and_reuses_its_slots(steps: Vec<(u8, u8, u8)>) -> bool {
+        fn map_matches_btree_map_and_reuses_slots(steps: Vec<(u8, u8, u8)>) -> bool {
             let (mut map, mut expected) = (IndexedMap::new(), BTreeMap::new());
             for (action, key, value) in steps {
                 let key = key % 8;
@@ -308,15 +308,17 @@ mod tests {
                         *expected.entry(key).or_default() ^= value;
                     }
                 }
+
                 assert_eq!(map.get(&key), expected.get(&key));
                 map.for_each_mut(|key, value| *value ^= key);
                 expected.iter_mut().for_each(|(key, value)| *value ^= key);
                 assert!(map.iter().eq(&expected));
             }
+
             map.values.len() <= 8 && map.into_iter().eq(expected)
         }
 
-        fn the_set_agrees_with_btree_set(keys: Vec<u8>) -> bool {
+        fn set_matches_btree_set(keys: Vec<u8>) -> bool {
             let (mut set, mut expected) = (IndexedSet::new(), BTreeSet::new());
             keys.iter().all(|key| set.insert(key) == expected.insert(key))
                 && set.into_iter().eq(expected)

@@ -70,40 +70,41 @@ impl Slots {
         Self { slots: vec![0; 16], used: 0 }
     }
 
-    /// The first number of this hash for which `is_it` returns true.
-    pub fn find(&self, hash: u64, mut is_it: impl FnMut(u32) -> bool) -> Option<u32> {
+    /// The first number in the probe sequence of `hash` for which `is_match` returns true.
+    pub fn find(&self, hash: u64, mut is_match: impl FnMut(u32) -> bool) -> Option<u32> {
         let mask = self.slots.len().wrapping_sub(1);
-        let mut place = hash as usize & mask;
+        let mut index = hash as usize & mask;
         loop {
-            match self.slots.get(place).copied().unwrap_or(0) {
+            match self.slots.get(index).copied().unwrap_or(0) {
                 0 => return None,
-                slot if is_it(slot.wrapping_sub(1)) => return Some(slot.wrapping_sub(1)),
-                _ => place = place.wrapping_add(1) & mask,
+                slot if is_match(slot.wrapping_sub(1)) => return Some(slot.wrapping_sub(1)),
+                _ => index = index.wrapping_add(1) & mask,
             }
         }
     }
 
-    /// As [`Slots::find`], but it visits at most this many slots. `Err` when none of them was empty.
+    /// As [`Slots::find`], but probes at most `slots_max` slots. Returns `Err` if it reaches that
+    /// limit.
     fn find_within(
         &self,
         hash: u64,
         slots_max: usize,
-        mut is_it: impl FnMut(u32) -> bool,
+        mut is_match: impl FnMut(u32) -> bool,
     ) -> Result<Option<u32>, ()> {
         let mask = self.slots.len().wrapping_sub(1);
         for step in 0..slots_max {
-            let place = (hash as usize).wrapping_add(step) & mask;
-            match self.slots.get(place).copied().unwrap_or(0) {
+            let index = (hash as usize).wrapping_add(step) & mask;
+            match self.slots.get(index).copied().unwrap_or(0) {
                 0 => return Ok(None),
-                slot if is_it(slot.wrapping_sub(1)) => return Ok(Some(slot.wrapping_sub(1))),
+                slot if is_match(slot.wrapping_sub(1)) => return Ok(Some(slot.wrapping_sub(1))),
                 _ => {}
             }
         }
         Err(())
     }
 
-    /// As [`Slots::insert`], but a number without a free slot among this many is passed to `evict`. Older numbers can
-    /// be evicted too.
+    /// As [`Slots::insert`], but passes a number to `evict` if `slots_max` probes find no free
+    /// slot. Growing the table can evict older numbers too.
     fn insert_within(
         &mut self,
         hash: u64,
@@ -112,21 +113,22 @@ impl Slots {
         hash_of: impl Fn(u32) -> u64,
         mut evict: impl FnMut(u32),
     ) {
-        let mut coming = vec![number.wrapping_add(1)];
+        let mut pending = vec![number.wrapping_add(1)];
         if self.used.saturating_mul(2) >= self.slots.len() {
             let wider = vec![0; self.slots.len().saturating_mul(2)];
             let old = core::mem::replace(&mut self.slots, wider);
             self.used = 0;
-            coming.extend(old.into_iter().filter(|slot| *slot != 0));
+            pending.extend(old.into_iter().filter(|slot| *slot != 0));
         }
+
         let mask = self.slots.len().wrapping_sub(1);
-        for slot in coming {
+        for slot in pending {
             let hash =
                 if slot == number.wrapping_add(1) { hash } else { hash_of(slot.wrapping_sub(1)) };
             let free = (0..slots_max)
                 .map(|step| (hash as usize).wrapping_add(step) & mask)
-                .find(|place| self.slots.get(*place) == Some(&0));
-            match free.and_then(|place| self.slots.get_mut(place)) {
+                .find(|index| self.slots.get(*index) == Some(&0));
+            match free.and_then(|index| self.slots.get_mut(index)) {
                 Some(empty) => {
                     *empty = slot;
                     self.used = self.used.saturating_add(1);
@@ -142,10 +144,10 @@ impl Slots {
             let wider = vec![0; self.slots.len().saturating_mul(2)];
             let old = core::mem::replace(&mut self.slots, wider);
             for slot in old.into_iter().filter(|slot| *slot != 0) {
-                self.place(hash_of(slot.wrapping_sub(1)), slot);
+                self.store(hash_of(slot.wrapping_sub(1)), slot);
             }
         }
-        self.place(hash, number.wrapping_add(1));
+        self.store(hash, number.wrapping_add(1));
         self.used = self.used.saturating_add(1);
     }
 
@@ -154,15 +156,15 @@ impl Slots {
     }
 
     #[inline]
-    fn place(&mut self, hash: u64, slot: u32) {
+    fn store(&mut self, hash: u64, slot: u32) {
         let mask = self.slots.len().wrapping_sub(1);
-        let mut place = hash as usize & mask;
-        while let Some(taken) = self.slots.get_mut(place) {
-            if *taken == 0 {
-                *taken = slot;
+        let mut index = hash as usize & mask;
+        while let Some(entry) = self.slots.get_mut(index) {
+            if *entry == 0 {
+                *entry = slot;
                 return;
             }
-            place = place.wrapping_add(1) & mask;
+            index = index.wrapping_add(1) & mask;
         }
     }
 }
@@ -174,13 +176,14 @@ pub struct Interner<T> {
     hashes: Vec<u64>,
     slots: Slots,
     /// Values for which [`Interner::intern_bounded`] found no slot.
-    crowded: BTreeMap<T, u32>,
-    /// The memory behind the values, as far as [`Interner::intern_sized`] was told it.
-    behind: usize,
+    overflow: BTreeMap<T, u32>,
+    /// The heap memory of the values, as reported to [`Interner::intern_sized`].
+    heap_bytes: usize,
 }
 
-/// A table of ordinary values that is half full rarely has more than a hundred taken slots in a row.
-const CROWD: usize = 256;
+/// The probe limit. Without adversarial input, a half-full table rarely has more than a hundred
+/// consecutive occupied slots.
+const PROBES_MAX: usize = 256;
 
 impl<T: Eq + Hash> Default for Interner<T> {
     fn default() -> Self {
@@ -194,8 +197,8 @@ impl<T: Eq + Hash> Interner<T> {
             values: Vec::new(),
             hashes: Vec::new(),
             slots: Slots::new(),
-            crowded: BTreeMap::new(),
-            behind: 0,
+            overflow: BTreeMap::new(),
+            heap_bytes: 0,
         }
     }
 
@@ -210,35 +213,38 @@ impl<T: Eq + Hash> Interner<T> {
         let mut mixer = Mixer::default();
         value.hash(&mut mixer);
         let hash = mixer.finish();
+
         let (values, hashes) = (&self.values, &self.hashes);
-        let found = self.slots.find_within(hash, CROWD, |number| {
+        let found = self.slots.find_within(hash, PROBES_MAX, |number| {
             hashes.get(number as usize) == Some(&hash)
                 && values.get(number as usize) == Some(&value)
         });
         if let Ok(Some(number)) = found {
             return number;
         }
-        if let Some(number) = self.crowded.get(&value) {
+        if let Some(number) = self.overflow.get(&value) {
             return *number;
         }
+
         let number = self.values.len() as u32;
         if found.is_err() {
-            self.crowded.insert(value.clone(), number);
+            self.overflow.insert(value.clone(), number);
             self.values.push(value);
             self.hashes.push(hash);
             return number;
         }
+
         self.values.push(value);
         self.hashes.push(hash);
-        let (values, hashes, crowded) = (&self.values, &self.hashes, &mut self.crowded);
+        let (values, hashes, overflow) = (&self.values, &self.hashes, &mut self.overflow);
         self.slots.insert_within(
             hash,
             number,
-            CROWD,
+            PROBES_MAX,
             |other| hashes.get(other as usize).copied().unwrap_or(0),
             |other| {
                 if let Some(value) = values.get(other as usize) {
-                    crowded.insert(value.clone(), other);
+                    overflow.insert(value.clone(), other);
                 }
             },
         );
@@ -249,6 +255,7 @@ impl<T: Eq + Hash> Interner<T> {
         let mut mixer = Mixer::default();
         value.hash(&mut mixer);
         let hash = mixer.finish();
+
         let (values, hashes) = (&self.values, &self.hashes);
         let known = self.slots.find(hash, |number| {
             hashes.get(number as usize) == Some(&hash)
@@ -257,6 +264,7 @@ impl<T: Eq + Hash> Interner<T> {
         if let Some(number) = known {
             return number;
         }
+
         let number = self.values.len() as u32;
         self.values.push(value);
         self.hashes.push(hash);
@@ -271,7 +279,7 @@ impl<T: Eq + Hash> Interner<T> {
         let known = self.values.len();
         let number = self.intern(value);
         if let Some(value) = self.values.get(known) {
-            self.behind = self.behind.saturating_add(size(value));
+            self.heap_bytes = self.heap_bytes.saturating_add(size(value));
         }
         number
     }
@@ -296,7 +304,7 @@ impl<T: Eq + Hash> Interner<T> {
             .len()
             .saturating_mul(each)
             .saturating_add(self.slots.bytes())
-            .saturating_add(self.behind)
+            .saturating_add(self.heap_bytes)
     }
 }
 
@@ -306,16 +314,16 @@ mod tests {
 
     /// Values whose hashes all fall into the same few slots of any table of up to 2^24.
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-    struct Crowding(u64);
+    struct Colliding(u64);
 
-    impl Hash for Crowding {
+    impl Hash for Colliding {
         fn hash<H: Hasher>(&self, state: &mut H) {
             // The inverse of the mixer's steps, for hashes that differ above 40 bits only.
-            state.write_u64(undone(self.0 << 40));
+            state.write_u64(unmix(self.0 << 40));
         }
     }
 
-    fn undone(hash: u64) -> u64 {
+    fn unmix(hash: u64) -> u64 {
         let mut inverse = SPREAD;
         for _ in 0..5 {
             inverse = inverse.wrapping_mul(2_u64.wrapping_sub(SPREAD.wrapping_mul(inverse)));
@@ -325,33 +333,34 @@ mod tests {
     }
 
     #[test]
-    fn values_made_to_crowd_cost_no_more_than_a_logarithm() {
+    fn colliding_values_use_overflow_map() {
         let mut mixer = Mixer::default();
-        Crowding(5).hash(&mut mixer);
-        assert_eq!(mixer.finish(), 5 << 40, "the attack is one");
+        Colliding(5).hash(&mut mixer);
+        assert_eq!(mixer.finish(), 5 << 40, "crafted value does not have the intended hash");
+
         let mut interner = Interner::new();
         for round in 0..2 {
             for value in 0..100_000_u64 {
-                let number = interner.intern_bounded(Crowding(value));
+                let number = interner.intern_bounded(Colliding(value));
                 assert_eq!(number, value as u32, "round {round}");
             }
         }
-        assert!(interner.crowded.len() > 90_000);
+        assert!(interner.overflow.len() > 90_000);
     }
 
     #[test]
-    fn honest_values_do_not_crowd() {
+    fn ordinary_values_do_not_overflow() {
         let mut interner = Interner::new();
         for round in 0..2 {
             for value in 0..200_000_u64 {
                 assert_eq!(interner.intern_bounded(value), value as u32, "round {round}");
             }
         }
-        assert!(interner.crowded.is_empty());
+        assert!(interner.overflow.is_empty());
     }
 
     #[test]
-    fn equal_values_get_equal_numbers_through_every_growth() {
+    fn numbers_are_stable_across_growth() {
         let mut interner = Interner::new();
         for round in 0..3 {
             for value in 0..5_000_u64 {

@@ -49,7 +49,7 @@ impl<W> Judgement<W> {
     /// Converts the witness.
     pub fn map<V>(self, witness: impl FnOnce(W) -> V) -> Judgement<V> {
         match self {
-            Self::Holds(held) => Judgement::Holds(witness(held)),
+            Self::Holds(inner) => Judgement::Holds(witness(inner)),
             Self::Violated(anomaly) => Judgement::Violated(anomaly),
             Self::Unknown(reason) => Judgement::Unknown(reason),
             Self::NotCheckable(reason) => Judgement::NotCheckable(reason),
@@ -76,7 +76,7 @@ pub enum NotCheckable {
     },
     /// A process has two operations open at once, so it has no program order.
     #[error(
-        "process {process} calls operation {operation} while an earlier one of it is open, so it has no program order"
+        "process {process} calls operation {operation} while its previous operation is open, so it has no program order"
     )]
     ProcessOverlaps {
         /// The process.
@@ -132,7 +132,7 @@ pub enum NotCheckable {
     },
 }
 
-/// Explains writes of nil, which a history seldom spells out.
+/// An explanation for duplicate writes of nil, which are usually implicit in a history.
 const fn about_nil(value: &Value) -> &'static str {
     match value {
         Value::Nil => " (the initial state and each delete count as writes)",
@@ -210,14 +210,15 @@ impl Anomaly {
         let Some(end) = self.edges.last().map(|last| last.target) else {
             return &[];
         };
+
         let mut next = end;
-        for (place, edge) in self.edges.iter().enumerate().rev() {
+        for (index, edge) in self.edges.iter().enumerate().rev() {
             if edge.target != next || !edge.reason.is_order() {
                 break;
             }
             next = edge.source;
             if next == end {
-                return self.edges.get(place..).unwrap_or_default();
+                return self.edges.get(index..).unwrap_or_default();
             }
         }
         &[]
@@ -225,12 +226,12 @@ impl Anomaly {
 
     /// Renumbers the operations, to map evidence from a sub-history to the whole history.
     #[doc(hidden)]
-    pub fn rename(&mut self, real: &dyn Fn(OperationId) -> OperationId) {
+    pub fn rename(&mut self, original_id: &dyn Fn(OperationId) -> OperationId) {
         for operation in &mut self.operations {
-            *operation = real(*operation);
+            *operation = original_id(*operation);
         }
         for edge in &mut self.edges {
-            edge.each_operation(&mut |operation| *operation = real(*operation));
+            edge.each_operation(&mut |operation| *operation = original_id(*operation));
         }
     }
 }
@@ -262,23 +263,23 @@ pub struct Edge {
     pub reason: Reason,
 }
 
-/// The reason why one operation must precede another.
+/// The reason why the source of an [`Edge`] must precede its target.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub enum Reason {
-    /// Both belong to one session, in this order.
+    /// Both operations belong to one session, in this order.
     Session,
-    /// The earlier one had returned before the later one was called.
+    /// The source had returned before the target was called.
     RealTime,
-    /// The later one read the value that the earlier one wrote (Adya's *wr*).
+    /// The target read the value that the source wrote (Adya's *wr*).
     ReadsFrom {
         /// The key.
         key: Value,
         /// The value written and read.
         value: Value,
     },
-    /// The later one replaced the value that the earlier one wrote, or appended after it (*ww*).
+    /// The target replaced the value that the source wrote, or appended after it (*ww*).
     Overwrites {
         /// The key.
         key: Value,
@@ -287,23 +288,23 @@ pub enum Reason {
         /// The value that replaced it.
         newer: Value,
     },
-    /// The earlier one read a state without the later one's write (*rw*, an anti-dependency).
+    /// The source read a state without the target's write (*rw*, an anti-dependency).
     Misses {
         /// The key.
         key: Value,
-        /// The value that the earlier one read: the version before `newer`.
+        /// The value that the source read: the version before `newer`.
         read: Value,
         /// The first write it did not see.
         newer: Value,
     },
-    /// The later one read a list that contains the earlier one's append (*wr*).
+    /// The target read a list that contains the source's append (*wr*).
     ReadsAppend {
         /// The list.
         key: Value,
-        /// The last element that the earlier one appended.
+        /// The last element that the source appended.
         value: Value,
     },
-    /// The later one appended after the earlier one's elements, as the list that `reader` read shows (*ww*).
+    /// The target appended after the source's elements, as the list that `reader` read shows (*ww*).
     AppendsBehind {
         /// The list.
         key: Value,
@@ -314,7 +315,7 @@ pub enum Reason {
         /// The reader of the list.
         reader: OperationId,
     },
-    /// The list that `reader` read ends with the earlier one's append and does not contain the later one's. A list
+    /// The list that `reader` read ends with the source's append and does not contain the target's. A list
     /// never loses an element, so the later append follows all of it (*ww*).
     AppendsBeyond {
         /// The list.
@@ -326,66 +327,66 @@ pub enum Reason {
         /// The reader of the list.
         reader: OperationId,
     },
-    /// The earlier one read a list without the later one's element (*rw*).
+    /// The source read a list without the target's element (*rw*).
     MissesAppend {
         /// The list.
         key: Value,
         /// The first element that it did not see.
         newer: Value,
     },
-    /// In every order that the model allows, the earlier one's write precedes a read of the later
-    /// one's write, so it had been overwritten by then. Unlike [`Self::Outdated`], this gives no
-    /// path from the earlier one to the reader.
+    /// In every order that the model allows, the source's write precedes a read of the
+    /// target's write, so it had been overwritten by then. Unlike [`Self::Outdated`], this gives no
+    /// path from the source to the reader.
     Hidden {
         /// The key.
         key: Value,
-        /// The value that the earlier one wrote.
+        /// The value that the source wrote.
         older: Value,
-        /// The value that the later one wrote.
+        /// The value that the target wrote.
         newer: Value,
         /// The reader of `newer`.
         reader: OperationId,
     },
-    /// The earlier one read the version of `writer`, which the later one's write follows (*rw*).
+    /// The source read the version of `writer`, which the target's write follows (*rw*).
     MissesLater {
         /// The key.
         key: Value,
-        /// The value that the earlier one read.
+        /// The value that the source read.
         read: Value,
-        /// The value that the later one wrote.
+        /// The value that the target wrote.
         newer: Value,
         /// The writer of the value read.
         writer: OperationId,
-        /// The path from `writer` to the later one, in this order.
+        /// The path from `writer` to the target, in this order.
         through: Vec<OperationId>,
     },
-    /// The earlier one read a version without the later one's write, and replaced that version. The
+    /// The source read a version without the target's write, and replaced that version. The
     /// model allows no write between the two (*ww*).
     Replaces {
         /// The key.
         key: Value,
-        /// The write that the earlier one did not see.
+        /// The write that the source did not see.
         newer: Value,
     },
     /// Both write the same key, and the model forbids such transactions to overlap (*ww*).
     NoOverlap {
         /// The key.
         key: Value,
-        /// The path from the start of the earlier one to the commit of the later one, in order.
+        /// The path from the start of the source to the commit of the target, in order.
         through: Vec<OperationId>,
     },
-    /// A transaction that had seen the earlier one read the later one's write. So the earlier one's write had already
+    /// A transaction that had seen the source read the target's write. So the source's write had already
     /// been replaced.
     Outdated {
         /// The reader.
         reader: OperationId,
-        /// The path by which the reader had seen the earlier one, in this order.
+        /// The path by which the reader had seen the source, in this order.
         through: Vec<OperationId>,
         /// The key.
         key: Value,
-        /// The value that the earlier one wrote there.
+        /// The value that the source wrote there.
         older: Value,
-        /// The value read there, which the later one wrote.
+        /// The value read there, which the target wrote.
         read: Value,
     },
     /// The target read a write of the source, which aborted (G1a). This imposes no order.
@@ -401,10 +402,10 @@ pub enum Reason {
         key: Value,
         /// The value written and read.
         value: Value,
-        /// The last value that the first one wrote there.
+        /// The last value that the source wrote to the key.
         newer: Value,
     },
-    /// No other operation can have inserted the value that the later one took or read.
+    /// No other operation can have inserted the value that the target took or read.
     OnlySource {
         /// The value.
         value: Value,
@@ -483,10 +484,11 @@ impl Reason {
 }
 
 impl Edge {
-    /// Visits every operation that the step names.
+    /// Visits every operation that the edge refers to.
     fn each_operation(&mut self, visit: &mut dyn FnMut(&mut OperationId)) {
         visit(&mut self.source);
         visit(&mut self.target);
+
         match &mut self.reason {
             Reason::Outdated { reader: operation, through, .. }
             | Reason::MissesLater { writer: operation, through, .. } => {
@@ -569,6 +571,7 @@ impl Edge {
             }
             Reason::Because(clause) => return clause.clone(),
         };
+
         format!("{why}, so {source} comes before {target}")
     }
 }

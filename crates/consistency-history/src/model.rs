@@ -100,42 +100,42 @@ pub trait Notation: Model {
     }
 }
 
-/// The counts of a shared allocation, and the header that an allocator adds.
+/// The overhead of a shared allocation: its reference counts and the allocator's header.
 const ALLOCATION_BYTES: usize = 32;
 
-/// The memory of a B-tree map with this many entries, without what they refer to. Its nodes have room for 11 entries and
-/// are at least half full.
+/// The memory of a B-tree map with `len` entries, excluding heap memory that they own. A node holds
+/// 11 entries and is at least half full.
 const fn map_bytes<K, V>(len: usize) -> usize {
     let node = size_of::<(K, V)>().saturating_mul(11).saturating_add(3 * ALLOCATION_BYTES);
     len.div_ceil(5).saturating_mul(node)
 }
 
-/// The statement of a failed compare-and-set on the value that it met.
-enum Met {
+/// The value that a failed compare-and-set reports having found.
+enum CasObservation {
     /// This value.
     Value(Value),
     /// A value other than the expected one.
     Other,
 }
 
-/// In files the error `{"found":value}` or `{"mismatch":true}`.
-fn read_met(fail: &Event) -> Option<Met> {
+/// Parses the error `{"found":value}` or `{"mismatch":true}`.
+fn read_cas_error(fail: &Event) -> Option<CasObservation> {
     let error = fail.error.as_ref()?;
     if let Some(found) = error.entry(&"found".into()) {
-        return Some(Met::Value(found.clone()));
+        return Some(CasObservation::Value(found.clone()));
     }
-    (error.entry(&"mismatch".into()) == Some(&Value::Bool(true))).then_some(Met::Other)
+    (error.entry(&"mismatch".into()) == Some(&Value::Bool(true))).then_some(CasObservation::Other)
 }
 
-fn write_met(met: Met) -> Value {
-    Value::map([match met {
-        Met::Value(value) => ("found".into(), value),
-        Met::Other => ("mismatch".into(), true.into()),
+fn write_cas_error(observation: CasObservation) -> Value {
+    Value::map([match observation {
+        CasObservation::Value(value) => ("found".into(), value),
+        CasObservation::Other => ("mismatch".into(), true.into()),
     }])
 }
 
-/// Checks the value of an `ok` of a write. It repeats the value of the call, unless it is a plain acknowledgement.
-fn read_written(written: &Value, ok: &Event) -> Result<(), &'static str> {
+/// Checks that the `ok` of a write repeats the written value or is a plain acknowledgement.
+fn check_write_ack(written: &Value, ok: &Event) -> Result<(), &'static str> {
     let is_acknowledgement = match &ok.value {
         Value::Nil | Value::Bool(true) => true,
         Value::Text(word) => word.eq_ignore_ascii_case("ok"),
@@ -144,16 +144,16 @@ fn read_written(written: &Value, ok: &Event) -> Result<(), &'static str> {
     if is_acknowledgement || ok.value == *written { Ok(()) } else { Err("the value of its call") }
 }
 
-/// Checks the value of an `ok` of a compare-and-set. It repeats the pair of the call, unless it is a plain
-/// acknowledgement. A number could be the value that was met, or the count of the changed rows.
-fn read_swapped(expected: &Value, new: &Value, ok: &Event) -> Result<(), &'static str> {
+/// Checks that the `ok` of a compare-and-set repeats its pair or is a plain acknowledgement. A
+/// number is ambiguous: it could be the value found, or the number of changed rows.
+fn check_cas_ack(expected: &Value, new: &Value, ok: &Event) -> Result<(), &'static str> {
     match &ok.value {
         Value::List(pair) if **pair == [expected.clone(), new.clone()] => Ok(()),
-        _ => read_written(&Value::Nil, ok).map_err(|_| "the pair of its call, true or false"),
+        _ => check_write_ack(&Value::Nil, ok).map_err(|_| "the pair of its call, true or false"),
     }
 }
 
-/// `[expected new]` of a compare-and-set.
+/// Parses the `[expected new]` argument of a compare-and-set.
 fn read_pair(value: &Value) -> Result<(Value, Value), &'static str> {
     match value {
         Value::List(pair) => match pair.as_ref() {

@@ -34,24 +34,26 @@ impl<T> Arrange<T> for [T] {
             (Some(one), Some(other)) => compare(one, other),
             _ => Ordering::Equal,
         });
-        // Along each cycle of the permutation: an item that is in its place is its own source.
+
+        // Apply the permutation cycle by cycle. An item in its final position is marked as its own
+        // source.
         for start in 0..self.len() {
-            let mut place = start;
-            while let Some(source) = sources.get_mut(place) {
-                let from = core::mem::replace(source, place);
+            let mut index = start;
+            while let Some(source) = sources.get_mut(index) {
+                let from = core::mem::replace(source, index);
                 if from == start {
                     break;
                 }
-                self.swap(place, from);
-                place = from;
+                self.swap(index, from);
+                index = from;
             }
         }
     }
 }
 
 #[inline(never)]
-fn sort(places: &mut [usize], compare: &mut dyn FnMut(usize, usize) -> Ordering) {
-    places.sort_by(|one, other| compare(*one, *other));
+fn sort(indices: &mut [usize], compare: &mut dyn FnMut(usize, usize) -> Ordering) {
+    indices.sort_by(|one, other| compare(*one, *other));
 }
 
 /// The map of these entries. For a duplicate key the last entry wins, as with `collect`.
@@ -74,11 +76,12 @@ mod tests {
     use quickcheck::quickcheck;
 
     quickcheck! {
-        fn equals_the_stable_sort_of_the_standard_library(items: Vec<(u8, u8)>) -> bool {
+        fn arrange_matches_std_stable_sort(items: Vec<(u8, u8)>) -> bool {
             let (mut expected, mut arranged) = (items.clone(), items);
             expected.sort_by_key(|item| item.0);
             arranged.arrange_by_key(|item| item.0);
             let by_key = expected == arranged;
+
             expected.sort();
             arranged.arrange();
             by_key && expected == arranged

@@ -12,7 +12,7 @@ pub trait Table<T> {
     /// [`Error::WitnessUnverified`] if there is none.
     fn at(&self, index: usize) -> Result<&T, Error>;
 
-    /// The entry at this index, for a change.
+    /// A mutable reference to the entry at this index.
     ///
     /// # Errors
     /// [`Error::WitnessUnverified`] if there is none.

@@ -1,15 +1,17 @@
 //! Annotations of a history file: the events of the nemesis, and the node of each operation.
 //!
 //! They are shown in reports and never affect a verdict or an error. The reader may parse an event
-//! several times when it spans two pieces, so an annotation is staged first and committed when its
+//! several times when it spans two chunks, so an annotation is staged first and committed when its
 //! event is accepted.
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
 use crate::ProcessId;
 
-/// The numbers of fault events, and of changes of a process's node, that are kept.
+/// The maximum number of fault events that are kept.
 const FAULTS_MAX: usize = 10_000;
+
+/// The maximum number of node changes that are kept.
 const RUNS_MAX: usize = 500_000;
 /// The number of characters of a name or value that are kept.
 const CHARACTERS_MAX: usize = 120;
@@ -21,7 +23,7 @@ const CHARACTERS_MAX: usize = 120;
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Annotations {
     faults: Vec<FaultEvent>,
-    /// For each process, in the order of the file.
+    /// The runs of each process, in file order.
     runs: BTreeMap<ProcessId, Vec<Run>>,
     runs_count: usize,
     staged: Option<Staged>,

@@ -1,7 +1,7 @@
 //! The parser cursor: a position in the input, with the line and column for error messages.
 //!
 //! The input may be one chunk of a stream. The cursor records whether a parser looked past its end
-//! ([`Cursor::has_met_end`]). If none did, the result or the error is independent of the following
+//! ([`Cursor::hit_end`]). If none did, the result or the error is independent of the following
 //! chunks.
 
 use alloc::{string::String, string::ToString};
@@ -12,20 +12,20 @@ use crate::Error;
 /// The maximum length of an element (an event, a line, a transaction), in bytes.
 pub(super) const ELEMENT_BYTES_MAX: usize = 64 << 20;
 
-/// Longest piece of the text quoted in an error, in characters.
+/// The maximum number of characters that an error quotes.
 const QUOTED_MAX: usize = 24;
 
-/// The place of a text in its file: its line, from 1, and the number of characters before it on that line.
+/// A location in a file: the line, from 1, and the number of preceding characters on that line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub(super) line: u64,
     pub(super) column: u64,
 }
 
-impl Place {
+impl Location {
     pub(super) const START: Self = Self { line: 1, column: 0 };
 
-    /// The place after this text, which begins here.
+    /// The location after `text`, which starts at this location.
     pub(super) fn after(self, text: &str) -> Self {
         Self {
             line: self.line.saturating_add(line_breaks(text.as_bytes())),
@@ -48,32 +48,32 @@ pub(super) struct Cursor<'a> {
     text: &'a str,
     offset: usize,
     /// Everything before this offset is final, even if the element that follows is incomplete.
-    safe: usize,
-    place: Place,
-    /// Lines are counted lazily, from the last requested place.
+    final_offset: usize,
+    location: Location,
+    /// Lines are counted lazily. They have been counted up to this offset.
     counted_to: usize,
     line: u64,
-    has_met_end: Cell<bool>,
+    hit_end: Cell<bool>,
     /// Whether more text may follow.
-    is_piece: bool,
+    is_chunk: bool,
 }
 
 impl<'a> Cursor<'a> {
-    /// A cursor at the start of a text to which more may be added.
-    pub(super) const fn of_piece(text: &'a str, place: Place) -> Self {
-        Self { is_piece: true, ..Self::new(text, place) }
+    /// Creates a cursor over one chunk of a stream.
+    pub(super) const fn of_chunk(text: &'a str, location: Location) -> Self {
+        Self { is_chunk: true, ..Self::new(text, location) }
     }
 
-    pub(super) const fn new(text: &'a str, place: Place) -> Self {
+    pub(super) const fn new(text: &'a str, location: Location) -> Self {
         Self {
             text,
             offset: 0,
-            safe: 0,
-            place,
+            final_offset: 0,
+            location,
             counted_to: 0,
-            line: place.line,
-            has_met_end: Cell::new(false),
-            is_piece: false,
+            line: location.line,
+            hit_end: Cell::new(false),
+            is_chunk: false,
         }
     }
 
@@ -82,28 +82,28 @@ impl<'a> Cursor<'a> {
         self.offset
     }
 
-    /// Marks everything before this place as final.
+    /// Marks everything before the cursor as final.
     #[inline]
-    pub(super) const fn settle(&mut self) {
-        self.safe = self.offset;
+    pub(super) const fn mark_final(&mut self) {
+        self.final_offset = self.offset;
     }
 
-    pub(super) const fn settled(&self) -> usize {
-        self.safe
+    pub(super) const fn final_offset(&self) -> usize {
+        self.final_offset
     }
 
-    /// The place of this offset. Cheap if no later line was requested before.
-    pub(super) fn place(&mut self, offset: usize) -> Place {
+    /// The location of this offset. Cheap if no later line was requested before.
+    pub(super) fn location(&mut self, offset: usize) -> Location {
         let before = self.text.get(..offset).unwrap_or(self.text);
         if offset < self.counted_to {
-            return self.place.after(before);
+            return self.location.after(before);
         }
-        Place { line: self.line(offset), ..self.place.after_line(before) }
+        Location { line: self.line(offset), ..self.location.after_line(before) }
     }
 
     /// Whether any result since the start depended on the end of the text.
-    pub(super) const fn has_met_end(&self) -> bool {
-        self.has_met_end.get()
+    pub(super) const fn hit_end(&self) -> bool {
+        self.hit_end.get()
     }
 
     #[inline]
@@ -132,15 +132,15 @@ impl<'a> Cursor<'a> {
     /// The byte at this distance after the next one.
     #[inline]
     pub(super) fn peek_at(&self, distance: usize) -> Option<u8> {
-        let place = self.offset.saturating_add(distance);
-        let byte = self.text.as_bytes().get(place);
+        let offset_ahead = self.offset.saturating_add(distance);
+        let byte = self.text.as_bytes().get(offset_ahead);
         if byte.is_none() {
-            self.has_met_end.set(true);
+            self.hit_end.set(true);
         }
         byte.copied()
     }
 
-    /// Takes `byte`, which must be ASCII, if it is next.
+    /// Consumes `byte`, which must be ASCII, if it is next.
     #[inline]
     pub(super) fn eat(&mut self, byte: u8) -> bool {
         let is_next = self.peek() == Some(byte);
@@ -155,29 +155,29 @@ impl<'a> Cursor<'a> {
         if self.eat(byte) { Ok(()) } else { Err(self.error_here(expected)) }
     }
 
-    /// The text from here on. A result that depends on its end must not be kept.
+    /// The remaining text. The caller must discard any result that depends on where it ends.
     #[inline]
     pub(super) fn rest(&self) -> &'a str {
         self.text.get(self.offset..).unwrap_or_default()
     }
 
-    /// The text from here to the end of the line, which stays where it is.
+    /// The text up to the end of the line. Does not advance the cursor.
     pub(super) fn rest_of_line(&self) -> &'a str {
         let rest = self.text.get(self.offset..).unwrap_or_default();
         let Some(length) = rest.find('\n') else {
-            self.has_met_end.set(true);
+            self.hit_end.set(true);
             return rest;
         };
         rest.get(..length).unwrap_or(rest)
     }
 
-    /// A cursor here for which the text ends with the line.
+    /// A copy of the cursor whose input ends at the end of the current line.
     pub(super) fn within_line(&self) -> Self {
         let end = self.offset.saturating_add(self.rest_of_line().len());
-        Self { text: self.text.get(..end).unwrap_or(self.text), is_piece: false, ..self.clone() }
+        Self { text: self.text.get(..end).unwrap_or(self.text), is_chunk: false, ..self.clone() }
     }
 
-    /// Moves this number of bytes forward, to the beginning of a character.
+    /// Advances by `bytes`. Does nothing if the target is not a character boundary.
     pub(super) fn advance(&mut self, bytes: usize) {
         let next = self.offset.saturating_add(bytes);
         if self.text.is_char_boundary(next) {
@@ -185,24 +185,24 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Moves this number of bytes forward, to the beginning of a character on this line of the file.
+    /// Advances by `bytes`, to an offset that is known to be on `line`.
     pub(super) fn advance_to_line(&mut self, bytes: usize, line: u64) {
         self.advance(bytes);
         (self.counted_to, self.line) = (self.offset, line);
     }
 
-    /// Takes the next character.
+    /// Consumes the next character.
     pub(super) fn bump(&mut self) -> Option<char> {
         let rest = self.text.get(self.offset..).unwrap_or_default();
         let Some(character) = rest.chars().next() else {
-            self.has_met_end.set(true);
+            self.hit_end.set(true);
             return None;
         };
         self.offset = self.offset.saturating_add(character.len_utf8());
         Some(character)
     }
 
-    /// Takes bytes while `is_part` returns true. It must return the same for all bytes that are not ASCII.
+    /// Consumes bytes while `is_part` returns true. It must treat all non-ASCII bytes alike.
     #[inline]
     pub(super) fn take_while(&mut self, is_part: impl Fn(u8) -> bool) -> &'a str {
         let start = self.offset;
@@ -211,13 +211,13 @@ impl<'a> Cursor<'a> {
             Some(length) => self.offset = start.saturating_add(length),
             None => {
                 self.offset = self.text.len();
-                self.has_met_end.set(true);
+                self.hit_end.set(true);
             }
         }
         self.since(start)
     }
 
-    /// The line of this place, from 1. Cheap for ascending places.
+    /// The line of this offset, from 1. Cheap for ascending offsets.
     #[inline]
     pub(super) fn line(&mut self, offset: usize) -> u64 {
         if let Some(fresh) = self.text.as_bytes().get(self.counted_to..offset) {
@@ -235,15 +235,18 @@ impl<'a> Cursor<'a> {
         let before = self.text.get(..offset).unwrap_or(self.text);
         let after = self.text.get(before.len()..).unwrap_or_default();
         let found = quote(after);
-        // In a longer text the quotation might be longer.
+
+        // More input could extend the quoted text.
         if after.is_empty() || found == after {
-            self.has_met_end.set(true);
+            self.hit_end.set(true);
         }
-        // The attempt is repeated with more text, so no one sees this error, and its place need not be counted.
-        if self.is_piece && self.has_met_end.get() {
-            return error(self.place, expected, found);
+
+        // This error is discarded and the parse retried with more input, so skip computing its
+        // location.
+        if self.is_chunk && self.hit_end.get() {
+            return error(self.location, expected, found);
         }
-        error(self.place.after(before), expected, found)
+        error(self.location.after(before), expected, found)
     }
 }
 
@@ -255,6 +258,7 @@ pub(super) fn quote(after: &str) -> String {
     if matches!(first, '\n' | '\r') {
         return "the end of the line".to_string();
     }
+
     let mut quotes = 0;
     let is_part = |character: &char| {
         if first == '"' {
@@ -269,11 +273,11 @@ pub(super) fn quote(after: &str) -> String {
     if quoted.is_empty() { after.chars().take(1).collect() } else { quoted }
 }
 
-pub(super) fn error(place: Place, expected: &'static str, found: String) -> Error {
-    Error::Parse { line: place.line, column: place.column.saturating_add(1), expected, found }
+pub(super) fn error(location: Location, expected: &'static str, found: String) -> Error {
+    Error::Parse { line: location.line, column: location.column.saturating_add(1), expected, found }
 }
 
-/// Counted in bytes, of which a processor adds many at once.
+/// Counts line breaks. The partial sums are bytes, so that the loop vectorizes.
 fn line_breaks(bytes: &[u8]) -> u64 {
     let in_chunk = |chunk: &[u8]| {
         let breaks = chunk.iter().map(|byte| u8::from(*byte == b'\n'));

@@ -4,129 +4,136 @@ use alloc::vec::Vec;
 
 use super::{
     cursor::Cursor,
+    item::Item,
     json,
-    node::{Node, Texts, Tree},
-    taken::Taken,
+    node::{Node, StringCache, Tree},
 };
 use crate::{
     Error, Value,
     transactions::{Ending, MicroOperation},
 };
 
-/// The position of the next piece in the structure of the file.
+/// The position of the parser in the structure of the file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum Position {
     #[default]
     Start,
     /// Before a field of the outermost object.
     Field,
-    /// Before a session, the first one or another.
+    /// Before a session.
     Session { is_first: bool },
-    /// Before a transaction, the first one of its session or another.
+    /// Before a transaction.
     Transaction { is_first: bool },
     /// After the outermost value.
     End,
 }
 
-/// The progress in a file.
+/// The parser's progress through a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Stage {
-    place: Place,
+pub(super) struct Progress {
+    position: Position,
     /// Whether the sessions are inside an object.
-    is_inside: bool,
+    is_in_object: bool,
     has_data: bool,
 }
 
-/// The next piece.
-pub(super) fn piece(
+/// Parses the next item.
+pub(super) fn next_item(
     cursor: &mut Cursor<'_>,
-    stage: &mut Stage,
-    texts: &mut Texts,
-) -> Result<Taken, Error> {
+    progress: &mut Progress,
+    texts: &mut StringCache,
+) -> Result<Item, Error> {
     json::space::<false>(cursor);
-    cursor.settle();
-    match stage.place {
-        Place::Start => start(cursor, stage),
-        Place::Field => field(cursor, stage),
-        Place::Session { is_first } => session(cursor, stage, is_first),
-        Place::Transaction { is_first } => transaction(cursor, stage, is_first, texts),
-        Place::End if cursor.is_at_end() => Ok(Taken::End),
-        Place::End => Err(cursor.error_here("nothing after the history")),
+    cursor.mark_final();
+    match progress.position {
+        Position::Start => start(cursor, progress),
+        Position::Field => field(cursor, progress),
+        Position::Session { is_first } => session(cursor, progress, is_first),
+        Position::Transaction { is_first } => transaction(cursor, progress, is_first, texts),
+        Position::End if cursor.is_at_end() => Ok(Item::End),
+        Position::End => Err(cursor.error_here("nothing after the history")),
     }
 }
 
-fn start(cursor: &mut Cursor<'_>, stage: &mut Stage) -> Result<Taken, Error> {
+fn start(cursor: &mut Cursor<'_>, progress: &mut Progress) -> Result<Item, Error> {
     if cursor.eat(b'{') {
-        stage.is_inside = true;
-        stage.place = Place::Field;
+        progress.is_in_object = true;
+        progress.position = Position::Field;
     } else {
         cursor.expect(b'[', "an object with data, or a list of sessions")?;
-        stage.has_data = true;
-        stage.place = Place::Session { is_first: true };
+        progress.has_data = true;
+        progress.position = Position::Session { is_first: true };
     }
-    Ok(Taken::Nothing)
+    Ok(Item::Nothing)
 }
 
-/// Skips a field other than the data.
-fn field(cursor: &mut Cursor<'_>, stage: &mut Stage) -> Result<Taken, Error> {
+/// Enters the `data` field, or skips any other field.
+fn field(cursor: &mut Cursor<'_>, progress: &mut Progress) -> Result<Item, Error> {
     let (offset, name) = json::field_name::<false>(cursor)?;
     if name == "data" {
-        if stage.has_data {
+        if progress.has_data {
             return Err(cursor.error(offset, "each field once"));
         }
-        stage.has_data = true;
-        stage.place = Place::Session { is_first: true };
+        progress.has_data = true;
+        progress.position = Position::Session { is_first: true };
         cursor.expect(b'[', "a list of sessions")?;
     } else {
         json::value::<false>(cursor, 1)?;
-        after_field(cursor, stage)?;
+        after_field(cursor, progress)?;
     }
-    Ok(Taken::Nothing)
+    Ok(Item::Nothing)
 }
 
-fn after_field(cursor: &mut Cursor<'_>, stage: &mut Stage) -> Result<(), Error> {
-    stage.place = Place::End;
-    if !stage.is_inside {
+fn after_field(cursor: &mut Cursor<'_>, progress: &mut Progress) -> Result<(), Error> {
+    progress.position = Position::End;
+    if !progress.is_in_object {
         return Ok(());
     }
+
     json::space::<false>(cursor);
     if cursor.eat(b',') {
-        stage.place = Place::Field;
+        progress.position = Position::Field;
         return Ok(());
     }
-    if !stage.has_data {
+
+    if !progress.has_data {
         return Err(cursor.error_here("a field data"));
     }
     cursor.expect(b'}', ", or }")
 }
 
-fn session(cursor: &mut Cursor<'_>, stage: &mut Stage, is_first: bool) -> Result<Taken, Error> {
+fn session(
+    cursor: &mut Cursor<'_>,
+    progress: &mut Progress,
+    is_first: bool,
+) -> Result<Item, Error> {
     if cursor.eat(b']') {
-        after_field(cursor, stage)?;
-        return Ok(Taken::Nothing);
+        after_field(cursor, progress)?;
+        return Ok(Item::Nothing);
     }
     comma(cursor, is_first)?;
     cursor.expect(b'[', "a session, which is a list of transactions")?;
-    stage.place = Place::Transaction { is_first: true };
-    Ok(Taken::Nothing)
+    progress.position = Position::Transaction { is_first: true };
+    Ok(Item::Nothing)
 }
 
 fn transaction(
     cursor: &mut Cursor<'_>,
-    stage: &mut Stage,
+    progress: &mut Progress,
     is_first: bool,
-    texts: &mut Texts,
-) -> Result<Taken, Error> {
+    texts: &mut StringCache,
+) -> Result<Item, Error> {
     if cursor.eat(b']') {
-        stage.place = Place::Session { is_first: false };
-        return Ok(Taken::SessionEnd);
+        progress.position = Position::Session { is_first: false };
+        return Ok(Item::SessionEnd);
     }
+
     comma(cursor, is_first)?;
     let line = cursor.line(cursor.offset());
     let node = json::value::<false>(cursor, 3)?;
-    let (ending, steps) = whole(cursor, &node, texts)?;
-    stage.place = Place::Transaction { is_first: false };
-    Ok(Taken::Whole(line, ending, steps))
+    let (ending, steps) = parse_transaction(cursor, &node, texts)?;
+    progress.position = Position::Transaction { is_first: false };
+    Ok(Item::Whole(line, ending, steps))
 }
 
 fn comma(cursor: &mut Cursor<'_>, is_first: bool) -> Result<(), Error> {
@@ -137,18 +144,19 @@ fn comma(cursor: &mut Cursor<'_>, is_first: bool) -> Result<(), Error> {
     Ok(())
 }
 
-fn whole(
+fn parse_transaction(
     cursor: &Cursor<'_>,
     node: &Node<'_>,
-    texts: &mut Texts,
+    texts: &mut StringCache,
 ) -> Result<(Ending, Vec<MicroOperation>), Error> {
     let mut events = None;
     let mut ending = None;
     let Tree::Map(entries) = &node.tree else {
         return Err(cursor.error(node.offset, "a transaction, which is an object"));
     };
+
     for (key, value) in entries {
-        let is_fresh = match (key.name(), &value.tree) {
+        let is_first_occurrence = match (key.name(), &value.tree) {
             (Some("events"), Tree::List(nodes)) => events.replace(nodes).is_none(),
             (Some("events"), _) => return Err(cursor.error(value.offset, "a list of events")),
             (Some("committed" | "success"), Tree::Bool(is_committed)) => {
@@ -160,14 +168,16 @@ fn whole(
             }
             _ => return Err(cursor.error(key.offset, "events or committed")),
         };
-        if !is_fresh {
+        if !is_first_occurrence {
             return Err(cursor.error(key.offset, "each field once"));
         }
     }
+
     let (Some(events), Some(ending)) = (events, ending) else {
         let expected = "a transaction with events and committed";
         return Err(cursor.error(node.offset, expected));
     };
+
     let mut steps = Vec::with_capacity(events.len());
     for event in events {
         if let Some(step) = step(cursor, event, texts)? {
@@ -188,57 +198,61 @@ const EVENT: &str = "an event such as {\"Write\":{\"variable\":0,\"version\":1}}
 fn step(
     cursor: &Cursor<'_>,
     node: &Node<'_>,
-    texts: &mut Texts,
+    texts: &mut StringCache,
 ) -> Result<Option<MicroOperation>, Error> {
-    let mut found = Found::default();
+    let mut fields = EventFields::default();
     let mut is_success = true;
     match &node.tree {
-        Tree::List(words) => match words.as_slice() {
-            [word, variable, version] => {
-                found.is_write = match word.name() {
+        Tree::List(items) => match items.as_slice() {
+            [function, variable, version] => {
+                fields.is_write = match function.name() {
                     Some("w") => Some(true),
                     Some("r") => Some(false),
-                    _ => return Err(cursor.error(word.offset, "r or w")),
+                    _ => return Err(cursor.error(function.offset, "r or w")),
                 };
-                found.variable = Some(variable);
-                found.version = Some(version);
+                fields.variable = Some(variable);
+                fields.version = Some(version);
             }
             _ => return Err(cursor.error(node.offset, EVENT)),
         },
         Tree::Map(entries) => match entries.as_slice() {
             [(key, inner)] if matches!(key.name(), Some("Write" | "Read")) => {
-                found.is_write = Some(key.name() == Some("Write"));
+                fields.is_write = Some(key.name() == Some("Write"));
                 let Tree::Map(entries) = &inner.tree else {
                     return Err(cursor.error(inner.offset, EVENT));
                 };
                 for (key, value) in entries {
                     let slot = match key.name() {
-                        Some("variable") => &mut found.variable,
-                        Some("version") => &mut found.version,
+                        Some("variable") => &mut fields.variable,
+                        Some("version") => &mut fields.version,
                         _ => return Err(cursor.error(key.offset, "variable or version")),
                     };
-                    once(cursor, key, slot, value)?;
+                    set_once(cursor, key, slot, value)?;
                 }
             }
-            _ => is_success = old_event(cursor, entries, &mut found)?,
+            _ => is_success = old_event(cursor, entries, &mut fields)?,
         },
         _ => return Err(cursor.error(node.offset, EVENT)),
     }
+
     let (Some(is_write), Some(variable), Some(version)) =
-        (found.is_write, found.variable, found.version)
+        (fields.is_write, fields.variable, fields.version)
     else {
         return Err(cursor.error(node.offset, EVENT));
     };
-    let key = held(cursor, variable, "a variable, a non-negative integer", texts)?;
+
+    let key = number_or_string(cursor, variable, "a variable, a non-negative integer", texts)?;
     let step = match (is_write, &version.tree) {
         (false, Tree::Nil) => MicroOperation::Read { key, value: Some(Value::Nil) },
         (false, _) => {
-            let value = held(cursor, version, "a version, a non-negative integer", texts)?;
+            let value =
+                number_or_string(cursor, version, "a version, a non-negative integer", texts)?;
             let value = Some(value);
             MicroOperation::Read { key, value }
         }
         (true, _) => {
-            let value = held(cursor, version, "a version, a non-negative integer", texts)?;
+            let value =
+                number_or_string(cursor, version, "a version, a non-negative integer", texts)?;
             MicroOperation::Write { key, value }
         }
     };
@@ -246,7 +260,7 @@ fn step(
 }
 
 #[derive(Debug, Default)]
-struct Found<'n, 'a> {
+struct EventFields<'n, 'a> {
     is_write: Option<bool>,
     variable: Option<&'n Node<'a>>,
     version: Option<&'n Node<'a>>,
@@ -256,26 +270,26 @@ struct Found<'n, 'a> {
 fn old_event<'n, 'a>(
     cursor: &Cursor<'_>,
     entries: &'n [(Node<'a>, Node<'a>)],
-    found: &mut Found<'n, 'a>,
+    fields: &mut EventFields<'n, 'a>,
 ) -> Result<bool, Error> {
     let mut is_success = None;
     for (key, value) in entries {
         match (key.name(), &value.tree) {
-            (Some("write"), Tree::Bool(is_write)) if found.is_write.is_none() => {
-                found.is_write = Some(*is_write);
+            (Some("write"), Tree::Bool(is_write)) if fields.is_write.is_none() => {
+                fields.is_write = Some(*is_write);
             }
             (Some("success"), Tree::Bool(success)) if is_success.is_none() => {
                 is_success = Some(*success);
             }
-            (Some("variable"), _) => once(cursor, key, &mut found.variable, value)?,
-            (Some("value"), _) => once(cursor, key, &mut found.version, value)?,
+            (Some("variable"), _) => set_once(cursor, key, &mut fields.variable, value)?,
+            (Some("value"), _) => set_once(cursor, key, &mut fields.version, value)?,
             _ => return Err(cursor.error(key.offset, EVENT)),
         }
     }
     Ok(is_success.unwrap_or(true))
 }
 
-fn once<'n, 'a>(
+fn set_once<'n, 'a>(
     cursor: &Cursor<'_>,
     key: &Node<'_>,
     slot: &mut Option<&'n Node<'a>>,
@@ -287,12 +301,12 @@ fn once<'n, 'a>(
     Ok(())
 }
 
-/// A number or a text. DBCop's own histories number their variables, others name them.
-fn held(
+/// Parses a number or a string. DBCop's own histories number their variables; others name them.
+fn number_or_string(
     cursor: &Cursor<'_>,
     node: &Node<'_>,
     expected: &'static str,
-    texts: &mut Texts,
+    texts: &mut StringCache,
 ) -> Result<Value, Error> {
     match &node.tree {
         Tree::Int(number) if *number >= 0 => Ok(Value::Int(*number)),

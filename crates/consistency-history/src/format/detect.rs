@@ -19,13 +19,14 @@ impl Format {
     pub fn detect(bytes: &[u8]) -> Option<Self> {
         let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
         let head = bytes.get(..HEAD_BYTES).unwrap_or(bytes);
-        let mut marks =
+        let mut significant =
             head.iter().copied().filter(|byte| !byte.is_ascii_whitespace() && *byte != b',');
-        match (marks.next()?, marks.next()) {
-            (b'{', Some(b'"')) => Some(object(head)),
+
+        match (significant.next()?, significant.next()) {
+            (b'{', Some(b'"')) => Some(object_format(head)),
             (b'{', Some(b'}')) => Some(Self::JsonLines),
             (b'{', _) if is_key_value_log(head) => Some(Self::KeyValueLog),
-            // A title such as `# Results` is no tag.
+            // A heading such as `# Results` is not an EDN tag.
             (b'#', _) if !has_tag(head) => None,
             (b'{' | b'#' | b';' | b'(', _) => Some(Self::JepsenEdn),
             (b'[', Some(b'[')) => Some(Self::DbcopJson),
@@ -41,21 +42,21 @@ impl Format {
     }
 }
 
-/// Whether a `#` begins a set, a comment or a tag of EDN: no space follows it.
+/// Whether the leading `#` begins an EDN set, discard or tag.
 fn has_tag(head: &[u8]) -> bool {
-    let behind = head.trim_ascii_start().get(1);
-    behind.is_some_and(|byte| matches!(byte, b'{' | b'_') || byte.is_ascii_alphabetic())
+    let after = head.trim_ascii_start().get(1);
+    after.is_some_and(|byte| matches!(byte, b'{' | b'_') || byte.is_ascii_alphabetic())
 }
 
 /// Whether the first field of the first map has a name in quotes.
 fn is_json_array(head: &[u8]) -> bool {
-    let mut marks = head.iter().filter(|byte| !byte.is_ascii_whitespace());
-    marks.nth(2) == Some(&b'"')
+    let mut significant = head.iter().filter(|byte| !byte.is_ascii_whitespace());
+    significant.nth(2) == Some(&b'"')
 }
 
-/// An object that starts with a field of DBCop's histories belongs to them. The fields of this crate's events are
-/// different.
-fn object(head: &[u8]) -> Format {
+/// Distinguishes DBCop's JSON from JSON Lines by the first field name. The formats use different
+/// fields.
+fn object_format(head: &[u8]) -> Format {
     let name = head.split(|byte| *byte == b'"').nth(1);
     match name {
         Some(b"params" | b"info" | b"start" | b"end" | b"data") => Format::DbcopJson,
@@ -70,6 +71,7 @@ fn is_key_value_log(head: &[u8]) -> bool {
         .split(|byte| byte.is_ascii_whitespace() || matches!(byte, b',' | b'{'))
         .filter(|word| !word.is_empty());
     let mut next = || words.next().unwrap_or_default();
+
     next() == b":process"
         && next().iter().all(u8::is_ascii_digit)
         && next() == b":type"

@@ -4,15 +4,15 @@
 //! value. Three multiplications then combine adjacent digits into groups of two, four and eight.
 
 const ZEROS: u64 = u64::from_ne_bytes([b'0'; 8]);
-/// Added to a byte above 9 it sets the highest bit.
+/// Adding this to a byte greater than 9 sets its highest bit.
 const TO_HIGHEST: u64 = u64::from_ne_bytes([0x76; 8]);
 const HIGHEST: u64 = u64::from_ne_bytes([0x80; 8]);
 const POWERS: [u64; 8] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000];
-/// Any number of so many digits fits 64 bits.
+/// Any number with this many digits fits in 64 bits.
 const DIGITS_MAX: usize = 18;
 
-/// The integer with which these bytes begin, and its length. `None` for none, for one of more than 18 digits or with
-/// a superfluous zero in front.
+/// Parses a leading integer, and returns it with its length. Returns `None` if there is no integer,
+/// or if it has more than 18 digits or a leading zero.
 #[inline(always)]
 pub(super) fn number(bytes: &[u8]) -> Option<(i64, usize)> {
     // Most numbers have fewer than sixteen digits and no sign.
@@ -22,6 +22,7 @@ pub(super) fn number(bytes: &[u8]) -> Option<(i64, usize)> {
         if (1..8).contains(&count) && (count == 1 || !begins_with_zero(both)) {
             return Some((first as i64, count));
         }
+
         if count == 8 && !begins_with_zero(both) {
             let (second, more) = leading((both >> 64) as u64);
             if let Some(power) = POWERS.get(more).filter(|_| more < 8) {
@@ -30,7 +31,8 @@ pub(super) fn number(bytes: &[u8]) -> Option<(i64, usize)> {
             }
         }
     }
-    other_number(bytes)
+
+    number_slow(bytes)
 }
 
 const fn begins_with_zero(bytes: u128) -> bool {
@@ -38,7 +40,7 @@ const fn begins_with_zero(bytes: u128) -> bool {
 }
 
 #[inline(never)]
-fn other_number(bytes: &[u8]) -> Option<(i64, usize)> {
+fn number_slow(bytes: &[u8]) -> Option<(i64, usize)> {
     let start = usize::from(bytes.first() == Some(&b'-'));
     let digits = bytes.get(start..)?;
     let is_other = |byte: &u8| !byte.is_ascii_digit();
@@ -47,6 +49,7 @@ fn other_number(bytes: &[u8]) -> Option<(i64, usize)> {
     if !(1..=DIGITS_MAX).contains(&length) || has_zero {
         return None;
     }
+
     let sum = digits.get(..length)?.iter().fold(0_i64, |sum, digit| {
         sum.wrapping_mul(10).wrapping_add(i64::from(digit.wrapping_sub(b'0')))
     });
@@ -54,7 +57,7 @@ fn other_number(bytes: &[u8]) -> Option<(i64, usize)> {
     Some((sum, start.wrapping_add(length)))
 }
 
-/// The number of the digits with which these eight bytes begin, the first byte lowest, and their count.
+/// Parses the leading digits of eight little-endian bytes. Returns their value and their count.
 #[inline]
 const fn leading(bytes: u64) -> (u64, usize) {
     let digits = bytes ^ ZEROS;
@@ -63,7 +66,8 @@ const fn leading(bytes: u64) -> (u64, usize) {
     if count == 0 {
         return (0, 0);
     }
-    // The digits move to the end, behind zeros.
+
+    // Pad with leading zeros to eight digits.
     let digits = digits << (64 - 8 * count);
     let pairs = (digits.wrapping_mul(10 << 8 | 1) >> 8) & 0x00ff_00ff_00ff_00ff;
     let fours = (pairs.wrapping_mul(100 << 16 | 1) >> 16) & 0x0000_ffff_0000_ffff;
@@ -77,11 +81,11 @@ mod tests {
     use alloc::format;
 
     #[test]
-    fn numbers_of_every_length_are_read() {
+    fn parses_numbers_of_every_length() {
         for length in 1..=20 {
             let digits = "98765432101234567890".get(..length).unwrap_or_default();
-            for (sign, behind) in [("", ","), ("-", "}"), ("", ", \"time\":12345678"), ("", "")] {
-                let text = format!("{sign}{digits}{behind}");
+            for (sign, after) in [("", ","), ("-", "}"), ("", ", \"time\":12345678"), ("", "")] {
+                let text = format!("{sign}{digits}{after}");
                 let expected = format!("{sign}{digits}").parse().ok();
                 let expected = expected.filter(|_| length <= DIGITS_MAX);
                 let expected = expected.map(|number: i64| (number, sign.len() + length));
@@ -91,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_beside_the_digits_end_a_number() {
+    fn non_digit_ends_number() {
         for byte in (0..=u8::MAX).filter(|byte| !byte.is_ascii_digit()) {
             let text = [b'1', b'2', byte, b'3', b'4', b'5', b'6', b'7', b'8'];
             assert_eq!(number(&text), Some((12, 2)), "{byte}");

@@ -13,53 +13,56 @@ use super::{
 };
 use crate::Error;
 
-/// The progress in a file of events: whether the first byte was read, and the closing bracket.
+/// The parser's progress: whether it has read the first byte, and which bracket closes the file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Stage {
+pub(super) struct Progress {
     has_begun: bool,
     close: Option<u8>,
     is_closed: bool,
 }
 
-impl Stage {
+impl Progress {
     /// The text between two events, if another one may follow.
     pub(super) const fn separator(&self) -> Option<Separator> {
         if self.is_closed || !self.has_begun {
             return None;
         }
-        Some(Separator::SpaceOfEdn)
+        Some(Separator::EdnSpace)
     }
 }
 
 /// Finds the next event; false at the end.
-pub(super) fn find_event(cursor: &mut Cursor<'_>, stage: &mut Stage) -> Result<bool, Error> {
+pub(super) fn find_event(cursor: &mut Cursor<'_>, progress: &mut Progress) -> Result<bool, Error> {
     cursor.take_while(is_space);
-    cursor.settle();
+    cursor.mark_final();
     space(cursor, 0)?;
-    if !stage.has_begun {
-        stage.has_begun = true;
-        stage.close = match cursor.peek() {
+
+    if !progress.has_begun {
+        progress.has_begun = true;
+        progress.close = match cursor.peek() {
             Some(b'[') => Some(b']'),
             Some(b'(') => Some(b')'),
             _ => None,
         };
-        if stage.close.is_some() {
+        if progress.close.is_some() {
             cursor.bump();
             space(cursor, 0)?;
         }
     }
-    if stage.is_closed || stage.close.is_none() {
+
+    if progress.is_closed || progress.close.is_none() {
         if cursor.is_at_end() {
             return Ok(false);
         }
-    } else if stage.close.is_some_and(|close| cursor.eat(close)) {
-        stage.is_closed = true;
+    } else if progress.close.is_some_and(|close| cursor.eat(close)) {
+        progress.is_closed = true;
         space(cursor, 0)?;
         if cursor.is_at_end() {
             return Ok(false);
         }
     }
-    if stage.is_closed {
+
+    if progress.is_closed {
         return Err(cursor.error_here("nothing after the vector of events"));
     }
     Ok(true)
@@ -88,29 +91,31 @@ fn entries<'a>(cursor: &mut Cursor<'a>, fields: &mut Fields<'a>) -> Result<(), E
         if cursor.eat(b'}') {
             return Ok(());
         }
+
         let key = value(cursor, 1)?;
         space(cursor, 1)?;
-        let held = value(cursor, 1)?;
+        let node = value(cursor, 1)?;
+
         let slot = key.name().and_then(|name| fields.slot(name));
         match slot {
             Some(Some(_)) => return Err(cursor.error(key.offset, "each key once")),
-            Some(slot) => *slot = Some(held),
+            Some(slot) => *slot = Some(node),
             None => {
                 if let Tree::Keyword(name) = key.tree {
-                    fields.other(name, held);
+                    fields.other(name, node);
                 }
             }
         }
     }
 }
 
-/// One value without any text after it: a field of the Jepsen log, which starts at the cursor.
+/// Parses the value at the cursor, as a field of the Jepsen log. Leaves the following text unread.
 pub(super) fn field<'a>(cursor: &mut Cursor<'a>) -> Result<Node<'a>, Error> {
     space(cursor, 0)?;
     value(cursor, 0)
 }
 
-/// Skips white space, commas, comments and discarded values.
+/// Skips whitespace, commas, comments and discarded values.
 fn space(cursor: &mut Cursor<'_>, depth: usize) -> Result<(), Error> {
     loop {
         match cursor.peek() {
@@ -139,6 +144,7 @@ fn value<'a>(cursor: &mut Cursor<'a>, depth: usize) -> Result<Node<'a>, Error> {
     if depth > DEPTH_MAX {
         return Err(cursor.error(offset, "at most 64 levels"));
     }
+
     let deeper = depth.saturating_add(1);
     let tree = match cursor.peek() {
         Some(b'{') => map(cursor, deeper)?,
@@ -201,7 +207,7 @@ fn tag(cursor: &mut Cursor<'_>, depth: usize) -> Result<(), Error> {
     space(cursor, depth)
 }
 
-/// Skips the data about the next value, whose `^` is next, and the space after it.
+/// Skips metadata, whose `^` is next, and the space after it.
 fn metadata(cursor: &mut Cursor<'_>, depth: usize) -> Result<(), Error> {
     cursor.bump();
     value(cursor, depth.saturating_add(1))?;
@@ -231,7 +237,7 @@ fn map<'a>(cursor: &mut Cursor<'a>, depth: usize) -> Result<Tree<'a>, Error> {
         }
         let key = value(cursor, depth)?;
         space(cursor, depth)?;
-        let held = value(cursor, depth)?;
-        entries.push((key, held));
+        let node = value(cursor, depth)?;
+        entries.push((key, node));
     }
 }

@@ -3,7 +3,7 @@
 const SPACE: u8 = 1;
 const WORD: u8 = 2;
 
-/// The tokens that each byte may belong to. Bytes that are not ASCII belong to words.
+/// The character class of each byte. Non-ASCII bytes are symbol characters.
 const CLASSES: [u8; 256] = {
     let mut classes = [WORD; 256];
     let mut byte = 0;

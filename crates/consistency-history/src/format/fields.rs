@@ -3,14 +3,14 @@
 use alloc::{format, string::String, vec::Vec};
 
 use super::{
+    context::Context,
     cursor::{self, Cursor},
-    memory::Memory,
-    node::{Node, Texts, Tree},
-    taken::{Part, Taken},
+    item::{Item, TransactionEvent},
+    node::{Node, StringCache, Tree},
     whole,
 };
 use crate::{
-    Error, Event, EventKind, Function, ProcessId, Value, history::asks,
+    Error, Event, EventKind, Function, ProcessId, Value, history::takes_no_argument,
     transactions::MicroOperation,
 };
 
@@ -28,23 +28,23 @@ pub(super) struct Fields<'a> {
     time: Option<Node<'a>>,
     index: Option<Node<'a>>,
     /// Maelstrom's `final?`.
-    last: Option<Node<'a>>,
-    /// In JSON another name for `process`.
+    final_flag: Option<Node<'a>>,
+    /// An alias of `process` in JSON.
     client: Option<Node<'a>>,
     /// The result of the operation, unless `value` has it.
     result: Option<Node<'a>>,
     /// Porcupine's name for `result`.
     output: Option<Node<'a>>,
-    /// In JSON the times of a whole operation.
+    /// The start and end times of a whole operation, in JSON.
     pub(super) start: Option<Node<'a>>,
     pub(super) end: Option<Node<'a>>,
     /// The field `node`, which only [`Annotations`](super::Annotations) use.
     pub(super) server: Option<Node<'a>>,
-    /// The first fields that no event has.
+    /// The names of the first unknown fields.
     others: [&'a str; OTHERS_MAX],
 }
 
-/// The number of unknown fields of one event that are noted.
+/// The maximum number of unknown fields recorded per event.
 const OTHERS_MAX: usize = 16;
 
 impl<'a> Fields<'a> {
@@ -60,7 +60,7 @@ impl<'a> Fields<'a> {
             error: None,
             time: None,
             index: None,
-            last: None,
+            final_flag: None,
             client: None,
             result: None,
             output: None,
@@ -71,7 +71,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Notes a field that no event has.
+    /// Records an unknown field.
     pub(super) fn other(&mut self, name: &'a str, value: Node<'a>) {
         if name == "node" {
             self.server = Some(value);
@@ -93,7 +93,7 @@ impl<'a> Fields<'a> {
             "error" => &mut self.error,
             "time" => &mut self.time,
             "index" => &mut self.index,
-            "final?" => &mut self.last,
+            "final?" => &mut self.final_flag,
             "client" => &mut self.client,
             "result" => &mut self.result,
             "output" => &mut self.output,
@@ -103,7 +103,7 @@ impl<'a> Fields<'a> {
         })
     }
 
-    /// The fields that the event has, with their names.
+    /// The names of the fields that are present.
     fn names(&self) -> impl Iterator<Item = &str> {
         let known = [
             (&self.process, "process"),
@@ -119,13 +119,13 @@ impl<'a> Fields<'a> {
             (&self.start, "start"),
             (&self.end, "end"),
             (&self.index, "index"),
-            (&self.last, "final?"),
+            (&self.final_flag, "final?"),
         ];
         let known = known.into_iter().filter_map(|(field, name)| field.as_ref().map(|_| name));
         known.chain(self.others.iter().copied().filter(|name| !name.is_empty()))
     }
 
-    /// The error for an event without a field that it needs. It names those that the event has.
+    /// The error for a missing required field. It lists the fields that are present.
     pub(super) fn missing(&self, cursor: &Cursor<'_>, expected: &'static str) -> Error {
         let mut error = cursor.error(self.offset, expected);
         let names: Vec<&str> = self.names().collect();
@@ -135,9 +135,10 @@ impl<'a> Fields<'a> {
         error
     }
 
-    /// Notes the fields that say nothing about a single event.
-    fn note(&self, is_json: bool, is_whole: bool, memory: &mut Memory) {
-        memory.note(&self.others);
+    /// Records the names of the fields that are ignored in this event.
+    fn record_ignored(&self, is_json: bool, is_whole: bool, context: &mut Context) {
+        context.record_unknown_fields(&self.others);
+
         let uses_result = self.used_result(is_json, is_whole).is_some();
         let is_used = |name| match name {
             "client" => is_json && self.process.is_none(),
@@ -152,24 +153,25 @@ impl<'a> Fields<'a> {
             (&self.start, "start"),
             (&self.end, "end"),
         ];
+
         for (field, name) in extra {
             if field.is_some() && !is_used(name) {
-                memory.note(&[name]);
+                context.record_unknown_fields(&[name]);
             }
         }
     }
 
     pub(super) fn is_final(&self) -> bool {
-        self.last.as_ref().is_some_and(|node| matches!(node.tree, Tree::Bool(true)))
+        self.final_flag.as_ref().is_some_and(|node| matches!(node.tree, Tree::Bool(true)))
     }
 
     /// Whether the function only reads.
     fn is_read(&self) -> bool {
         let function = self.function.as_ref().and_then(Node::name);
-        function.is_some_and(|name| asks(&Function::from_name(name)))
+        function.is_some_and(|name| takes_no_argument(&Function::from_name(name)))
     }
 
-    /// Whether `output` stands for `result`: that is absent, or only the status of a read.
+    /// Whether to use `output`, because `result` is absent or only holds the status of a read.
     fn prefers_output(&self) -> bool {
         let is_status =
             |node: &Node<'_>| node.name().is_some_and(|it| it.eq_ignore_ascii_case("ok"));
@@ -184,7 +186,8 @@ impl<'a> Fields<'a> {
         let is_ok = self.kind.as_ref().and_then(Node::name) == Some("ok");
         let is_rejection = is_json && is_ok && matches!(result.tree, Tree::Bool(false));
 
-        // The result of a transaction lists its steps. A status such as "committed" is none.
+        // The result of a transaction lists its steps. A status such as "committed" is not a
+        // result.
         let is_transaction =
             function == Some("txn") || self.value.as_ref().is_some_and(Node::has_steps);
         if is_transaction && !is_rejection && !matches!(result.tree, Tree::List(_)) {
@@ -197,55 +200,59 @@ impl<'a> Fields<'a> {
             Some(value) if is_whole => {
                 self.result.is_some() || !self.is_read() || matches!(value.tree, Tree::Nil)
             }
-            // Beside the value of a read, an `output` of false is no rejection.
+            // If a read has a value, an `output` of false is not a rejection.
             Some(_) => is_rejection && !(self.prefers_output() && self.is_read()),
         };
         is_used.then_some(result)
     }
 }
 
-/// The event of these fields. `is_json` selects the rule of JSON: of the named processes only `nemesis` is skipped, since
-/// any other one may be a client.
-pub(super) fn taken(
+/// Converts the fields to an item. EDN skips all named processes. JSON skips only `nemesis`, since
+/// any other name may be a client.
+pub(super) fn to_item(
     cursor: &mut Cursor<'_>,
     fields: &Fields<'_>,
     is_json: bool,
     last_index: &mut Option<i64>,
-    memory: &mut Memory,
-) -> Result<Taken, Error> {
+    context: &mut Context,
+) -> Result<Item, Error> {
     let offset = fields.offset;
     let line = cursor.line(offset);
-    let held = fields.used_result(is_json, false).or(fields.value.as_ref());
+    let value_node = fields.used_result(is_json, false).or(fields.value.as_ref());
     let is_transaction = match fields.function.as_ref().map(Node::name) {
-        None => held.is_some_and(Node::is_transaction),
-        Some(Some("txn")) => !held.is_some_and(Node::has_messages),
-        Some(_) => held.is_some_and(Node::has_steps),
+        None => value_node.is_some_and(Node::is_transaction),
+        Some(Some("txn")) => !value_node.is_some_and(Node::has_messages),
+        Some(_) => value_node.is_some_and(Node::has_steps),
     };
+
     let client = fields.client.as_ref().filter(|_| is_json);
     let process = match fields.process.as_ref().or(client) {
         None if is_transaction => None,
         None => return Err(fields.missing(cursor, "an event with a process")),
         Some(process) => match &process.tree {
             Tree::Keyword(_) | Tree::Text(_) if process.name() == Some("nemesis") => {
-                stage_fault(cursor, fields, line, memory);
-                return Ok(Taken::Skipped);
+                stage_fault(cursor, fields, line, context);
+                return Ok(Item::Skipped);
             }
-            Tree::Keyword(_) | Tree::Text(_) if !is_json => return Ok(Taken::Skipped),
+            Tree::Keyword(_) | Tree::Text(_) if !is_json => return Ok(Item::Skipped),
             Tree::Nil if is_transaction => None,
-            _ => Some(process_of(cursor, process, memory)?),
+            _ => Some(process_of(cursor, process, context)?),
         },
     };
-    if let (Some(server), Some(annotations)) = (&fields.server, &mut memory.annotations) {
-        let name = text_of(cursor, server, &mut memory.texts);
+
+    if let (Some(server), Some(annotations)) = (&fields.server, &mut context.annotations) {
+        let name = text_of(cursor, server, &mut context.texts);
         if !name.is_empty() {
             annotations.stage_node(line, process.unwrap_or_default(), &name);
         }
     }
-    let is_whole = is_json && *memory.are_whole.get_or_insert_with(|| whole::is_whole(fields));
-    fields.note(is_json, is_whole, memory);
+
+    let is_whole = is_json && *context.are_whole.get_or_insert_with(|| whole::is_whole(fields));
+    fields.record_ignored(is_json, is_whole, context);
     if is_whole {
-        return whole::taken(cursor, fields, line, process, is_transaction, memory);
+        return whole::to_item(cursor, fields, line, process, is_transaction, context);
     }
+
     let Some(kind) = &fields.kind else {
         return Err(fields.missing(cursor, "an event with a type"));
     };
@@ -253,29 +260,33 @@ pub(super) fn taken(
         .name()
         .and_then(EventKind::from_name)
         .ok_or_else(|| cursor.error(kind.offset, "invoke, ok, fail or info"))?;
+
     if is_transaction {
-        index(cursor, fields, last_index)?;
-        return Ok(Taken::Part(Part {
+        check_index(cursor, fields, last_index)?;
+        return Ok(Item::TransactionEvent(TransactionEvent {
             line,
             process,
             kind,
-            steps: steps(cursor, offset, held, kind, memory)?,
-            time_ns: time(cursor, fields, memory)?,
+            steps: steps(cursor, offset, value_node, kind, context)?,
+            time_ns: time(cursor, fields, context)?,
         }));
     }
+
     let Some(function) = &fields.function else {
         return Err(fields.missing(cursor, "an event with a function f"));
     };
     let Some(name) = function.name() else {
         return Err(cursor.error(function.offset, "a function name"));
     };
-    let function = memory.function(name);
+    let function = context.function(name);
     let key = match &fields.key {
         None => None,
-        Some(key) => Some(key.value(cursor, &mut memory.texts)?),
+        Some(key) => Some(key.value(cursor, &mut context.texts)?),
     };
-    let (value, error) = value_and_reason(cursor, kind, held, fields.error.as_ref(), memory)?;
-    index(cursor, fields, last_index)?;
+    let (value, error) =
+        value_and_reason(cursor, kind, value_node, fields.error.as_ref(), context)?;
+    check_index(cursor, fields, last_index)?;
+
     let event = Event {
         process: process.unwrap_or_default(),
         kind,
@@ -283,54 +294,55 @@ pub(super) fn taken(
         key: key.filter(|key| *key != Value::Nil),
         value,
         error,
-        time_ns: time(cursor, fields, memory)?,
+        time_ns: time(cursor, fields, context)?,
     };
-    Ok(Taken::event(line, event, held.is_some(), fields.is_final()))
+    Ok(Item::event(line, event, value_node.is_some(), fields.is_final()))
 }
 
-/// The number of a process. In JSON a client may have a name, if all of them have one.
+/// Parses a process ID. JSON allows client names instead of numbers, but not a mix of both.
 fn process_of(
     cursor: &mut Cursor<'_>,
     process: &Node<'_>,
-    memory: &mut Memory,
+    context: &mut Context,
 ) -> Result<ProcessId, Error> {
     let number = process.natural().or_else(|| process.name()?.parse().ok());
     match (number, process.name()) {
-        // A single name before the first number is the exception.
-        (Some(_), _) if !memory.clients.is_empty() => match memory.clients.as_slice() {
+        // If only one name preceded the first number, report the name as the mistake.
+        (Some(_), _) if !context.clients.is_empty() => match context.clients.as_slice() {
             [name] => {
                 let expected =
                     "a process number from 0, as in later events (or a name in each event)";
-                Err(cursor::error(memory.first_client, expected, format!("{name:?}")))
+                Err(cursor::error(context.first_client, expected, format!("{name:?}")))
             }
             _ => Err(cursor.error(process.offset, "the name of a client, as before")),
         },
         (Some(number), _) => {
-            memory.has_numbers = true;
+            context.has_numbers = true;
             Ok(ProcessId(number))
         }
-        (None, Some(name)) if !memory.has_numbers && !name.is_empty() => {
-            if memory.clients.is_empty() {
-                memory.first_client = cursor.place(process.offset);
+        (None, Some(name)) if !context.has_numbers && !name.is_empty() => {
+            if context.clients.is_empty() {
+                context.first_client = cursor.location(process.offset);
             }
-            Ok(ProcessId(memory.client(name)))
+            Ok(ProcessId(context.client(name)))
         }
         _ => Err(cursor.error(process.offset, "a process number from 0")),
     }
 }
 
-/// The value of an event, and the reason of a failure. In place of a value, a fail or info may give a word such as
-/// `:timed-out`, which is a reason.
+/// Returns the value of an event and the reason for a failure. A `fail` or `info` may have a
+/// keyword such as `:timed-out` as its value, which counts as the reason.
 pub(super) fn value_and_reason(
     cursor: &Cursor<'_>,
     kind: EventKind,
-    held: Option<&Node<'_>>,
+    value_node: Option<&Node<'_>>,
     error: Option<&Node<'_>>,
-    memory: &mut Memory,
+    context: &mut Context,
 ) -> Result<(Value, Option<Value>), Error> {
-    let texts = &mut memory.texts;
-    let error = error.map(|error| error.remark(cursor, texts)).filter(|error| *error != Value::Nil);
-    match held {
+    let texts = &mut context.texts;
+    let error =
+        error.map(|error| error.display_value(cursor, texts)).filter(|error| *error != Value::Nil);
+    match value_node {
         None => Ok((Value::Nil, error)),
         Some(node) => match (&node.tree, kind) {
             (Tree::Keyword(word), EventKind::Fail | EventKind::Info) => {
@@ -341,47 +353,51 @@ pub(super) fn value_and_reason(
     }
 }
 
-/// The steps of a transaction's event. Those of a fail or an info are ignored, because the call contained them. An ok
-/// may omit them too.
+/// Parses the steps of a transaction event. They are ignored for `fail` and `info`, because the
+/// invocation has them. An `ok` may omit them.
 pub(super) fn steps(
     cursor: &Cursor<'_>,
     offset: usize,
-    held: Option<&Node<'_>>,
+    value_node: Option<&Node<'_>>,
     kind: EventKind,
-    memory: &mut Memory,
+    context: &mut Context,
 ) -> Result<Option<Vec<MicroOperation>>, Error> {
-    if matches!((kind, held), (EventKind::Fail | EventKind::Info, _) | (EventKind::Ok, None)) {
+    if matches!((kind, value_node), (EventKind::Fail | EventKind::Info, _) | (EventKind::Ok, None))
+    {
         return Ok(None);
     }
-    let Some(node) = held else {
+    let Some(node) = value_node else {
         return Err(cursor.error(offset, "a transaction with a value"));
     };
     let Tree::List(nodes) = &node.tree else {
         return Err(cursor.error(node.offset, "a list of steps such as [:append x 1]"));
     };
-    memory.has_calls |= kind == EventKind::Invoke;
+
+    context.has_calls |= kind == EventKind::Invoke;
     let mut steps = Vec::with_capacity(nodes.len());
     for node in nodes {
-        steps.push(step(cursor, node, kind == EventKind::Ok, memory)?);
+        steps.push(step(cursor, node, kind == EventKind::Ok, context)?);
     }
     Ok(Some(steps))
 }
 
 /// Stages an event of the nemesis as an annotation. A malformed field is not an error.
-fn stage_fault(cursor: &Cursor<'_>, fields: &Fields<'_>, line: u64, memory: &mut Memory) {
-    if memory.annotations.is_none() {
+fn stage_fault(cursor: &Cursor<'_>, fields: &Fields<'_>, line: u64, context: &mut Context) {
+    if context.annotations.is_none() {
         return;
     }
+
     // Only the clients' events determine the unit of time.
-    let unit = memory.is_in_seconds;
+    let unit = context.is_in_seconds;
     let time = fields.time.as_ref().or(fields.start.as_ref());
-    let time_ns = time.and_then(|time| whole::time_ns(cursor, time, memory).ok()?);
-    memory.is_in_seconds = unit;
+    let time_ns = time.and_then(|time| whole::time_ns(cursor, time, context).ok()?);
+    context.is_in_seconds = unit;
+
     let [function, value, server] =
         [&fields.function, &fields.value, &fields.server].map(|field| {
-            field.as_ref().map(|node| text_of(cursor, node, &mut memory.texts)).unwrap_or_default()
+            field.as_ref().map(|node| text_of(cursor, node, &mut context.texts)).unwrap_or_default()
         });
-    if let Some(annotations) = &mut memory.annotations {
+    if let Some(annotations) = &mut context.annotations {
         annotations.stage_fault(
             line,
             time_ns,
@@ -392,38 +408,40 @@ fn stage_fault(cursor: &Cursor<'_>, fields: &Fields<'_>, line: u64, memory: &mut
 }
 
 /// A value for display: a name without quotes, and nothing for nil.
-fn text_of(cursor: &Cursor<'_>, node: &Node<'_>, texts: &mut Texts) -> String {
+fn text_of(cursor: &Cursor<'_>, node: &Node<'_>, texts: &mut StringCache) -> String {
     match (node.name(), &node.tree) {
         (Some(name), _) => name.into(),
         (None, Tree::Nil) => String::new(),
-        (None, _) => format!("{}", node.remark(cursor, texts)),
+        (None, _) => format!("{}", node.display_value(cursor, texts)),
     }
 }
 
 fn step(
     cursor: &Cursor<'_>,
     node: &Node<'_>,
-    is_heard: bool,
-    memory: &mut Memory,
+    has_results: bool,
+    context: &mut Context,
 ) -> Result<MicroOperation, Error> {
     let expected = "a step [append key value], [r key value] or [w key value]";
-    let Tree::List(words) = &node.tree else {
+    let Tree::List(items) = &node.tree else {
         return Err(cursor.error(node.offset, expected));
     };
-    // Only a file with calls can leave out a result. In any other, the step is incomplete.
-    if let [word, key] = words.as_slice()
-        && memory.has_calls
+
+    // A read may omit its result only in a file with invocations. Otherwise the step is malformed.
+    if let [word, key] = items.as_slice()
+        && context.has_calls
         && matches!(word.name(), Some("r" | "read"))
     {
         return Ok(MicroOperation::Read {
-            key: key.value(cursor, &mut memory.texts)?,
+            key: key.value(cursor, &mut context.texts)?,
             value: None,
         });
     }
-    let [word, key, value] = words.as_slice() else {
+
+    let [word, key, value] = items.as_slice() else {
         return Err(cursor.error(node.offset, expected));
     };
-    let texts = &mut memory.texts;
+    let texts = &mut context.texts;
     let key = key.value(cursor, texts)?;
     match (word.name(), &value.tree) {
         (Some("append"), _) => {
@@ -437,7 +455,7 @@ fn step(
             let value = value.value(cursor, texts)?;
             Ok(MicroOperation::Write { key, value })
         }
-        (Some("r" | "read"), _) if !is_heard => Ok(MicroOperation::Read { key, value: None }),
+        (Some("r" | "read"), _) if !has_results => Ok(MicroOperation::Read { key, value: None }),
         (Some("r" | "read"), Tree::List(nodes)) => {
             let mut values = Vec::with_capacity(nodes.len());
             for node in nodes {
@@ -457,13 +475,14 @@ fn step(
 fn time(
     cursor: &Cursor<'_>,
     fields: &Fields<'_>,
-    memory: &mut Memory,
+    context: &mut Context,
 ) -> Result<Option<u64>, Error> {
-    fields.time.as_ref().map_or(Ok(None), |time| whole::time_ns(cursor, time, memory))
+    fields.time.as_ref().map_or(Ok(None), |time| whole::time_ns(cursor, time, context))
 }
 
-/// An index gives the event's place in time. A file whose indices do not rise was reordered.
-fn index(
+/// Checks that indices increase. They give the real-time order, so a decrease means that the file
+/// was reordered.
+fn check_index(
     cursor: &Cursor<'_>,
     fields: &Fields<'_>,
     last_index: &mut Option<i64>,

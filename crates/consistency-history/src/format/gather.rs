@@ -12,11 +12,11 @@
 
 use alloc::vec::Vec;
 
-use super::taken::Part;
+use super::item::TransactionEvent;
 use crate::indexed::IndexedMap;
 use crate::{
     Error, EventKind, Moment, OperationId, ProcessId,
-    history::in_time::{Clock, Layout},
+    history::time_order::{Layout, TimestampCheck},
     transactions::{Builder, Ending, MicroOperation, Transactions},
 };
 
@@ -30,7 +30,7 @@ struct Open {
 
 /// Collects transactions event by event.
 #[derive(Debug)]
-pub(super) struct Gatherer {
+pub(super) struct Assembler {
     /// Whether a wrong number of steps is an [`Error::StepsDiffer`].
     counts_steps: bool,
     builder: Builder,
@@ -38,14 +38,14 @@ pub(super) struct Gatherer {
     unnamed: Option<Open>,
     unnamed_count: u64,
     position: u64,
-    clock: Clock,
+    clock: TimestampCheck,
     /// Whether the first event was a completion without a call.
     has_no_calls: bool,
     /// For a file without calls, the last completion of each process.
     last: IndexedMap<ProcessId, u64>,
 }
 
-impl Gatherer {
+impl Assembler {
     pub(super) fn new(counts_steps: bool) -> Self {
         Self {
             counts_steps,
@@ -54,32 +54,34 @@ impl Gatherer {
             unnamed: None,
             unnamed_count: 0,
             position: 0,
-            clock: Clock::default(),
+            clock: TimestampCheck::default(),
             has_no_calls: false,
             last: IndexedMap::new(),
         }
     }
 
-    /// The memory of the transactions so far.
+    /// The memory used so far, in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.builder.bytes()
     }
 
-    pub(super) fn take(&mut self, part: Part) -> Result<(), Error> {
-        let at = Moment { position: self.position, time_ns: part.time_ns };
+    pub(super) fn take(&mut self, event: TransactionEvent) -> Result<(), Error> {
+        let at = Moment { position: self.position, time_ns: event.time_ns };
         self.position = self.position.saturating_add(1);
-        self.clock.tick(part.time_ns, part.line);
-        if part.kind == EventKind::Invoke {
-            return self.begin(part, at);
+        self.clock.tick(event.time_ns, event.line);
+        if event.kind == EventKind::Invoke {
+            return self.begin(event, at);
         }
-        let open = match part.process {
+
+        let open = match event.process {
             Some(process) => self.open.remove(&process),
             None => self.unnamed.take(),
         };
         let Some(open) = open else {
-            return self.without_call(part, at);
+            return self.without_call(event, at);
         };
-        let ending = match part.kind {
+
+        let ending = match event.kind {
             EventKind::Ok => Ending::Committed,
             EventKind::Fail => Ending::Aborted,
             EventKind::Info | EventKind::Invoke => Ending::Indeterminate,
@@ -87,11 +89,13 @@ impl Gatherer {
         if ending != Ending::Committed {
             return self.builder.complete(open.id, ending, None, open.plan);
         }
-        // Without the steps of the answer, the results of the reads stay unknown.
-        let Some(steps) = part.steps else {
+
+        // If the completion omits the steps, the results of the reads stay unknown.
+        let Some(steps) = event.steps else {
             return self.builder.complete(open.id, ending, Some(at), open.plan);
         };
-        let (line, opened_line) = (part.line, open.line);
+
+        let (line, opened_line) = (event.line, open.line);
         let (called, answered) = (open.plan.len(), steps.len());
         if called != answered && self.counts_steps {
             return Err(Error::StepsDiffer { line, opened_line, called, answered });
@@ -102,52 +106,57 @@ impl Gatherer {
         self.builder.complete(open.id, ending, Some(at), steps)
     }
 
-    fn without_call(&mut self, part: Part, at: Moment) -> Result<(), Error> {
-        if part.kind == EventKind::Fail {
+    fn without_call(&mut self, event: TransactionEvent, at: Moment) -> Result<(), Error> {
+        if event.kind == EventKind::Fail {
             return Ok(());
         }
-        let process = part.process.unwrap_or(ProcessId(self.unnamed_count));
+
+        let process = event.process.unwrap_or(ProcessId(self.unnamed_count));
         self.has_no_calls |= self.builder.is_empty();
         if !self.has_no_calls {
-            let line = part.line;
+            let line = event.line;
             return Err(Error::NeverInvoked { line, process });
         }
-        if part.process.is_none() {
+
+        if event.process.is_none() {
             self.unnamed_count = self.unnamed_count.saturating_add(1);
         }
         let call =
             Moment { position: self.last.insert(process, at.position).unwrap_or(0), time_ns: None };
         let id = self.builder.invoke(process, call);
-        self.builder.stand_on_line(part.line);
-        let ending = match part.kind {
+        self.builder.record_line(event.line);
+
+        let ending = match event.kind {
             EventKind::Ok => Ending::Committed,
             _ => Ending::Indeterminate,
         };
-        self.builder.complete(id, ending, Some(at), part.steps.unwrap_or_default())
+        self.builder.complete(id, ending, Some(at), event.steps.unwrap_or_default())
     }
 
-    fn begin(&mut self, part: Part, at: Moment) -> Result<(), Error> {
+    fn begin(&mut self, event: TransactionEvent, at: Moment) -> Result<(), Error> {
         if self.has_no_calls {
-            let process = part.process.unwrap_or_default();
-            let line = part.line;
+            let process = event.process.unwrap_or_default();
+            let line = event.line;
             return Err(Error::LateCall { line, process });
         }
-        let before = match part.process {
+
+        let before = match event.process {
             Some(process) => self.open.get(&process),
             None => self.unnamed.as_ref(),
         };
         if let Some(before) = before {
             return Err(Error::ProcessBusy {
-                line: part.line,
+                line: event.line,
                 process: before.process,
                 opened_line: before.line,
             });
         }
-        let process = part.process.unwrap_or(ProcessId(self.unnamed_count));
+
+        let process = event.process.unwrap_or(ProcessId(self.unnamed_count));
         let id = self.builder.invoke(process, at);
-        self.builder.stand_on_line(part.line);
-        let open = Open { id, line: part.line, process, plan: part.steps.unwrap_or_default() };
-        match part.process {
+        self.builder.record_line(event.line);
+        let open = Open { id, line: event.line, process, plan: event.steps.unwrap_or_default() };
+        match event.process {
             Some(process) => drop(self.open.insert(process, open)),
             None => {
                 self.unnamed = Some(open);
@@ -160,13 +169,15 @@ impl Gatherer {
     pub(super) fn finish(mut self, layout: Layout) -> Result<Transactions, Error> {
         let needs_sorting =
             self.clock.needs_sorting(layout).map_err(|line| Error::TimeFalls { line })?;
+
         let open = core::mem::take(&mut self.open).into_values();
         for open in open.chain(self.unnamed.take()) {
             let ending = Ending::Indeterminate;
             self.builder.complete(open.id, ending, None, open.plan)?;
         }
+
         let mut history = self.builder.finish();
-        history.settle_kinds()?;
+        history.check_key_kinds()?;
         if needs_sorting {
             history.sort_by_time(layout);
         }

@@ -9,34 +9,34 @@
 use alloc::string::String;
 
 use super::{
-    cursor::{self, Cursor, Place, quote},
+    context::Context,
+    cursor::{self, Cursor, Location, quote},
     edn, fields,
-    memory::Memory,
+    item::{Item, TransactionEvent},
     node::{Node, Tree},
-    taken::{Part, Taken},
 };
 use crate::{Error, Event, EventKind, Function, ProcessId};
 
-/// Data about the log that is kept until its first event.
+/// State for reporting a log that contains no events.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Stage {
+pub(super) struct Progress {
     has_events: bool,
     /// The beginning of the first skipped line.
     beginning: Option<String>,
 }
 
-impl Stage {
+impl Progress {
     /// Records a line that was read completely.
-    pub(super) fn note(&mut self, taken: &Taken, line: &str) {
-        match taken {
-            Taken::Skipped if self.beginning.is_none() => self.beginning = Some(quote(line)),
-            Taken::Event(..) | Taken::Part(_) => self.has_events = true,
+    pub(super) fn note(&mut self, item: &Item, line: &str) {
+        match item {
+            Item::Skipped if self.beginning.is_none() => self.beginning = Some(quote(line)),
+            Item::Event(..) | Item::TransactionEvent(_) => self.has_events = true,
             _ => {}
         }
     }
 }
 
-/// The middle of a line. Offsets count from its beginning.
+/// The process, type and function of a line. Offsets are relative to the start of the line.
 #[derive(Clone, Copy, Debug)]
 struct Head<'a> {
     process: &'a str,
@@ -49,16 +49,16 @@ struct Head<'a> {
     is_tabbed: bool,
 }
 
-/// Whether one of these lines is that of an event.
+/// Whether any line of `text` is an event.
 pub(super) fn has_event(text: &[u8]) -> bool {
     let lines = text.split(|byte| *byte == b'\n');
     let mut lines = lines.filter_map(|line| core::str::from_utf8(line).ok());
-    lines.any(|line| head(line).is_some_and(|head| head.is_of_process()))
+    lines.any(|line| head(line).is_some_and(|head| head.has_process()))
 }
 
 impl Head<'_> {
     /// Whether the first word is a process: a number, or a name such as `:nemesis`.
-    fn is_of_process(&self) -> bool {
+    fn has_process(&self) -> bool {
         self.process.starts_with(':') || self.process.parse::<u64>().is_ok()
     }
 }
@@ -67,6 +67,7 @@ fn head(line: &str) -> Option<Head<'_>> {
     let offset_of = |word: &str| (word.as_ptr() as usize).wrapping_sub(line.as_ptr() as usize);
     let mut words = line.split_ascii_whitespace().peekable();
     let mut process = words.next()?;
+
     while let Some(word) = words.next() {
         let kind = word.strip_prefix(':').and_then(EventKind::from_name);
         let next = words.peek().and_then(|next| next.strip_prefix(':'));
@@ -88,109 +89,118 @@ fn head(line: &str) -> Option<Head<'_>> {
     None
 }
 
-/// The next line.
+/// Parses the next line.
 pub(super) fn line(
     cursor: &mut Cursor<'_>,
-    stage: &Stage,
-    memory: &mut Memory,
-) -> Result<Taken, Error> {
-    cursor.settle();
+    progress: &Progress,
+    context: &mut Context,
+) -> Result<Item, Error> {
+    cursor.mark_final();
     let text = cursor.rest_of_line();
     if text.is_empty() && cursor.is_at_end() {
-        return match &stage.beginning {
-            Some(beginning) if !stage.has_events => {
+        return match &progress.beginning {
+            Some(beginning) if !progress.has_events => {
                 let expected = "at least one line process<tab>:type<tab>:f<tab>value";
-                Err(cursor::error(Place::START, expected, beginning.clone()))
+                Err(cursor::error(Location::START, expected, beginning.clone()))
             }
-            _ => Ok(Taken::End),
+            _ => Ok(Item::End),
         };
     }
+
     if let Some((before, _)) = text.split_once('\r').filter(|_| has_several_events(text)) {
-        let place = cursor.offset().saturating_add(before.len());
-        return Err(cursor.error(place, "a line break \\n, not \\r alone"));
+        let offset = cursor.offset().saturating_add(before.len());
+        return Err(cursor.error(offset, "a line break \\n, not \\r alone"));
     }
-    let taken = match head(text) {
+
+    let item = match head(text) {
         Some(head) if head.process.starts_with(':') => {
-            if let (":nemesis", Some(annotations)) = (head.process, &mut memory.annotations) {
+            if let (":nemesis", Some(annotations)) = (head.process, &mut context.annotations) {
                 let value = text.get(head.end..).unwrap_or_default().trim().trim_matches('"');
                 let value = if value == "nil" { "" } else { value };
                 annotations.stage_fault(cursor.line(cursor.offset()), None, head.function, value);
             }
-            Taken::Skipped
+            Item::Skipped
         }
-        Some(head) if head.is_of_process() => event(cursor, head, memory)?,
+        Some(head) if head.has_process() => event(cursor, head, context)?,
         Some(head) if head.is_tabbed => {
-            let place = cursor.offset().saturating_add(head.process_offset);
-            return Err(cursor.error(place, "a process number from 0"));
+            let offset = cursor.offset().saturating_add(head.process_offset);
+            return Err(cursor.error(offset, "a process number from 0"));
         }
-        _ if text.trim().is_empty() => Taken::Nothing,
-        _ => Taken::Skipped,
+        _ if text.trim().is_empty() => Item::Nothing,
+        _ => Item::Skipped,
     };
+
     cursor.advance(cursor.rest_of_line().len());
     cursor.eat(b'\n');
-    Ok(taken)
+    Ok(item)
 }
 
-/// Whether a carriage return is all that stands between two events. The rest of the line would pass for a remark.
+/// Whether two events are separated only by a carriage return. The second would be mistaken for the
+/// error column.
 fn has_several_events(line: &str) -> bool {
     let events = line.split('\r').filter_map(head);
-    events.filter(Head::is_of_process).nth(1).is_some()
+    events.filter(Head::has_process).nth(1).is_some()
 }
 
-fn event(cursor: &mut Cursor<'_>, head: Head<'_>, memory: &mut Memory) -> Result<Taken, Error> {
+fn event(cursor: &mut Cursor<'_>, head: Head<'_>, context: &mut Context) -> Result<Item, Error> {
     let start = cursor.offset();
     let line = cursor.line(start);
     let process = ProcessId(head.process.parse().unwrap_or_default());
-    let function = memory.function(head.function);
+    let function = context.function(head.function);
     let kind = head.kind;
+
     cursor.advance(head.end);
-    let held = match on_line(cursor) {
-        // A failed operation may give its reason in words in place of a value.
+    let parsed = match value_on_line(cursor) {
+        // A failed operation may have a free-text reason instead of a value.
         Err(_) if matches!(kind, EventKind::Fail | EventKind::Info) => None,
-        held => held?,
+        parsed => parsed?,
     };
-    let error = words(cursor);
-    let held_node = held.as_ref();
-    let is_database = function == Function::Txn && !held_node.is_some_and(Node::has_messages);
-    if is_database || held_node.is_some_and(Node::has_steps) {
-        return Ok(Taken::Part(Part {
+    let error = error_column(cursor);
+
+    let value_node = parsed.as_ref();
+    let is_database = function == Function::Txn && !value_node.is_some_and(Node::has_messages);
+    if is_database || value_node.is_some_and(Node::has_steps) {
+        return Ok(Item::TransactionEvent(TransactionEvent {
             line,
             process: Some(process),
             kind,
-            steps: fields::steps(cursor, start, held.as_ref(), kind, memory)?,
+            steps: fields::steps(cursor, start, parsed.as_ref(), kind, context)?,
             time_ns: None,
         }));
     }
+
     let (value, error) =
-        fields::value_and_reason(cursor, kind, held.as_ref(), error.as_ref(), memory)?;
+        fields::value_and_reason(cursor, kind, parsed.as_ref(), error.as_ref(), context)?;
     let event = Event { process, kind, function, key: None, value, error, time_ns: None };
-    Ok(Taken::event(line, event, held.is_some(), false))
+    Ok(Item::event(line, event, parsed.is_some(), false))
 }
 
-/// The value that is next on this line.
-fn on_line<'a>(cursor: &mut Cursor<'a>) -> Result<Option<Node<'a>>, Error> {
+/// Parses the next value on this line.
+fn value_on_line<'a>(cursor: &mut Cursor<'a>) -> Result<Option<Node<'a>>, Error> {
     cursor.take_while(is_blank);
     let start = cursor.offset();
     if cursor.rest_of_line().is_empty() {
         return Ok(None);
     }
+
     let mut ahead = cursor.within_line();
     let node = edn::field(&mut ahead);
-    if node.is_err() && ahead.has_met_end() {
+    if node.is_err() && ahead.hit_end() {
         return Err(cursor.error(start, "a value that ends on its line"));
     }
     cursor.advance(ahead.offset().saturating_sub(start));
     node.map(Some)
 }
 
-/// The rest of the line, as a value or as words.
-fn words<'a>(cursor: &mut Cursor<'a>) -> Option<Node<'a>> {
+/// Parses the rest of the line as a value, or else as free text.
+fn error_column<'a>(cursor: &mut Cursor<'a>) -> Option<Node<'a>> {
     cursor.take_while(is_blank);
     let offset = cursor.offset();
     let rest = cursor.rest_of_line().trim_end();
     if rest.is_empty() {
         return None;
     }
+
     let mut ahead = cursor.within_line();
     match edn::field(&mut ahead) {
         Ok(node) if ahead.since(offset).trim_end() == rest => return Some(node),

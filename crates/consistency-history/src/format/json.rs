@@ -12,79 +12,83 @@ use super::{
 };
 use crate::Error;
 
-/// The progress in a file of events.
+/// The parser's progress through a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Stage {
+pub(super) struct Progress {
     has_begun: bool,
     /// Whether the events are the elements of one array.
     is_array: bool,
     /// Whether an object may be written over several lines: in an array, or if the first one is.
-    is_loose: bool,
+    is_multiline: bool,
     is_closed: bool,
 }
 
-impl Stage {
+impl Progress {
     /// The text between two events, if another one may follow.
     pub(super) const fn separator(&self) -> Option<Separator> {
         match self {
             Self { is_closed: true, .. } | Self { has_begun: false, .. } => None,
             Self { is_array: true, .. } => Some(Separator::Comma),
-            Self { is_loose: true, .. } => Some(Separator::Space),
+            Self { is_multiline: true, .. } => Some(Separator::Space),
             _ => Some(Separator::LineBreak),
         }
     }
 }
 
-/// Finds the next event: an object a line, or an element of one array; false at the end.
-pub(super) fn find_event(cursor: &mut Cursor<'_>, stage: &mut Stage) -> Result<bool, Error> {
+/// Advances to the next event, which is a line or an array element. Returns false at the end.
+pub(super) fn find_event(cursor: &mut Cursor<'_>, progress: &mut Progress) -> Result<bool, Error> {
     cursor.take_while(is_space);
-    cursor.settle();
-    if !stage.has_begun {
-        stage.has_begun = true;
-        stage.is_array = cursor.eat(b'[');
+    cursor.mark_final();
+
+    if !progress.has_begun {
+        progress.has_begun = true;
+        progress.is_array = cursor.eat(b'[');
         cursor.take_while(is_space);
-        if stage.is_array && cursor.eat(b']') {
-            stage.is_closed = true;
+        if progress.is_array && cursor.eat(b']') {
+            progress.is_closed = true;
             cursor.take_while(is_space);
         }
+
+        // A line break after the first opening brace indicates pretty-printed objects.
         let mut distance = 1;
         while matches!(cursor.peek_at(distance), Some(b' ' | b'\t' | b'\r')) {
             distance = distance.saturating_add(1);
         }
-        stage.is_loose = stage.is_array || cursor.peek_at(distance) == Some(b'\n');
+        progress.is_multiline = progress.is_array || cursor.peek_at(distance) == Some(b'\n');
     }
-    if cursor.is_at_end() && (stage.is_closed || !stage.is_array) {
+
+    if cursor.is_at_end() && (progress.is_closed || !progress.is_array) {
         return Ok(false);
     }
-    if stage.is_closed {
+    if progress.is_closed {
         return Err(cursor.error_here("nothing after the array of events"));
     }
     Ok(true)
 }
 
-/// Reads an event. Fields that no event has are noted in `fields`.
+/// Parses an event into `fields`, and records the names of unknown fields.
 pub(super) fn event<'a>(
     cursor: &mut Cursor<'a>,
-    stage: &Stage,
+    progress: &Progress,
     fields: &mut Fields<'a>,
 ) -> Result<(), Error> {
     fields.offset = cursor.offset();
-    if stage.is_loose {
-        object_of_event::<false>(cursor, fields)
+    if progress.is_multiline {
+        event_object::<false>(cursor, fields)
     } else {
-        object_of_event::<true>(cursor, fields)
+        event_object::<true>(cursor, fields)
     }
 }
 
 /// Reads the text between an event and the next one.
-pub(super) fn end_event(cursor: &mut Cursor<'_>, stage: &mut Stage) -> Result<(), Error> {
-    if !stage.is_loose {
+pub(super) fn end_event(cursor: &mut Cursor<'_>, progress: &mut Progress) -> Result<(), Error> {
+    if !progress.is_multiline {
         end_of_line(cursor)?;
     }
-    if stage.is_array {
+    if progress.is_array {
         cursor.take_while(is_space);
         if cursor.eat(b']') {
-            stage.is_closed = true;
+            progress.is_closed = true;
         } else {
             cursor.expect(b',', ", or ]")?;
         }
@@ -92,33 +96,35 @@ pub(super) fn end_event(cursor: &mut Cursor<'_>, stage: &mut Stage) -> Result<()
     Ok(())
 }
 
-fn object_of_event<'a, const ON_LINE: bool>(
+fn event_object<'a, const SINGLE_LINE: bool>(
     cursor: &mut Cursor<'a>,
     fields: &mut Fields<'a>,
 ) -> Result<(), Error> {
     cursor.expect(b'{', "{")?;
-    space::<ON_LINE>(cursor);
+    space::<SINGLE_LINE>(cursor);
     if cursor.eat(b'}') {
         return Ok(());
     }
+
     loop {
-        let (offset, name) = field_name::<ON_LINE>(cursor)?;
-        let held = value::<ON_LINE>(cursor, 1)?;
+        let (offset, name) = field_name::<SINGLE_LINE>(cursor)?;
+        let node = value::<SINGLE_LINE>(cursor, 1)?;
         match fields.slot(&name) {
             Some(Some(_)) => return Err(cursor.error(offset, "each field once")),
-            Some(slot) => *slot = Some(held),
+            Some(slot) => *slot = Some(node),
             None => {
                 if let Cow::Borrowed(name) = name {
-                    fields.other(name, held);
+                    fields.other(name, node);
                 }
             }
         }
-        space::<ON_LINE>(cursor);
+
+        space::<SINGLE_LINE>(cursor);
         if cursor.eat(b'}') {
             return Ok(());
         }
         cursor.expect(b',', ", or }")?;
-        space::<ON_LINE>(cursor);
+        space::<SINGLE_LINE>(cursor);
     }
 }
 
@@ -134,28 +140,28 @@ const fn is_space(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\r' | b'\n')
 }
 
-/// White space inside a value. `ON_LINE` selects the rule of JSON lines, whose objects contain no line breaks.
+/// Skips whitespace inside a value. `SINGLE_LINE` excludes line breaks, as JSON Lines requires.
 #[inline]
-pub(super) fn space<const ON_LINE: bool>(cursor: &mut Cursor<'_>) {
+pub(super) fn space<const SINGLE_LINE: bool>(cursor: &mut Cursor<'_>) {
     if cursor.peek().is_some_and(|byte| byte <= b' ' && is_space(byte)) {
-        cursor.take_while(|byte| is_space(byte) && (!ON_LINE || matches!(byte, b' ' | b'\t')));
+        cursor.take_while(|byte| is_space(byte) && (!SINGLE_LINE || matches!(byte, b' ' | b'\t')));
     }
 }
 
-/// The place and name of a field, and the colon after it.
-pub(super) fn field_name<'a, const ON_LINE: bool>(
+/// Parses a field name and its colon. Returns the offset and the name.
+pub(super) fn field_name<'a, const SINGLE_LINE: bool>(
     cursor: &mut Cursor<'a>,
 ) -> Result<(usize, Cow<'a, str>), Error> {
     let offset = cursor.offset();
     cursor.expect(b'"', "a field name")?;
     let name = string(cursor, true)?;
-    space::<ON_LINE>(cursor);
+    space::<SINGLE_LINE>(cursor);
     cursor.expect(b':', ":")?;
-    space::<ON_LINE>(cursor);
+    space::<SINGLE_LINE>(cursor);
     Ok((offset, name))
 }
 
-pub(super) fn value<'a, const ON_LINE: bool>(
+pub(super) fn value<'a, const SINGLE_LINE: bool>(
     cursor: &mut Cursor<'a>,
     depth: usize,
 ) -> Result<Node<'a>, Error> {
@@ -163,9 +169,10 @@ pub(super) fn value<'a, const ON_LINE: bool>(
     if depth > DEPTH_MAX {
         return Err(cursor.error(offset, "at most 64 levels"));
     }
+
     let tree = match cursor.peek() {
-        Some(b'{') => object::<ON_LINE>(cursor, depth)?,
-        Some(b'[') => array::<ON_LINE>(cursor, depth)?,
+        Some(b'{') => object::<SINGLE_LINE>(cursor, depth)?,
+        Some(b'[') => array::<SINGLE_LINE>(cursor, depth)?,
         Some(b'"') => {
             cursor.eat(b'"');
             Tree::Text(string(cursor, true)?)
@@ -181,23 +188,25 @@ pub(super) fn value<'a, const ON_LINE: bool>(
     Ok(Node { offset, tree })
 }
 
-fn object<'a, const ON_LINE: bool>(
+fn object<'a, const SINGLE_LINE: bool>(
     cursor: &mut Cursor<'a>,
     depth: usize,
 ) -> Result<Tree<'a>, Error> {
     cursor.expect(b'{', "{")?;
     let mut entries: Vec<(Node<'a>, Node<'a>)> = Vec::new();
-    space::<ON_LINE>(cursor);
+    space::<SINGLE_LINE>(cursor);
     if cursor.eat(b'}') {
         return Ok(Tree::Map(entries));
     }
+
     loop {
-        space::<ON_LINE>(cursor);
-        let (offset, name) = field_name::<ON_LINE>(cursor)?;
+        space::<SINGLE_LINE>(cursor);
+        let (offset, name) = field_name::<SINGLE_LINE>(cursor)?;
         let tree = Tree::Text(name);
-        let node = value::<ON_LINE>(cursor, depth.saturating_add(1))?;
+        let node = value::<SINGLE_LINE>(cursor, depth.saturating_add(1))?;
         entries.push((Node { offset, tree }, node));
-        space::<ON_LINE>(cursor);
+
+        space::<SINGLE_LINE>(cursor);
         if cursor.eat(b'}') {
             return Ok(Tree::Map(entries));
         }
@@ -205,20 +214,21 @@ fn object<'a, const ON_LINE: bool>(
     }
 }
 
-fn array<'a, const ON_LINE: bool>(
+fn array<'a, const SINGLE_LINE: bool>(
     cursor: &mut Cursor<'a>,
     depth: usize,
 ) -> Result<Tree<'a>, Error> {
     cursor.expect(b'[', "[")?;
     let mut nodes = Vec::new();
-    space::<ON_LINE>(cursor);
+    space::<SINGLE_LINE>(cursor);
     if cursor.eat(b']') {
         return Ok(Tree::List(nodes));
     }
+
     loop {
-        space::<ON_LINE>(cursor);
-        nodes.push(value::<ON_LINE>(cursor, depth.saturating_add(1))?);
-        space::<ON_LINE>(cursor);
+        space::<SINGLE_LINE>(cursor);
+        nodes.push(value::<SINGLE_LINE>(cursor, depth.saturating_add(1))?);
+        space::<SINGLE_LINE>(cursor);
         if cursor.eat(b']') {
             return Ok(Tree::List(nodes));
         }
@@ -231,17 +241,19 @@ fn digits(cursor: &mut Cursor<'_>) -> Result<Tree<'static>, Error> {
     let start = cursor.offset();
     let is_digit = |byte: u8| byte.is_ascii_digit();
     let is_negative = cursor.eat(b'-');
-    let whole = cursor.take_while(is_digit);
-    if whole.is_empty() || (whole.len() > 1 && whole.starts_with('0')) {
+    let integer_part = cursor.take_while(is_digit);
+    if integer_part.is_empty() || (integer_part.len() > 1 && integer_part.starts_with('0')) {
         return Err(cursor.error(start, "a JSON number"));
     }
-    let is_whole = !matches!(cursor.peek(), Some(b'.' | b'e' | b'E'));
-    if is_whole && whole.len() <= 18 {
-        let sum = whole.bytes().fold(0_i64, |sum, digit| {
+
+    let is_integer = !matches!(cursor.peek(), Some(b'.' | b'e' | b'E'));
+    if is_integer && integer_part.len() <= 18 {
+        let sum = integer_part.bytes().fold(0_i64, |sum, digit| {
             sum.wrapping_mul(10).wrapping_add(i64::from(digit.wrapping_sub(b'0')))
         });
         return Ok(Tree::Int(if is_negative { sum.wrapping_neg() } else { sum }));
     }
+
     if cursor.eat(b'.') && cursor.take_while(is_digit).is_empty() {
         return Err(cursor.error(start, "a JSON number"));
     }

@@ -33,16 +33,16 @@ pub(super) enum Tree<'a> {
     /// may contain it.
     Opaque,
     Text(Cow<'a, str>),
-    /// Without its colon. Inside a value it is equivalent to text.
+    /// A keyword without its colon. Inside a value it is equivalent to a string.
     Keyword(&'a str),
     List(Vec<Node<'a>>),
-    /// A list of which the order says nothing.
+    /// An unordered collection.
     Set(Vec<Node<'a>>),
     Map(Vec<(Node<'a>, Node<'a>)>),
 }
 
 impl Node<'_> {
-    /// The word of a keyword or text.
+    /// The text of a keyword or string.
     pub(super) fn name(&self) -> Option<&str> {
         match &self.tree {
             Tree::Keyword(name) => Some(name),
@@ -52,7 +52,11 @@ impl Node<'_> {
     }
 
     /// The value that this node represents. The reader bounds its depth.
-    pub(super) fn value(&self, cursor: &Cursor<'_>, texts: &mut Texts) -> Result<Value, Error> {
+    pub(super) fn value(
+        &self,
+        cursor: &Cursor<'_>,
+        texts: &mut StringCache,
+    ) -> Result<Value, Error> {
         let expected = "nil, a boolean, a 64-bit integer, a string, or a list or map of these";
         Ok(match &self.tree {
             Tree::Nil => Value::Nil,
@@ -92,12 +96,14 @@ impl Node<'_> {
         })
     }
 
-    /// The map that this list of pairs represents. This crate's own format writes maps without a JSON form in this way.
-    fn pairs(&self, cursor: &Cursor<'_>, texts: &mut Texts) -> Result<Value, Error> {
+    /// Converts a list of pairs to a map. The native format uses this for maps that JSON cannot
+    /// represent.
+    fn pairs(&self, cursor: &Cursor<'_>, texts: &mut StringCache) -> Result<Value, Error> {
         let expected = "pairs [key value]";
         let Tree::List(nodes) = &self.tree else {
             return Err(cursor.error(self.offset, expected));
         };
+
         let mut pairs = Vec::with_capacity(nodes.len());
         for node in nodes {
             match &node.tree {
@@ -111,8 +117,8 @@ impl Node<'_> {
         map(cursor, texts, pairs)
     }
 
-    /// A value for display. Parts without a value form are left out.
-    pub(super) fn remark(&self, cursor: &Cursor<'_>, texts: &mut Texts) -> Value {
+    /// A value for display, or a placeholder if the node is not a valid value.
+    pub(super) fn display_value(&self, cursor: &Cursor<'_>, texts: &mut StringCache) -> Value {
         self.value(cursor, texts).unwrap_or_else(|_| Value::from("details left out"))
     }
 
@@ -132,33 +138,33 @@ impl Node<'_> {
         };
         !parts.is_empty()
             && parts.iter().all(|part| match &part.tree {
-                Tree::List(words) => words.first().is_some_and(|word| word.name().is_some()),
+                Tree::List(items) => items.first().is_some_and(|word| word.name().is_some()),
                 _ => false,
             })
     }
 }
 
 impl Node<'_> {
-    /// Whether this is a list of sends and polls: a transaction of a log of messages, and not of a database.
+    /// Whether this is a list of sends and polls, that is, a message log transaction.
     pub(super) fn has_messages(&self) -> bool {
         let Tree::List(parts) = &self.tree else {
             return false;
         };
         parts.iter().any(|part| match &part.tree {
-            Tree::List(words) => {
-                matches!(words.first().and_then(Node::name), Some("send" | "poll"))
+            Tree::List(items) => {
+                matches!(items.first().and_then(Node::name), Some("send" | "poll"))
             }
             _ => false,
         })
     }
 
-    /// Whether this is a list of steps of transactions, and of nothing else.
+    /// Whether this is a non-empty list that contains only transaction steps.
     pub(super) fn has_steps(&self) -> bool {
         let Tree::List(parts) = &self.tree else {
             return false;
         };
         let is_step = |part: &Node<'_>| match &part.tree {
-            Tree::List(words) => match words.as_slice() {
+            Tree::List(items) => match items.as_slice() {
                 [word, _, _] => {
                     matches!(word.name(), Some("r" | "w" | "append" | "read" | "write"))
                 }
@@ -173,7 +179,7 @@ impl Node<'_> {
 /// The map of these entries. Each key may occur once.
 fn map<'n, 'a: 'n>(
     cursor: &Cursor<'_>,
-    texts: &mut Texts,
+    texts: &mut StringCache,
     entries: impl IntoIterator<Item = (&'n Node<'a>, &'n Node<'a>)>,
 ) -> Result<Value, Error> {
     let mut map: BTreeMap<Value, Value> = BTreeMap::new();
@@ -187,19 +193,19 @@ fn map<'n, 'a: 'n>(
     Ok(Value::map(map))
 }
 
-/// Recent short texts, so that equal keys and values share one allocation.
+/// A cache of recent short strings, so that equal keys and values share one allocation.
 ///
-/// The table holds the last text of each hash. A text that is not found is allocated again, so no input is slow.
+/// The cache is direct-mapped: a collision replaces the entry, so no input makes lookups slow.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Texts {
+pub(super) struct StringCache {
     seen: Vec<Option<Arc<str>>>,
 }
 
-/// Longer texts rarely repeat.
+/// Longer strings rarely repeat.
 const SHARED_BYTES_MAX: usize = 64;
 const SEEN_BITS: u32 = 10;
 
-impl Texts {
+impl StringCache {
     pub(super) fn value(&mut self, text: &str) -> Value {
         Value::Text(self.share(text))
     }
@@ -208,11 +214,13 @@ impl Texts {
         if text.len() > SHARED_BYTES_MAX {
             return text.into();
         }
+
         if self.seen.is_empty() {
             self.seen.resize(1 << SEEN_BITS, None);
         }
-        let place = place_of(text.as_bytes());
-        let Some(seen) = self.seen.get_mut(place) else {
+
+        let slot = slot_of(text.as_bytes());
+        let Some(seen) = self.seen.get_mut(slot) else {
             return text.into();
         };
         match seen {
@@ -222,8 +230,8 @@ impl Texts {
     }
 }
 
-/// An index from the first and the last eight bytes and the length.
-fn place_of(bytes: &[u8]) -> usize {
+/// Hashes the first eight bytes, the last eight bytes and the length to a cache slot.
+fn slot_of(bytes: &[u8]) -> usize {
     let word = |part: &[u8]| part.iter().fold(0_u64, |word, byte| word << 8 | u64::from(*byte));
     let first = bytes.get(..8).unwrap_or(bytes);
     let last = bytes.get(bytes.len().saturating_sub(8)..).unwrap_or_default();
@@ -259,9 +267,9 @@ pub(super) fn number(digits: &str) -> Tree<'static> {
 
 /// The integer that a float such as `1.0` stands for, if no other integer rounds to the same float.
 fn integral(word: &str) -> Option<i64> {
-    let (whole, fraction) = word.split_once('.')?;
+    let (integer_part, fraction) = word.split_once('.')?;
     let is_zero = !fraction.is_empty() && fraction.bytes().all(|digit| digit == b'0');
-    whole.parse().ok().filter(|number: &i64| is_zero && number.unsigned_abs() < 1 << 53)
+    integer_part.parse().ok().filter(|number: &i64| is_zero && number.unsigned_abs() < 1 << 53)
 }
 
 /// Reads four hex digits of a `\u` escape.
@@ -297,6 +305,7 @@ fn escaped(cursor: &mut Cursor<'_>, start: &str, is_strict: bool) -> Result<Stri
     let first_plain = if is_strict { b' ' } else { 0 };
     let is_plain = |byte: u8| byte != b'"' && byte != b'\\' && byte >= first_plain;
     let mut text = start.to_string();
+
     loop {
         let offset = cursor.offset();
         match cursor.bump() {

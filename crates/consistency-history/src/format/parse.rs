@@ -2,7 +2,7 @@
 
 use super::{
     Format, Recorded, reader,
-    recorded::{Events, Gathering},
+    recorded::{Collector, Events},
 };
 use crate::{Error, History};
 
@@ -31,8 +31,8 @@ use crate::{Error, History};
 /// ```
 pub fn parse(bytes: &[u8], format: Format) -> Result<History, Error> {
     let mut events = Events::default();
-    let read = reader::read(bytes, format, &mut events)?;
-    events.finish(read)
+    let summary = reader::read(bytes, format, &mut events)?;
+    events.finish(summary)
 }
 
 /// Parses a history of single operations or of transactions; the first event determines which.
@@ -53,7 +53,7 @@ pub fn parse(bytes: &[u8], format: Format) -> Result<History, Error> {
 /// # Ok::<(), consistency::Error>(())
 /// ```
 pub fn parse_recorded(bytes: &[u8], format: Format) -> Result<Recorded, Error> {
-    let mut gathering = Gathering::new(format);
-    let read = reader::read(bytes, format, &mut gathering)?;
-    gathering.finish(read)
+    let mut collector = Collector::new(format);
+    let summary = reader::read(bytes, format, &mut collector)?;
+    collector.finish(summary)
 }

@@ -2,23 +2,25 @@
 
 use super::{
     cursor::Cursor,
-    taken::{Numbered, Taken},
+    item::{Item, NumberedStep},
 };
 use crate::Error;
 
-/// The next line.
-pub(super) fn line(cursor: &mut Cursor<'_>) -> Result<Taken, Error> {
+/// Parses the next line.
+pub(super) fn line(cursor: &mut Cursor<'_>) -> Result<Item, Error> {
     cursor.take_while(|byte| matches!(byte, b' ' | b'\t' | b'\r' | b'\n'));
-    cursor.settle();
+    cursor.mark_final();
     if cursor.is_at_end() {
-        return Ok(Taken::End);
+        return Ok(Item::End);
     }
+
     let line = cursor.line(cursor.offset());
     let is_write = cursor.peek() == Some(b'w');
     if !is_write && cursor.peek() != Some(b'r') {
         return Err(cursor.error_here("r(key,value,session,transaction) or w(…)"));
     }
     cursor.bump();
+
     cursor.expect(b'(', "(")?;
     let key = natural(cursor, "a key, a non-negative integer")?;
     cursor.expect(b',', ",")?;
@@ -32,11 +34,13 @@ pub(super) fn line(cursor: &mut Cursor<'_>) -> Result<Taken, Error> {
         natural(cursor, "a transaction, an integer of at least -1")?
     };
     cursor.expect(b')', ")")?;
+
     cursor.take_while(|byte| matches!(byte, b' ' | b'\t' | b'\r'));
     if !cursor.is_at_end() {
         cursor.expect(b'\n', "the end of the line")?;
     }
-    Ok(Taken::Numbered(Numbered {
+
+    Ok(Item::NumberedStep(NumberedStep {
         line,
         session: session.unsigned_abs(),
         transaction,

@@ -2,7 +2,7 @@
 //! incomplete *element*: the unit of parsing, such as a line or an event.
 //!
 //! Invariant: events and errors do not depend on chunk boundaries. An element is accepted only if
-//! its parser did not look past the end of the buffer ([`Cursor::has_met_end`]). Otherwise the
+//! its parser did not look past the end of the buffer ([`Cursor::hit_end`]). Otherwise the
 //! attempt is discarded and repeated with more input. The work spent on retries is proportional to
 //! the input received, so a long element takes linear time even if it arrives in small chunks.
 
@@ -10,28 +10,27 @@ use alloc::{format, string::String, vec::Vec};
 
 use super::{
     Annotations, Format, Recorded,
-    cursor::{self, Cursor, ELEMENT_BYTES_MAX, Place},
+    context::Context,
+    cursor::{self, Cursor, ELEMENT_BYTES_MAX, Location},
     dbcop, edn,
     fields::{self, Fields},
-    forms::Forms,
-    jepsen_log, json,
-    memory::Memory,
-    plume,
-    recorded::Gathering,
+    item::{FileSummary, Item, Sink, only_events},
+    jepsen_log, json, plume,
+    recorded::Collector,
     sessions,
-    taken::{Read, Sink, Taken, only_events},
+    templates::Templates,
 };
-use crate::{Error, Event, history::in_time::Layout};
+use crate::{Error, Event, history::time_order::Layout};
 
 /// The number of bytes that are buffered before they are parsed.
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
-/// Bytes that may be parsed without a result for each byte fed.
-const ATTEMPTS: usize = 8;
+/// The retry budget: the number of bytes that may be parsed again for each byte fed.
+const RETRY_FACTOR: usize = 8;
 
 /// An unfinished element of at most this many bytes is parsed again at every feed, so that events are delivered as soon
 /// as possible.
-const PROMPT_BYTES: usize = 4096;
+const EAGER_BYTES: usize = 4096;
 
 /// A streaming parser that passes each event of a history of single operations to a callback.
 ///
@@ -45,8 +44,8 @@ const PROMPT_BYTES: usize = 4096;
 ///
 /// let mut reader = Reader::new(Format::JepsenEdn);
 /// let mut functions = Vec::new();
-/// for piece in [&b"[{:process 0, :type :invoke, :f :re"[..], b"ad}", b"]"] {
-///     reader.feed(piece, &mut |line, event| {
+/// for chunk in [&b"[{:process 0, :type :invoke, :f :re"[..], b"ad}", b"]"] {
+///     reader.feed(chunk, &mut |line, event| {
 ///         functions.push((line, event.function.name().to_string()));
 ///         Ok(())
 ///     })?;
@@ -57,14 +56,14 @@ const PROMPT_BYTES: usize = 4096;
 /// ```
 #[derive(Debug)]
 pub struct Reader {
-    pieces: Pieces,
+    chunks: Chunks,
 }
 
 impl Reader {
     /// Creates a reader of this format.
     #[must_use]
     pub fn new(format: Format) -> Self {
-        Self { pieces: Pieces::new(format) }
+        Self { chunks: Chunks::new(format) }
     }
 
     /// Parses the next chunk, and passes each complete event with its line to `take`. An error of
@@ -78,7 +77,7 @@ impl Reader {
         bytes: &[u8],
         take: &mut dyn FnMut(u64, Event) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        self.pieces.feed(bytes, &mut |taken: Taken| only_events(taken, take))
+        self.chunks.feed(bytes, &mut |item: Item| only_events(item, take))
     }
 
     /// Ends the input.
@@ -89,13 +88,13 @@ impl Reader {
         &mut self,
         take: &mut dyn FnMut(u64, Event) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        self.pieces.finish(&mut |taken: Taken| only_events(taken, take))
+        self.chunks.finish(&mut |item: Item| only_events(item, take))
     }
 
     /// The number of skipped events or lines. See [`History::skipped`](crate::History::skipped).
     #[must_use]
     pub const fn skipped(&self) -> u64 {
-        self.pieces.state.skipped
+        self.chunks.state.skipped
     }
 }
 
@@ -116,15 +115,15 @@ impl Reader {
 /// ```
 #[derive(Debug)]
 pub struct RecordedReader {
-    pieces: Pieces,
-    gathering: Gathering,
+    chunks: Chunks,
+    collector: Collector,
 }
 
 impl RecordedReader {
     /// Creates a reader of this format.
     #[must_use]
     pub fn new(format: Format) -> Self {
-        Self { pieces: Pieces::new(format), gathering: Gathering::new(format) }
+        Self { chunks: Chunks::new(format), collector: Collector::new(format) }
     }
 
     /// Parses the next chunk.
@@ -133,7 +132,7 @@ impl RecordedReader {
     /// As [`parse_recorded`](crate::parse_recorded), and [`Error::ElementTooLong`]. After an error every call returns
     /// it again.
     pub fn feed(&mut self, bytes: &[u8]) -> Result<(), Error> {
-        self.pieces.feed(bytes, &mut self.gathering)
+        self.chunks.feed(bytes, &mut self.collector)
     }
 
     /// Parses the next chunk of a file of single operations, and keeps only the operations whose
@@ -167,9 +166,9 @@ impl RecordedReader {
         bytes: &[u8],
         is_wanted: &mut dyn FnMut(&Event) -> bool,
     ) -> Result<(), Error> {
-        let gathering = &mut self.gathering;
-        let mut take = |taken: Taken| gathering.select(taken, is_wanted);
-        self.pieces.feed(bytes, &mut take)
+        let collector = &mut self.collector;
+        let mut take = |item: Item| collector.select(item, is_wanted);
+        self.chunks.feed(bytes, &mut take)
     }
 
     /// Ends the input of [`RecordedReader::feed_selected`].
@@ -180,28 +179,29 @@ impl RecordedReader {
         mut self,
         is_wanted: &mut dyn FnMut(&Event) -> bool,
     ) -> Result<Recorded, Error> {
-        let gathering = &mut self.gathering;
-        let mut take = |taken: Taken| gathering.select(taken, is_wanted);
-        self.pieces.finish(&mut take)?;
-        self.gathering.finish(self.pieces.state.read())
+        let collector = &mut self.collector;
+        let mut take = |item: Item| collector.select(item, is_wanted);
+        self.chunks.finish(&mut take)?;
+        self.collector.finish(self.chunks.state.summary())
     }
 
     /// The approximate memory of the history so far, in bytes. A caller with little memory can stop here.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.gathering.bytes()
+        self.collector.bytes()
     }
 
     /// The number of events of single operations so far; 0 for transactions.
     #[must_use]
     pub const fn events_count(&self) -> usize {
-        self.gathering.events_count()
+        self.collector.events_count()
     }
 
-    /// The length of the longest event so far, in bytes. Events of simple values may not count.
+    /// The length of the longest event so far, in bytes. Events that take the parser's fast path
+    /// may not be counted.
     #[must_use]
     pub const fn longest_element(&self) -> usize {
-        self.pieces.state.longest_element
+        self.chunks.state.longest_element
     }
 
     /// Lowers the maximum length of one event from 64 MiB. While it is parsed, an event can take
@@ -217,27 +217,27 @@ impl RecordedReader {
     /// ```
     #[must_use]
     pub fn with_element_limit(mut self, bytes_max: usize) -> Self {
-        self.pieces.state.element_bytes_max = bytes_max.min(ELEMENT_BYTES_MAX);
+        self.chunks.state.element_bytes_max = bytes_max.min(ELEMENT_BYTES_MAX);
         self
     }
 
-    /// The names of fields that events have and this crate ignores, at most 16. One of them may be a misspelled `key`.
+    /// The names of up to 16 fields that were ignored. One of them may be a misspelled `key`.
     #[must_use]
     pub fn other_fields(&self) -> &[String] {
-        &self.pieces.state.memory.other_fields
+        &self.chunks.state.context.other_fields
     }
 
     /// The names of the clients, if the file uses names instead of numbers. The index of a name is
     /// its process ID.
     #[must_use]
     pub fn clients(&self) -> &[String] {
-        &self.pieces.state.memory.clients
+        &self.chunks.state.context.clients
     }
 
     /// Whether each line is a whole operation, with its start and its end.
     #[must_use]
     pub fn has_whole_operations(&self) -> bool {
-        self.pieces.state.memory.are_whole == Some(true)
+        self.chunks.state.context.are_whole == Some(true)
     }
 
     /// Orders events by line and ignores their timestamps. Use it if the clocks of the clients are
@@ -256,7 +256,7 @@ impl RecordedReader {
     /// ```
     #[must_use]
     pub fn in_order_of_lines(mut self) -> Self {
-        self.pieces.state.is_in_order = true;
+        self.chunks.state.is_in_order = true;
         self
     }
 
@@ -274,7 +274,7 @@ impl RecordedReader {
     /// ```
     #[must_use]
     pub fn counting_steps(mut self) -> Self {
-        if let Gathering::Nothing { counts_steps } = &mut self.gathering {
+        if let Collector::Nothing { counts_steps } = &mut self.collector {
             *counts_steps = true;
         }
         self
@@ -292,7 +292,7 @@ impl RecordedReader {
     /// more slowly.
     #[must_use]
     pub fn annotating(mut self) -> Self {
-        self.pieces.state.memory.annotations.get_or_insert_default();
+        self.chunks.state.context.annotations.get_or_insert_default();
         self
     }
 
@@ -302,49 +302,56 @@ impl RecordedReader {
     /// # Errors
     /// As [`finish`](Self::finish).
     pub fn finish_annotated(mut self) -> Result<(Recorded, Annotations), Error> {
-        self.pieces.finish(&mut self.gathering)?;
-        let annotations = self.pieces.state.memory.annotations.take().unwrap_or_default();
-        Ok((self.gathering.finish(self.pieces.state.read())?, annotations))
+        self.chunks.finish(&mut self.collector)?;
+        let annotations = self.chunks.state.context.annotations.take().unwrap_or_default();
+        Ok((self.collector.finish(self.chunks.state.summary())?, annotations))
     }
 }
 
-/// Reads all of these bytes and passes on every piece.
-pub(super) fn read(bytes: &[u8], format: Format, sink: &mut dyn Sink) -> Result<Read, Error> {
+/// Parses a complete file, and passes every item to `sink`.
+pub(super) fn read(
+    bytes: &[u8],
+    format: Format,
+    sink: &mut dyn Sink,
+) -> Result<FileSummary, Error> {
     let mut state = State::new(format);
     state.run(bytes, true, sink)?;
-    Ok(state.read())
+    Ok(state.summary())
 }
 
-/// The unfinished end of the bytes fed so far.
+/// Buffers the incomplete element at the end of the input so far.
 #[derive(Debug)]
-struct Pieces {
+struct Chunks {
     state: State,
     buffer: Vec<u8>,
-    /// Bytes that may still be parsed without a result.
+    /// The remaining retry budget, in bytes.
     credit: usize,
     failure: Option<Error>,
 }
 
-impl Pieces {
+impl Chunks {
     fn new(format: Format) -> Self {
         Self { state: State::new(format), buffer: Vec::new(), credit: 0, failure: None }
     }
 
     fn feed(&mut self, bytes: &[u8], sink: &mut dyn Sink) -> Result<(), Error> {
-        for piece in bytes.chunks(PIECE_BYTES) {
-            let paid = piece.len().saturating_mul(ATTEMPTS);
-            self.credit = self.credit.saturating_add(paid);
-            // The unfinished element usually ends with its line. The rest of the piece is then read where it is.
-            let near = piece.get(..PROMPT_BYTES).unwrap_or(piece);
-            let line = near.iter().position(|byte| *byte == b'\n');
-            let line = line.map_or(0, |place| place.saturating_add(1));
-            let (line, mut rest) = piece.split_at_checked(line).unwrap_or((piece, &[]));
-            if !line.is_empty() && !self.buffer.is_empty() && self.buffer.len() <= PROMPT_BYTES {
+        for chunk in bytes.chunks(CHUNK_BYTES) {
+            let earned = chunk.len().saturating_mul(RETRY_FACTOR);
+            self.credit = self.credit.saturating_add(earned);
+
+            // The incomplete element usually ends with its line. The rest of the chunk can then be
+            // parsed without copying.
+            let head = chunk.get(..EAGER_BYTES).unwrap_or(chunk);
+            let line = head.iter().position(|byte| *byte == b'\n');
+            let line = line.map_or(0, |offset| offset.saturating_add(1));
+            let (line, mut rest) = chunk.split_at_checked(line).unwrap_or((chunk, &[]));
+            if !line.is_empty() && !self.buffer.is_empty() && self.buffer.len() <= EAGER_BYTES {
                 self.buffer.extend_from_slice(line);
                 self.advance(false, sink)?;
             } else {
-                rest = piece;
+                rest = chunk;
             }
+
             if self.buffer.is_empty() && self.failure.is_none() {
                 let used = self.run(rest, false, sink)?;
                 let unused = rest.get(used..).unwrap_or_default();
@@ -352,13 +359,17 @@ impl Pieces {
                 self.credit = self.credit.saturating_sub(unused.len());
                 continue;
             }
+
+            // Retry a long element only when the budget covers it, which keeps the total work
+            // linear.
             self.buffer.extend_from_slice(rest);
             let waiting = self.buffer.len().saturating_sub(rest.len());
-            let is_long = waiting > PROMPT_BYTES && waiting <= self.state.element_bytes_max;
+            let is_long = waiting > EAGER_BYTES && waiting <= self.state.element_bytes_max;
             if !is_long || self.credit >= waiting {
                 self.advance(false, sink)?;
             }
         }
+
         self.failure.clone().map_or(Ok(()), Err)
     }
 
@@ -392,14 +403,14 @@ impl Pieces {
 #[derive(Debug)]
 struct State {
     format: Format,
-    place: Place,
+    location: Location,
     is_start: bool,
-    stage: Stage,
-    memory: Memory,
-    forms: Forms,
-    log: jepsen_log::Stage,
+    progress: Progress,
+    context: Context,
+    templates: Templates,
+    log: jepsen_log::Progress,
     skipped: u64,
-    /// Whether the order of the lines counts, whatever the times say.
+    /// Whether to order events by line and ignore their timestamps.
     is_in_order: bool,
     element_bytes_max: usize,
     longest_element: usize,
@@ -407,23 +418,23 @@ struct State {
 
 /// The state that an unsuccessful attempt must leave unchanged.
 #[derive(Clone, Copy, Debug, Default)]
-struct Stage {
+struct Progress {
     last_index: Option<i64>,
-    edn: edn::Stage,
-    json: json::Stage,
-    dbcop: dbcop::Stage,
+    edn: edn::Progress,
+    json: json::Progress,
+    dbcop: dbcop::Progress,
 }
 
 impl State {
     fn new(format: Format) -> Self {
         Self {
             format,
-            place: Place::START,
+            location: Location::START,
             is_start: true,
-            stage: Stage::default(),
-            memory: Memory::default(),
-            forms: Forms::default(),
-            log: jepsen_log::Stage::default(),
+            progress: Progress::default(),
+            context: Context::default(),
+            templates: Templates::default(),
+            log: jepsen_log::Progress::default(),
             skipped: 0,
             is_in_order: false,
             element_bytes_max: ELEMENT_BYTES_MAX,
@@ -431,63 +442,69 @@ impl State {
         }
     }
 
-    const fn read(&self) -> Read {
-        let layout = match self.memory.are_whole {
+    const fn summary(&self) -> FileSummary {
+        let layout = match self.context.are_whole {
             _ if self.is_in_order => Layout::Indexed,
             Some(true) => Layout::WholeOperations,
-            _ if self.stage.last_index.is_some() => Layout::Indexed,
+            _ if self.progress.last_index.is_some() => Layout::Indexed,
             _ => Layout::Events,
         };
-        Read { skipped: self.skipped, layout }
+        FileSummary { skipped: self.skipped, layout }
     }
 
     /// Reads all complete elements. Returns the number of bytes consumed.
     fn run(&mut self, bytes: &[u8], is_last: bool, sink: &mut dyn Sink) -> Result<usize, Error> {
-        let (text, stranger) = valid(bytes, is_last);
-        let has_mark = self.is_start && text.starts_with('\u{feff}');
+        let (text, invalid_byte) = valid(bytes, is_last);
+        let has_bom = self.is_start && text.starts_with('\u{feff}');
         self.is_start &= text.is_empty();
-        let text_start = if has_mark { 3 } else { 0 };
+        let text_start = if has_bom { 3 } else { 0 };
         let text = text.get(text_start..).unwrap_or_default();
-        let may_meet_end = is_last && stranger.is_none();
-        let mut cursor = if may_meet_end {
-            Cursor::new(text, self.place)
+
+        let may_hit_end = is_last && invalid_byte.is_none();
+        let mut cursor = if may_hit_end {
+            Cursor::new(text, self.location)
         } else {
-            Cursor::of_piece(text, self.place)
+            Cursor::of_chunk(text, self.location)
         };
+
         let used = loop {
-            self.events_of_known_forms(&mut cursor, sink)?;
+            self.read_templated_events(&mut cursor, sink)?;
+
             let start = cursor.offset();
-            let stage = self.stage;
-            let taken = self.next(&mut cursor);
-            if cursor.has_met_end() && !may_meet_end {
-                if let Some(stranger) = stranger {
-                    let place = self.place.after(text);
-                    return Err(cursor::error(place, "UTF-8 text", stranger));
+            let progress = self.progress;
+            let item = self.next(&mut cursor);
+            if cursor.hit_end() && !may_hit_end {
+                if let Some(invalid_byte) = invalid_byte {
+                    let location = self.location.after(text);
+                    return Err(cursor::error(location, "UTF-8 text", invalid_byte));
                 }
-                self.stage = stage;
-                break cursor.settled().max(start);
+                self.progress = progress;
+                break cursor.final_offset().max(start);
             }
-            let taken = taken?;
-            if let Some(annotations) = &mut self.memory.annotations {
+
+            let item = item?;
+            if let Some(annotations) = &mut self.context.annotations {
                 annotations.commit();
             }
             if self.format == Format::JepsenLog {
-                self.log.note(&taken, cursor.since(start));
+                self.log.note(&item, cursor.since(start));
             }
-            match taken {
-                Taken::End => break cursor.offset(),
-                Taken::Skipped => self.skipped = self.skipped.saturating_add(1),
-                Taken::Both(both) => {
-                    for taken in *both {
-                        sink.take(taken)?;
+
+            match item {
+                Item::End => break cursor.offset(),
+                Item::Skipped => self.skipped = self.skipped.saturating_add(1),
+                Item::Both(both) => {
+                    for item in *both {
+                        sink.take(item)?;
                     }
                 }
-                taken => sink.take(taken)?,
+                item => sink.take(item)?,
             }
             self.check_length(&mut cursor, start, 0)?;
         };
+
         self.check_length(&mut cursor, used, text.len())?;
-        self.place = cursor.place(used);
+        self.location = cursor.location(used);
         Ok(used.saturating_add(text_start))
     }
 
@@ -505,66 +522,69 @@ impl State {
         if length <= bytes_max {
             return Ok(());
         }
-        Err(Error::ElementTooLong { line: cursor.place(start).line, bytes_max })
+        Err(Error::ElementTooLong { line: cursor.location(start).line, bytes_max })
     }
 
-    fn events_of_known_forms(
+    fn read_templated_events(
         &mut self,
         cursor: &mut Cursor<'_>,
         sink: &mut dyn Sink,
     ) -> Result<(), Error> {
         let separator = match self.format {
-            Format::JsonLines => self.stage.json.separator(),
-            Format::JepsenEdn | Format::KeyValueLog => self.stage.edn.separator(),
+            Format::JsonLines => self.progress.json.separator(),
+            Format::JepsenEdn | Format::KeyValueLog => self.progress.edn.separator(),
             _ => None,
         };
         let Some(separator) = separator else {
             return Ok(());
         };
-        let index = &mut self.stage.last_index;
-        let memory = &mut self.memory;
-        self.forms.read(cursor, separator, index, sink, memory)
+
+        let index = &mut self.progress.last_index;
+        let context = &mut self.context;
+        self.templates.read(cursor, separator, index, sink, context)
     }
 
-    fn next(&mut self, cursor: &mut Cursor<'_>) -> Result<Taken, Error> {
-        let (stage, memory) = (&mut self.stage, &mut self.memory);
+    fn next(&mut self, cursor: &mut Cursor<'_>) -> Result<Item, Error> {
+        let (progress, context) = (&mut self.progress, &mut self.context);
         match self.format {
             Format::JsonLines | Format::JepsenEdn | Format::KeyValueLog => self.event(cursor),
-            Format::JepsenLog => jepsen_log::line(cursor, &self.log, memory),
+            Format::JepsenLog => jepsen_log::line(cursor, &self.log, context),
             Format::Plume => plume::line(cursor),
-            Format::DbcopJson => dbcop::piece(cursor, &mut stage.dbcop, &mut memory.texts),
-            Format::Sessions => sessions::line(cursor, &mut memory.texts),
+            Format::DbcopJson => dbcop::next_item(cursor, &mut progress.dbcop, &mut context.texts),
+            Format::Sessions => sessions::line(cursor, &mut context.texts),
         }
     }
 
-    fn event(&mut self, cursor: &mut Cursor<'_>) -> Result<Taken, Error> {
-        let (stage, memory) = (&mut self.stage, &mut self.memory);
+    fn event(&mut self, cursor: &mut Cursor<'_>) -> Result<Item, Error> {
+        let (progress, context) = (&mut self.progress, &mut self.context);
         let is_json = self.format == Format::JsonLines;
-        let is_there = if is_json {
-            json::find_event(cursor, &mut stage.json)?
+        let is_present = if is_json {
+            json::find_event(cursor, &mut progress.json)?
         } else {
-            edn::find_event(cursor, &mut stage.edn)?
+            edn::find_event(cursor, &mut progress.edn)?
         };
-        if !is_there {
-            return Ok(Taken::End);
+        if !is_present {
+            return Ok(Item::End);
         }
+
         let start = cursor.offset();
         let mut fields = Fields::new();
         if is_json {
-            json::event(cursor, &stage.json, &mut fields)?;
+            json::event(cursor, &progress.json, &mut fields)?;
         } else {
             edn::event(cursor, &mut fields)?;
         }
         let text = cursor.since(start);
         if is_json {
-            json::end_event(cursor, &mut stage.json)?;
+            json::end_event(cursor, &mut progress.json)?;
         }
-        let taken = fields::taken(cursor, &fields, is_json, &mut stage.last_index, memory)?;
-        // The fast path for known forms does not collect annotations.
-        if memory.is_plain() && (fields.server.is_none() || memory.annotations.is_none()) {
-            self.forms.learn(text, is_json);
+
+        let item = fields::to_item(cursor, &fields, is_json, &mut progress.last_index, context)?;
+        // The fast path does not collect annotations.
+        if context.is_plain() && (fields.server.is_none() || context.annotations.is_none()) {
+            self.templates.learn(text, is_json);
         }
-        Ok(taken)
+        Ok(item)
     }
 }
 
@@ -575,6 +595,7 @@ fn valid(bytes: &[u8], is_last: bool) -> (&str, Option<String>) {
         Ok(text) => return (text, None),
         Err(error) => error,
     };
+
     let (valid, rest) = bytes.split_at_checked(error.valid_up_to()).unwrap_or_default();
     let text = core::str::from_utf8(valid).unwrap_or_default();
     if error.error_len().is_none() && !is_last {

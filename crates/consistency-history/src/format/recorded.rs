@@ -4,16 +4,16 @@ use alloc::vec::Vec;
 
 use super::{
     Format,
-    found::Found,
+    context::Context,
     gather,
-    memory::Memory,
-    taken::{Part, Read, Sink, Taken, only_events},
-    timeless,
+    item::{FileSummary, Item, Sink, TransactionEvent, only_events},
+    simple_event::SimpleEvent,
+    untimed,
 };
 use crate::indexed::IndexedMap;
 use crate::{
     Error, Event, EventKind, Function, History, ProcessId, Value,
-    history::{Lines, Marks, in_time::Clock, table::EventTable},
+    history::{Lines, Marks, table::EventTable, time_order::TimestampCheck},
     transactions::Transactions,
 };
 
@@ -29,14 +29,14 @@ pub enum Recorded {
 
 /// The content read so far.
 #[derive(Debug)]
-pub(super) enum Gathering {
-    /// `counts_steps` is passed on to a gatherer of transactions.
+pub(super) enum Collector {
+    /// No event yet. `counts_steps` is passed to the transaction assembler, if one is needed.
     Nothing {
         counts_steps: bool,
     },
     Operations(Events),
-    Transactions(gather::Gatherer),
-    Timeless(timeless::Gatherer),
+    Transactions(gather::Assembler),
+    Untimed(untimed::Assembler),
 }
 
 /// Events and their lines.
@@ -47,16 +47,16 @@ pub(super) struct Events {
     selection: Option<Selection>,
 }
 
-/// The state of a reader that keeps some operations. It has seen all of them.
+/// The state of a filtering reader. It tracks all operations, including the discarded ones.
 #[derive(Debug, Default)]
 struct Selection {
     /// The line of each open call, and whether it is kept.
     open: IndexedMap<ProcessId, (u64, bool)>,
-    clock: Clock,
+    clock: TimestampCheck,
 }
 
 impl Selection {
-    /// Whether to keep this event: a completion if its call was kept.
+    /// Whether to keep this event. A completion is kept if its invocation was.
     fn keeps(
         &mut self,
         line: u64,
@@ -72,9 +72,10 @@ impl Selection {
                 Some((opened_line, _)) => Err(Error::ProcessBusy { line, process, opened_line }),
             };
         }
+
         match self.open.remove(&process) {
             Some((_, is_kept)) => Ok(is_kept),
-            // It says that something without a call had no effect.
+            // A `fail` without an invocation had no effect, so it can be skipped.
             None if event.kind == EventKind::Fail => Ok(false),
             None => Err(Error::NeverInvoked { line, process }),
         }
@@ -89,50 +90,54 @@ impl Events {
         Ok(())
     }
 
-    pub(super) fn finish(self, read: Read) -> Result<History, Error> {
+    pub(super) fn finish(self, summary: FileSummary) -> Result<History, Error> {
         let (table, lines) = (self.table, self.lines);
         let Some(selection) = self.selection else {
-            return History::from_file(table, lines, read.skipped, read.layout);
+            return History::from_file(table, lines, summary.skipped, summary.layout);
         };
-        History::from_part(table, lines, read.skipped, selection.clock, read.layout)
+        History::from_part(table, lines, summary.skipped, selection.clock, summary.layout)
     }
 }
 
 impl Sink for Events {
-    fn take(&mut self, taken: Taken) -> Result<(), Error> {
-        let marks = taken.marks();
-        only_events(taken, &mut |line, event| self.push(line, event, marks))
+    fn take(&mut self, item: Item) -> Result<(), Error> {
+        let marks = item.marks();
+        only_events(item, &mut |line, event| self.push(line, event, marks))
     }
 
     #[inline]
-    fn take_found(&mut self, found: &Found<'_>, _: &mut Memory) -> Result<(), Error> {
-        found.add_to(&mut self.table)?;
-        self.lines.push(found.line);
+    fn take_simple(&mut self, simple: &SimpleEvent<'_>, _: &mut Context) -> Result<(), Error> {
+        simple.add_to(&mut self.table)?;
+        self.lines.push(simple.line);
         Ok(())
     }
 }
 
-impl Sink for Gathering {
-    fn take(&mut self, taken: Taken) -> Result<(), Error> {
-        self.gather(taken)
+impl Sink for Collector {
+    fn take(&mut self, item: Item) -> Result<(), Error> {
+        self.gather(item)
     }
 
-    fn take_found(&mut self, found: &Found<'_>, memory: &mut Memory) -> Result<(), Error> {
+    fn take_simple(
+        &mut self,
+        simple: &SimpleEvent<'_>,
+        context: &mut Context,
+    ) -> Result<(), Error> {
         match self {
-            Self::Operations(events) => events.take_found(found, memory),
-            _ => self.gather(found.taken(memory)),
+            Self::Operations(events) => events.take_simple(simple, context),
+            _ => self.gather(simple.to_item(context)),
         }
     }
 }
 
-impl Gathering {
-    /// The memory of the content so far.
+impl Collector {
+    /// The memory used so far, in bytes.
     pub(super) fn bytes(&self) -> usize {
         match self {
             Self::Nothing { .. } => 0,
             Self::Operations(events) => events.table.bytes(),
-            Self::Transactions(gatherer) => gatherer.bytes(),
-            Self::Timeless(gatherer) => gatherer.bytes(),
+            Self::Transactions(assembler) => assembler.bytes(),
+            Self::Untimed(assembler) => assembler.bytes(),
         }
     }
 
@@ -147,40 +152,43 @@ impl Gathering {
         if format.has_times() {
             Self::Nothing { counts_steps: false }
         } else {
-            Self::Timeless(timeless::Gatherer::new(format))
+            Self::Untimed(untimed::Assembler::new(format))
         }
     }
 
-    fn gather(&mut self, taken: Taken) -> Result<(), Error> {
+    fn gather(&mut self, item: Item) -> Result<(), Error> {
         if let Self::Nothing { counts_steps } = *self {
-            match taken {
-                Taken::Event(..) => *self = Self::Operations(Events::default()),
-                Taken::Part(_) => *self = Self::Transactions(gather::Gatherer::new(counts_steps)),
+            match item {
+                Item::Event(..) => *self = Self::Operations(Events::default()),
+                Item::TransactionEvent(_) => {
+                    *self = Self::Transactions(gather::Assembler::new(counts_steps))
+                }
                 _ => return Ok(()),
             }
         }
-        match (self, taken) {
-            (Self::Operations(events), Taken::Event(line, event, marks)) => {
+
+        match (self, item) {
+            (Self::Operations(events), Item::Event(line, event, marks)) => {
                 events.push(line, event, marks)
             }
-            (Self::Transactions(gatherer), Taken::Part(part)) => gatherer.take(part),
-            (Self::Transactions(gatherer), Taken::Event(line, event, marks)) => {
-                gatherer.take(without_steps(line, &event, marks)?)
+            (Self::Transactions(assembler), Item::TransactionEvent(part)) => assembler.take(part),
+            (Self::Transactions(assembler), Item::Event(line, event, marks)) => {
+                assembler.take(without_steps(line, &event, marks)?)
             }
-            // The end of a transaction of messages may leave out its steps.
-            (Self::Operations(events), Taken::Part(part))
+            // The completion of a message log transaction may omit its steps.
+            (Self::Operations(events), Item::TransactionEvent(part))
                 if part.steps.as_ref().is_none_or(Vec::is_empty)
                     && part.kind != EventKind::Invoke =>
             {
                 let is_bare = part.kind == EventKind::Ok && part.steps.is_none();
                 let kind = if is_bare { EventKind::Info } else { part.kind };
                 let marks = if is_bare { Marks::BARE } else { Marks::NONE };
-                events.push(part.line, Event { kind, ..end_of(&part) }, marks)
+                events.push(part.line, Event { kind, ..completion_of(&part) }, marks)
             }
-            (Self::Operations(..), Taken::Part(part)) => {
+            (Self::Operations(..), Item::TransactionEvent(part)) => {
                 Err(Error::Transaction { line: part.line })
             }
-            (Self::Timeless(gatherer), taken) => gatherer.take(taken),
+            (Self::Untimed(assembler), item) => assembler.take(item),
             _ => Ok(()),
         }
     }
@@ -188,17 +196,18 @@ impl Gathering {
     /// Takes single operations, and keeps those whose call `is_wanted`.
     pub(super) fn select(
         &mut self,
-        taken: Taken,
+        item: Item,
         is_wanted: &mut dyn FnMut(&Event) -> bool,
     ) -> Result<(), Error> {
         if matches!(self, Self::Nothing { .. }) {
             *self = Self::Operations(Events::default());
         }
         let Self::Operations(events) = self else {
-            return only_events(taken, &mut |_, _| Ok(()));
+            return only_events(item, &mut |_, _| Ok(()));
         };
-        let marks = taken.marks();
-        only_events(taken, &mut |line, event| {
+
+        let marks = item.marks();
+        only_events(item, &mut |line, event| {
             let selection = events.selection.get_or_insert_default();
             if selection.keeps(line, &event, is_wanted)? {
                 events.push(line, event, marks)?;
@@ -207,19 +216,19 @@ impl Gathering {
         })
     }
 
-    pub(super) fn finish(self, read: Read) -> Result<Recorded, Error> {
+    pub(super) fn finish(self, summary: FileSummary) -> Result<Recorded, Error> {
         match self {
-            Self::Nothing { .. } => Events::default().finish(read).map(Recorded::Operations),
-            Self::Operations(events) => events.finish(read).map(Recorded::Operations),
-            Self::Transactions(gatherer) => {
-                gatherer.finish(read.layout).map(Recorded::Transactions)
+            Self::Nothing { .. } => Events::default().finish(summary).map(Recorded::Operations),
+            Self::Operations(events) => events.finish(summary).map(Recorded::Operations),
+            Self::Transactions(assembler) => {
+                assembler.finish(summary.layout).map(Recorded::Transactions)
             }
-            Self::Timeless(gatherer) => gatherer.finish().map(Recorded::Transactions),
+            Self::Untimed(assembler) => assembler.finish().map(Recorded::Transactions),
         }
     }
 }
 
-fn end_of(part: &Part) -> Event {
+fn completion_of(part: &TransactionEvent) -> Event {
     Event {
         process: part.process.unwrap_or_default(),
         kind: part.kind,
@@ -231,14 +240,15 @@ fn end_of(part: &Part) -> Event {
     }
 }
 
-/// The event of a transaction that does not show its steps: a completion without them, or a transaction that has none.
-fn without_steps(line: u64, event: &Event, marks: Marks) -> Result<Part, Error> {
+/// Converts an event without steps to a transaction event. It must be a completion that omits them,
+/// or an empty transaction.
+fn without_steps(line: u64, event: &Event, marks: Marks) -> Result<TransactionEvent, Error> {
     let is_empty = event.value == Value::list([]);
-    let is_bare = marks.contain(Marks::BARE);
+    let is_bare = marks.contains(Marks::BARE);
     if !is_empty && !is_bare && !matches!(event.kind, EventKind::Fail | EventKind::Info) {
         return Err(Error::NotTransaction { line });
     }
-    Ok(Part {
+    Ok(TransactionEvent {
         line,
         process: Some(event.process),
         kind: if is_bare { EventKind::Ok } else { event.kind },

@@ -4,13 +4,13 @@
 //! It returns `None` for anything else, which the general parser then handles. So it reports no
 //! errors.
 
-use super::{digits, edn_bytes, memory::Memory};
+use super::{context::Context, digits, edn_bytes};
 use crate::{
     EventKind, Value,
     history::values::{Code, Values},
 };
 
-/// A value that is read without a tree.
+/// A scalar value, parsed without a syntax tree.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Simple<'a> {
     Nil,
@@ -22,60 +22,62 @@ pub(super) enum Simple<'a> {
 
 /// A simple value, or a list of two.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Held<'a> {
+pub(super) enum SimpleOrPair<'a> {
     One(Simple<'a>),
     Two([Simple<'a>; 2]),
 }
 
-/// Reads simple values. After `None` its place has no meaning.
-pub(super) struct Scan<'a> {
+/// Parses simple values. After a method returns `None`, the offset is unspecified.
+pub(super) struct Scanner<'a> {
     pub(super) text: &'a str,
-    pub(super) place: usize,
+    pub(super) offset: usize,
     pub(super) is_json: bool,
 }
 
-impl<'a> Scan<'a> {
+impl<'a> Scanner<'a> {
     #[inline]
     pub(super) fn peek(&self) -> Option<u8> {
-        self.text.as_bytes().get(self.place).copied()
+        self.text.as_bytes().get(self.offset).copied()
     }
 
     #[inline]
     fn rest(&self) -> &'a [u8] {
-        self.text.as_bytes().get(self.place..).unwrap_or_default()
+        self.text.as_bytes().get(self.offset..).unwrap_or_default()
     }
 
     #[inline]
-    fn step(&mut self, bytes: usize) {
-        self.place = self.place.wrapping_add(bytes);
+    fn advance(&mut self, bytes: usize) {
+        self.offset = self.offset.wrapping_add(bytes);
     }
 
     /// A simple value or a list of two.
     #[inline]
-    pub(super) fn held(&mut self) -> Option<Held<'a>> {
+    pub(super) fn simple_or_pair(&mut self) -> Option<SimpleOrPair<'a>> {
         if self.peek()? == b'[' {
             return self.pair();
         }
-        self.simple().map(Held::One)
+        self.simple().map(SimpleOrPair::One)
     }
 
     #[inline(never)]
-    fn pair(&mut self) -> Option<Held<'a>> {
-        self.step(1);
-        let one = self.simple()?;
+    fn pair(&mut self) -> Option<SimpleOrPair<'a>> {
+        self.advance(1);
+        let first = self.simple()?;
+
         // JSON has a comma here, and EDN a space, a comma or both.
         match self.peek()? {
             b',' => {
-                self.step(1);
-                self.step(usize::from(self.peek()? == b' '));
+                self.advance(1);
+                self.advance(usize::from(self.peek()? == b' '));
             }
-            b' ' if !self.is_json => self.step(1),
+            b' ' if !self.is_json => self.advance(1),
             _ => return None,
         }
-        let other = self.simple()?;
+
+        let second = self.simple()?;
         let is_closed = self.peek()? == b']';
-        self.step(1);
-        is_closed.then_some(Held::Two([one, other]))
+        self.advance(1);
+        is_closed.then_some(SimpleOrPair::Two([first, second]))
     }
 
     #[inline(always)]
@@ -97,7 +99,7 @@ impl<'a> Scan<'a> {
             _ if rest.starts_with(b"false") => (Simple::Bool(false), 5),
             _ => return None,
         };
-        self.step(length);
+        self.advance(length);
         self.is_at_end_of_value().then_some(value)
     }
 
@@ -112,7 +114,7 @@ impl<'a> Scan<'a> {
     #[inline(always)]
     pub(super) fn number(&mut self) -> Option<i64> {
         let (number, length) = digits::number(self.rest())?;
-        self.step(length);
+        self.advance(length);
         self.is_at_end_of_value().then_some(number)
     }
 
@@ -129,28 +131,30 @@ impl<'a> Scan<'a> {
             [b'"', b'o', b'k', b'"', ..] => (EventKind::Ok, 4),
             _ => return EventKind::from_name(self.word()?),
         };
-        self.step(word.1);
+        self.advance(word.1);
         Some(word.0)
     }
 
-    /// A text or a keyword. An escape or a control character is left to the reader of the format.
+    /// Parses a string or a keyword. Escapes and control characters are left to the general parser.
     #[inline(always)]
     pub(super) fn word(&mut self) -> Option<&'a str> {
         let is_text = self.peek()? == b'"';
         if !is_text && (self.is_json || self.peek()? != b':') {
             return None;
         }
-        self.step(1);
-        let start = self.place;
+
+        self.advance(1);
+        let start = self.offset;
         if is_text {
-            self.step(plain_length(self.rest())?);
+            self.advance(plain_length(self.rest())?);
         } else {
-            self.step(self.rest().iter().position(|byte| !edn_bytes::is_word(*byte))?);
+            self.advance(self.rest().iter().position(|byte| !edn_bytes::is_word(*byte))?);
         }
-        let word = self.text.get(start..self.place)?;
+
+        let word = self.text.get(start..self.offset)?;
         if is_text {
             let is_closed = self.peek()? == b'"';
-            self.step(1);
+            self.advance(1);
             return is_closed.then_some(word);
         }
         (!word.is_empty()).then_some(word)
@@ -163,8 +167,11 @@ fn plain_length(bytes: &[u8]) -> Option<usize> {
     const fn all(byte: u8) -> u64 {
         u64::from_ne_bytes([byte; 8])
     }
-    // The highest bit of each byte that is below another one. It may also be set behind the first such byte.
+
+    // Sets the highest bit of each byte that is less than `limit`. There may be false positives
+    // after the first such byte.
     let below = |word: u64, limit: u8| word.wrapping_sub(all(limit)) & !word & all(0x80);
+
     let mut length = 0_usize;
     loop {
         let rest = bytes.get(length..)?;
@@ -172,6 +179,7 @@ fn plain_length(bytes: &[u8]) -> Option<usize> {
             let is_end = |byte: &u8| matches!(byte, b'"' | b'\\' | ..b' ');
             return Some(length.wrapping_add(rest.iter().position(is_end)?));
         };
+
         let word = u64::from_le_bytes(*chunk);
         let quotes = below(word ^ all(b'"'), 1);
         let escapes = below(word ^ all(b'\\'), 1);
@@ -184,12 +192,12 @@ fn plain_length(bytes: &[u8]) -> Option<usize> {
 }
 
 impl Simple<'_> {
-    pub(super) fn value(self, memory: &mut Memory) -> Value {
+    pub(super) fn value(self, context: &mut Context) -> Value {
         match self {
             Self::Nil => Value::Nil,
             Self::Bool(value) => Value::Bool(value),
             Self::Int(value) => Value::Int(value),
-            Self::Keyword(text) | Self::Text(text) => memory.texts.value(text),
+            Self::Keyword(text) | Self::Text(text) => context.texts.value(text),
         }
     }
 
@@ -197,7 +205,7 @@ impl Simple<'_> {
     pub(super) fn code(self, values: &mut Values) -> Code {
         match self {
             Self::Nil => Code::NIL,
-            Self::Bool(value) => Code::of_truth(value),
+            Self::Bool(value) => Code::of_bool(value),
             Self::Int(value) => values.number(value),
             Self::Keyword(text) | Self::Text(text) => values.text(text),
         }

@@ -1,18 +1,19 @@
 //! The separator between two events, for the fast path of the parser.
 
-/// The text that has to stand between two events.
+/// The required text between two events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Separator {
     LineBreak,
     Comma,
-    /// White space. This is JSON.
+    /// JSON whitespace.
     Space,
-    /// White space as EDN has it, with commas.
-    SpaceOfEdn,
+    /// EDN whitespace, which includes commas.
+    EdnSpace,
 }
 
 impl Separator {
-    /// The start of the next event, and the number of line breaks before it, if this separator stands at `start`.
+    /// Matches the separator at `start`. Returns the offset of the next event and the number of
+    /// line breaks skipped.
     #[inline]
     pub(super) fn end(self, bytes: &[u8], start: usize) -> Option<(usize, u64)> {
         let (mut end, mut line_breaks, mut commas) = (start, 0_u64, 0_u64);
@@ -21,12 +22,13 @@ impl Separator {
             commas = commas.wrapping_add(u64::from(*byte == b','));
             end = end.wrapping_add(1);
         }
-        let is_there = match self {
+
+        let is_present = match self {
             Self::LineBreak => line_breaks > 0 && commas == 0,
             Self::Comma => commas == 1,
             Self::Space => end > start && commas == 0,
-            Self::SpaceOfEdn => end > start,
+            Self::EdnSpace => end > start,
         };
-        is_there.then_some((end, line_breaks))
+        is_present.then_some((end, line_breaks))
     }
 }

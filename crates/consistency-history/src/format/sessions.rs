@@ -1,23 +1,24 @@
 //! Parser for the `sessions` format: one step per line, `-----` between transactions, `=====`
 //! between sessions.
 
-use super::{cursor::Cursor, node::Texts, taken::Taken};
+use super::{cursor::Cursor, item::Item, node::StringCache};
 use crate::{Error, Value, transactions::MicroOperation};
 
-/// The next line.
-pub(super) fn line(cursor: &mut Cursor<'_>, texts: &mut Texts) -> Result<Taken, Error> {
+/// Parses the next line.
+pub(super) fn line(cursor: &mut Cursor<'_>, texts: &mut StringCache) -> Result<Item, Error> {
     cursor.take_while(|byte| matches!(byte, b' ' | b'\t' | b'\r' | b'\n'));
-    cursor.settle();
+    cursor.mark_final();
+
     let start = cursor.offset();
-    let taken = match cursor.peek() {
-        None => return Ok(Taken::End),
+    let item = match cursor.peek() {
+        None => return Ok(Item::End),
         Some(b'-') => {
             cursor.take_while(|byte| byte == b'-');
-            Taken::TransactionEnd
+            Item::TransactionEnd
         }
         Some(b'=') => {
             cursor.take_while(|byte| byte == b'=');
-            Taken::SessionEnd
+            Item::SessionEnd
         }
         Some(_) => {
             let line = cursor.line(start);
@@ -34,20 +35,21 @@ pub(super) fn line(cursor: &mut Cursor<'_>, texts: &mut Texts) -> Result<Taken, 
                 let value = Some(value);
                 MicroOperation::Read { key, value }
             };
-            Taken::Step(line, step)
+            Item::Step(line, step)
         }
     };
+
     cursor.take_while(|byte| matches!(byte, b' ' | b'\t' | b'\r'));
     if !cursor.is_at_end() {
         cursor.expect(b'\n', "the end of the line")?;
     }
-    Ok(taken)
+    Ok(item)
 }
 
 /// A 64-bit integer, or else a string.
 fn word(
     cursor: &mut Cursor<'_>,
-    texts: &mut Texts,
+    texts: &mut StringCache,
     expected: &'static str,
 ) -> Result<Value, Error> {
     cursor.take_while(|byte| matches!(byte, b' ' | b'\t'));

@@ -10,41 +10,42 @@
 use alloc::boxed::Box;
 
 use super::{
+    context::Context,
     cursor::Cursor,
     fields::{Fields, steps},
-    memory::Memory,
+    item::{Item, TransactionEvent},
     node::{Node, Tree},
-    taken::{Part, Taken},
 };
-use crate::{Error, Event, EventKind, ProcessId, Value, history::asks};
+use crate::{Error, Event, EventKind, ProcessId, Value, history::takes_no_argument};
 
-/// Whether this event is a whole operation, as a first event.
+/// Whether this first event of a file is a whole operation.
 pub(super) fn is_whole(fields: &Fields<'_>) -> bool {
     let is_call = fields.kind.as_ref().and_then(Node::name) == Some("invoke");
     fields.start.is_some() && fields.end.is_some() && !is_call
 }
 
 /// The call and the completion of a whole operation. Only a transaction may lack a process.
-pub(super) fn taken(
+pub(super) fn to_item(
     cursor: &Cursor<'_>,
     fields: &Fields<'_>,
     line: u64,
     process: Option<ProcessId>,
     is_transaction: bool,
-    memory: &mut Memory,
-) -> Result<Taken, Error> {
+    context: &mut Context,
+) -> Result<Item, Error> {
     let (Some(start), Some(end)) = (&fields.start, &fields.end) else {
         return Err(
             fields.missing(cursor, "an operation with a start and an end, as the first one")
         );
     };
-    let Some(called) = time_ns(cursor, start, memory)? else {
+    let Some(called) = time_ns(cursor, start, context)? else {
         return Err(cursor.error(start.offset, "the time of the call"));
     };
-    let ended = time_ns(cursor, end, memory)?;
+    let ended = time_ns(cursor, end, context)?;
     if ended.is_some_and(|ended| ended < called) {
         return Err(cursor.error(end.offset, "an end that is not before the start"));
     }
+
     let has_error = fields.error.as_ref().is_some_and(|error| !matches!(error.tree, Tree::Nil));
     let kind = match &fields.kind {
         None if ended.is_none() || has_error => EventKind::Info,
@@ -57,44 +58,56 @@ pub(super) fn taken(
             })?
         }
     };
-    // An operation without an end is open: it ends with the file.
+
+    // An operation without an end time stays open until the end of the file.
     let ended = match (ended, kind) {
         (None, EventKind::Ok | EventKind::Fail) => {
             return Err(cursor.error(end.offset, "the time of the end"));
         }
         (ended, _) => ended.unwrap_or(called),
     };
+
     let result = fields.used_result(true, true);
     if is_transaction {
         let result = result.filter(|node| node.has_steps());
         let value = fields.value.as_ref();
-        let part = |kind, time_ns, memory: &mut Memory| {
-            let held = if kind == EventKind::Ok { result.or(value) } else { value.or(result) };
-            let steps = steps(cursor, fields.offset, held, kind, memory)?;
-            Ok::<_, Error>(Taken::Part(Part { line, process, kind, steps, time_ns: Some(time_ns) }))
+        let part = |kind, time_ns, context: &mut Context| {
+            let value_node =
+                if kind == EventKind::Ok { result.or(value) } else { value.or(result) };
+            let steps = steps(cursor, fields.offset, value_node, kind, context)?;
+            Ok::<_, Error>(Item::TransactionEvent(TransactionEvent {
+                line,
+                process,
+                kind,
+                steps,
+                time_ns: Some(time_ns),
+            }))
         };
-        let call = part(EventKind::Invoke, called, memory)?;
-        return Ok(Taken::Both(Box::new([call, part(kind, ended, memory)?])));
+        let call = part(EventKind::Invoke, called, context)?;
+        return Ok(Item::Both(Box::new([call, part(kind, ended, context)?])));
     }
+
     let Some(name) = fields.function.as_ref().and_then(Node::name) else {
         return Err(fields.missing(cursor, "an operation with a function f"));
     };
-    let function = memory.function(name);
+    let function = context.function(name);
+
     let mut value_of = |node: Option<&Node<'_>>| match node {
-        Some(node) => node.value(cursor, &mut memory.texts),
+        Some(node) => node.value(cursor, &mut context.texts),
         None => Ok(Value::Nil),
     };
     let key = Some(value_of(fields.key.as_ref())?).filter(|key| *key != Value::Nil);
     let value = value_of(fields.value.as_ref())?;
     let has_value = result.is_some() || fields.value.is_some();
     let result = if result.is_some() { Some(value_of(result)?) } else { None };
-    let argument = if asks(&function) { Value::Nil } else { value.clone() };
-    let answer = match kind {
+    let argument = if takes_no_argument(&function) { Value::Nil } else { value.clone() };
+    let output = match kind {
         EventKind::Ok => result.unwrap_or(value),
         _ => argument.clone(),
     };
     let error = fields.error.as_ref().filter(|_| has_error);
-    let error = error.map(|error| error.remark(cursor, &mut memory.texts));
+    let error = error.map(|error| error.display_value(cursor, &mut context.texts));
+
     let call = Event {
         process: process.unwrap_or_default(),
         kind: EventKind::Invoke,
@@ -104,39 +117,41 @@ pub(super) fn taken(
         error: None,
         time_ns: Some(called),
     };
-    let end = Event { kind, value: answer, error, time_ns: Some(ended), ..call.clone() };
-    let end = Taken::event(line, end, has_value, fields.is_final());
-    Ok(Taken::Both(Box::new([Taken::event(line, call, true, false), end])))
+    let end = Event { kind, value: output, error, time_ns: Some(ended), ..call.clone() };
+    let end = Item::event(line, end, has_value, fields.is_final());
+    Ok(Item::Both(Box::new([Item::event(line, call, true, false), end])))
 }
 
-/// A time in nanoseconds: an integer, or seconds with a decimal point. A file has one of the two. Either may be
-/// text, as JavaScript writes numbers of 64 bits.
+/// Parses a timestamp to nanoseconds. A file uses either integer nanoseconds or decimal seconds.
+/// Both may be strings, which is how JavaScript writes 64-bit numbers.
 pub(super) fn time_ns(
     cursor: &Cursor<'_>,
     node: &Node<'_>,
-    memory: &mut Memory,
+    context: &mut Context,
 ) -> Result<Option<u64>, Error> {
-    // Jepsen writes -1 where it knows no time.
+    // Jepsen writes -1 for an unknown time.
     if matches!(node.tree, Tree::Nil | Tree::Int(..0)) {
         return Ok(None);
     }
-    let refuse = || cursor.error(node.offset, "nanoseconds, a non-negative integer");
+
+    let invalid = || cursor.error(node.offset, "nanoseconds, a non-negative integer");
     let (time_ns, is_in_seconds) = match (node.natural(), &node.tree) {
         (Some(nanoseconds), _) => (nanoseconds, false),
-        (None, Tree::Opaque) => (seconds(cursor.word_at(node.offset)).ok_or_else(refuse)?, true),
+        (None, Tree::Opaque) => (seconds(cursor.word_at(node.offset)).ok_or_else(invalid)?, true),
         (None, Tree::Text(text)) => match text.parse() {
             Ok(nanoseconds) => (nanoseconds, false),
-            Err(_) => (seconds(text).ok_or_else(refuse)?, true),
+            Err(_) => (seconds(text).ok_or_else(invalid)?, true),
         },
-        _ => return Err(refuse()),
+        _ => return Err(invalid()),
     };
-    match memory.is_in_seconds {
+
+    match context.is_in_seconds {
         Some(known) if known != is_in_seconds && time_ns != 0 => Err(cursor.error(
             node.offset,
             "a time in the unit of the others: all have a decimal point, or none",
         )),
         None if time_ns != 0 => {
-            memory.is_in_seconds = Some(is_in_seconds);
+            context.is_in_seconds = Some(is_in_seconds);
             Ok(Some(time_ns))
         }
         _ => Ok(Some(time_ns)),
@@ -145,16 +160,17 @@ pub(super) fn time_ns(
 
 /// Seconds such as `1734768000.25`, in nanoseconds.
 fn seconds(text: &str) -> Option<u64> {
-    let (whole, part) = text.split_once('.')?;
-    let digits = part.bytes().take_while(u8::is_ascii_digit).count();
-    if digits < part.len() || digits == 0 {
+    let (integer_part, fraction) = text.split_once('.')?;
+    let digits = fraction.bytes().take_while(u8::is_ascii_digit).count();
+    if digits < fraction.len() || digits == 0 {
         return None;
     }
-    let part = part.bytes().map(|digit| u64::from(digit.wrapping_sub(b'0')));
-    let nanoseconds = part.chain(core::iter::repeat(0)).take(9);
+
+    let fraction = fraction.bytes().map(|digit| u64::from(digit.wrapping_sub(b'0')));
+    let nanoseconds = fraction.chain(core::iter::repeat(0)).take(9);
     let nanoseconds =
         nanoseconds.fold(0, |sum: u64, digit| sum.wrapping_mul(10).wrapping_add(digit));
-    whole.parse::<u64>().ok()?.checked_mul(1_000_000_000)?.checked_add(nanoseconds)
+    integer_part.parse::<u64>().ok()?.checked_mul(1_000_000_000)?.checked_add(nanoseconds)
 }
 
 #[cfg(test)]
@@ -162,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seconds_with_a_decimal_point_are_nanoseconds() {
+    fn decimal_seconds_convert_to_nanoseconds() {
         assert_eq!(seconds("1734768000.25"), Some(1_734_768_000_250_000_000));
         assert_eq!(seconds("0.1234567891"), Some(123_456_789));
         for other in ["5", "1.", ".5", "1.5e3", "-1.5", "99999999999999.0"] {

@@ -42,11 +42,12 @@ pub fn write_json_lines(history: &History) -> String {
     text
 }
 
-/// An index says that the events are in order, where their times do not.
+/// Writes one event. An `index` preserves the order of events whose timestamps are not sorted.
 fn write_event(out: &mut String, event: &Event, index: Option<usize>) -> fmt::Result {
     write!(out, "{{\"process\":{}", event.process)?;
     write!(out, ",\"type\":\"{}\",\"f\":", event.kind.name())?;
     write_json_text(out, event.function.name())?;
+
     if let Some(key) = &event.key {
         write!(out, ",\"key\":{key}")?;
     }
@@ -92,6 +93,7 @@ pub fn write_transactions(history: &Transactions) -> Result<String, Error> {
         }
     }
     moments.sort_unstable();
+
     let mut text = String::new();
     let mut open: IndexedMap<ProcessId, usize> = IndexedMap::new();
     for (_, is_end, id) in moments {
@@ -101,15 +103,19 @@ pub fn write_transactions(history: &Transactions) -> Result<String, Error> {
         let process = transaction.process;
         if is_end {
             open.remove(&process);
-            write_part(&mut text, &transaction, EventKind::Ok);
+            write_transaction_event(&mut text, &transaction, EventKind::Ok);
             continue;
         }
+
+        // The previous transaction of this process is still open, so write its completion first.
         if let Some(before) = open.insert(process, id) {
             let ended = history.get(OperationId(before));
             match ended.map(|ended| (ended.ending, ended)) {
-                Some((Ending::Aborted, ended)) => write_part(&mut text, &ended, EventKind::Fail),
+                Some((Ending::Aborted, ended)) => {
+                    write_transaction_event(&mut text, &ended, EventKind::Fail)
+                }
                 Some((Ending::Indeterminate, ended)) => {
-                    write_part(&mut text, &ended, EventKind::Info);
+                    write_transaction_event(&mut text, &ended, EventKind::Info);
                 }
                 _ => {
                     return Err(Error::ProcessBusy {
@@ -120,19 +126,20 @@ pub fn write_transactions(history: &Transactions) -> Result<String, Error> {
                 }
             }
         }
-        write_part(&mut text, &transaction, EventKind::Invoke);
+        write_transaction_event(&mut text, &transaction, EventKind::Invoke);
     }
+
     for id in open.into_values() {
         if let Some(ended) = history.get(OperationId(id))
             && ended.ending == Ending::Aborted
         {
-            write_part(&mut text, &ended, EventKind::Fail);
+            write_transaction_event(&mut text, &ended, EventKind::Fail);
         }
     }
     Ok(text)
 }
 
-fn write_part(out: &mut String, transaction: &Transaction, kind: EventKind) {
+fn write_transaction_event(out: &mut String, transaction: &Transaction, kind: EventKind) {
     // Writing to a String cannot fail.
     let _ = write_steps(out, transaction, kind);
 }
@@ -141,22 +148,23 @@ fn write_steps(out: &mut String, transaction: &Transaction, kind: EventKind) -> 
     write!(out, "{{\"process\":{}", transaction.process)?;
     write!(out, ",\"type\":\"{}\"", kind.name())?;
     out.write_str(",\"f\":\"txn\",\"value\":[")?;
-    let is_heard = kind == EventKind::Ok;
-    for (place, step) in transaction.steps.iter().enumerate() {
-        if place > 0 {
+
+    let has_results = kind == EventKind::Ok;
+    for (index, step) in transaction.steps.iter().enumerate() {
+        if index > 0 {
             out.write_str(",")?;
         }
         match step {
             MicroOperation::Append { key, value } => write!(out, "[\"append\",{key},{value}]")?,
             MicroOperation::Write { key, value } => write!(out, "[\"w\",{key},{value}]")?,
-            read if is_heard && read.is_unrecorded() => write!(out, "[\"r\",{}]", read.key())?,
-            MicroOperation::Read { key, value: Some(value) } if is_heard => {
+            read if has_results && read.is_unrecorded() => write!(out, "[\"r\",{}]", read.key())?,
+            MicroOperation::Read { key, value: Some(value) } if has_results => {
                 write!(out, "[\"r\",{key},{value}]")?
             }
-            MicroOperation::ReadList { key, values: Some(values) } if is_heard => {
+            MicroOperation::ReadList { key, values: Some(values) } if has_results => {
                 write!(out, "[\"r\",{key},[")?;
-                for (place, value) in values.iter().enumerate() {
-                    let comma = if place > 0 { "," } else { "" };
+                for (index, value) in values.iter().enumerate() {
+                    let comma = if index > 0 { "," } else { "" };
                     write!(out, "{comma}{value}")?;
                 }
                 out.write_str("]]")?;
@@ -167,6 +175,7 @@ fn write_steps(out: &mut String, transaction: &Transaction, kind: EventKind) -> 
         }
     }
     out.write_str("]")?;
+
     let at = match kind {
         EventKind::Invoke => Some(transaction.call),
         _ => transaction.end,

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::{
     Settings,
-    object::{Distortion, Object},
+    object::{Corruption, Object},
     rng::Rng,
 };
 use crate::{BankInput, BankOutput, CounterCall, CounterInput, CounterOutput, Value};
@@ -21,14 +21,14 @@ impl Object for CounterObject {
     type Input = CounterInput;
     type Output = CounterOutput;
 
-    fn ask(&mut self, rng: &mut Rng, _: &Settings) -> CounterInput {
+    fn next_input(&mut self, rng: &mut Rng, _: &Settings) -> CounterInput {
         match rng.below(2) {
             0 => CounterInput::add(amount(rng)),
             _ => CounterInput::read(),
         }
     }
 
-    fn answer(&mut self, input: &CounterInput) -> CounterOutput {
+    fn execute(&mut self, input: &CounterInput) -> CounterOutput {
         let CounterCall::Add(number) = input.call else {
             return CounterOutput::Value(self.0);
         };
@@ -36,17 +36,17 @@ impl Object for CounterObject {
         CounterOutput::Done
     }
 
-    fn distort(
+    fn corrupt(
         &self,
         _: &mut Rng,
         _: &CounterInput,
         output: &CounterOutput,
         _: Option<&CounterOutput>,
-    ) -> Option<Distortion<CounterOutput>> {
+    ) -> Option<Corruption<CounterOutput>> {
         let CounterOutput::Value(sum) = output else {
             return None;
         };
-        Some(Distortion::Instead(CounterOutput::Value(sum - sum / 10 - 1)))
+        Some(Corruption::Replace(CounterOutput::Value(sum - sum / 10 - 1)))
     }
 }
 
@@ -57,7 +57,7 @@ impl Object for BankObject {
     type Input = BankInput;
     type Output = BankOutput;
 
-    fn ask(&mut self, rng: &mut Rng, _: &Settings) -> BankInput {
+    fn next_input(&mut self, rng: &mut Rng, _: &Settings) -> BankInput {
         if rng.below(2) == 0 {
             return BankInput::Read;
         }
@@ -66,7 +66,7 @@ impl Object for BankObject {
         BankInput::transfer(source as i64, target as i64, amount(rng))
     }
 
-    fn answer(&mut self, input: &BankInput) -> BankOutput {
+    fn execute(&mut self, input: &BankInput) -> BankOutput {
         let BankInput::Transfer { source: Value::Int(source), target: Value::Int(target), amount } =
             input
         else {
@@ -74,6 +74,7 @@ impl Object for BankObject {
                 (0..).map(Value::Int).zip(self.0.iter().copied()).collect(),
             );
         };
+
         if self.0[*source as usize] < *amount {
             return BankOutput::Refused;
         }
@@ -82,18 +83,18 @@ impl Object for BankObject {
         BankOutput::Done
     }
 
-    fn distort(
+    fn corrupt(
         &self,
         rng: &mut Rng,
         _: &BankInput,
         output: &BankOutput,
         _: Option<&BankOutput>,
-    ) -> Option<Distortion<BankOutput>> {
+    ) -> Option<Corruption<BankOutput>> {
         let BankOutput::Balances(balances) = output else {
             return None;
         };
         let mut wrong = balances.clone();
         wrong[rng.below(balances.len())].1 += amount(rng);
-        Some(Distortion::Instead(BankOutput::Balances(wrong)))
+        Some(Corruption::Replace(BankOutput::Balances(wrong)))
     }
 }

@@ -18,39 +18,39 @@ pub(super) trait Object {
     type Output: Clone;
 
     /// The next input of a client.
-    fn ask(&mut self, rng: &mut Rng, settings: &Settings) -> Self::Input;
+    fn next_input(&mut self, rng: &mut Rng, settings: &Settings) -> Self::Input;
 
     /// Executes the operation.
-    fn answer(&mut self, input: &Self::Input) -> Self::Output;
+    fn execute(&mut self, input: &Self::Input) -> Self::Output;
 
-    /// Executes the operation of this client. Default: as for any other.
-    fn answer_client(&mut self, _: usize, _: &mut Rng, input: &Self::Input) -> Self::Output {
-        self.answer(input)
+    /// Executes the operation for a given client. By default, the client is ignored.
+    fn execute_for_client(&mut self, _: usize, _: &mut Rng, input: &Self::Input) -> Self::Output {
+        self.execute(input)
     }
 
     /// A wrong output in place of `output`; `other` is the output of a later operation. `None` if every output is
     /// correct.
-    fn distort(
+    fn corrupt(
         &self,
         rng: &mut Rng,
         input: &Self::Input,
         output: &Self::Output,
         other: Option<&Self::Output>,
-    ) -> Option<Distortion<Self::Output>>;
+    ) -> Option<Corruption<Self::Output>>;
 }
 
 /// A wrong output.
-pub(super) enum Distortion<O> {
-    Instead(O),
+pub(super) enum Corruption<O> {
+    Replace(O),
     /// The two operations exchange their outputs.
-    Exchange,
+    Swap,
 }
 
 /// Values 1, 2, 3 … with occasional repetitions.
 #[derive(Default)]
-struct Fresh(i64);
+struct ValueSource(i64);
 
-impl Fresh {
+impl ValueSource {
     fn next(&mut self, rng: &mut Rng, settings: &Settings) -> i64 {
         if self.0 > 0 && rng.per_mille(settings.repeated_per_mille) {
             return self.known(rng);
@@ -59,7 +59,7 @@ impl Fresh {
         self.0
     }
 
-    /// A value that was used before, or 1.
+    /// A previously used value, or 1 if there is none.
     fn known(&self, rng: &mut Rng) -> i64 {
         let below = rng.below(usize::try_from(self.0).unwrap_or(usize::MAX));
         i64::try_from(below).unwrap_or(0).saturating_add(1)
@@ -83,7 +83,7 @@ const NEAR: usize = 8;
 
 #[derive(Default)]
 pub(super) struct RegisterObject {
-    fresh: Fresh,
+    source: ValueSource,
     value: Value,
 }
 
@@ -91,14 +91,14 @@ impl Object for RegisterObject {
     type Input = RegisterInput;
     type Output = RegisterOutput;
 
-    fn ask(&mut self, rng: &mut Rng, settings: &Settings) -> RegisterInput {
+    fn next_input(&mut self, rng: &mut Rng, settings: &Settings) -> RegisterInput {
         match rng.below(2) {
-            0 => RegisterInput::write(self.fresh.next(rng, settings)),
+            0 => RegisterInput::write(self.source.next(rng, settings)),
             _ => RegisterInput::read(),
         }
     }
 
-    fn answer(&mut self, input: &RegisterInput) -> RegisterOutput {
+    fn execute(&mut self, input: &RegisterInput) -> RegisterOutput {
         match &input.call {
             RegisterCall::Write(value) => {
                 self.value = value.clone();
@@ -108,29 +108,29 @@ impl Object for RegisterObject {
         }
     }
 
-    fn distort(
+    fn corrupt(
         &self,
         rng: &mut Rng,
         _: &RegisterInput,
         output: &RegisterOutput,
         _: Option<&RegisterOutput>,
-    ) -> Option<Distortion<RegisterOutput>> {
+    ) -> Option<Corruption<RegisterOutput>> {
         let RegisterOutput::Value(seen) = output else {
             return None;
         };
         let stale = match seen {
             // The previous value is often still correct.
-            Value::Int(seen) => seen.saturating_sub(Fresh::step_back(rng)),
-            _ => self.fresh.known(rng),
+            Value::Int(seen) => seen.saturating_sub(ValueSource::step_back(rng)),
+            _ => self.source.known(rng),
         };
         let stale = if stale < 1 { Value::Nil } else { stale.into() };
-        Some(Distortion::Instead(RegisterOutput::Value(stale)))
+        Some(Corruption::Replace(RegisterOutput::Value(stale)))
     }
 }
 
 #[derive(Default)]
 pub(super) struct SetObject {
-    fresh: Fresh,
+    source: ValueSource,
     values: BTreeSet<Value>,
 }
 
@@ -138,15 +138,15 @@ impl Object for SetObject {
     type Input = SetInput;
     type Output = SetOutput;
 
-    fn ask(&mut self, rng: &mut Rng, settings: &Settings) -> SetInput {
+    fn next_input(&mut self, rng: &mut Rng, settings: &Settings) -> SetInput {
         match rng.below(4) {
-            0 => SetInput::add(self.fresh.next(rng, settings)),
-            1 => SetInput::remove(self.fresh.recent(rng, NEAR)),
-            _ => SetInput::contains(self.fresh.recent(rng, NEAR)),
+            0 => SetInput::add(self.source.next(rng, settings)),
+            1 => SetInput::remove(self.source.recent(rng, NEAR)),
+            _ => SetInput::contains(self.source.recent(rng, NEAR)),
         }
     }
 
-    fn answer(&mut self, input: &SetInput) -> SetOutput {
+    fn execute(&mut self, input: &SetInput) -> SetOutput {
         match &input.call {
             SetCall::Add(value) => {
                 self.values.insert(value.clone());
@@ -165,15 +165,15 @@ impl Object for SetObject {
         }
     }
 
-    fn distort(
+    fn corrupt(
         &self,
         _: &mut Rng,
         _: &SetInput,
         output: &SetOutput,
         _: Option<&SetOutput>,
-    ) -> Option<Distortion<SetOutput>> {
+    ) -> Option<Corruption<SetOutput>> {
         match output {
-            SetOutput::Truth(truth) => Some(Distortion::Instead(SetOutput::Truth(!truth))),
+            SetOutput::Truth(flag) => Some(Corruption::Replace(SetOutput::Truth(!flag))),
             _ => None,
         }
     }
@@ -181,11 +181,11 @@ impl Object for SetObject {
 
 /// A queue, a stack or a priority queue: its content, and the source of the next value.
 pub(super) struct PoolObject {
-    fresh: Fresh,
-    inside: Inside,
+    source: ValueSource,
+    content: Content,
 }
 
-enum Inside {
+enum Content {
     Queue(VecDeque<Value>),
     Stack(Vec<Value>),
     Greatest(BTreeSet<(Value, u64)>, u64),
@@ -193,26 +193,26 @@ enum Inside {
 
 impl PoolObject {
     pub(super) fn queue() -> Self {
-        Self::of(Inside::Queue(VecDeque::new()))
+        Self::of(Content::Queue(VecDeque::new()))
     }
 
     pub(super) fn stack() -> Self {
-        Self::of(Inside::Stack(Vec::new()))
+        Self::of(Content::Stack(Vec::new()))
     }
 
     pub(super) fn greatest() -> Self {
-        Self::of(Inside::Greatest(BTreeSet::new(), 0))
+        Self::of(Content::Greatest(BTreeSet::new(), 0))
     }
 
-    fn of(inside: Inside) -> Self {
-        Self { fresh: Fresh::default(), inside }
+    fn of(content: Content) -> Self {
+        Self { source: ValueSource::default(), content }
     }
 
     fn put(&mut self, value: &Value) {
-        match &mut self.inside {
-            Inside::Queue(values) => values.push_back(value.clone()),
-            Inside::Stack(values) => values.push(value.clone()),
-            Inside::Greatest(values, count) => {
+        match &mut self.content {
+            Content::Queue(values) => values.push_back(value.clone()),
+            Content::Stack(values) => values.push(value.clone()),
+            Content::Greatest(values, count) => {
                 *count = count.saturating_add(1);
                 values.insert((value.clone(), *count));
             }
@@ -220,10 +220,10 @@ impl PoolObject {
     }
 
     fn take(&mut self) -> Option<Value> {
-        match &mut self.inside {
-            Inside::Queue(values) => values.pop_front(),
-            Inside::Stack(values) => values.pop(),
-            Inside::Greatest(values, _) => values.pop_last().map(|(value, _)| value),
+        match &mut self.content {
+            Content::Queue(values) => values.pop_front(),
+            Content::Stack(values) => values.pop(),
+            Content::Greatest(values, _) => values.pop_last().map(|(value, _)| value),
         }
     }
 }
@@ -232,13 +232,13 @@ impl Object for PoolObject {
     type Input = PoolInput;
     type Output = PoolOutput;
 
-    fn ask(&mut self, rng: &mut Rng, settings: &Settings) -> PoolInput {
+    fn next_input(&mut self, rng: &mut Rng, settings: &Settings) -> PoolInput {
         match rng.below(2) {
             0 => {
-                let number = self.fresh.next(rng, settings);
-                PoolInput::put(match self.inside {
-                    // Odd numbers are negated, so that priorities do not only rise.
-                    Inside::Greatest(..) if number % 2 == 1 => number.saturating_neg(),
+                let number = self.source.next(rng, settings);
+                PoolInput::put(match self.content {
+                    // Negate odd numbers, so that priorities are not monotonic.
+                    Content::Greatest(..) if number % 2 == 1 => number.saturating_neg(),
                     _ => number,
                 })
             }
@@ -246,7 +246,7 @@ impl Object for PoolObject {
         }
     }
 
-    fn answer(&mut self, input: &PoolInput) -> PoolOutput {
+    fn execute(&mut self, input: &PoolInput) -> PoolOutput {
         match &input.call {
             PoolCall::Put(value) => {
                 self.put(value);
@@ -256,18 +256,18 @@ impl Object for PoolObject {
         }
     }
 
-    fn distort(
+    fn corrupt(
         &self,
         rng: &mut Rng,
         _: &PoolInput,
         output: &PoolOutput,
         other: Option<&PoolOutput>,
-    ) -> Option<Distortion<PoolOutput>> {
+    ) -> Option<Corruption<PoolOutput>> {
         match (output, other) {
             (PoolOutput::Taken(_), Some(PoolOutput::Taken(_))) if rng.below(2) == 0 => {
-                Some(Distortion::Exchange)
+                Some(Corruption::Swap)
             }
-            (PoolOutput::Taken(_), _) => Some(Distortion::Instead(PoolOutput::Empty)),
+            (PoolOutput::Taken(_), _) => Some(Corruption::Replace(PoolOutput::Empty)),
             _ => None,
         }
     }

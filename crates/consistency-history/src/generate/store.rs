@@ -4,13 +4,13 @@ use alloc::{vec, vec::Vec};
 
 use super::{
     Settings,
-    object::{Distortion, Object},
+    object::{Corruption, Object},
     rng::Rng,
 };
 use crate::{KvInput, KvOutput, Value};
 
 pub(super) struct StoreObject {
-    /// The most writes that a read misses.
+    /// The maximum number of writes that a read misses.
     lag: usize,
     /// The writes of each key, each with the length of the log after it.
     versions: Vec<Vec<(usize, Value)>>,
@@ -45,7 +45,7 @@ impl Object for StoreObject {
     type Input = KvInput;
     type Output = KvOutput;
 
-    fn ask(&mut self, rng: &mut Rng, _: &Settings) -> KvInput {
+    fn next_input(&mut self, rng: &mut Rng, _: &Settings) -> KvInput {
         let key = rng.below(self.versions.len()) as i64;
         if rng.below(2) == 0 {
             return KvInput::get(key);
@@ -54,7 +54,7 @@ impl Object for StoreObject {
         KvInput::put(key, self.last_value)
     }
 
-    fn answer(&mut self, input: &KvInput) -> KvOutput {
+    fn execute(&mut self, input: &KvInput) -> KvOutput {
         let KvInput::Put { key, value } = input else {
             return self.read(input.key(), self.length);
         };
@@ -63,30 +63,32 @@ impl Object for StoreObject {
         KvOutput::Done
     }
 
-    fn answer_client(&mut self, client: usize, rng: &mut Rng, input: &KvInput) -> KvOutput {
+    fn execute_for_client(&mut self, client: usize, rng: &mut Rng, input: &KvInput) -> KvOutput {
         let KvInput::Get { key } = input else {
             self.seen[client] = self.length + 1;
-            return self.answer(input);
+            return self.execute(input);
         };
+
         let length = self.length.saturating_sub(rng.below(self.lag.saturating_add(1)));
         self.seen[client] = length.max(self.seen[client]);
         self.read(key, self.seen[client])
     }
 
-    /// The value of the key some ten writes for each client earlier.
-    fn distort(
+    /// Returns a stale value: the one from ten writes per client earlier in the log.
+    fn corrupt(
         &self,
         _: &mut Rng,
         input: &KvInput,
         output: &KvOutput,
         _: Option<&KvOutput>,
-    ) -> Option<Distortion<KvOutput>> {
+    ) -> Option<Corruption<KvOutput>> {
         let KvOutput::Value(seen) = output else {
             return None;
         };
+
         let (after, _) =
             self.versions[Self::index(input.key())].iter().find(|(_, value)| value == seen)?;
-        Some(Distortion::Instead(
+        Some(Corruption::Replace(
             self.read(input.key(), after.saturating_sub(10 * self.seen.len())),
         ))
     }

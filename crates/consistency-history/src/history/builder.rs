@@ -10,7 +10,7 @@ use alloc::{
 
 use super::{
     Lines, Operations,
-    record::{completion, found_of},
+    record::{completion, found_text},
 };
 use crate::indexed::IndexedMap;
 use crate::{
@@ -22,7 +22,7 @@ use crate::{
 /// [`History::operations`](crate::History::operations), and only the operations take memory. Every event costs O(log
 /// processes), plus the cost of the model's notation.
 ///
-/// An error is that of the first event that causes one, in the order of the events.
+/// Errors are reported in event order, by the first invalid event.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -47,7 +47,7 @@ pub struct OperationsBuilder<'m, M: Notation> {
     model: &'m M,
     operations: Operations<M>,
     /// The index in `calls` for each process. It is reused for the next call.
-    places: IndexedMap<ProcessId, usize>,
+    call_indices: IndexedMap<ProcessId, usize>,
     calls: Vec<Call>,
     lines: Lines,
     position: u64,
@@ -70,7 +70,7 @@ impl<'m, M: Notation> OperationsBuilder<'m, M> {
         Self {
             model,
             operations: Vec::new(),
-            places: IndexedMap::new(),
+            call_indices: IndexedMap::new(),
             calls: Vec::new(),
             lines: Lines::new(),
             position: 0,
@@ -108,17 +108,18 @@ impl<'m, M: Notation> OperationsBuilder<'m, M> {
 
     fn begin(&mut self, line: u64, event: Event, at: Moment) -> Result<(), Error> {
         let process = event.process;
-        let place = self.places.get(&process).copied();
-        let last = place.and_then(|place| self.calls.get_mut(place));
+        let index = self.call_indices.get(&process).copied();
+        let last = index.and_then(|index| self.calls.get_mut(index));
         if let Some(last) = &last
             && last.is_open
         {
             return Err(Error::ProcessBusy { line, process, opened_line: last.line });
         }
+
         let input = self
             .model
             .read_call(&event)
-            .map_err(|expected| refuse(self.model, line, &event, expected))?;
+            .map_err(|expected| notation_error(self.model, line, &event, expected))?;
         let call = Call {
             is_open: true,
             operation: self.operations.len(),
@@ -126,12 +127,14 @@ impl<'m, M: Notation> OperationsBuilder<'m, M> {
             function: event.function,
             key: event.key.filter(|key| *key != Value::Nil),
         };
+
         if let Some(last) = last {
             *last = call;
         } else {
-            self.places.insert(process, self.calls.len());
+            self.call_indices.insert(process, self.calls.len());
             self.calls.push(call);
         }
+
         self.operations.push(Operation {
             process,
             call: at,
@@ -143,36 +146,43 @@ impl<'m, M: Notation> OperationsBuilder<'m, M> {
 
     fn end(&mut self, line: u64, event: &Event, at: Moment) -> Result<(), Error> {
         let process = event.process;
-        let place = self.places.get(&process);
-        let open = place.and_then(|place| self.calls.get_mut(*place)).filter(|call| call.is_open);
+        let index = self.call_indices.get(&process);
+        let open = index.and_then(|index| self.calls.get_mut(*index)).filter(|call| call.is_open);
         let Some(open) = open else {
             if event.kind == EventKind::Fail {
                 return Ok(());
             }
             return Err(Error::NeverInvoked { line, process });
         };
+
         let key = event.key.as_ref().filter(|key| **key != Value::Nil);
         let is_other_key = key.is_some() && key != open.key.as_ref();
         if open.function != event.function || is_other_key {
             return Err(Error::PairDiffers { line, opened_line: open.line });
         }
+
         if let Some(operation) = self.operations.get_mut(open.operation) {
             let input = &operation.input;
             operation.completion = completion(self.model, input, event, at)
-                .map_err(|expected| refuse(self.model, line, event, expected))?;
+                .map_err(|expected| notation_error(self.model, line, event, expected))?;
         }
         open.is_open = false;
         Ok(())
     }
 }
 
-fn refuse(model: &impl Notation, line: u64, event: &Event, expected: &'static str) -> Error {
+fn notation_error(
+    model: &impl Notation,
+    line: u64,
+    event: &Event,
+    expected: &'static str,
+) -> Error {
     let function: String = event.function.to_string();
     Error::Notation {
         line,
         model: model.name(),
         function,
         expected,
-        found: found_of(event, expected),
+        found: found_text(event, expected),
     }
 }

@@ -5,10 +5,10 @@ use alloc::vec::Vec;
 
 use super::{
     Event, EventKind, Function, History,
-    calls::{Placed, gathered},
-    in_time::Layout,
-    keys::asks,
+    calls::{RankedEvent, sorted_table},
+    keys::takes_no_argument,
     positions::{Positions, Section},
+    time_order::Layout,
 };
 use crate::{Error, ProcessId, Value};
 
@@ -16,7 +16,7 @@ impl History {
     /// Whether the history has the function `drain`, which removes all remaining values of a queue.
     #[must_use]
     pub fn has_drains(&self) -> bool {
-        (0..self.table.len()).any(|place| self.table.function_of(place).is_some_and(is_drain))
+        (0..self.table.len()).any(|index| self.table.function_of(index).is_some_and(is_drain))
     }
 
     /// Replaces each drain by one `take` operation, such as [`Function::Dequeue`], for each value
@@ -33,13 +33,15 @@ impl History {
         if !self.has_drains() {
             return Ok(self);
         }
-        let places = 0..self.table.len();
-        let processes = places.filter_map(|place| Some(self.table.process(place)?.0));
+
+        let indices = 0..self.table.len();
+        let processes = indices.filter_map(|index| Some(self.table.process(index)?.0));
         let mut next_process = processes.max().unwrap_or(0).saturating_add(1);
         let (puts, takes) = self.puts_and_takes();
-        let left = puts.saturating_sub(takes);
+        let remaining = puts.saturating_sub(takes);
+
         let mut drained: BTreeSet<usize> = BTreeSet::new();
-        let mut placed: Vec<Placed> = Vec::new();
+        let mut ranked: Vec<RankedEvent> = Vec::new();
         let ticks = if self.keeps_ties() { Ticks::of(&self) } else { Ticks::default() };
         for [call, end] in &self.pairs {
             let (call, end) = (*call as usize, *end as usize);
@@ -49,34 +51,43 @@ impl History {
             let Some(event) = self.table.event(call) else {
                 continue;
             };
+
             drained.extend([call, end]);
             let end_event = self.table.event(end);
-            let line = |place: usize| self.lines.get(place).unwrap_or(0);
+            let line = |index: usize| self.lines.get(index).unwrap_or(0);
             let taken = match &end_event {
-                Some(it) if it.kind == EventKind::Fail => continue,
-                // It ends when it finds nothing more.
-                Some(it) if it.kind == EventKind::Ok => match &it.value {
+                Some(ended) if ended.kind == EventKind::Fail => continue,
+                // A drain ends with a take that finds the queue empty.
+                Some(ended) if ended.kind == EventKind::Ok => match &ended.value {
                     Value::List(values) => {
                         let values = values.iter().chain([&Value::Nil]);
                         values.cloned().map(Some).collect()
                     }
                     Value::Nil => alloc::vec![Some(Value::Nil)],
                     _ => {
-                        return Err(self.refuse("queue", end, it, "a list of the values taken"));
+                        return Err(self.notation_error(
+                            "queue",
+                            end,
+                            ended,
+                            "a list of the values taken",
+                        ));
                     }
                 },
-                _ => alloc::vec![None; left],
+                _ => alloc::vec![None; remaining],
             };
+
             let end = if end_event.is_some() { end } else { call };
-            let is_shared = |place| ticks.shared.contains(&self.table.time_ns(place));
-            let is_alone = end == call.saturating_add(1) && !is_shared(call) && !is_shared(end);
+            let is_shared = |index| ticks.shared.contains(&self.table.time_ns(index));
+            let is_uninterrupted =
+                end == call.saturating_add(1) && !is_shared(call) && !is_shared(end);
             let mut time_ns = event.time_ns;
             for value in taken {
                 let mut process = event.process;
-                if !is_alone || value.is_none() {
+                if !is_uninterrupted || value.is_none() {
                     process = ProcessId(next_process);
                     next_process = next_process.saturating_add(1);
                 }
+
                 let invoke = Event {
                     process,
                     function: take.clone(),
@@ -84,29 +95,31 @@ impl History {
                     time_ns,
                     ..event.clone()
                 };
-                // Events of one place keep the order in which they are added.
-                let at = if is_alone { end } else { call };
-                placed.push((at as u64, line(call), invoke.clone()));
-                if let (Some(value), Some(it)) = (value, &end_event) {
-                    let answer =
-                        Event { kind: EventKind::Ok, value, time_ns: it.time_ns, ..invoke };
-                    placed.push((end as u64, line(end), answer));
-                    if is_alone && self.is_sorted_by_time() {
+
+                // The sort is stable, so events of equal rank keep their insertion order.
+                let at = if is_uninterrupted { end } else { call };
+                ranked.push((at as u64, line(call), invoke.clone()));
+                if let (Some(value), Some(ended)) = (value, &end_event) {
+                    let completion =
+                        Event { kind: EventKind::Ok, value, time_ns: ended.time_ns, ..invoke };
+                    ranked.push((end as u64, line(end), completion));
+                    if is_uninterrupted && self.is_sorted_by_time() {
                         // The next take of this process must not be sorted before this completion.
-                        time_ns = it.time_ns;
+                        time_ns = ended.time_ns;
                     }
                 }
             }
         }
-        for (place, event) in self.table.iter().enumerate() {
-            if !drained.contains(&place) {
-                let line = self.lines.get(place).unwrap_or(0);
-                placed.push((place as u64, line, event));
+
+        for (index, event) in self.table.iter().enumerate() {
+            if !drained.contains(&index) {
+                let line = self.lines.get(index).unwrap_or(0);
+                ranked.push((index as u64, line, event));
             }
         }
 
-        let positions = self.keeps_ties().then(|| ticks.positions(&self, &placed));
-        let (table, lines) = gathered(placed)?;
+        let positions = self.keeps_ties().then(|| ticks.positions(&self, &ranked));
+        let (table, lines) = sorted_table(ranked)?;
         if positions.is_some() {
             let mut history = Self::from_lines(table, lines, self.skipped())?;
             history.sorted = positions;
@@ -118,7 +131,7 @@ impl History {
         }
     }
 
-    /// The number of calls that put a value, and of those that took one.
+    /// The number of invoked insertions, and the number of values removed.
     fn puts_and_takes(&self) -> (usize, usize) {
         let (mut puts, mut takes) = (0_usize, 0_usize);
         for event in self.iter() {
@@ -128,7 +141,9 @@ impl History {
                 (EventKind::Ok, Value::List(values)) if is_drain(&event.function) => {
                     takes = takes.saturating_add(values.len());
                 }
-                (EventKind::Ok, value) if asks(&event.function) && *value != Value::Nil => {
+                (EventKind::Ok, value)
+                    if takes_no_argument(&event.function) && *value != Value::Nil =>
+                {
                     takes = takes.saturating_add(1);
                 }
                 _ => {}
@@ -173,22 +188,22 @@ impl Ticks {
 
     /// The positions of the expanded events, each of which replaces an event of `history`.
     ///
-    /// Takes on separate processes form no ties, so only positions can keep them in the order of
-    /// their client. These can show the order of one process in each tick: its events lie between
-    /// the invocations and the completions of all others.
-    fn positions(&self, history: &History, placed: &[Placed]) -> Positions {
-        let mut places: Vec<usize> = placed.iter().map(|(place, ..)| *place as usize).collect();
-        places.sort_unstable();
+    /// Takes on separate processes form no ties, so only positions can preserve their client's
+    /// order. Positions can do that for one process per tick: its events lie between the
+    /// invocations and the completions of all other processes.
+    fn positions(&self, history: &History, ranked: &[RankedEvent]) -> Positions {
+        let mut indices: Vec<usize> = ranked.iter().map(|(index, ..)| *index as usize).collect();
+        indices.sort_unstable();
 
         let table = &history.table;
-        let mut events: Vec<u32> = (0..places.len() as u32).collect();
+        let mut events: Vec<u32> = (0..indices.len() as u32).collect();
         events.sort_by_cached_key(|event| {
-            let place = places[*event as usize];
-            let (tick, position) = (table.time_ns(place), history.position(place));
+            let index = indices[*event as usize];
+            let (tick, position) = (table.time_ns(index), history.position(index));
             match self.drainers.get(&tick).copied() {
                 None => (tick, Section::First, position),
-                drainer if drainer == table.process(place) => (tick, Section::Ties, place as u64),
-                _ if table.kind(place) == Some(EventKind::Invoke) => {
+                drainer if drainer == table.process(index) => (tick, Section::Ties, index as u64),
+                _ if table.kind(index) == Some(EventKind::Invoke) => {
                     (tick, Section::First, position)
                 }
                 _ => (tick, Section::Last, position),

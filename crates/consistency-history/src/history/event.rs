@@ -19,7 +19,7 @@ use crate::{ProcessId, Value};
 pub enum EventKind {
     /// The operation was called.
     Invoke,
-    /// It happened, and the client received the result.
+    /// The operation took effect, and the client received the result.
     Ok,
     /// The operation had no effect. Only its error can report an observation.
     Fail,

@@ -54,10 +54,11 @@ impl KeyPlace {
         let Some((_, value)) = halves else {
             return Self::Field;
         };
+
         match (&call.function, pair(value)) {
             (Function::Cas, None) => Self::Field,
             (Function::Cas, Some(_)) => Self::Value,
-            (function, _) if asks(function) && *value == Value::Nil => Self::Value,
+            (function, _) if takes_no_argument(function) && *value == Value::Nil => Self::Value,
             _ => self,
         }
     }
@@ -70,16 +71,17 @@ impl History {
         if self.pairs.is_empty() {
             return KeyPlace::Field;
         }
+
         let calls = self.pairs.iter();
         let calls = calls.filter_map(|[call, _]| self.table.event(*call as usize));
-        let mut place = KeyPlace::Unclear;
+        let mut detected = KeyPlace::Unclear;
         for call in calls {
-            place = place.after(&call);
-            if place == KeyPlace::Field {
+            detected = detected.after(&call);
+            if detected == KeyPlace::Field {
                 break;
             }
         }
-        place
+        detected
     }
 
     /// Splits the `[key value]` pair of each event into its key and its value. O(n).
@@ -88,25 +90,27 @@ impl History {
     /// [`Error::NotKeyed`] if a value is not a pair, and [`Error::PairDiffers`] if a completion has
     /// a different key than its invocation.
     pub fn with_keys_from_values(mut self) -> Result<Self, Error> {
-        for place in 0..self.table.len() {
-            let Some([_, value]) = self.table.key_and_value(place) else {
+        for index in 0..self.table.len() {
+            let Some([_, value]) = self.table.key_and_value(index) else {
                 continue;
             };
             if let Some(halves) = self.table.values.halves(value) {
-                self.table.set_key_and_value(place, halves);
+                self.table.set_key_and_value(index, halves);
                 continue;
             }
-            match self.table.kind(place) {
+
+            match self.table.kind(index) {
                 Some(EventKind::Fail | EventKind::Info) => {}
-                // A completion may leave out what its call said.
+                // A completion may omit the key and value of its invocation.
                 Some(EventKind::Ok) if value == Code::NIL => {}
                 _ => {
-                    let line = self.lines.get(place).unwrap_or(0);
+                    let line = self.lines.get(index).unwrap_or(0);
                     let found = self.table.values.value(value).to_string();
                     return Err(Error::NotKeyed { line, found });
                 }
             }
         }
+
         for [call, end] in self.pairs.iter().map(|pair| pair.map(|it| it as usize)) {
             if end < self.table.len() && !self.table.repeats(call, end) {
                 return Err(Error::PairDiffers {
@@ -115,7 +119,8 @@ impl History {
                 });
             }
         }
-        self.listed = OnceBox::new();
+
+        self.event_cache = OnceBox::new();
         Ok(self)
     }
 
@@ -134,10 +139,10 @@ impl History {
     /// ```
     #[must_use]
     pub fn with_nil_reads_unknown(mut self) -> Self {
-        // An operation that only observes constrains nothing without its answer.
+        // A read without a result constrains nothing, so it can count as failed.
         let reads: Vec<u32> = self.nil_reads().collect();
         self.table.fail(&reads, "its answer is unknown");
-        self.listed = OnceBox::new();
+        self.event_cache = OnceBox::new();
         self
     }
 
@@ -147,21 +152,21 @@ impl History {
         self.nil_reads().next().is_some()
     }
 
-    /// The places of the reads that answered nil, ascending.
+    /// The indices of the reads that returned nil, ascending.
     fn nil_reads(&self) -> impl Iterator<Item = u32> {
-        let is_nil_read = |place: &u32| {
-            let place = *place as usize;
-            let value = self.table.key_and_value(place).map(|[_, value]| value);
+        let is_nil_read = |index: &u32| {
+            let index = *index as usize;
+            let value = self.table.key_and_value(index).map(|[_, value]| value);
             value == Some(Code::NIL)
-                && self.table.kind(place) == Some(EventKind::Ok)
-                && matches!(self.table.function_of(place), Some(Function::Read | Function::Get))
+                && self.table.kind(index) == Some(EventKind::Ok)
+                && matches!(self.table.function_of(index), Some(Function::Read | Function::Get))
         };
         (0..self.table.len() as u32).filter(is_nil_read)
     }
 }
 
 /// Whether this function is called without an argument.
-pub(crate) fn asks(function: &Function) -> bool {
+pub(crate) fn takes_no_argument(function: &Function) -> bool {
     match function {
         Function::Read
         | Function::Get

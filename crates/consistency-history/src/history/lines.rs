@@ -24,8 +24,8 @@ pub struct Lines {
     differences: Vec<u8>,
     length: usize,
     last: u64,
-    /// The lines in an order of their own; empty if they rise.
-    sorted_otherwise: Vec<u64>,
+    /// Uncompressed lines, for reordered events. Empty otherwise.
+    unsorted: Vec<u64>,
 }
 
 impl Lines {
@@ -35,13 +35,13 @@ impl Lines {
             differences: Vec::new(),
             length: 0,
             last: 0,
-            sorted_otherwise: Vec::new(),
+            unsorted: Vec::new(),
         }
     }
 
-    /// These lines, which may fall.
+    /// Stores lines that need not be ascending.
     pub(crate) fn in_any_order(lines: Vec<u64>) -> Self {
-        Self { sorted_otherwise: lines, ..Self::new() }
+        Self { unsorted: lines, ..Self::new() }
     }
 
     /// Adds the next line. A number below the previous line counts as the previous line.
@@ -58,20 +58,22 @@ impl Lines {
             }
             self.differences.push(difference as u8);
         }
+
         self.length = self.length.saturating_add(1);
         self.last = line;
     }
 
     /// The line of the entry at this index, from 1. O(1): it adds at most 63 differences.
     #[must_use]
-    pub fn get(&self, place: usize) -> Option<u64> {
-        if place >= self.length {
-            return self.sorted_otherwise.get(place).copied();
+    pub fn get(&self, index: usize) -> Option<u64> {
+        if index >= self.length {
+            return self.unsorted.get(index).copied();
         }
-        let (anchor, start) = *self.anchors.get(place / ANCHOR_EVERY)?;
+
+        let (anchor, start) = *self.anchors.get(index / ANCHOR_EVERY)?;
         let mut line = anchor;
         let mut bytes = self.differences.get(start..)?.iter();
-        for _ in 0..place % ANCHOR_EVERY {
+        for _ in 0..index % ANCHOR_EVERY {
             let mut shift = 0_u32;
             loop {
                 let byte = *bytes.next()?;
@@ -91,16 +93,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_line_comes_back() {
+    fn line_numbers_round_trip() {
         let mut lines = Lines::new();
         let mut expected = Vec::new();
         let mut line = 1;
-        for place in 0..1_000_u64 {
-            line += [0, 1, 1, 2, 127, 128, 16_384, 1 << 40][(place % 8) as usize];
+        for index in 0..1_000_u64 {
+            line += [0, 1, 1, 2, 127, 128, 16_384, 1 << 40][(index % 8) as usize];
             lines.push(line);
             expected.push(Some(line));
         }
-        let got: Vec<_> = (0..1_000).map(|place| lines.get(place)).collect();
+
+        let got: Vec<_> = (0..1_000).map(|index| lines.get(index)).collect();
         assert_eq!(got, expected);
         assert_eq!(lines.get(1_000), None);
     }

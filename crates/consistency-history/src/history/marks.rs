@@ -24,8 +24,8 @@ impl Marks {
     pub(crate) const BARE: Self = Self(2);
     pub(super) const ALL: Self = Self(3);
 
-    /// The marks of an event of a file. An `ok` whose result is missing becomes an `info`.
-    pub(crate) fn settle(event: &mut Event, has_value: bool, is_final: bool) -> Self {
+    /// Computes the marks of a parsed event. An `ok` whose result is missing becomes an `info`.
+    pub(crate) fn classify(event: &mut Event, has_value: bool, is_final: bool) -> Self {
         let is_bare = !has_value && event.kind == EventKind::Ok;
         if is_bare && has_result(event.function.name()) {
             event.kind = EventKind::Info;
@@ -33,12 +33,12 @@ impl Marks {
         Self(if is_bare { Self::BARE.0 } else { 0 } | if is_final { Self::FINAL.0 } else { 0 })
     }
 
-    pub(crate) const fn contain(self, mark: Self) -> bool {
+    pub(crate) const fn contains(self, mark: Self) -> bool {
         self.0 & mark.0 != 0
     }
 }
 
-/// Whether every model calls the function of this name for its result.
+/// Whether this function returns a result in every model.
 pub(crate) fn has_result(function: &str) -> bool {
     matches!(
         function,
@@ -56,7 +56,7 @@ pub(crate) fn has_result(function: &str) -> bool {
 }
 
 impl Function {
-    /// Whether it is a read: every model calls it for its result.
+    /// Whether this function returns a result in every model, as a read does.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -84,7 +84,7 @@ impl History {
     /// ```
     #[must_use]
     pub fn final_operations(&self) -> Vec<OperationId> {
-        let is_final = |place: &u32| self.table.marks(*place as usize).contain(Marks::FINAL);
+        let is_final = |index: &u32| self.table.marks(*index as usize).contains(Marks::FINAL);
         let pairs = self.pairs.iter().enumerate();
         pairs.filter(|(_, pair)| pair.iter().any(is_final)).map(|(id, _)| OperationId(id)).collect()
     }
@@ -124,24 +124,26 @@ impl History {
     /// ```
     pub fn require_results(&mut self, has_result: impl Fn(&Function) -> bool) {
         let table = &self.table;
-        let oks = || (0..table.len()).filter(|place| table.kind(*place) == Some(EventKind::Ok));
+        let oks = || (0..table.len()).filter(|index| table.kind(*index) == Some(EventKind::Ok));
         let mut bare: Vec<usize> =
-            oks().filter(|place| table.marks(*place).contain(Marks::BARE)).collect();
+            oks().filter(|index| table.marks(*index).contains(Marks::BARE)).collect();
         if bare.is_empty() {
             return;
         }
-        let is_true = |place: &usize| matches!(table.key_and_value(*place), Some([_, Code::TRUE]));
+
+        let is_true = |index: &usize| matches!(table.key_and_value(*index), Some([_, Code::TRUE]));
         let mut confirmed = BTreeSet::new();
-        confirmed.extend(oks().filter(is_true).filter_map(|place| table.function_of(place)));
-        bare.retain(|place| {
-            let function = table.function_of(*place);
+        confirmed.extend(oks().filter(is_true).filter_map(|index| table.function_of(index)));
+        bare.retain(|index| {
+            let function = table.function_of(*index);
             function
                 .is_some_and(|it| has_result(it) || can_be_rejected(it) && confirmed.contains(it))
         });
-        for place in bare {
-            self.table.leave_open(place);
+
+        for index in bare {
+            self.table.leave_open(index);
         }
-        self.listed = OnceBox::new();
+        self.event_cache = OnceBox::new();
     }
 
     /// Treats each read that returned nil as having no recorded result, for an object such as a
@@ -158,24 +160,24 @@ impl History {
     /// # Ok::<(), consistency::Error>(())
     /// ```
     pub fn reject_nil_results(&mut self) {
-        for place in 0..self.table.len() {
-            if matches!(self.table.key_and_value(place), Some([_, Code::NIL]))
-                && self.table.kind(place) == Some(EventKind::Ok)
-                && self.table.function_of(place).is_some_and(Function::has_result)
+        for index in 0..self.table.len() {
+            if matches!(self.table.key_and_value(index), Some([_, Code::NIL]))
+                && self.table.kind(index) == Some(EventKind::Ok)
+                && self.table.function_of(index).is_some_and(Function::has_result)
             {
-                self.table.leave_open(place);
-                self.table.mark(place, Marks::BARE);
+                self.table.leave_open(index);
+                self.table.mark(index, Marks::BARE);
             }
         }
-        self.listed = OnceBox::new();
+        self.event_cache = OnceBox::new();
     }
 
-    /// Whether the completion at this place lacks its result.
+    /// Whether the completion at this index lacks its result.
     pub(super) fn is_unrecorded(&self, end: usize) -> bool {
         let has_polls =
             || self.table.function_of(end).is_some_and(|it| matches!(it.name(), "poll" | "txn"));
         match self.table.kind(end) {
-            Some(EventKind::Info) => self.table.marks(end).contain(Marks::BARE),
+            Some(EventKind::Info) => self.table.marks(end).contains(Marks::BARE),
             Some(EventKind::Ok) if has_polls() => {
                 self.table.event(end).is_some_and(|event| has_bare_poll(&event.value))
             }
@@ -190,6 +192,6 @@ fn can_be_rejected(function: &Function) -> bool {
 }
 
 fn has_bare_poll(value: &Value) -> bool {
-    let is_bare = |step: &Value| matches!(step, Value::List(words) if matches!(words.as_ref(), [Value::Text(word)] if word.as_ref() == "poll"));
+    let is_bare = |step: &Value| matches!(step, Value::List(items) if matches!(items.as_ref(), [Value::Text(word)] if word.as_ref() == "poll"));
     matches!(value, Value::List(steps) if steps.iter().any(is_bare))
 }

@@ -4,29 +4,30 @@ use alloc::{collections::BTreeMap, vec::Vec};
 
 use crate::ProcessId;
 
-/// Process numbers below this have a place of their own; most files have no other.
+/// Process IDs below this limit index a vector. Most files have no larger ones.
 const DENSE_MAX: u64 = 1 << 16;
 
-/// A number for each process that has an open call.
+/// Maps each process to the number of its open operation.
 #[derive(Debug, Default)]
 pub(super) struct Open {
-    /// The number plus one, or 0.
+    /// The operation number plus one, or 0 if the process is idle.
     dense: Vec<u32>,
-    others: BTreeMap<ProcessId, u32>,
+    sparse: BTreeMap<ProcessId, u32>,
 }
 
 impl Open {
-    /// Opens a call. Returns the number of the one that was open, if any.
+    /// Opens an operation. Returns the previously open operation, if any.
     #[inline]
     pub(super) fn insert(&mut self, process: ProcessId, number: u32) -> Option<u32> {
         if process.0 >= DENSE_MAX {
-            return self.others.insert(process, number);
+            return self.sparse.insert(process, number);
         }
-        let place = process.0 as usize;
-        if place >= self.dense.len() {
-            self.dense.resize(place.saturating_add(1), 0);
+
+        let index = process.0 as usize;
+        if index >= self.dense.len() {
+            self.dense.resize(index.saturating_add(1), 0);
         }
-        let slot = self.dense.get_mut(place)?;
+        let slot = self.dense.get_mut(index)?;
         core::mem::replace(slot, number.wrapping_add(1)).checked_sub(1)
     }
 
@@ -34,7 +35,7 @@ impl Open {
     #[inline]
     pub(super) fn remove(&mut self, process: ProcessId) -> Option<u32> {
         if process.0 >= DENSE_MAX {
-            return self.others.remove(&process);
+            return self.sparse.remove(&process);
         }
         let slot = self.dense.get_mut(process.0 as usize)?;
         core::mem::take(slot).checked_sub(1)
@@ -46,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_has_one_open_call_whatever_its_number() {
+    fn tracks_small_and_large_process_ids() {
         let mut open = Open::default();
         for process in [0, 7, DENSE_MAX - 1, DENSE_MAX, u64::MAX].map(ProcessId) {
             assert_eq!(open.insert(process, 3), None);

@@ -4,7 +4,9 @@ use alloc::vec::Vec;
 
 use once_cell::race::OnceBox;
 
-use super::{EventKind, Function, History, calls::gathered, keys::asks, values::Code};
+use super::{
+    EventKind, Function, History, calls::sorted_table, keys::takes_no_argument, values::Code,
+};
 use crate::Value;
 
 impl History {
@@ -22,11 +24,12 @@ impl History {
     /// # Ok::<(), consistency::Error>(())
     /// ```
     pub fn has_success(&self, is_wanted: impl Fn(&Function) -> bool) -> bool {
-        (0..self.table.len()).any(|place| {
-            self.table.kind(place) == Some(EventKind::Ok)
-                && self.table.function_of(place).is_some_and(|function| {
-                    let value = self.table.key_and_value(place).map(|[_, value]| value);
-                    is_wanted(function) && (asks(function) || value != Some(Code::FALSE))
+        (0..self.table.len()).any(|index| {
+            self.table.kind(index) == Some(EventKind::Ok)
+                && self.table.function_of(index).is_some_and(|function| {
+                    let value = self.table.key_and_value(index).map(|[_, value]| value);
+                    is_wanted(function)
+                        && (takes_no_argument(function) || value != Some(Code::FALSE))
                 })
         })
     }
@@ -34,12 +37,12 @@ impl History {
     /// The line and the error of the first failed operation that has one.
     #[must_use]
     pub fn first_error(&self) -> Option<(u64, Value)> {
-        let places = (0..self.table.len()).filter(|place| {
-            matches!(self.table.kind(*place), Some(EventKind::Fail | EventKind::Info))
+        let indices = (0..self.table.len()).filter(|index| {
+            matches!(self.table.kind(*index), Some(EventKind::Fail | EventKind::Info))
         });
-        let mut errors = places.filter_map(|place| {
-            let error = self.table.event(place)?.error?;
-            Some((self.lines.get(place).unwrap_or(0), error))
+        let mut errors = indices.filter_map(|index| {
+            let error = self.table.event(index)?.error?;
+            Some((self.lines.get(index).unwrap_or(0), error))
         });
         errors.next()
     }
@@ -52,8 +55,8 @@ impl History {
     /// # use consistency_history as consistency;
     /// use consistency::{Format, parse};
     ///
-    /// let acquire = |process: u8, answer: &str| format!(
-    ///     "{{:process {process}, :type :invoke, :f :acquire}} {{:process {process}, :type :ok, :f :acquire, :value {answer}}}"
+    /// let acquire = |process: u8, result: &str| format!(
+    ///     "{{:process {process}, :type :invoke, :f :acquire}} {{:process {process}, :type :ok, :f :acquire, :value {result}}}"
     /// );
     /// let mut history = parse((acquire(0, "true") + &acquire(1, "nil")).as_bytes(), Format::JepsenEdn)?;
     /// assert!(history.refuse_nil_acquires());
@@ -61,15 +64,16 @@ impl History {
     /// # Ok::<(), consistency::Error>(())
     /// ```
     pub fn refuse_nil_acquires(&mut self) -> bool {
-        let is_acquire = |place: usize| {
-            let function = self.table.function_of(place);
+        let is_acquire = |index: usize| {
+            let function = self.table.function_of(index);
             let is_named = function.is_some_and(|it| matches!(it.name(), "acquire" | "lock"));
-            is_named && self.table.kind(place) == Some(EventKind::Ok)
+            is_named && self.table.kind(index) == Some(EventKind::Ok)
         };
-        let (mut refused, mut is_granted) = (Vec::new(), false);
-        for place in (0..self.table.len()).filter(|place| is_acquire(*place)) {
-            match self.table.key_and_value(place) {
-                Some([_, Code::NIL]) => refused.push(place as u32),
+
+        let (mut rejected, mut is_granted) = (Vec::new(), false);
+        for index in (0..self.table.len()).filter(|index| is_acquire(*index)) {
+            match self.table.key_and_value(index) {
+                Some([_, Code::NIL]) => rejected.push(index as u32),
                 Some([_, value]) => {
                     is_granted |= match self.table.values.value(value) {
                         Value::Text(word) => word.eq_ignore_ascii_case("ok"),
@@ -79,11 +83,12 @@ impl History {
                 None => {}
             }
         }
-        if !is_granted || refused.is_empty() {
+
+        if !is_granted || rejected.is_empty() {
             return false;
         }
-        self.table.fail(&refused, "it answered nil, and others true");
-        self.listed = OnceBox::new();
+        self.table.fail(&rejected, "it answered nil, and others true");
+        self.event_cache = OnceBox::new();
         true
     }
 
@@ -92,17 +97,18 @@ impl History {
     /// completes before its invocation.
     #[must_use]
     pub fn in_order_of_lines(&self) -> Option<Self> {
-        let line = |place: u32| self.lines.get(place as usize);
+        let line = |index: u32| self.lines.get(index as usize);
         let is_whole = |[call, end]: &[u32; 2]| line(*call) == line(*end);
         if self.pairs.first().is_some_and(is_whole) {
             return None;
         }
+
         let events = self.table.iter().enumerate();
-        let placed = events.map(|(place, event)| {
-            let line = self.lines.get(place).unwrap_or(0);
+        let ranked = events.map(|(index, event)| {
+            let line = self.lines.get(index).unwrap_or(0);
             (line, line, event)
         });
-        let (table, lines) = gathered(placed.collect()).ok()?;
+        let (table, lines) = sorted_table(ranked.collect()).ok()?;
         Self::from_lines(table, lines, self.skipped()).ok()
     }
 }

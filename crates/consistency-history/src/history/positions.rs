@@ -17,7 +17,7 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::in_time::Layout;
+use super::time_order::Layout;
 use crate::ProcessId;
 use crate::order::{Arrange, set_of};
 
@@ -82,7 +82,7 @@ impl Positions {
         Self { overlapping, ..Self::of(events, layout) }
     }
 
-    /// From the event at each position.
+    /// Creates the mapping from a list of the event at each position.
     pub(super) fn of(events: Vec<u32>, layout: Layout) -> Self {
         let mut of_event = vec![0; events.len()];
         for (position, event) in (0..).zip(&events) {
@@ -121,7 +121,7 @@ fn sort_tick(tick: &mut [Timed]) -> usize {
     let mut sorted = Vec::with_capacity(tick.len());
     let mut tied_count = 0;
     for own in tick.chunk_by_mut(|one, other| one.process == other.process) {
-        // Whatever the lines say, an operation from an earlier tick is the first of its process,
+        // Regardless of line order, an operation from an earlier tick is the first of its process,
         // and one that lasts until a later tick is the last.
         let numbers: Vec<u32> = own.iter().map(|event| event.number).collect();
         own.arrange_by_key(|event| match (event.spans_ticks, event.is_end) {
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_single_tie_keeps_its_order() {
+    fn single_tie_keeps_process_order() {
         assert_eq!(by_position(&[(1, true), (0, true), (0, false), (2, false)]), [3, 1, 2, 0]);
     }
 

@@ -16,20 +16,20 @@ use alloc::vec::Vec;
 
 use once_cell::race::OnceBox;
 
-use super::{Event, EventKind, Function, History, keys::asks};
+use super::{Event, EventKind, Function, History, keys::takes_no_argument};
 use crate::indexed::{IndexedMap, IndexedSet};
 use crate::{ProcessId, Value};
 
 /// A value, and the key of its object.
-type Place = (Option<Value>, Value);
+type KeyedValue = (Option<Value>, Value);
 
-/// The answers about one element of a set.
+/// The observations of one set element.
 struct Element {
-    /// The first call of an operation that saw it.
+    /// The earliest invocation of an operation that observed the element.
     seen: u64,
-    /// The first return of an operation that changed it.
+    /// The earliest completion of an operation that changed the element.
     changed: u64,
-    /// The reads that have it.
+    /// The number of reads that contain the element.
     reads: usize,
     is_missed: bool,
     is_removed: bool,
@@ -43,9 +43,9 @@ impl Default for Element {
 }
 
 impl Element {
-    const fn may_be_earlier(&self, reads: usize) -> bool {
-        let is_always_there = !self.is_missed && self.reads == reads;
-        self.seen < self.changed && (self.is_removed || is_always_there)
+    const fn may_be_preexisting(&self, reads: usize) -> bool {
+        let is_always_present = !self.is_missed && self.reads == reads;
+        self.seen < self.changed && (self.is_removed || is_always_present)
     }
 }
 
@@ -55,38 +55,41 @@ impl History {
     #[must_use]
     #[doc(hidden)]
     pub fn without_earlier_values(mut self) -> Self {
-        let taken = self.taken_before_they_were_put();
-        self.table.fail(&taken, EARLIER);
-        let earlier = self.earlier_elements();
-        let mut unsaid = Vec::new();
+        let taken = self.takes_before_put();
+        self.table.fail(&taken, PREEXISTING);
+
+        let preexisting = self.preexisting_elements();
+        let mut excluded = Vec::new();
         for [call, end] in self.pairs.clone() {
-            let (Some(call), Some(answer)) = self.answered(call, end) else {
+            let (Some(call), Some(completion)) = self.call_and_ok(call, end) else {
                 continue;
             };
-            let is_earlier = |value: &Value| earlier.contains(&(call.key.clone(), value.clone()));
-            match answer.value {
+            let is_preexisting =
+                |value: &Value| preexisting.contains(&(call.key.clone(), value.clone()));
+            match completion.value {
                 Value::List(elements) if call.function == Function::Read => {
-                    let left = elements.iter().filter(|it| !is_earlier(it)).cloned();
+                    let left = elements.iter().filter(|it| !is_preexisting(it)).cloned();
                     self.table.set_value(end as usize, Value::list(left));
                 }
-                _ if is_earlier(&call.value) => unsaid.push(end),
+                _ if is_preexisting(&call.value) => excluded.push(end),
                 _ => {}
             }
         }
-        unsaid.sort_unstable();
-        self.table.fail(&unsaid, EARLIER);
-        self.listed = OnceBox::new();
+
+        excluded.sort_unstable();
+        self.table.fail(&excluded, PREEXISTING);
+        self.event_cache = OnceBox::new();
         self
     }
 
     /// The call and the `ok` of an operation.
-    fn answered(&self, call: u32, end: u32) -> (Option<Event>, Option<Event>) {
+    fn call_and_ok(&self, call: u32, end: u32) -> (Option<Event>, Option<Event>) {
         let end = self.table.event(end as usize).filter(|end| end.kind == EventKind::Ok);
         (self.table.event(call as usize), end)
     }
 
-    /// The returns of takes whose value no operation had begun to put in.
-    fn taken_before_they_were_put(&self) -> Vec<u32> {
+    /// The completions of takes that returned a value before any put of it was invoked.
+    fn takes_before_put(&self) -> Vec<u32> {
         /// The puts of a value so far.
         struct Puts {
             first: usize,
@@ -94,47 +97,49 @@ impl History {
             process: Option<ProcessId>,
         }
 
-        let mut puts: IndexedMap<Place, Puts> = IndexedMap::new();
+        let mut puts: IndexedMap<KeyedValue, Puts> = IndexedMap::new();
         let mut taken = Vec::new();
         for position in 0..self.table.len() {
             let sorted = self.sorted.as_ref().filter(|_| self.keeps_ties());
-            let place = sorted.and_then(|it| it.event(position as u64)).unwrap_or(position);
-            let Some(event) = self.table.event(place) else { continue };
+            let index = sorted.and_then(|it| it.event(position as u64)).unwrap_or(position);
+            let Some(event) = self.table.event(index) else { continue };
             match event.kind {
-                EventKind::Invoke if !asks(&event.function) => {
-                    let first = Puts { first: place, process: Some(event.process) };
+                EventKind::Invoke if !takes_no_argument(&event.function) => {
+                    let first = Puts { first: index, process: Some(event.process) };
                     let puts = puts.entry((event.key, event.value)).or_insert(first);
                     puts.process = puts.process.filter(|process| *process == event.process);
                 }
                 EventKind::Ok
-                    if asks(&event.function)
+                    if takes_no_argument(&event.function)
                         && !matches!(event.value, Value::Nil | Value::List(_)) =>
                 {
                     // In a tie, a later put of the same process has an earlier position.
                     let are_later =
-                        |it: &Puts| it.process == Some(event.process) && it.first > place;
+                        |it: &Puts| it.process == Some(event.process) && it.first > index;
                     if puts.get(&(event.key, event.value)).is_none_or(are_later) {
-                        taken.push(place as u32);
+                        taken.push(index as u32);
                     }
                 }
                 _ => {}
             }
         }
+
         taken.sort_unstable();
         taken
     }
 
-    /// The elements of sets that may have been there before.
-    fn earlier_elements(&self) -> IndexedSet<Place> {
-        let mut elements: IndexedMap<Place, Element> = IndexedMap::new();
+    /// The set elements that may be pre-existing.
+    fn preexisting_elements(&self) -> IndexedSet<KeyedValue> {
+        let mut elements: IndexedMap<KeyedValue, Element> = IndexedMap::new();
         let mut reads: IndexedMap<Option<Value>, usize> = IndexedMap::new();
-        for [call_place, end_place] in self.pairs.iter().copied() {
-            let (Some(call), answer) = self.answered(call_place, end_place) else {
+        for [call_index, end_index] in self.pairs.iter().copied() {
+            let (Some(call), completion) = self.call_and_ok(call_index, end_index) else {
                 continue;
             };
-            let [called, ended] = [call_place, end_place].map(|it| self.position(it as usize));
+            let [called, ended] = [call_index, end_index].map(|it| self.position(it as usize));
+
             if call.function == Function::Read {
-                let Some(Value::List(values)) = answer.map(|it| it.value) else {
+                let Some(Value::List(values)) = completion.map(|it| it.value) else {
                     continue;
                 };
                 let count = reads.entry(call.key.clone()).or_default();
@@ -146,32 +151,37 @@ impl History {
                 }
                 continue;
             }
+
             let is_removal = call.function == Function::Remove;
-            let is_question = call.function == Function::Contains;
+            let is_contains = call.function == Function::Contains;
             let element = elements.entry((call.key, call.value)).or_default();
             element.is_removed |= is_removal;
-            let Some(answer) = answer else { continue };
-            // Whether the element was there, where the answer says so: `true` says that an update changed something.
-            let was_there = match answer.value {
-                Value::Bool(truth) => Some(truth == (is_removal || is_question)),
+            let Some(completion) = completion else { continue };
+
+            // A boolean result shows whether the element was present. An update returns `true` if
+            // it changed the set.
+            let was_present = match completion.value {
+                Value::Bool(result) => Some(result == (is_removal || is_contains)),
                 _ => None,
             };
-            match was_there {
+            match was_present {
                 Some(true) => element.seen = element.seen.min(called),
                 Some(false) => element.is_missed = true,
                 None => {}
             }
-            if !is_question && answer.value != Value::Bool(false) {
+
+            if !is_contains && completion.value != Value::Bool(false) {
                 element.changed = element.changed.min(ended);
             }
         }
+
         let elements = elements.into_iter();
-        let earlier = elements.filter(|((key, _), element)| {
-            element.may_be_earlier(reads.get(key).copied().unwrap_or(0))
+        let preexisting = elements.filter(|((key, _), element)| {
+            element.may_be_preexisting(reads.get(key).copied().unwrap_or(0))
         });
-        earlier.map(|(place, _)| place).collect()
+        preexisting.map(|(value, _)| value).collect()
     }
 }
 
-/// The error of an operation that says nothing about the history.
-const EARLIER: &str = "its value was there before";
+/// The error given to operations on pre-existing values, which are excluded from the check.
+const PREEXISTING: &str = "its value was there before";

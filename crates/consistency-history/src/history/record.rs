@@ -15,7 +15,7 @@ use core::fmt;
 
 use once_cell::race::OnceBox;
 
-use super::{Lines, in_time::Layout, open::Open, positions::Positions, table::EventTable};
+use super::{Lines, open::Open, positions::Positions, table::EventTable, time_order::Layout};
 use crate::order::Arrange;
 use crate::{
     Completion, Error, Event, EventKind, Function, Model, Moment, Notation, Operation, OperationId,
@@ -23,14 +23,6 @@ use crate::{
 };
 
 /// The operations of a model, in the order of their calls.
-///
-/// ```
-/// # use consistency_history as consistency;
-/// use consistency::{CasRegister, Operations};
-///
-/// let none: Operations<CasRegister> = Vec::new();
-/// assert!(none.is_empty());
-/// ```
 pub type Operations<M> = Vec<Operation<<M as Model>::Input, <M as Model>::Output>>;
 
 #[doc(hidden)]
@@ -65,11 +57,11 @@ pub struct History {
     /// The positions of events that were sorted by time. Without it, the position of an event is its index.
     pub(super) sorted: Option<Positions>,
     skipped: u64,
-    /// The list of all events, from the first call of [`History::events`] on.
-    pub(super) listed: OnceBox<Vec<Event>>,
+    /// The cached result of [`History::events`].
+    pub(super) event_cache: OnceBox<Vec<Event>>,
 }
 
-/// The place of a completion that the history does not have.
+/// The completion index of an operation that never completed.
 const NO_END: u32 = u32::MAX;
 
 /// Two histories are equal when their events are. The lines in their files do not count.
@@ -127,7 +119,7 @@ impl History {
         model: &M,
         operations: &[Operation<M::Input, M::Output>],
     ) -> Result<Self, Error> {
-        let mut placed = Vec::with_capacity(operations.len().saturating_mul(2));
+        let mut ranked = Vec::with_capacity(operations.len().saturating_mul(2));
         for operation in operations {
             let (function, key, argument) = model.write_call(&operation.input);
             let event = |kind, value, error: Option<Value>, at: Moment| Event {
@@ -139,9 +131,11 @@ impl History {
                 error,
                 time_ns: at.time_ns,
             };
+
             let call = operation.call;
             let invoke = event(EventKind::Invoke, argument.clone(), None, call);
-            placed.push((call.position, false, invoke));
+            ranked.push((call.position, false, invoke));
+
             let (at, end) = match &operation.completion {
                 Completion::Ok { at, output } => {
                     let (kind, value) = model.write_output(&operation.input, output);
@@ -157,10 +151,11 @@ impl History {
                 }
                 Completion::Info { at: None } => continue,
             };
-            placed.push((at.position.max(call.position), true, end));
+            ranked.push((at.position.max(call.position), true, end));
         }
-        placed.arrange_by_key(|(position, is_end, _)| (*position, *is_end));
-        Self::of_events(placed.into_iter().map(|(_, _, event)| event))
+
+        ranked.arrange_by_key(|(position, is_end, _)| (*position, *is_end));
+        Self::of_events(ranked.into_iter().map(|(_, _, event)| event))
     }
 
     /// The operations in the order of their calls, as `model` reads them. The argument is that of the invocation, and
@@ -189,22 +184,24 @@ impl History {
         model: &M,
         number: usize,
     ) -> Option<Result<OperationOf<M>, Error>> {
-        let [call, end] = self.pairs.get(number)?.map(|place| place as usize);
+        let [call, end] = self.pairs.get(number)?.map(|index| index as usize);
         let invoke = self.table.event(call)?;
-        let refuse = |place, event: &Event, expected| {
-            Some(Err(self.refuse(model.name(), place, event, expected)))
+        let notation_error = |index, event: &Event, expected| {
+            Some(Err(self.notation_error(model.name(), index, event, expected)))
         };
+
         let input = match model.read_call(&invoke) {
             Ok(input) => input,
-            Err(expected) => return refuse(call, &invoke, expected),
+            Err(expected) => return notation_error(call, &invoke, expected),
         };
         let completion = match self.table.event(end) {
             None => Completion::Info { at: None },
             Some(event) => match completion(model, &input, &event, self.moment(end, &event)) {
                 Ok(completion) => completion,
-                Err(expected) => return refuse(end, &event, expected),
+                Err(expected) => return notation_error(end, &event, expected),
             },
         };
+
         Some(Ok(Operation {
             process: invoke.process,
             call: self.moment(call, &invoke),
@@ -216,7 +213,7 @@ impl History {
     /// The events, in order. The first call builds the list. O(n) memory.
     #[must_use]
     pub fn events(&self) -> &[Event] {
-        self.listed.get_or_init(|| Box::new(self.table.iter().collect()))
+        self.event_cache.get_or_init(|| Box::new(self.table.iter().collect()))
     }
 
     /// Iterates over the events, in order.
@@ -236,7 +233,7 @@ impl History {
     /// The call and the completion of an operation. Uses [`History::events`].
     #[must_use]
     pub fn events_of(&self, operation: OperationId) -> Option<(&Event, Option<&Event>)> {
-        let [call, end] = self.pairs.get(operation.0)?.map(|place| place as usize);
+        let [call, end] = self.pairs.get(operation.0)?.map(|index| index as usize);
         Some((self.events().get(call)?, self.events().get(end)))
     }
 
@@ -253,7 +250,7 @@ impl History {
     /// ```
     #[must_use]
     pub fn call_and_end(&self, operation: OperationId) -> Option<(Event, Option<Event>)> {
-        let [call, end] = self.pairs.get(operation.0)?.map(|place| place as usize);
+        let [call, end] = self.pairs.get(operation.0)?.map(|index| index as usize);
         Some((self.table.event(call)?, self.table.event(end)))
     }
 
@@ -287,9 +284,9 @@ impl History {
     /// The line of the event at this position in its file, from 1.
     #[must_use]
     pub fn line(&self, position: u64) -> Option<u64> {
-        let place = usize::try_from(position).ok()?;
+        let index = usize::try_from(position).ok()?;
         let sorted = self.sorted.as_ref();
-        self.lines.get(sorted.map_or(Some(place), |sorted| sorted.event(position))?)
+        self.lines.get(sorted.map_or(Some(index), |sorted| sorted.event(position))?)
     }
 
     /// Whether the events were sorted by timestamp, because the file has whole operations, or is a
@@ -324,80 +321,85 @@ impl History {
     pub(crate) fn from_lines(table: EventTable, lines: Lines, skipped: u64) -> Result<Self, Error> {
         let mut pairs: Vec<[u32; 2]> = Vec::new();
         let mut open = Open::default();
-        let line_of = |place: u32| lines.get(place as usize).unwrap_or(0);
-        for (place, (process, kind)) in (0..).zip(table.heads()) {
+        let line_of = |index: u32| lines.get(index as usize).unwrap_or(0);
+
+        for (index, (process, kind)) in (0..).zip(table.heads()) {
             if kind == EventKind::Invoke {
                 let before = open.insert(process, pairs.len() as u32);
                 if let Some([opened, _]) = before.and_then(|pair| pairs.get(pair as usize)) {
                     return Err(Error::ProcessBusy {
-                        line: line_of(place),
+                        line: line_of(index),
                         process,
                         opened_line: line_of(*opened),
                     });
                 }
-                pairs.push([place, NO_END]);
+                pairs.push([index, NO_END]);
                 continue;
             }
+
             let pair = open.remove(process);
             let pair = pair.and_then(|pair| pairs.get_mut(pair as usize));
             let Some([opened, end]) = pair else {
-                // It says that something without a call had no effect.
+                // A `fail` without an invocation had no effect, so it can be skipped.
                 if kind == EventKind::Fail {
                     continue;
                 }
-                let line = line_of(place);
+                let line = line_of(index);
                 return Err(Error::NeverInvoked { line, process });
             };
-            if !table.repeats(*opened as usize, place as usize) {
+
+            if !table.repeats(*opened as usize, index as usize) {
                 return Err(Error::PairDiffers {
-                    line: line_of(place),
+                    line: line_of(index),
                     opened_line: line_of(*opened),
                 });
             }
-            *end = place;
+            *end = index;
         }
+
         pairs.shrink_to_fit();
         Ok(Self { table, lines, pairs, skipped, ..Self::default() })
     }
 
     /// The position in real time of the event with this index.
-    pub(super) fn position(&self, place: usize) -> u64 {
-        self.sorted.as_ref().map_or(place as u64, |sorted| sorted.position(place))
+    pub(super) fn position(&self, index: usize) -> u64 {
+        self.sorted.as_ref().map_or(index as u64, |sorted| sorted.position(index))
     }
 
-    fn moment(&self, place: usize, event: &Event) -> Moment {
-        // Checkers see only operations, and would take equal timestamps for a tie.
-        let overlaps = self.sorted.as_ref().is_some_and(|it| it.overlaps_next_call(place));
+    fn moment(&self, index: usize, event: &Event) -> Moment {
+        // Checkers see only operations, and would mistake equal timestamps for a tie.
+        let overlaps = self.sorted.as_ref().is_some_and(|it| it.overlaps_next_call(index));
         let time_ns = event.time_ns.map(|time_ns| time_ns.saturating_add(overlaps.into()));
-        Moment { position: self.position(place), time_ns }
+        Moment { position: self.position(index), time_ns }
     }
 
-    pub(super) fn refuse(
+    pub(super) fn notation_error(
         &self,
         model: &'static str,
-        place: usize,
+        index: usize,
         event: &Event,
         expected: &'static str,
     ) -> Error {
         Error::Notation {
-            line: self.lines.get(place).unwrap_or(0),
+            line: self.lines.get(index).unwrap_or(0),
             model,
             function: event.function.to_string(),
             expected,
-            found: found_of(event, expected),
+            found: found_text(event, expected),
         }
     }
 }
 
-/// The part of an event that stands in place of the `expected` notation: its value, or its function where functions are expected.
-pub(super) fn found_of(event: &Event, expected: &str) -> String {
+/// The `found` text of a notation error: the event's function if `expected` lists functions, and
+/// otherwise its value.
+pub(super) fn found_text(event: &Event, expected: &str) -> String {
     let word = expected.split([' ', ',']).next().unwrap_or_default();
     let is_function = !matches!(Function::from_name(word), Function::Other(_))
         || matches!(word, "echo" | "generate" | "send");
     if is_function { event.function.to_string() } else { in_words(&event.value) }
 }
 
-/// How an operation ended, by its completion.
+/// Converts a completion event to a typed completion.
 pub(super) fn completion<M: Notation>(
     model: &M,
     input: &M::Input,
@@ -410,7 +412,7 @@ pub(super) fn completion<M: Notation>(
         }
         EventKind::Ok => match model.read_ok(input, event) {
             Ok(output) => Completion::Ok { at, output },
-            // Where nil cannot be the answer of a read, the answer is not known, and the read shows nothing.
+            // A read that returned nil, where nil is not a valid result, constrains nothing.
             Err(_) if event.value == Value::Nil && model.is_pure(input, None) => {
                 Completion::Fail { at }
             }

@@ -17,8 +17,8 @@ use crate::{Completion, Error, Moment, Operation, OperationId, ProcessId};
 ///
 /// let mut recorder: Recorder<KvInput, KvOutput> = Recorder::new();
 /// recorder.invoke(ProcessId(0), KvInput::get("x"), 0)?;
-/// let refused = recorder.invoke(ProcessId(0), KvInput::get("y"), 1).unwrap_err();
-/// assert_eq!(refused.value, KvInput::get("y"));
+/// let rejected = recorder.invoke(ProcessId(0), KvInput::get("y"), 1).unwrap_err();
+/// assert_eq!(rejected.value, KvInput::get("y"));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,6 +91,7 @@ impl<I, O> Recorder<I, O> {
                 value: input,
             });
         }
+
         let id = OperationId(self.operations.len());
         let call = self.moment(time_ns);
         self.operations.push(Operation {

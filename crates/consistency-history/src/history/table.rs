@@ -30,12 +30,13 @@ const HAS_ERROR: u32 = 1 << 3;
 const MARKS_SHIFT: u32 = 4;
 const FUNCTION_SHIFT: u32 = 6;
 const FUNCTIONS_MAX: usize = 1 << 26;
-/// Places are numbers of 32 bits, and the last one means none.
+/// Row indices have 32 bits, and `u32::MAX` is reserved for "none".
 const ROWS_MAX: usize = u32::MAX as usize;
-/// This many functions are found without a map.
+/// The number of functions that are looked up by linear search instead of in the map.
 const COMMON_FUNCTIONS: usize = 16;
 
-/// An entry of the map from names to functions, in nodes that are half full, and the counts of its name.
+/// The estimated size of an entry in the name map, assuming half-full B-tree nodes, plus the
+/// reference counts of the name.
 const NAME_BYTES: usize = 2 * size_of::<(Arc<str>, u32)>() + 32;
 
 /// Events in the order of their file.
@@ -47,7 +48,7 @@ pub(crate) struct EventTable {
     functions: Vec<Function>,
     /// The memory of the functions and their names.
     function_bytes: usize,
-    /// Of the names of the first functions. They differ.
+    /// The name digests of the first functions, all distinct.
     digests: Vec<Digest>,
     /// The numbers of the other functions, by name.
     others: BTreeMap<Arc<str>, u32>,
@@ -60,7 +61,7 @@ pub(crate) struct EventTable {
 pub(crate) struct Draft {
     pub(crate) process: ProcessId,
     pub(crate) kind: EventKind,
-    /// Of [`EventTable::function`] or [`EventTable::function_named`].
+    /// A number returned by [`EventTable::function`] or [`EventTable::function_named`].
     pub(crate) function: u32,
     pub(crate) key: Code,
     pub(crate) value: Code,
@@ -89,6 +90,7 @@ impl EventTable {
         if error != Code::NIL {
             self.errors.push((self.rows.len() as u32, error));
         }
+
         let draft = Draft {
             process: event.process,
             kind: event.kind,
@@ -98,6 +100,7 @@ impl EventTable {
             time_ns: event.time_ns,
         };
         self.push_draft(line, draft)?;
+
         if error != Code::NIL
             && let Some(row) = self.rows.last_mut()
         {
@@ -112,21 +115,24 @@ impl EventTable {
     /// [`Error::TooManyEvents`], with this line.
     #[inline(always)]
     pub(crate) fn push_draft(&mut self, line: u64, draft: Draft) -> Result<(), Error> {
-        let place = self.rows.len();
-        if place >= ROWS_MAX || self.values.is_full() || self.functions.len() > FUNCTIONS_MAX {
+        let index = self.rows.len();
+        if index >= ROWS_MAX || self.values.is_full() || self.functions.len() > FUNCTIONS_MAX {
             return Err(Error::TooManyEvents { line });
         }
+
         let process = u32::try_from(draft.process.0).unwrap_or(WIDE);
         if process == WIDE {
-            self.wide.push((place as u32, draft.process));
+            self.wide.push((index as u32, draft.process));
         }
+
         let has_time = if draft.time_ns.is_some() { HAS_TIME } else { 0 };
         if has_time != 0 && self.times.is_empty() {
-            self.times.resize(place, 0);
+            self.times.resize(index, 0);
         }
         if has_time != 0 || !self.times.is_empty() {
             self.times.push(draft.time_ns.unwrap_or(0));
         }
+
         self.rows.push(Row {
             process,
             head: draft.kind as u32 | has_time | draft.function << FUNCTION_SHIFT,
@@ -158,11 +164,11 @@ impl EventTable {
     #[inline]
     fn known_function(&self, digest: Digest, name: &str) -> Option<u32> {
         let number = self.digests.iter().position(|known| *known == digest);
-        let is_it = |number: &usize| {
+        let is_match = |number: &usize| {
             let known = self.functions.get(*number);
             digest.is_exact() || known.is_some_and(|it| it.name() == name)
         };
-        match number.filter(is_it) {
+        match number.filter(is_match) {
             Some(number) => Some(number as u32),
             None => self.others.get(name).copied(),
         }
@@ -172,7 +178,8 @@ impl EventTable {
     fn new_function(&mut self, digest: Digest, function: Function) -> u32 {
         let number = self.functions.len() as u32;
         let mut bytes = size_of::<Function>();
-        // The place of a digest is the number of its function.
+
+        // The index of a digest must equal the number of its function.
         let is_next = self.digests.len() == self.functions.len();
         let is_common = is_next && self.digests.len() < COMMON_FUNCTIONS;
         if is_common && !self.digests.contains(&digest) {
@@ -185,6 +192,7 @@ impl EventTable {
             bytes = bytes.saturating_add(NAME_BYTES);
             self.others.insert(name, number);
         }
+
         bytes = bytes.saturating_add(function.name().len());
         self.function_bytes = self.function_bytes.saturating_add(bytes);
         self.functions.push(function);
@@ -205,66 +213,66 @@ impl EventTable {
         self.rows.len()
     }
 
-    /// The event at this place.
-    pub(crate) fn event(&self, place: usize) -> Option<Event> {
-        let row = self.rows.get(place)?;
+    /// The event at this index.
+    pub(crate) fn event(&self, index: usize) -> Option<Event> {
+        let row = self.rows.get(index)?;
         let key = Some(row.key).filter(|key| *key != Code::NIL);
         Some(Event {
-            process: self.process_of(place, row),
+            process: self.process_of(index, row),
             kind: row.kind(),
             function: self.functions.get(row.function())?.clone(),
             key: key.map(|key| self.values.value(key)),
             value: self.values.value(row.value),
-            error: self.error(place, row),
-            time_ns: self.time_ns(place),
+            error: self.error(index, row),
+            time_ns: self.time_ns(index),
         })
     }
 
-    /// All events, one after the other.
+    /// Iterates over all events in order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = Event> {
-        (0..self.rows.len()).filter_map(|place| self.event(place))
+        (0..self.rows.len()).filter_map(|index| self.event(index))
     }
 
     #[inline]
-    pub(crate) fn kind(&self, place: usize) -> Option<EventKind> {
-        self.rows.get(place).map(|row| row.kind())
+    pub(crate) fn kind(&self, index: usize) -> Option<EventKind> {
+        self.rows.get(index).map(|row| row.kind())
     }
 
     /// The process and the kind of each event.
     pub(crate) fn heads(&self) -> impl Iterator<Item = (ProcessId, EventKind)> {
         let rows = self.rows.iter().enumerate();
-        rows.map(|(place, row)| (self.process_of(place, row), row.kind()))
+        rows.map(|(index, row)| (self.process_of(index, row), row.kind()))
     }
 
     #[inline]
-    pub(crate) fn process(&self, place: usize) -> Option<ProcessId> {
-        let row = self.rows.get(place)?;
-        Some(self.process_of(place, row))
+    pub(crate) fn process(&self, index: usize) -> Option<ProcessId> {
+        let row = self.rows.get(index)?;
+        Some(self.process_of(index, row))
     }
 
     #[inline]
-    pub(crate) fn time_ns(&self, place: usize) -> Option<u64> {
-        let row = self.rows.get(place).filter(|row| row.head & HAS_TIME != 0);
-        row.and_then(|_| self.times.get(place).copied())
+    pub(crate) fn time_ns(&self, index: usize) -> Option<u64> {
+        let row = self.rows.get(index).filter(|row| row.head & HAS_TIME != 0);
+        row.and_then(|_| self.times.get(index).copied())
     }
 
-    pub(crate) fn function_of(&self, place: usize) -> Option<&Function> {
-        self.functions.get(self.rows.get(place)?.function())
+    pub(crate) fn function_of(&self, index: usize) -> Option<&Function> {
+        self.functions.get(self.rows.get(index)?.function())
     }
 
-    pub(crate) fn key_and_value(&self, place: usize) -> Option<[Code; 2]> {
-        self.rows.get(place).map(|row| [row.key, row.value])
+    pub(crate) fn key_and_value(&self, index: usize) -> Option<[Code; 2]> {
+        self.rows.get(index).map(|row| [row.key, row.value])
     }
 
-    pub(crate) fn set_key_and_value(&mut self, place: usize, [key, value]: [Code; 2]) {
-        if let Some(row) = self.rows.get_mut(place) {
+    pub(crate) fn set_key_and_value(&mut self, index: usize, [key, value]: [Code; 2]) {
+        if let Some(row) = self.rows.get_mut(index) {
             (row.key, row.value) = (key, value);
         }
     }
 
-    pub(crate) fn set_value(&mut self, place: usize, value: Value) {
+    pub(crate) fn set_value(&mut self, index: usize, value: Value) {
         let value = self.values.add(value);
-        if let Some(row) = self.rows.get_mut(place) {
+        if let Some(row) = self.rows.get_mut(index) {
             row.value = value;
         }
     }
@@ -281,15 +289,15 @@ impl EventTable {
         is_same && (end.key == Code::NIL || self.values.are_equal(call.key, end.key))
     }
 
-    pub(crate) fn marks(&self, place: usize) -> Marks {
+    pub(crate) fn marks(&self, index: usize) -> Marks {
         self.rows
-            .get(place)
+            .get(index)
             .map_or(Marks::NONE, |row| Marks(row.head >> MARKS_SHIFT & Marks::ALL.0))
     }
 
-    /// Adds these marks to the event at this place.
-    pub(crate) fn mark(&mut self, place: usize, marks: Marks) {
-        if let Some(row) = self.rows.get_mut(place) {
+    /// Adds these marks to the event at this index.
+    pub(crate) fn mark(&mut self, index: usize, marks: Marks) {
+        if let Some(row) = self.rows.get_mut(index) {
             row.head |= marks.0 << MARKS_SHIFT;
         }
     }
@@ -299,42 +307,43 @@ impl EventTable {
         self.mark(self.rows.len().saturating_sub(1), marks);
     }
 
-    /// Makes the event at this place an `info`.
-    pub(crate) fn leave_open(&mut self, place: usize) {
-        if let Some(row) = self.rows.get_mut(place) {
+    /// Makes the event at this index an `info`.
+    pub(crate) fn leave_open(&mut self, index: usize) {
+        if let Some(row) = self.rows.get_mut(index) {
             row.head = row.head & !0b11 | EventKind::Info as u32;
         }
     }
 
-    /// Makes each event at these places, which ascend, a failure with this error.
-    pub(crate) fn fail(&mut self, places: &[u32], error: &str) {
+    /// Turns the events at these ascending indices into failures with this error.
+    pub(crate) fn fail(&mut self, indices: &[u32], error: &str) {
         let error = self.values.add(error.into());
-        for place in places {
-            if let Some(row) = self.rows.get_mut(*place as usize) {
+        for index in indices {
+            if let Some(row) = self.rows.get_mut(*index as usize) {
                 row.head = row.head & !0b11 | EventKind::Fail as u32 | HAS_ERROR;
             }
         }
+
         let others = self.errors.iter().copied();
         let mut errors: Vec<(u32, Code)> =
-            others.filter(|(place, _)| places.binary_search(place).is_err()).collect();
-        errors.extend(places.iter().map(|place| (*place, error)));
-        errors.arrange_by_key(|(place, _)| *place);
+            others.filter(|(index, _)| indices.binary_search(index).is_err()).collect();
+        errors.extend(indices.iter().map(|index| (*index, error)));
+        errors.arrange_by_key(|(index, _)| *index);
         self.errors = errors;
     }
 
     #[inline]
-    fn process_of(&self, place: usize, row: &Row) -> ProcessId {
+    fn process_of(&self, index: usize, row: &Row) -> ProcessId {
         if row.process != WIDE {
             return ProcessId(u64::from(row.process));
         }
-        beside(&self.wide, place).unwrap_or_default()
+        side_entry(&self.wide, index).unwrap_or_default()
     }
 
-    fn error(&self, place: usize, row: &Row) -> Option<Value> {
+    fn error(&self, index: usize, row: &Row) -> Option<Value> {
         if row.head & HAS_ERROR == 0 {
             return None;
         }
-        beside(&self.errors, place).map(|error| self.values.value(error))
+        side_entry(&self.errors, index).map(|error| self.values.value(error))
     }
 }
 
@@ -353,9 +362,9 @@ impl Row {
     }
 }
 
-/// The entry for the event at this place.
-fn beside<T: Copy>(entries: &[(u32, T)], place: usize) -> Option<T> {
-    let entry = entries.binary_search_by_key(&place, |(place, _)| *place as usize);
+/// Looks up the event at this index in a side table.
+fn side_entry<T: Copy>(entries: &[(u32, T)], index: usize) -> Option<T> {
+    let entry = entries.binary_search_by_key(&index, |(index, _)| *index as usize);
     entries.get(entry.ok()?).map(|(_, entry)| *entry)
 }
 
@@ -365,7 +374,7 @@ mod tests {
     use alloc::format;
 
     #[test]
-    fn the_names_of_many_functions_count_as_memory() {
+    fn function_names_count_toward_memory() {
         let mut table = EventTable::default();
         for number in 0..1_000 {
             table.function_named(&format!("{number:0>100}"));
@@ -374,15 +383,17 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_kept_once_however_many_there_are() {
+    fn function_names_are_stored_once() {
         let mut table = EventTable::default();
         let names = || (0..1_000).map(|number| format!("a long name of function {number}"));
         let first: Vec<u32> = names().map(|name| table.function_named(&name)).collect();
         let bytes = table.bytes();
+
         for _ in 0..100 {
             let again = names().map(|name| table.function_named(&name));
             assert!(again.eq(first.iter().copied()));
         }
+
         let event = names().map(|name| table.function(Function::from_name(&name)));
         assert!(event.eq(first.iter().copied()));
         assert_eq!((table.functions.len(), table.bytes()), (1_000, bytes));

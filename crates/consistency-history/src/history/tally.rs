@@ -11,7 +11,7 @@ use super::{EventKind, Function, History, marks::has_result, values::Code};
 pub struct Outcomes {
     /// The number of calls.
     pub calls: u64,
-    /// The calls that returned `ok`, and not as a rejected update.
+    /// The calls that returned `ok`, excluding rejected updates.
     pub succeeded: u64,
     /// The calls that certainly had no effect: a `fail`, or an update that returned `false`.
     pub failed: u64,
@@ -48,23 +48,25 @@ impl History {
     #[must_use]
     pub fn outcomes(&self) -> BTreeMap<String, Outcomes> {
         let mut functions: BTreeMap<&Function, Outcomes> = BTreeMap::new();
-        for [call, end] in self.pairs.iter().map(|pair| pair.map(|place| place as usize)) {
+        for [call, end] in self.pairs.iter().map(|pair| pair.map(|index| index as usize)) {
             if let Some(function) = self.table.function_of(call) {
                 functions.entry(function).or_default().add(&self.outcome(function, end));
             }
         }
+
         let mut by_name = BTreeMap::new();
         by_name.extend(functions.into_iter().map(|(function, all)| (function.name().into(), all)));
         by_name
     }
 
-    /// The outcome of the one call that ends at this place.
+    /// The outcome of the operation whose completion has this index.
     fn outcome(&self, function: &Function, end: usize) -> Outcomes {
         let call = Outcomes { calls: 1, ..Outcomes::default() };
         if self.is_unrecorded(end) {
             let first_unrecorded_line = self.lines.get(end);
             return Outcomes { succeeded: 1, unrecorded: 1, first_unrecorded_line, ..call };
         }
+
         // A register may hold `false`, and its write repeats the value.
         let is_rejected = matches!(self.table.key_and_value(end), Some([_, Code::FALSE]))
             && !has_result(function.name())

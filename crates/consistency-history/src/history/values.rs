@@ -18,7 +18,7 @@ use alloc::{sync::Arc, vec::Vec};
 
 use crate::Value;
 
-/// The name of a value in its [`Values`].
+/// A handle to a value in a [`Values`] table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Code(u32);
 
@@ -26,11 +26,11 @@ impl Code {
     pub(crate) const NIL: Self = Self(0);
     pub(crate) const FALSE: Self = Self(1 << 2);
     pub(crate) const TRUE: Self = Self(2 << 2);
-    /// The codes before that of the first value in the table.
+    /// The number of reserved codes: nil, false and true.
     const FIXED: usize = 3;
     const PAIR: u32 = 0b10;
 
-    pub(crate) const fn of_truth(value: bool) -> Self {
+    pub(crate) const fn of_bool(value: bool) -> Self {
         if value { Self::TRUE } else { Self::FALSE }
     }
 
@@ -42,10 +42,10 @@ impl Code {
         (code >> 1 == small).then_some(Self(code as u32 | 1))
     }
 
-    /// The code of the value or the pair at this place; `None` if the place needs more than 30 bits.
-    fn of_place(place: usize, kind: u32) -> Option<Self> {
-        let place = u32::try_from(place).ok().filter(|it| it >> 30 == 0)?;
-        Some(Self(place << 2 | kind))
+    /// The code of the value or the pair at this index; `None` if the index needs more than 30 bits.
+    fn of_index(index: usize, kind: u32) -> Option<Self> {
+        let index = u32::try_from(index).ok().filter(|it| it >> 30 == 0)?;
+        Some(Self(index << 2 | kind))
     }
 
     const fn is_number(self) -> bool {
@@ -56,7 +56,7 @@ impl Code {
         self.0 & 0b11 == Self::PAIR
     }
 
-    const fn place(self) -> usize {
+    const fn index(self) -> usize {
         (self.0 >> 2) as usize
     }
 }
@@ -66,21 +66,21 @@ impl Code {
 pub(crate) struct Values {
     values: Vec<Value>,
     pairs: Vec<[Code; 2]>,
-    /// The last short text with each hash. The length is a power of two.
+    /// A direct-mapped cache of short strings. Its length is a power of two.
     texts: Vec<Slot>,
-    /// The memory behind the values.
+    /// The heap memory owned by the values.
     heap_bytes: usize,
     is_full: bool,
 }
 
-/// The digest of a text, and its code, or [`Code::NIL`] for an empty slot.
+/// A cache entry. The code is [`Code::NIL`] if the slot is empty.
 #[derive(Clone, Copy, Debug, Default)]
 struct Slot {
     digest: Digest,
     code: Code,
 }
 
-/// Eight bytes of a text and its length. Two texts of at most eight bytes are equal if their digests are.
+/// A 64-bit fingerprint of a string, and its length. Strings of at most eight bytes never collide.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Digest {
     word: u64,
@@ -94,7 +94,7 @@ impl Digest {
         let (first, last) = match (bytes.first_chunk(), bytes.last_chunk()) {
             (Some(first), Some(last)) => (u64::from_le_bytes(*first), u64::from_le_bytes(*last)),
             _ => match (bytes.first_chunk(), bytes.last_chunk()) {
-                // These overlap in less than eight bytes.
+                // With 4 to 7 bytes, these two chunks overlap and cover the whole string.
                 (Some(first), Some(last)) => {
                     let [first, last] = [*first, *last].map(u32::from_le_bytes);
                     (u64::from(first) | u64::from(last) << 32, 0)
@@ -102,35 +102,36 @@ impl Digest {
                 _ => (bytes.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)), 0),
             },
         };
-        // One text of eight bytes is both its first and its last ones.
+
+        // With exactly eight bytes, both chunks are the same, so use only one.
         let last = if bytes.len() > 8 { last } else { 0 };
         Self { word: first ^ last.rotate_left(29), length: bytes.len() as u32 }
     }
 
-    /// Whether no other text has this digest.
+    /// Whether no other string has this digest.
     #[inline]
     pub(crate) const fn is_exact(self) -> bool {
         self.length <= 8
     }
 
-    /// A slot among this many, a power of two.
+    /// The slot index in a table whose size, `slots`, is a power of two.
     #[inline]
     fn slot(self, slots: usize) -> usize {
-        // A product has nothing of the upper bits of a factor in its middle.
+        // Fold first: the high bits of a factor do not affect the middle bits of a product.
         let folded = self.word ^ (self.word >> 32) ^ u64::from(self.length);
         let mixed = folded.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         (mixed >> 44) as usize & slots.wrapping_sub(1)
     }
 }
 
-/// Longer texts rarely repeat.
+/// Longer strings rarely repeat.
 const SHARED_BYTES_MAX: usize = 64;
-/// Slots for texts: at least twice as many as values, within these bounds.
+/// Within these bounds, the cache has at least twice as many slots as there are values.
 const SLOTS_MIN: usize = 1 << 10;
 const SLOTS_MAX: usize = 1 << 18;
 
 impl Values {
-    /// Whether a value found no place. Its code is that of nil.
+    /// Whether the table has overflowed. Values that did not fit were given [`Code::NIL`].
     pub(crate) const fn is_full(&self) -> bool {
         self.is_full
     }
@@ -148,17 +149,17 @@ impl Values {
     pub(crate) fn add(&mut self, value: Value) -> Code {
         match &value {
             Value::Nil => Code::NIL,
-            Value::Bool(value) => Code::of_truth(*value),
+            Value::Bool(value) => Code::of_bool(*value),
             Value::Int(number) => self.number(*number),
-            Value::Text(text) => self.find_or_keep(text, || text.clone()),
+            Value::Text(text) => self.find_or_insert(text, || text.clone()),
             Value::List(values) => match values.as_ref() {
                 [one, other] => {
                     let pair = [self.add(one.clone()), self.add(other.clone())];
                     self.pair(pair)
                 }
-                _ => self.keep(value),
+                _ => self.insert(value),
             },
-            Value::Bytes(_) | Value::Map(_) => self.keep(value),
+            Value::Bytes(_) | Value::Map(_) => self.insert(value),
         }
     }
 
@@ -166,17 +167,17 @@ impl Values {
     pub(crate) fn number(&mut self, number: i64) -> Code {
         match Code::of_number(number) {
             Some(code) => code,
-            None => self.keep(Value::Int(number)),
+            None => self.insert(Value::Int(number)),
         }
     }
 
     pub(crate) fn text(&mut self, text: &str) -> Code {
-        self.find_or_keep(text, || text.into())
+        self.find_or_insert(text, || text.into())
     }
 
-    /// A list of two.
+    /// Adds a two-element list.
     pub(crate) fn pair(&mut self, halves: [Code; 2]) -> Code {
-        let code = Code::of_place(self.pairs.len(), Code::PAIR);
+        let code = Code::of_index(self.pairs.len(), Code::PAIR);
         let Some(code) = code else {
             self.is_full = true;
             return Code::NIL;
@@ -185,7 +186,7 @@ impl Values {
         code
     }
 
-    /// The value of this code. A pair is made anew.
+    /// Decodes a value. Allocates a new list for a pair.
     pub(crate) fn value(&self, code: Code) -> Value {
         if code.is_number() {
             return Value::Int(i64::from(code.0 as i32 >> 1));
@@ -193,26 +194,27 @@ impl Values {
         if let Some(halves) = self.halves(code) {
             return Value::list(halves.map(|half| self.value(half)));
         }
+
         match code {
             Code::NIL => Value::Nil,
             Code::FALSE => Value::Bool(false),
             Code::TRUE => Value::Bool(true),
             _ => {
-                let value = self.values.get(code.place().wrapping_sub(Code::FIXED));
+                let value = self.values.get(code.index().wrapping_sub(Code::FIXED));
                 value.cloned().unwrap_or_default()
             }
         }
     }
 
-    /// The two elements of a list of two.
+    /// The elements of a two-element list.
     pub(crate) fn halves(&self, code: Code) -> Option<[Code; 2]> {
         if !code.is_pair() {
             return None;
         }
-        self.pairs.get(code.place()).copied()
+        self.pairs.get(code.index()).copied()
     }
 
-    /// Whether both codes are of equal values.
+    /// Whether two codes represent equal values.
     #[inline]
     pub(crate) fn are_equal(&self, one: Code, other: Code) -> bool {
         let are_in_tables = !one.is_number() && !other.is_number();
@@ -220,37 +222,40 @@ impl Values {
     }
 
     #[inline]
-    fn find_or_keep(&mut self, text: &str, share: impl Fn() -> Arc<str>) -> Code {
+    fn find_or_insert(&mut self, text: &str, share: impl Fn() -> Arc<str>) -> Code {
         if text.len() > SHARED_BYTES_MAX {
-            return self.keep(Value::Text(share()));
+            return self.insert(Value::Text(share()));
         }
-        let is_crowded = self.values.len().saturating_mul(2) >= self.texts.len();
-        if is_crowded && self.texts.len() < SLOTS_MAX {
-            self.widen();
+
+        let is_half_full = self.values.len().saturating_mul(2) >= self.texts.len();
+        if is_half_full && self.texts.len() < SLOTS_MAX {
+            self.grow_cache();
         }
+
         let digest = Digest::of(text);
-        let place = digest.slot(self.texts.len());
-        if let Some(slot) = self.texts.get(place)
+        let index = digest.slot(self.texts.len());
+        if let Some(slot) = self.texts.get(index)
             && slot.digest == digest
             && slot.code != Code::NIL
             && (digest.is_exact() || self.is_text(slot.code, text))
         {
             return slot.code;
         }
-        let code = self.keep(Value::Text(share()));
-        if let Some(slot) = self.texts.get_mut(place) {
+
+        let code = self.insert(Value::Text(share()));
+        if let Some(slot) = self.texts.get_mut(index) {
             *slot = Slot { digest, code };
         }
         code
     }
 
     fn is_text(&self, code: Code, text: &str) -> bool {
-        let value = self.values.get(code.place().wrapping_sub(Code::FIXED));
+        let value = self.values.get(code.index().wrapping_sub(Code::FIXED));
         matches!(value, Some(Value::Text(known)) if **known == *text)
     }
 
-    fn keep(&mut self, value: Value) -> Code {
-        let Some(code) = Code::of_place(self.values.len().saturating_add(Code::FIXED), 0) else {
+    fn insert(&mut self, value: Value) -> Code {
+        let Some(code) = Code::of_index(self.values.len().saturating_add(Code::FIXED), 0) else {
             self.is_full = true;
             return Code::NIL;
         };
@@ -259,9 +264,9 @@ impl Values {
         code
     }
 
-    /// Makes room for more texts.
+    /// Grows the string cache.
     #[cold]
-    fn widen(&mut self) {
+    fn grow_cache(&mut self) {
         let slots = self.texts.len().saturating_mul(4);
         let slots = slots.clamp(SLOTS_MIN, SLOTS_MAX);
         let known = core::mem::replace(&mut self.texts, alloc::vec![Slot::default(); slots]);
@@ -279,7 +284,7 @@ mod tests {
     use alloc::{format, string::String, vec};
 
     #[test]
-    fn every_value_comes_back() {
+    fn values_round_trip() {
         let edge = 1 << 30;
         let numbers = [0, 1, -1, edge - 1, edge, -edge, -edge - 1, i64::MAX, i64::MIN];
         let long = "long".repeat(100);
@@ -290,10 +295,12 @@ mod tests {
         all.extend(lists);
         all.push(Value::list([Value::list([1.into(), "y".into()]), Value::Nil]));
         all.push(Value::map([("x".into(), 1.into())]));
+
         let mut values = Values::default();
         let codes: Vec<Code> = all.iter().map(|value| values.add(value.clone())).collect();
-        let again: Vec<Value> = codes.iter().map(|code| values.value(*code)).collect();
-        assert_eq!(again, all);
+        let decoded: Vec<Value> = codes.iter().map(|code| values.value(*code)).collect();
+        assert_eq!(decoded, all);
+
         for (one, code) in all.iter().zip(&codes) {
             for (other, other_code) in all.iter().zip(&codes) {
                 let are_equal = values.are_equal(*code, *other_code);
@@ -303,19 +310,19 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_repeats_is_kept_once() {
+    fn repeated_strings_are_deduplicated() {
         let mut values = Values::default();
         for _ in 0..3 {
             for key in 0..500 {
                 values.text(&format!("key-{key}"));
             }
         }
-        // Two texts of one slot replace each other.
+        // Strings that share a slot evict each other, so some duplicates remain.
         assert!(values.values.len() < 1_000, "{}", values.values.len());
     }
 
     #[test]
-    fn short_texts_differ_in_their_digests() {
+    fn short_strings_have_distinct_digests() {
         let letters = ["", "a", "b", "\0"];
         let mut texts = vec![String::new()];
         for _ in 0..5 {
@@ -325,17 +332,19 @@ mod tests {
             texts.dedup();
         }
         texts.extend(["abcdefg", "abcdefgh", "bbcdefgh", "abcdefgg", "aaaaaaaa"].map(String::from));
+
         for (number, one) in texts.iter().enumerate() {
-            let is_like = |other: &String| Digest::of(other) == Digest::of(one);
-            assert_eq!(texts.iter().position(is_like), Some(number), "{one:?}");
+            let has_same_digest = |other: &String| Digest::of(other) == Digest::of(one);
+            assert_eq!(texts.iter().position(has_same_digest), Some(number), "{one:?}");
         }
     }
 
     #[test]
-    fn long_texts_with_one_digest_are_two_values() {
+    fn colliding_long_strings_stay_distinct() {
         let texts = ["aaaaaaaahhhhhhhh", "aaaa`aaa`hhhhhhh"];
         let [one, other] = texts.map(Digest::of);
         assert_eq!(one, other);
+
         let mut values = Values::default();
         for text in texts.into_iter().chain(texts) {
             let code = values.text(text);
@@ -344,8 +353,8 @@ mod tests {
     }
 
     #[test]
-    fn a_place_beyond_thirty_bits_has_no_code() {
-        assert!(Code::of_place((1 << 30) - 1, Code::PAIR).is_some());
-        assert_eq!(Code::of_place(1 << 30, Code::PAIR), None);
+    fn index_over_30_bits_is_rejected() {
+        assert!(Code::of_index((1 << 30) - 1, Code::PAIR).is_some());
+        assert_eq!(Code::of_index(1 << 30, Code::PAIR), None);
     }
 }

@@ -12,14 +12,6 @@ use crate::order::map_of;
 use crate::{Event, EventKind, Function, Model, Notation, Tally, Value};
 
 /// The input of a [`Bank`].
-///
-/// ```
-/// # use consistency_history as consistency;
-/// use consistency::BankInput;
-///
-/// let transfer = BankInput::transfer("alice", "bob", 5);
-/// assert_ne!(transfer, BankInput::Read);
-/// ```
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum BankInput {
@@ -58,7 +50,7 @@ impl BankInput {
 
 /// A bank, one object with all its accounts. In a history: `transfer` with `{"from":a,"to":b,"amount":n}`, and `read`
 /// whose `ok` holds a map of all balances. A `fail` of a transfer with the error `insufficient-funds` (or a list that
-/// begins with `negative`) states that the balance of the source was too low. Any other `fail` says only that no money
+/// begins with `negative`) states that the balance of the source was too low. Any other `fail` means only that no money
 /// moved.
 ///
 /// ```
@@ -91,7 +83,8 @@ impl Bank {
         Self { is_overdraft_allowed: true, ..self }
     }
 
-    /// The account of this name. A file may name the account 3 by the text "3", as every JSON object does.
+    /// Resolves an account name. Account 3 may appear as the string "3", because JSON object keys
+    /// are strings.
     fn account(&self, name: &Value) -> Value {
         let other = match name {
             _ if self.initial.contains_key(name) => None,
@@ -103,15 +96,17 @@ impl Bank {
         other.unwrap_or_else(|| name.clone())
     }
 
-    /// The index of an account among all, and its initial balance.
+    /// The index of an account, and its initial balance.
     fn entry(&self, account: &Value) -> Option<(usize, i128)> {
         Some((self.initial.range(..account).count(), *self.initial.get(account)?))
     }
 
-    /// The tally of a read; `None` if it has other accounts or another total, or shows an overdraft that is not allowed.
+    /// The tally of a read. `None` if the read has the wrong accounts or total, or a forbidden
+    /// overdraft.
     fn tally_of_read(&self, balances: &[(Value, i64)]) -> Option<Tally> {
         let shown =
             map_of(balances.iter().map(|(account, balance)| (account, i128::from(*balance))));
+
         let (mut tally, mut total) = (Tally::default(), 0);
         for (entry, (account, initial)) in self.initial.iter().enumerate() {
             let balance = shown
@@ -120,21 +115,23 @@ impl Bank {
             tally = tally.requiring(entry, balance - initial, balance - initial);
             total += balance - initial;
         }
+
         (balances.len() == self.initial.len() && total == 0).then_some(tally)
     }
 
     /// The balances after a transfer; `None` when it is not allowed.
-    fn moved(
+    fn after_transfer(
         &self,
         state: &BTreeMap<Value, i128>,
         (source, target, amount): (&Value, &Value, i64),
     ) -> Option<BTreeMap<Value, i128>> {
         let mut next = state.clone();
-        let left = next.get(source)?.checked_sub(amount.into())?;
-        if left < 0 && !self.is_overdraft_allowed {
+        let remaining = next.get(source)?.checked_sub(amount.into())?;
+        if remaining < 0 && !self.is_overdraft_allowed {
             return None;
         }
-        *next.get_mut(source)? = left;
+
+        *next.get_mut(source)? = remaining;
         let balance = next.get_mut(target)?;
         *balance = balance.checked_add(amount.into())?;
         Some(next)
@@ -162,10 +159,10 @@ impl Model for Bank {
     ) -> Option<Self::State> {
         let (source, target, amount) = match (input, output) {
             (BankInput::Read, None) => return Some(state.clone()),
-            (BankInput::Read, Some(BankOutput::Balances(heard))) => {
+            (BankInput::Read, Some(BankOutput::Balances(observed))) => {
                 let known: BTreeMap<&Value, i128> =
-                    map_of(heard.iter().map(|(account, balance)| (account, (*balance).into())));
-                let fits = heard.len() == state.len()
+                    map_of(observed.iter().map(|(account, balance)| (account, (*balance).into())));
+                let fits = observed.len() == state.len()
                     && known
                         .into_iter()
                         .eq(state.iter().map(|(account, balance)| (account, *balance)));
@@ -174,10 +171,12 @@ impl Model for Bank {
             (BankInput::Read, _) | (_, Some(BankOutput::Balances(_))) => return None,
             (BankInput::Transfer { source, target, amount }, _) => (source, target, *amount),
         };
+
         if amount < 0 || !state.contains_key(source) || !state.contains_key(target) {
             return None;
         }
-        match (self.moved(state, (source, target, amount)), output) {
+
+        match (self.after_transfer(state, (source, target, amount)), output) {
             (Some(_), Some(BankOutput::Refused)) => None,
             (Some(next), _) => Some(next),
             (None, None | Some(BankOutput::Refused)) => Some(state.clone()),
@@ -200,12 +199,15 @@ impl Model for Bank {
             }
             _ => return None,
         };
-        let (tally, enough) = (Tally::default(), amount - source.1);
+
+        let (tally, required_change) = (Tally::default(), amount - source.1);
         let tally = match (output, self.is_overdraft_allowed) {
             (None | Some(BankOutput::Done), true) => tally,
-            (None | Some(BankOutput::Done), false) => tally.requiring(source.0, enough, i128::MAX),
+            (None | Some(BankOutput::Done), false) => {
+                tally.requiring(source.0, required_change, i128::MAX)
+            }
             (Some(BankOutput::Refused), false) => {
-                return Some(tally.requiring(source.0, i128::MIN, enough - 1));
+                return Some(tally.requiring(source.0, i128::MIN, required_change - 1));
             }
             (Some(BankOutput::Refused), true) => return Some(Tally::impossible()),
             (Some(BankOutput::Balances(_)), _) => return None,
@@ -231,6 +233,7 @@ impl Notation for Bank {
                 else {
                     return Err("a map of from, to and an amount from 0");
                 };
+
                 let (source, target) = (self.account(source), self.account(target));
                 if !self.initial.contains_key(&source) || !self.initial.contains_key(&target) {
                     return Err("two of the accounts that the bank was given");
@@ -245,11 +248,12 @@ impl Notation for Bank {
         if *input != BankInput::Read {
             return Ok(BankOutput::Done);
         }
+
         let balance = |(account, balance): &(Value, Value)| match balance {
             Value::Int(balance) => Some((self.account(account), *balance)),
             _ => None,
         };
-        // An account without a balance is an account that the read does not show.
+        // A nil balance means that the account is missing from the read.
         let has_balance = |(_, balance): &&(Value, Value)| *balance != Value::Nil;
         let balances = match &ok.value {
             Value::Map(entries) => entries.iter().filter(has_balance).map(balance).collect(),
@@ -263,19 +267,21 @@ impl Notation for Bank {
     }
 
     fn read_fail(&self, input: &BankInput, fail: &Event) -> Option<BankOutput> {
-        let is_refusal = match &fail.error {
-            Some(Value::Text(reason)) => is_shortage(reason),
-            Some(Value::List(words)) => match words.first() {
-                Some(Value::Text(word)) => word.as_ref() == "negative" || is_shortage(word),
+        let is_rejection = match &fail.error {
+            Some(Value::Text(reason)) => is_insufficient_funds(reason),
+            Some(Value::List(items)) => match items.first() {
+                Some(Value::Text(word)) => {
+                    word.as_ref() == "negative" || is_insufficient_funds(word)
+                }
                 _ => false,
             },
             _ => false,
         };
-        (is_refusal && *input != BankInput::Read).then_some(BankOutput::Refused)
+        (is_rejection && *input != BankInput::Read).then_some(BankOutput::Refused)
     }
 
     fn write_error(&self, _: &BankInput, output: &BankOutput) -> Option<Value> {
-        (*output == BankOutput::Refused).then(|| SHORTAGE.into())
+        (*output == BankOutput::Refused).then(|| INSUFFICIENT_FUNDS.into())
     }
 
     fn write_call(&self, input: &BankInput) -> (Function, Option<Value>, Value) {
@@ -306,7 +312,7 @@ impl Notation for Bank {
             BankOutput::Balances(balances) => {
                 let known = balances.iter().map(|(account, it)| (account.clone(), (*it).into()));
                 let missing = self.initial.keys().map(|account| (account.clone(), Value::Nil));
-                // Of two entries with one account the last one counts.
+                // For a duplicate account, the last entry wins.
                 (EventKind::Ok, Value::map(missing.chain(known)))
             }
             BankOutput::Done => (EventKind::Ok, self.write_call(input).2),
@@ -315,8 +321,8 @@ impl Notation for Bank {
     }
 }
 
-const SHORTAGE: &str = "insufficient-funds";
+const INSUFFICIENT_FUNDS: &str = "insufficient-funds";
 
-fn is_shortage(reason: &str) -> bool {
-    reason == SHORTAGE || reason == "insufficient funds"
+fn is_insufficient_funds(reason: &str) -> bool {
+    reason == INSUFFICIENT_FUNDS || reason == "insufficient funds"
 }

@@ -1,7 +1,7 @@
 //! Persistent collection for the state of a set, a queue, a stack or a priority queue. A search
 //! stores thousands of such states.
 //!
-//! Values are stored in shared chunks of at most [`PIECE_MAX`], and chunks in shared groups of at
+//! Values are stored in shared chunks of at most [`CHUNK_MAX`], and chunks in shared groups of at
 //! most as many. A modified copy shares all but one chunk and one group, so a state of n values
 //! costs O(n / 1,024) additional words. An incremental digest makes hashing O(1), and distinguishes
 //! unequal states without comparing values.
@@ -19,13 +19,13 @@ use core::{
 use super::ALLOCATION_BYTES;
 use crate::{Value, intern::Mixer};
 
-const PIECE_MAX: usize = 32;
-/// Odd, so that it has an inverse among the 64-bit words.
+const CHUNK_MAX: usize = 32;
+/// Odd, so that it has an inverse modulo 2^64.
 const BASE: u64 = 0x9e37_79b9_7f4a_7c15;
 const BASE_INVERSE: u64 = inverse(BASE);
 
-type Piece = Arc<[Value]>;
-type Group = Arc<[Piece]>;
+type Chunk = Arc<[Value]>;
+type Group = Arc<[Chunk]>;
 
 /// An ordered collection of values, the state of [`FifoQueue`](crate::FifoQueue), [`Stack`](crate::Stack),
 /// [`PriorityQueue`](crate::PriorityQueue) and [`Set`](crate::Set). Clones share their memory. A change copies O(n / 1,024)
@@ -43,7 +43,7 @@ type Group = Arc<[Piece]>;
 /// ```
 #[derive(Clone)]
 pub struct Contents {
-    /// No group and no piece is empty.
+    /// No group and no chunk is empty.
     groups: Arc<[Group]>,
     len: usize,
     digest: u64,
@@ -64,17 +64,17 @@ impl Contents {
 
     /// The values: the oldest first in a queue or stack, the smallest first in a set or priority queue.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Value> {
-        let pieces = self.groups.iter().flat_map(|group| group.iter());
-        pieces.flat_map(|piece| piece.iter())
+        let chunks = self.groups.iter().flat_map(|group| group.iter());
+        chunks.flat_map(|chunk| chunk.iter())
     }
 
-    /// The memory that a change of its neighbour took: the list of groups, and the group and the piece that differ.
+    /// The memory not shared with the previous state: the list of groups, one group and one chunk.
     pub(super) fn bytes(&self) -> usize {
         let groups = self.groups.len().saturating_mul(size_of::<Group>());
-        let pieces = self.len.div_ceil(PIECE_MAX).min(PIECE_MAX);
-        let group = pieces.saturating_mul(size_of::<Piece>());
-        let piece = self.len.min(PIECE_MAX).saturating_mul(size_of::<Value>());
-        let lists = groups.saturating_add(group).saturating_add(piece);
+        let chunks = self.len.div_ceil(CHUNK_MAX).min(CHUNK_MAX);
+        let group = chunks.saturating_mul(size_of::<Chunk>());
+        let chunk = self.len.min(CHUNK_MAX).saturating_mul(size_of::<Value>());
+        let lists = groups.saturating_add(group).saturating_add(chunk);
         lists.saturating_add(3 * ALLOCATION_BYTES)
     }
 
@@ -93,13 +93,14 @@ impl Contents {
     /// Sequence: a copy with `value` at the back.
     pub(super) fn push_back(&self, value: &Value) -> Self {
         let at = self.groups.len().saturating_sub(1);
-        let pieces = self.group(at);
-        let last = pieces.last().filter(|last| last.len() < PIECE_MAX);
-        let kept = pieces.len().saturating_sub(usize::from(last.is_some()));
+        let chunks = self.group(at);
+        let last = chunks.last().filter(|last| last.len() < CHUNK_MAX);
+        let kept = chunks.len().saturating_sub(usize::from(last.is_some()));
         let grown = last.into_iter().flat_map(|last| last.iter());
-        let grown: Piece = grown.chain([value]).cloned().collect();
+        let grown: Chunk = grown.chain([value]).cloned().collect();
+
         Self {
-            groups: self.replaced(at, kept..pieces.len(), [grown]),
+            groups: self.replaced(at, kept..chunks.len(), [grown]),
             len: self.len.saturating_add(1),
             digest: self.digest.wrapping_mul(BASE).wrapping_add(digest_of(value)),
         }
@@ -112,7 +113,7 @@ impl Contents {
         let (value, shrunk) = last.split_last()?;
         let digest = self.digest.wrapping_sub(digest_of(value));
         Some(Self {
-            groups: self.replaced(at, rest.len()..rest.len().saturating_add(1), piece(shrunk)),
+            groups: self.replaced(at, rest.len()..rest.len().saturating_add(1), chunk(shrunk)),
             len: self.len.saturating_sub(1),
             digest: digest.wrapping_mul(BASE_INVERSE),
         })
@@ -124,96 +125,102 @@ impl Contents {
         let len = self.len.saturating_sub(1);
         let weight = power(BASE, len as u64);
         Some(Self {
-            groups: self.replaced(0, 0..1, piece(shrunk)),
+            groups: self.replaced(0, 0..1, chunk(shrunk)),
             len,
             digest: self.digest.wrapping_sub(digest_of(value).wrapping_mul(weight)),
         })
     }
 
-    /// Sorted: whether `value` is there.
+    /// Sorted: whether `value` is present.
     pub(super) fn contains(&self, value: &Value) -> bool {
-        let (group, place) = self.place_of(value);
-        let piece = self.group(group).get(place);
-        piece.is_some_and(|piece| piece.binary_search(value).is_ok())
+        let (group, index) = self.locate(value);
+        let chunk = self.group(group).get(index);
+        chunk.is_some_and(|chunk| chunk.binary_search(value).is_ok())
     }
 
-    /// Sorted: a copy with `value` in its place, before equal values.
+    /// Sorted: a copy with `value` inserted before any equal values.
     pub(super) fn insert(&self, value: &Value) -> Self {
-        let (group, place) = self.place_of(value);
-        let old = self.group(group).get(place);
-        let until = place.saturating_add(usize::from(old.is_some()));
+        let (group, index) = self.locate(value);
+        let old = self.group(group).get(index);
+        let until = index.saturating_add(usize::from(old.is_some()));
         let old = old.map_or(&[][..], |old| old.as_ref());
+
         let at = old.partition_point(|other| other < value);
         let mut grown: Vec<Value> = Vec::with_capacity(old.len().saturating_add(1));
         grown.extend_from_slice(old.get(..at).unwrap_or_default());
         grown.push(value.clone());
         grown.extend_from_slice(old.get(at..).unwrap_or_default());
-        let half = if grown.len() > PIECE_MAX { PIECE_MAX / 2 + 1 } else { grown.len() };
+
+        let half = if grown.len() > CHUNK_MAX { CHUNK_MAX / 2 + 1 } else { grown.len() };
         let grown = grown.chunks(half.max(1)).map(Arc::from);
         Self {
-            groups: self.replaced(group, place..until, grown),
+            groups: self.replaced(group, index..until, grown),
             len: self.len.saturating_add(1),
             digest: self.digest.wrapping_add(digest_of(value)),
         }
     }
 
-    /// Sorted: a copy without one `value`; `None` when it is not there.
+    /// Sorted: a copy without one occurrence of `value`; `None` if it is absent.
     pub(super) fn remove(&self, value: &Value) -> Option<Self> {
-        let (group, place) = self.place_of(value);
-        let old = self.group(group).get(place)?;
+        let (group, index) = self.locate(value);
+        let old = self.group(group).get(index)?;
         let at = old.binary_search(value).ok()?;
         let head = old.get(..at)?;
         let shrunk: Vec<Value> =
             head.iter().chain(old.get(at..)?.iter().skip(1)).cloned().collect();
-        let until = place.saturating_add(1);
+        let until = index.saturating_add(1);
+
         Some(Self {
-            groups: self.replaced(group, place..until, piece(&shrunk)),
+            groups: self.replaced(group, index..until, chunk(&shrunk)),
             len: self.len.saturating_sub(1),
             digest: self.digest.wrapping_sub(digest_of(value)),
         })
     }
 
-    /// The pieces of a group; none if there is no such group.
-    fn group(&self, at: usize) -> &[Piece] {
+    /// The chunks of a group; empty if there is no such group.
+    fn group(&self, at: usize) -> &[Chunk] {
         self.groups.get(at).map_or(&[], |group| group.as_ref())
     }
 
-    /// The first piece whose last value is not smaller, or the last piece: its group, and its place there.
-    fn place_of(&self, value: &Value) -> (usize, usize) {
-        let is_smaller = |piece: &Piece| piece.last().is_some_and(|last| last < value);
+    /// Finds the first chunk whose last value is at least `value`, or else the last chunk. Returns
+    /// the index of its group and its index in that group.
+    fn locate(&self, value: &Value) -> (usize, usize) {
+        let is_smaller = |chunk: &Chunk| chunk.last().is_some_and(|last| last < value);
         let ends_smaller = |group: &Group| group.last().is_some_and(is_smaller);
         let last = self.groups.len().saturating_sub(1);
         let group = self.groups.partition_point(ends_smaller).min(last);
-        let pieces = self.group(group);
-        let place = pieces.partition_point(is_smaller);
-        (group, place.min(pieces.len().saturating_sub(1)))
+        let chunks = self.group(group);
+        let index = chunks.partition_point(is_smaller);
+        (group, index.min(chunks.len().saturating_sub(1)))
     }
 
-    /// The groups, with other pieces in place of some of this group.
+    /// A copy of the groups in which `fresh` replaces a range of chunks in group `at`.
     fn replaced(
         &self,
         at: usize,
-        places: Range<usize>,
-        fresh: impl IntoIterator<Item = Piece>,
+        indices: Range<usize>,
+        fresh: impl IntoIterator<Item = Chunk>,
     ) -> Arc<[Group]> {
         let old = self.group(at);
-        let mut pieces: Vec<Piece> = Vec::with_capacity(old.len().saturating_add(1));
-        pieces.extend_from_slice(old.get(..places.start).unwrap_or_default());
-        pieces.extend(fresh);
-        pieces.extend_from_slice(old.get(places.end..).unwrap_or_default());
-        // A sequence grows at its end, where a full group stays full.
-        let is_split = pieces.len() > PIECE_MAX && places.start < PIECE_MAX;
-        let most = if is_split { PIECE_MAX / 2 + 1 } else { PIECE_MAX };
+        let mut chunks: Vec<Chunk> = Vec::with_capacity(old.len().saturating_add(1));
+        chunks.extend_from_slice(old.get(..indices.start).unwrap_or_default());
+        chunks.extend(fresh);
+        chunks.extend_from_slice(old.get(indices.end..).unwrap_or_default());
+
+        // Split an overfull group in half, unless it grew at the end, as a sequence does.
+        let is_split = chunks.len() > CHUNK_MAX && indices.start < CHUNK_MAX;
+        let group_len = if is_split { CHUNK_MAX / 2 + 1 } else { CHUNK_MAX };
+
         let before = self.groups.get(..at).unwrap_or_default();
         let after = self.groups.get(at.saturating_add(1)..).unwrap_or_default();
-        let changed = pieces.chunks(most).map(Group::from);
+        let changed = chunks.chunks(group_len).map(Group::from);
         let groups = before.iter().cloned().chain(changed);
         groups.chain(after.iter().cloned()).collect()
     }
 }
 
-/// A piece, unless it is empty.
-fn piece(values: &[Value]) -> Option<Piece> {
+/// A chunk of these values, or `None` if there are none.
+fn chunk(values: &[Value]) -> Option<Chunk> {
     (!values.is_empty()).then(|| values.into())
 }
 
@@ -268,7 +275,7 @@ impl fmt::Debug for Contents {
     }
 }
 
-/// As a list of JSON.
+/// Formats the values as a JSON array.
 impl fmt::Display for Contents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Value::list(self.iter().cloned()).fmt(f)
@@ -280,7 +287,7 @@ mod tests {
     use super::*;
     use alloc::collections::VecDeque;
 
-    /// A linear congruential generator with small steps, the only source of randomness in the test.
+    /// Deterministic pseudorandom numbers from a linear congruential generator.
     fn numbers(count: u32) -> impl Iterator<Item = i64> {
         let mut word = 7_u64;
         (0..count).map(move |_| {
@@ -290,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sequence_equals_and_hashes_as_the_same_values_built_anew() {
+    fn sequence_matches_vec_deque() {
         let (mut contents, mut expected) = (Contents::new(), VecDeque::new());
         for number in numbers(3_000) {
             match number % 5 {
@@ -307,48 +314,56 @@ mod tests {
                     expected.push_back(Value::from(number));
                 }
             }
+
             assert!(contents.iter().eq(expected.iter()));
             assert_eq!(contents.front(), expected.front());
             assert_eq!(contents.back(), expected.back());
+
+            // Equality and the digest must not depend on how the contents were built.
             if number % 16 == 0 {
-                let anew = expected.iter().fold(Contents::new(), |it, value| it.push_back(value));
-                assert_eq!(contents, anew);
-                assert_eq!(contents.digest, anew.digest);
+                let rebuilt =
+                    expected.iter().fold(Contents::new(), |it, value| it.push_back(value));
+                assert_eq!(contents, rebuilt);
+                assert_eq!(contents.digest, rebuilt.digest);
             }
         }
+
         assert!(contents.len() > 100);
     }
 
     #[test]
-    fn a_sorted_one_equals_the_same_values_inserted_in_another_order() {
+    fn sorted_mode_matches_sorted_vec() {
         let (mut contents, mut expected) = (Contents::new(), Vec::new());
         for number in numbers(3_000) {
             let value = Value::from(number / 8 % 400);
             if number % 3 == 0 {
-                let place = expected.iter().position(|other| *other == value);
-                assert_eq!(contents.contains(&value), place.is_some());
-                match (contents.remove(&value), place) {
-                    (Some(shrunk), Some(place)) => {
+                let index = expected.iter().position(|other| *other == value);
+                assert_eq!(contents.contains(&value), index.is_some());
+                match (contents.remove(&value), index) {
+                    (Some(shrunk), Some(index)) => {
                         contents = shrunk;
-                        expected.remove(place);
+                        expected.remove(index);
                     }
-                    (removed, place) => assert!(removed.is_none() && place.is_none()),
+                    (removed, index) => assert!(removed.is_none() && index.is_none()),
                 }
             } else {
                 contents = contents.insert(&value);
                 expected.push(value);
                 expected.sort();
             }
+
             assert!(contents.iter().eq(expected.iter()));
             let sizes = contents.groups.iter().flat_map(|group| {
-                let pieces = group.iter().map(|piece| piece.len());
-                pieces.chain([group.len()])
+                let chunks = group.iter().map(|chunk| chunk.len());
+                chunks.chain([group.len()])
             });
-            assert!(sizes.into_iter().all(|size| (1..=PIECE_MAX).contains(&size)));
+            assert!(sizes.into_iter().all(|size| (1..=CHUNK_MAX).contains(&size)));
         }
-        let anew = expected.iter().rev().fold(Contents::new(), |it, value| it.insert(value));
-        assert_eq!((contents.len(), contents.digest), (anew.len(), anew.digest));
-        assert_eq!(contents, anew);
+
+        // Equality and the digest must not depend on the insertion order.
+        let rebuilt = expected.iter().rev().fold(Contents::new(), |it, value| it.insert(value));
+        assert_eq!((contents.len(), contents.digest), (rebuilt.len(), rebuilt.digest));
+        assert_eq!(contents, rebuilt);
         assert!(contents.len() > 100);
     }
 }

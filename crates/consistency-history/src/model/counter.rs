@@ -108,9 +108,12 @@ impl Model for Counter {
             CounterCall::Read => *state,
             CounterCall::Add(number) => state.checked_add(number.into())?,
         };
+
         match (input.call, output) {
             (_, None) | (CounterCall::Add(_), Some(CounterOutput::Done)) => Some(next),
-            (_, Some(CounterOutput::Value(heard))) => (i128::from(*heard) == next).then_some(next),
+            (_, Some(CounterOutput::Value(observed))) => {
+                (i128::from(*observed) == next).then_some(next)
+            }
             (CounterCall::Read, Some(CounterOutput::Done)) => None,
         }
     }
@@ -125,6 +128,7 @@ impl Model for Counter {
             (CounterCall::Read, _) => 0,
             (CounterCall::Add(number), _) => i128::from(number),
         };
+
         let tally = Tally::default().adding(0, added);
         let Some(CounterOutput::Value(sum)) = output else {
             return Some(tally);

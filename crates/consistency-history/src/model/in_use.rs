@@ -39,12 +39,12 @@ pub enum InUse {
     UnorderedQueue,
 }
 
-/// The values from before the history that may be left.
+/// The pre-existing values that may remain.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Earlier {
-    /// None is left.
+    /// None remain.
     Gone,
-    /// Any may be left; in a priority queue, none that is greater than this one.
+    /// Some may remain. For a priority queue, the value is their upper bound.
     Left(Option<Value>),
 }
 
@@ -59,10 +59,10 @@ enum Earlier {
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Held {
-    /// The values that the history put in.
+    /// The values inserted during the history.
     own: Contents,
     earlier: Earlier,
-    /// The takes with an unknown end, of an unordered queue: each may have taken one of the values.
+    /// For an unordered queue, the number of indeterminate takes. Each may have removed one value.
     unknown: usize,
 }
 
@@ -84,12 +84,12 @@ impl InUse {
         }
     }
 
-    /// Adds each state after this value was taken.
+    /// Appends to `next` every state that can result from taking `value`.
     fn take(self, held: &Held, value: &Value, next: &mut Vec<Held>) {
         let Held { own, earlier, .. } = held;
         match (self, earlier) {
             (Self::Queue, _) => {
-                // A value of the history comes after all earlier ones.
+                // Values inserted during the history come after all pre-existing ones.
                 if own.front() == Some(value) {
                     next.extend(own.pop_front().map(|own| held.without_earlier(own)));
                 }
@@ -107,11 +107,13 @@ impl InUse {
                     next.extend(own.remove(value).map(|own| held.with(own)));
                 }
             }
-            (Self::PriorityQueue, Earlier::Left(most)) => {
-                // An earlier value was there at every take, and none took a smaller one.
-                let is_below = most.as_ref().is_none_or(|most| value <= most);
-                let least = if is_below { value } else { most.as_ref().unwrap_or(value) };
-                let earlier = Earlier::Left(Some(least.clone()));
+            (Self::PriorityQueue, Earlier::Left(bound)) => {
+                // A remaining pre-existing value was present at every take, so it cannot exceed any
+                // value taken.
+                let is_below = bound.as_ref().is_none_or(|bound| value <= bound);
+                let new_bound = if is_below { value } else { bound.as_ref().unwrap_or(value) };
+                let earlier = Earlier::Left(Some(new_bound.clone()));
+
                 let own_left = (own.back() == Some(value)).then(|| own.remove(value)).flatten();
                 let is_greatest = own.back().is_none_or(|top| top <= value);
                 let same = (is_below && is_greatest).then(|| own.clone());
@@ -121,7 +123,8 @@ impl InUse {
                     unknown: held.unknown,
                 }));
             }
-            // A value of the history leaves less behind than an equal one from before.
+            // Prefer an inserted value to an equal pre-existing one: fewer values then remain to be
+            // accounted for.
             (Self::UnorderedQueue, _) => match own.remove(value) {
                 Some(own) => next.push(held.with(own)),
                 None if *earlier != Earlier::Gone => next.push(held.clone()),
@@ -130,7 +133,7 @@ impl InUse {
         }
     }
 
-    /// Adds each state after a take whose answer is unknown.
+    /// Appends to `next` every state that can result from an indeterminate take.
     fn take_any(self, held: &Held, next: &mut Vec<Held>) {
         let own = &held.own;
         match self {
@@ -145,6 +148,7 @@ impl InUse {
                 next.extend(rest.map(|own| held.with(own)));
             }
         }
+
         if held.earlier != Earlier::Gone || own.is_empty() {
             next.push(held.clone());
         }
@@ -152,7 +156,7 @@ impl InUse {
 }
 
 impl Model for InUse {
-    /// Every state that some first contents lead to.
+    /// Every state that is reachable from some initial contents.
     type State = Vec<Held>;
     type Input = PoolInput;
     type Output = PoolOutput;
@@ -189,6 +193,7 @@ impl Model for InUse {
                 _ => {}
             }
         }
+
         let mut distinct: Vec<Held> = Vec::new();
         for held in next {
             if !distinct.contains(&held) {
@@ -248,7 +253,7 @@ impl Notation for InUse {
         FifoQueue.write_output(input, output)
     }
 
-    /// The values that the history put in: what else it holds is unknown.
+    /// Shows the values inserted during the history. Any others are unknown.
     fn write_state(&self, states: &Vec<Held>) -> String {
         let all_gone = states.iter().all(|held| held.earlier == Earlier::Gone);
         let own = states.iter().min_by_key(|held| held.own.len());

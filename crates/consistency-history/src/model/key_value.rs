@@ -7,7 +7,9 @@ use alloc::{
 
 use crate::{
     Event, EventKind, Function, Model, Notation, Role, Shape, Value,
-    model::{Met, read_met, read_pair, read_swapped, read_written, write_met},
+    model::{
+        CasObservation, check_cas_ack, check_write_ack, read_cas_error, read_pair, write_cas_error,
+    },
 };
 
 /// The input of a key-value store.
@@ -102,18 +104,10 @@ impl KvInput {
 }
 
 /// The output of a key-value store.
-///
-/// ```
-/// # use consistency_history as consistency;
-/// use consistency::{KvOutput, Value};
-///
-/// let absent = KvOutput::Value(Value::Nil);
-/// assert_ne!(absent, KvOutput::Value("".into()));
-/// ```
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum KvOutput {
-    /// The value read; `Nil` for an absent key. Of a put or a delete: the value that it replaced.
+    /// The value read, or the value that a put or a delete replaced. `Nil` for an absent key.
     Value(Value),
     /// The put, append, compare-and-set or delete succeeded.
     Done,
@@ -141,9 +135,9 @@ pub enum KvOutput {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyValue {
     initial: Value,
-    /// The keys that began with another value.
-    others: BTreeMap<Value, Value>,
-    /// Whether a put and a delete answer with the value that they replaced.
+    /// The keys with a different initial value.
+    overrides: BTreeMap<Value, Value>,
+    /// Whether put and delete return the previous value.
     is_map: bool,
 }
 
@@ -152,7 +146,7 @@ impl KeyValue {
     /// key-value log, whose strings start empty.
     #[must_use]
     pub const fn new(initial: Value) -> Self {
-        Self { initial, others: BTreeMap::new(), is_map: false }
+        Self { initial, overrides: BTreeMap::new(), is_map: false }
     }
 
     /// Overrides the initial values of these keys.
@@ -166,7 +160,7 @@ impl KeyValue {
     /// ```
     #[must_use]
     pub fn with_initials(mut self, values: impl IntoIterator<Item = (Value, Value)>) -> Self {
-        self.others.extend(values);
+        self.overrides.extend(values);
         self
     }
 
@@ -203,14 +197,14 @@ impl Model for KeyValue {
     }
 
     fn initial(&self, key: &Value) -> Value {
-        self.others.get(key).unwrap_or(&self.initial).clone()
+        self.overrides.get(key).unwrap_or(&self.initial).clone()
     }
 
     fn step(&self, state: &Value, input: &KvInput, output: Option<&KvOutput>) -> Option<Value> {
         match (input, output) {
             (KvInput::Get { .. }, None) => Some(state.clone()),
-            (KvInput::Get { .. }, Some(KvOutput::Value(heard))) => {
-                (heard == state).then(|| state.clone())
+            (KvInput::Get { .. }, Some(KvOutput::Value(observed))) => {
+                (observed == state).then(|| state.clone())
             }
             (KvInput::Put { value, .. }, None | Some(KvOutput::Done)) => Some(value.clone()),
             (KvInput::Put { value, .. }, Some(KvOutput::Value(replaced))) if self.is_map => {
@@ -240,7 +234,7 @@ impl Model for KeyValue {
         }
     }
 
-    /// A key that is only read and written is a register. A history with other operations is left to the search.
+    /// A key that is only read and written is a register. Other operations need the general search.
     fn shape(&self) -> Option<Shape> {
         Some(Shape::Register)
     }
@@ -312,6 +306,7 @@ impl Notation for KeyValue {
         let Some(key) = invoke.key.clone() else {
             return Err("a key");
         };
+
         let value = || invoke.value.clone();
         match invoke.function {
             Function::Get | Function::Read => Ok(KvInput::Get { key }),
@@ -325,7 +320,7 @@ impl Notation for KeyValue {
                 Ok(KvInput::Cas { key, expected, new })
             }
             Function::Delete => Ok(KvInput::Delete { key }),
-            // As the maps of many languages call it.
+            // The map types of many languages call this operation `remove`.
             Function::Remove if self.is_map => Ok(KvInput::Delete { key }),
             _ => Err("get, put, append, cas or delete"),
         }
@@ -338,23 +333,23 @@ impl Notation for KeyValue {
                 KvOutput::Value(ok.value.clone())
             }
             KvInput::Put { value, .. } => {
-                read_written(value, ok).map_err(|_| {
-                    "the value of its call (the model map: a put answers with the value it replaced)"
+                check_write_ack(value, ok).map_err(|_| {
+                    "the value of its call (the model map: a put returns the value it replaced)"
                 })?;
                 KvOutput::Done
             }
             KvInput::Cas { expected, new, .. } => {
-                read_swapped(expected, new, ok)?;
+                check_cas_ack(expected, new, ok)?;
                 KvOutput::Done
             }
             KvInput::Append { .. } if ok.value == Value::Bool(false) => {
-                return Err("no answer, or that the text was appended");
+                return Err("no result, or an acknowledgement of the append");
             }
             KvInput::Append { .. } | KvInput::Delete { .. } => KvOutput::Done,
         })
     }
 
-    /// A delete may also have found nothing.
+    /// Besides a compare-and-set, a delete may return `false`, if the key was absent.
     fn can_refuse(&self, input: &KvInput) -> bool {
         match input {
             KvInput::Cas { .. } => true,
@@ -368,16 +363,16 @@ impl Notation for KeyValue {
         let KvInput::Cas { expected, .. } = input else {
             return None;
         };
-        match read_met(fail)? {
-            Met::Value(found) => (found != *expected).then_some(KvOutput::Found(found)),
-            Met::Other => Some(KvOutput::Mismatch),
+        match read_cas_error(fail)? {
+            CasObservation::Value(found) => (found != *expected).then_some(KvOutput::Found(found)),
+            CasObservation::Other => Some(KvOutput::Mismatch),
         }
     }
 
     fn write_error(&self, _: &KvInput, output: &KvOutput) -> Option<Value> {
         match output {
-            KvOutput::Found(found) => Some(write_met(Met::Value(found.clone()))),
-            KvOutput::Mismatch => Some(write_met(Met::Other)),
+            KvOutput::Found(found) => Some(write_cas_error(CasObservation::Value(found.clone()))),
+            KvOutput::Mismatch => Some(write_cas_error(CasObservation::Other)),
             KvOutput::Value(_) | KvOutput::Done | KvOutput::Deleted(_) => None,
         }
     }

@@ -127,15 +127,16 @@ impl Model for MultiRegister {
             (MultiInput::Steps(steps), None | Some(MultiOutput::Reads(_))) => steps,
             _ => return None,
         };
-        let mut heard = match output {
+
+        let mut observed = match output {
             Some(MultiOutput::Reads(reads)) => Some(reads.iter()),
             _ => None,
         };
         let mut next = state.clone();
         for step in steps {
-            match (step, &mut heard) {
-                (MultiStep::Read(key), Some(heard)) => {
-                    if heard.next()? != self.get(&next, key) {
+            match (step, &mut observed) {
+                (MultiStep::Read(key), Some(observed)) => {
+                    if observed.next()? != self.get(&next, key) {
                         return None;
                     }
                 }
@@ -148,7 +149,8 @@ impl Model for MultiRegister {
                 }
             }
         }
-        heard.is_none_or(|mut rest| rest.next().is_none()).then_some(next)
+
+        observed.is_none_or(|mut rest| rest.next().is_none()).then_some(next)
     }
 
     fn is_pure(&self, input: &MultiInput, _: Option<&MultiOutput>) -> bool {
@@ -175,8 +177,8 @@ impl Notation for MultiRegister {
                     .map(|step| Some(read_step(step)?.0))
                     .collect::<Option<_>>()
                     .map(MultiInput::Steps)
-                    .ok_or(STEPS),
-                _ => Err(STEPS),
+                    .ok_or(EXPECTED_STEPS),
+                _ => Err(EXPECTED_STEPS),
             },
             (Function::Read | Function::Get, Some(key)) => Ok(MultiInput::read([key.clone()])),
             (Function::Write | Function::Put, Some(key)) => {
@@ -205,24 +207,26 @@ impl Notation for MultiRegister {
             },
             MultiInput::Steps(steps) => steps,
         };
-        let heard = match (&ok.function, &ok.value) {
-            (Function::Txn, Value::List(answers)) => answered(steps, answers),
+
+        let observed = match (&ok.function, &ok.value) {
+            (Function::Txn, Value::List(results)) => read_results(steps, results),
             (Function::Txn, _) | (Function::Write, Value::Bool(false)) => None,
-            (_, answer) => {
+            (_, result) => {
                 let keys = steps.iter().filter_map(|step| match step {
                     MultiStep::Read(key) => Some(key),
                     MultiStep::Write(..) => None,
                 });
-                let by_key = keys.map(|key| answer.entry(key).cloned()).collect();
+                let by_key = keys.map(|key| result.entry(key).cloned()).collect();
                 match (steps.as_slice(), by_key) {
-                    // One register, by its key. Its value is the output, even if it is a map.
-                    ([MultiStep::Read(_)], _) if ok.key.is_some() => Some([answer.clone()].into()),
-                    ([MultiStep::Read(_)], None) => Some([answer.clone()].into()),
+                    // A read of one register by key returns its value directly, even if that is a
+                    // map.
+                    ([MultiStep::Read(_)], _) if ok.key.is_some() => Some([result.clone()].into()),
+                    ([MultiStep::Read(_)], None) => Some([result.clone()].into()),
                     (_, by_key) => by_key,
                 }
             }
         };
-        heard.map(MultiOutput::Reads).ok_or(ANSWERS)
+        observed.map(MultiOutput::Reads).ok_or(EXPECTED_RESULTS)
     }
 
     fn read_fail(&self, _: &MultiInput, _: &Event) -> Option<MultiOutput> {
@@ -250,15 +254,15 @@ impl Notation for MultiRegister {
     }
 }
 
-const STEPS: &str = "micro-operations [\"r\" key null] or [\"w\" key value]";
-const ANSWERS: &str = "the call's registers or micro-operations, with what was read";
+const EXPECTED_STEPS: &str = "micro-operations [\"r\" key null] or [\"w\" key value]";
+const EXPECTED_RESULTS: &str = "the call's registers or micro-operations, with what was read";
 
 /// A micro-operation, and the value in it.
 fn read_step(step: &Value) -> Option<(MultiStep, &Value)> {
-    let Value::List(words) = step else {
+    let Value::List(items) = step else {
         return None;
     };
-    let [Value::Text(word), key, value] = words.as_ref() else {
+    let [Value::Text(word), key, value] = items.as_ref() else {
         return None;
     };
     match word.as_ref() {
@@ -268,19 +272,19 @@ fn read_step(step: &Value) -> Option<(MultiStep, &Value)> {
     }
 }
 
-/// The results of the reads among `steps`, if these answers match the steps.
-fn answered(steps: &[MultiStep], answers: &[Value]) -> Option<Vec<Value>> {
+/// The results of the reads, or `None` if the completed steps do not match the invoked ones.
+fn read_results(steps: &[MultiStep], results: &[Value]) -> Option<Vec<Value>> {
     let mut reads = Vec::new();
-    for (step, answer) in steps.iter().zip(answers) {
-        let (answered, value) = read_step(answer)?;
-        if answered != *step {
+    for (step, result) in steps.iter().zip(results) {
+        let (parsed, value) = read_step(result)?;
+        if parsed != *step {
             return None;
         }
         if matches!(step, MultiStep::Read(_)) {
             reads.push(value.clone());
         }
     }
-    (steps.len() == answers.len()).then_some(reads)
+    (steps.len() == results.len()).then_some(reads)
 }
 
 fn write_steps(steps: &[MultiStep], reads: &[Value]) -> Value {

@@ -208,8 +208,8 @@ fn read_call(invoke: &Event) -> Result<MutexInput, &'static str> {
     Ok(MutexInput { key: invoke.key.clone(), call, process: invoke.process })
 }
 
-/// An answer may be the token of a lock, such as its fence. A zero stands for a lock that is taken in some libraries, and for
-/// the first token in others.
+/// The result may be a token, such as a fencing token. Zero is ambiguous: it means "already held"
+/// in some libraries, and is the first token in others.
 fn read_ok(ok: &Event) -> Result<(), &'static str> {
     if ok.value == Value::Int(0) { Err("true, false, or a token other than 0") } else { Ok(()) }
 }

@@ -79,7 +79,8 @@ impl PoolInput {
     }
 }
 
-/// The differences between the three: the insertion, the choice of the next value, and the notation in histories.
+/// The behaviour in which queues, stacks and priority queues differ: insertion, removal order and
+/// notation.
 pub(super) trait Pool:
     Model<State = Contents, Input = PoolInput, Output = PoolOutput, Key = Option<Value>>
 {
@@ -87,7 +88,7 @@ pub(super) trait Pool:
     const SHAPE: Shape;
     const PUT: Function;
     const TAKE: Function;
-    /// Both functions, for an error about a third.
+    /// The names of both functions, for the error about an unknown function.
     const EXPECTED: &'static str;
 
     fn put(state: &Contents, value: &Value) -> Contents;
@@ -97,7 +98,7 @@ pub(super) trait Pool:
     fn take(state: &Contents) -> Option<Contents>;
 }
 
-/// The model of each of the three. Rust allows no `impl<P: Pool> Model for P`, because [`Model`] is of another crate.
+/// Implements [`Model`] for each type. The orphan rule forbids `impl<P: Pool> Model for P`.
 macro_rules! models {
     ($($pool:ty),*) => {$(
         impl Model for $pool {
@@ -171,7 +172,7 @@ impl<P: Pool> Notation for P {
 
     fn read_call(&self, invoke: &Event) -> Result<PoolInput, &'static str> {
         let call = if invoke.function == P::PUT {
-            // A take of nil is a take from an empty object.
+            // Nil is reserved for the result of a take from an empty object.
             if invoke.value == Value::Nil {
                 return Err("a value other than nil");
             }

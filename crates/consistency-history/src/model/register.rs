@@ -5,7 +5,9 @@ use alloc::string::{String, ToString};
 use crate::{
     CasRegister, Event, EventKind, Function, Notation, Register, RegisterCall, RegisterInput,
     RegisterOutput, Value,
-    model::{Met, read_met, read_pair, read_swapped, read_written, write_met},
+    model::{
+        CasObservation, check_cas_ack, check_write_ack, read_cas_error, read_pair, write_cas_error,
+    },
 };
 
 impl Notation for Register {
@@ -58,17 +60,21 @@ impl Notation for CasRegister {
         let RegisterCall::Cas { expected, .. } = &input.call else {
             return None;
         };
-        match read_met(fail)? {
-            Met::Value(found) => (found != *expected).then_some(RegisterOutput::Value(found)),
-            Met::Other => Some(RegisterOutput::Mismatch),
+        match read_cas_error(fail)? {
+            CasObservation::Value(found) => {
+                (found != *expected).then_some(RegisterOutput::Value(found))
+            }
+            CasObservation::Other => Some(RegisterOutput::Mismatch),
         }
     }
 
     fn write_error(&self, input: &RegisterInput, output: &RegisterOutput) -> Option<Value> {
         let is_cas = matches!(input.call, RegisterCall::Cas { .. });
         match output {
-            RegisterOutput::Value(found) => is_cas.then(|| write_met(Met::Value(found.clone()))),
-            RegisterOutput::Mismatch => Some(write_met(Met::Other)),
+            RegisterOutput::Value(found) => {
+                is_cas.then(|| write_cas_error(CasObservation::Value(found.clone())))
+            }
+            RegisterOutput::Mismatch => Some(write_cas_error(CasObservation::Other)),
             RegisterOutput::Done => None,
         }
     }
@@ -102,9 +108,9 @@ fn read_call(invoke: &Event) -> Result<RegisterInput, &'static str> {
 fn read_ok(input: &RegisterInput, ok: &Event) -> Result<RegisterOutput, &'static str> {
     match &input.call {
         RegisterCall::Read => Ok(RegisterOutput::Value(ok.value.clone())),
-        RegisterCall::Write(value) => read_written(value, ok).map(|()| RegisterOutput::Done),
+        RegisterCall::Write(value) => check_write_ack(value, ok).map(|()| RegisterOutput::Done),
         RegisterCall::Cas { expected, new } => {
-            read_swapped(expected, new, ok).map(|()| RegisterOutput::Done)
+            check_cas_ack(expected, new, ok).map(|()| RegisterOutput::Done)
         }
     }
 }

@@ -132,30 +132,33 @@ impl Model for Set {
         input: &SetInput,
         output: Option<&SetOutput>,
     ) -> Option<Contents> {
-        let same = || Some(state.clone());
+        let unchanged = || Some(state.clone());
         let changed = match &input.call {
             SetCall::Add(value) if state.contains(value) => None,
             SetCall::Add(value) => Some(state.insert(value)),
             SetCall::Remove(value) => state.remove(value),
             SetCall::Contains(value) => {
                 return match output {
-                    None => same(),
-                    Some(SetOutput::Truth(heard)) if *heard == state.contains(value) => same(),
+                    None => unchanged(),
+                    Some(SetOutput::Truth(observed)) if *observed == state.contains(value) => {
+                        unchanged()
+                    }
                     Some(_) => None,
                 };
             }
             SetCall::Read => {
                 return match output {
-                    None => same(),
-                    Some(SetOutput::Values(heard)) if state.iter().eq(heard) => same(),
+                    None => unchanged(),
+                    Some(SetOutput::Values(observed)) if state.iter().eq(observed) => unchanged(),
                     Some(_) => None,
                 };
             }
         };
+
         match output {
-            None | Some(SetOutput::Done) => changed.or_else(same),
+            None | Some(SetOutput::Done) => changed.or_else(unchanged),
             Some(SetOutput::Truth(true)) => changed,
-            Some(SetOutput::Truth(false)) if changed.is_none() => same(),
+            Some(SetOutput::Truth(false)) if changed.is_none() => unchanged(),
             Some(_) => None,
         }
     }
@@ -203,7 +206,7 @@ impl Notation for Set {
         let value = || invoke.value.clone();
         let call = match &invoke.function {
             Function::Add => SetCall::Add(value()),
-            // Of Maelstrom, for a set of messages.
+            // Maelstrom's broadcast workload adds to a set of messages.
             Function::Other(name) if name.as_ref() == "broadcast" => SetCall::Add(value()),
             Function::Remove => SetCall::Remove(value()),
             Function::Contains => SetCall::Contains(value()),
@@ -221,7 +224,7 @@ impl Notation for Set {
                 Ok(SetOutput::Values(values))
             }
             (SetCall::Read, _) => Err("a list of values"),
-            (_, Value::Bool(truth)) => Ok(SetOutput::Truth(*truth)),
+            (_, Value::Bool(flag)) => Ok(SetOutput::Truth(*flag)),
             (SetCall::Contains(_), _) => Err("true or false"),
             (SetCall::Add(_) | SetCall::Remove(_), _) => Ok(SetOutput::Done),
         }
@@ -248,7 +251,7 @@ impl Notation for Set {
     fn write_output(&self, input: &SetInput, output: &SetOutput) -> (EventKind, Value) {
         let value = match output {
             SetOutput::Done => self.write_call(input).2,
-            SetOutput::Truth(truth) => Value::Bool(*truth),
+            SetOutput::Truth(flag) => Value::Bool(*flag),
             SetOutput::Values(values) => Value::list(values.iter().cloned()),
         };
         (EventKind::Ok, value)

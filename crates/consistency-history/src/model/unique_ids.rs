@@ -23,7 +23,7 @@ use crate::{
 pub struct UniqueIds;
 
 impl Model for UniqueIds {
-    /// The identifiers given so far.
+    /// The IDs issued so far.
     type State = Contents;
     type Input = PoolInput;
     type Output = PoolOutput;
@@ -39,15 +39,15 @@ impl Model for UniqueIds {
 
     fn step(
         &self,
-        given: &Contents,
+        issued: &Contents,
         input: &PoolInput,
         output: Option<&PoolOutput>,
     ) -> Option<Contents> {
         match (&input.call, output) {
-            // An identifier that no client received clashes with none.
-            (PoolCall::Take, None) => Some(given.clone()),
-            (PoolCall::Take, Some(PoolOutput::Taken(id))) if !given.contains(id) => {
-                Some(given.insert(id))
+            // An ID that no client received cannot be observed as a duplicate.
+            (PoolCall::Take, None) => Some(issued.clone()),
+            (PoolCall::Take, Some(PoolOutput::Taken(id))) if !issued.contains(id) => {
+                Some(issued.insert(id))
             }
             _ => None,
         }
@@ -107,8 +107,8 @@ impl Notation for UniqueIds {
         (EventKind::Ok, id)
     }
 
-    fn write_state(&self, given: &Contents) -> String {
-        given.to_string()
+    fn write_state(&self, issued: &Contents) -> String {
+        issued.to_string()
     }
 }
 

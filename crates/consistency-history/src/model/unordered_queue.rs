@@ -57,7 +57,7 @@ impl Model for UnorderedQueue {
             (PoolCall::Take, Some(PoolOutput::Taken(value))) => {
                 Some((contents.remove(value)?, *unknown))
             }
-            // Every value that is left was taken by one of the unknown takes.
+            // Indeterminate takes must account for all remaining values.
             (PoolCall::Take, Some(PoolOutput::Empty)) => {
                 (contents.len() <= *unknown).then(|| (Contents::new(), 0))
             }
@@ -73,7 +73,7 @@ impl Model for UnorderedQueue {
         Some(Shape::Set)
     }
 
-    /// An empty queue is left to the search, as is a take with an unknown end.
+    /// Empty and indeterminate takes have no role, so they need the general search.
     fn role<'a>(&self, input: &'a PoolInput, output: Option<&'a PoolOutput>) -> Option<Role<'a>> {
         match (&input.call, output) {
             (PoolCall::Put(value), None | Some(PoolOutput::Done)) => Some(Role::Insert(value)),

@@ -76,18 +76,22 @@ impl<M: Model<Key: Hash>> Model for Whole<M> {
         output: Option<&M::Output>,
     ) -> Option<Self::State> {
         let key = self.parts.key(input);
-        let place = state.objects.binary_search_by(|other| other.0.cmp(&key));
+        let index = state.objects.binary_search_by(|other| other.0.cmp(&key));
         let initial = self.parts.initial(&key);
-        let known = place.ok().and_then(|place| state.objects.get(place));
+        let known = index.ok().and_then(|index| state.objects.get(index));
         let before = known.map_or(&initial, |object| &object.1);
+
         let after = self.parts.step(before, input, output)?;
         if after == *before {
             return Some(state.clone());
         }
-        let split = place.unwrap_or_else(|place| place);
+
+        // Omit an object in its initial state, so that equal states have one representation.
+        let split = index.unwrap_or_else(|index| index);
         let (left, right) = state.objects.split_at_checked(split)?;
-        let right = right.get(usize::from(place.is_ok())..)?;
+        let right = right.get(usize::from(index.is_ok())..)?;
         let changed = (after != initial).then(|| Arc::new((key, after)));
+
         let hash_of = |object: Option<&Arc<_>>| object.map_or(0, hash);
         let hash =
             (state.hash).wrapping_sub(hash_of(known)).wrapping_add(hash_of(changed.as_ref()));
@@ -107,7 +111,7 @@ impl<M: Model<Key: Hash>> Model for Whole<M> {
         list.saturating_add(changed.max().unwrap_or(0)).saturating_add(2 * ALLOCATION_BYTES)
     }
 
-    /// Keys with equal numbers form one part, which is safe.
+    /// Keys with equal hashes share a partition, which is safe.
     fn part(&self, input: &M::Input) -> u64 {
         hash(&self.parts.key(input))
     }

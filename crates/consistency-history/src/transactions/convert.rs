@@ -9,9 +9,9 @@ use crate::{
     Error, Event, EventKind, Function, History, NotCheckable, OperationId, Value,
     history::{
         Lines,
-        in_time::Layout,
         positions::{Positions, Timed},
         table::EventTable,
+        time_order::Layout,
     },
 };
 
@@ -37,31 +37,35 @@ impl Transactions {
     pub fn with_initial(mut self, initial: Value) -> Result<Self, NotCheckable> {
         match &initial {
             Value::Nil => return Ok(self),
-            Value::List(elements) => self.settle_initial_list(elements),
-            element => self.settle_initial_list(core::slice::from_ref(element)),
+            Value::List(elements) => self.strip_initial_list(elements),
+            element => self.strip_initial_list(core::slice::from_ref(element)),
         }
+
         let number = self.number_of(initial.clone());
         if number == Self::NIL {
             return Ok(self);
         }
+
         let mut is_read = vec![false; self.keys_count()];
         for micro in self.micros() {
             if micro.kind == MicroKind::Read && micro.value == number {
                 set(&mut is_read, micro.key);
             }
         }
+
         for (transaction, header) in self.headers().iter().enumerate() {
             let micros = self.micros_of(transaction).iter();
             let mut writes = micros.filter(|it| it.is_write() && it.value == number);
-            let twice = writes.find(|write| is_read.get(write.key as usize) == Some(&true));
-            if let Some(write) = twice.filter(|_| header.ending != Ending::Aborted) {
+            let duplicate = writes.find(|write| is_read.get(write.key as usize) == Some(&true));
+            if let Some(write) = duplicate.filter(|_| header.ending != Ending::Aborted) {
                 return Err(NotCheckable::WrittenTwice {
                     key: self.key(write.key),
                     value: initial,
                 });
             }
         }
-        self.settle_initial(initial);
+
+        self.normalize_initial(initial);
         Ok(self)
     }
 
@@ -76,9 +80,12 @@ impl Transactions {
             let (Some(mut transaction), line) = (self.get(id), self.line(id).unwrap_or(0)) else {
                 continue;
             };
-            // The notation has no word for a read without its result, which constrains nothing.
+
+            // The notation cannot express a read without a result. Such a read constrains nothing,
+            // so drop it.
             let is_committed = transaction.ending == Ending::Committed;
             transaction.steps.retain(|step| !is_committed || !step.is_unrecorded());
+
             let call = transaction.call;
             let end = transaction.end.unwrap_or(call);
             let event = |kind, time_ns| Event {
@@ -86,7 +93,7 @@ impl Transactions {
                 kind,
                 function: Function::Txn,
                 key: None,
-                value: in_words(&transaction.steps, kind == EventKind::Ok),
+                value: encode_steps(&transaction.steps, kind == EventKind::Ok),
                 error: None,
                 time_ns,
             };
@@ -95,14 +102,17 @@ impl Transactions {
                 Ending::Aborted => EventKind::Fail,
                 Ending::Indeterminate => EventKind::Info,
             };
+
             let invoke = event(EventKind::Invoke, call.time_ns);
             events.push((call.position, false, line, invoke));
             events.push((end.position, true, line, event(kind, end.time_ns)));
         }
+
         let layout = self.layout;
         if layout == Layout::Indexed {
             events.arrange_by_key(|(position, is_end, ..)| (*position, *is_end));
         }
+
         let lines = events.iter().map(|(_, _, line, _)| *line);
         let lines = Lines::in_any_order(lines.collect());
         let table = EventTable::of(events.into_iter().map(|(.., event)| event))?;
@@ -112,12 +122,12 @@ impl Transactions {
     /// The same history with each transaction in a separate session. O(size of the history).
     #[doc(hidden)]
     pub fn without_sessions(&self) -> Self {
-        let mut alone = self.clone();
-        alone.end_sessions();
-        alone
+        let mut split = self.clone();
+        split.split_sessions();
+        split
     }
 
-    /// Puts the transactions in the order of their times, which every event has.
+    /// Sorts the transactions by timestamp. Every event must have one.
     pub(crate) fn sort_by_time(&mut self, layout: Layout) {
         self.layout = layout;
         let mut timed: Vec<Timed> = Vec::new();
@@ -142,22 +152,22 @@ impl Transactions {
     }
 }
 
-fn set(flags: &mut [bool], place: u32) {
-    if let Some(flag) = flags.get_mut(place as usize) {
+fn set(flags: &mut [bool], index: u32) {
+    if let Some(flag) = flags.get_mut(index as usize) {
         *flag = true;
     }
 }
 
-/// The steps as events write them. Only a committed transaction has answers.
-fn in_words(steps: &[MicroOperation], is_heard: bool) -> Value {
-    let heard = |value: Option<Value>| value.filter(|_| is_heard).unwrap_or_default();
+/// Encodes the steps as the value of an event. Only a committed transaction has read results.
+fn encode_steps(steps: &[MicroOperation], has_results: bool) -> Value {
+    let result = |value: Option<Value>| value.filter(|_| has_results).unwrap_or_default();
     Value::list(steps.iter().map(|step| {
         let (word, value) = match step {
             MicroOperation::Append { value, .. } => ("append", value.clone()),
             MicroOperation::Write { value, .. } => ("w", value.clone()),
-            MicroOperation::Read { value, .. } => ("r", heard(value.clone())),
+            MicroOperation::Read { value, .. } => ("r", result(value.clone())),
             MicroOperation::ReadList { values, .. } => {
-                ("r", heard(values.clone().map(Value::list)))
+                ("r", result(values.clone().map(Value::list)))
             }
         };
         Value::list([word.into(), step.key().clone(), value])

@@ -10,7 +10,7 @@ mod recorded;
 
 use alloc::{collections::BTreeMap, string::ToString, vec::Vec};
 
-use crate::history::in_time::Layout;
+use crate::history::time_order::Layout;
 use crate::order::Arrange;
 use crate::{Error, Moment, OperationId, ProcessId, Value, history::Lines, intern::Interner};
 
@@ -103,7 +103,7 @@ pub enum MicroKind {
     Append,
     /// `value` is a length: the list read is that prefix of the key's spine.
     ReadPrefix,
-    /// `value` is an index into the lists that are no prefix of a spine.
+    /// `value` is an index into the lists that are not a prefix of their spine.
     ReadStrange,
     /// `value` is the value's number.
     Write,
@@ -129,7 +129,7 @@ impl Micro {
         matches!(self.kind, MicroKind::Write | MicroKind::Append)
     }
 
-    /// Whether its key is a list; `None` when it does not show that.
+    /// Whether the key is a list; `None` if this step does not determine that.
     pub(crate) fn of_list(self) -> Option<bool> {
         match self.kind {
             MicroKind::Append | MicroKind::ReadPrefix | MicroKind::ReadStrange => Some(true),
@@ -183,12 +183,13 @@ pub struct Transactions {
     keys: Interner<Value>,
     values: Interner<Value>,
     spines: Vec<Vec<u32>>,
-    strange: Vec<Vec<u32>>,
+    non_prefix_lists: Vec<Vec<u32>>,
     /// The line on which each transaction begins; empty for a history that was not read from a file.
     lines: Lines,
     pub(super) layout: Layout,
-    /// By key, of a history with an unknown beginning: whether no read shows for certain how it began.
-    open_beginnings: Vec<bool>,
+    /// For each key, whether the reads leave its initial value undetermined. Empty unless initial
+    /// values were declared unknown.
+    is_initial_ambiguous: Vec<bool>,
     originals: recorded::Originals,
 }
 
@@ -277,50 +278,51 @@ impl Transactions {
             && later.call.position < earlier.end_position
     }
 
-    /// Gives each transaction a session of its own, of a new process.
-    pub(crate) fn end_sessions(&mut self) {
+    /// Moves each transaction to a separate session and process.
+    pub(crate) fn split_sessions(&mut self) {
         for (session, header) in (0..).zip(&mut self.headers) {
             header.session = session;
         }
         self.sessions = (0..self.headers.len() as u64).map(ProcessId).collect();
     }
 
-    /// Gives each transaction a new begin and end, and sorts the transactions by their begins.
+    /// Assigns new call and end positions, and sorts the transactions by call position.
     pub(crate) fn reorder(&mut self, moments: &dyn Fn(usize) -> (u64, u64)) {
         let mut headers: Vec<(u64, Header)> = Vec::with_capacity(self.headers.len());
-        for (place, header) in self.headers.iter().enumerate() {
+        for (index, header) in self.headers.iter().enumerate() {
             let mut header = *header;
-            let (call, end) = moments(place);
+            let (call, end) = moments(index);
             header.call.position = call;
             if header.end_position != u64::MAX {
                 header.end_position = end.max(call);
             }
-            headers.push((self.lines.get(place).unwrap_or(0), header));
+            headers.push((self.lines.get(index).unwrap_or(0), header));
         }
+
         headers.arrange_by_key(|(_, header)| header.call.position);
         self.lines = Lines::in_any_order(headers.iter().map(|(line, _)| *line).collect());
         self.headers = headers.into_iter().map(|(_, header)| header).collect();
     }
 
-    /// Decides for every key whether it is a list or a register. The first contradiction is the error.
-    pub(crate) fn settle_kinds(&self) -> Result<(), Error> {
+    /// Checks that no key is used both as a list and as a register. Reports the first conflict.
+    pub(crate) fn check_key_kinds(&self) -> Result<(), Error> {
         let mut is_list: Vec<Option<bool>> = Vec::new();
         is_list.resize(self.keys.len(), None);
-        for (place, header) in self.headers.iter().enumerate() {
+        for (index, header) in self.headers.iter().enumerate() {
             let first = header.first as usize;
             let micros = self.micros.get(first..first.saturating_add(header.count as usize));
             for micro in micros.unwrap_or_default() {
-                let shown = match micro.kind {
+                let used_as_list = match micro.kind {
                     MicroKind::Append | MicroKind::ReadPrefix | MicroKind::ReadStrange => true,
                     MicroKind::Write => false,
                     MicroKind::Read if micro.value != Self::NIL => false,
                     MicroKind::Read | MicroKind::ReadUnheard => continue,
                 };
                 if let Some(known) = is_list.get_mut(micro.key as usize)
-                    && *known.get_or_insert(shown) != shown
+                    && *known.get_or_insert(used_as_list) != used_as_list
                 {
                     return Err(Error::KeyOfTwoKinds {
-                        line: self.lines.get(place).unwrap_or(0),
+                        line: self.lines.get(index).unwrap_or(0),
                         key: self.key(micro.key).to_string(),
                     });
                 }
@@ -330,11 +332,12 @@ impl Transactions {
     }
 
     /// Turns reads of "never written" from lists into reads of the empty list.
-    fn settle_empty_lists(&mut self) {
+    fn normalize_empty_lists(&mut self) {
         let is_empty = |micro: &Micro| micro.kind == MicroKind::Read && micro.value == Self::NIL;
         if !self.micros.iter().any(is_empty) {
             return;
         }
+
         let mut is_list: Vec<bool> = Vec::new();
         is_list.resize(self.keys.len(), false);
         for micro in self.micros.iter().filter(|micro| !is_empty(micro)) {
@@ -342,6 +345,7 @@ impl Transactions {
                 *known |= micro.of_list() == Some(true);
             }
         }
+
         for micro in self.micros.iter_mut().filter(|micro| is_empty(micro)) {
             if is_list.get(micro.key as usize) == Some(&true) {
                 micro.kind = MicroKind::ReadPrefix;
@@ -351,7 +355,7 @@ impl Transactions {
     }
 
     /// Turns reads of `initial` into reads of "never written", for every key to which no transaction writes `initial`.
-    pub(crate) fn settle_initial(&mut self, initial: Value) {
+    pub(crate) fn normalize_initial(&mut self, initial: Value) {
         let initial = self.values.intern_bounded(initial);
         let mut is_written: Vec<bool> = Vec::new();
         is_written.resize(self.keys.len(), false);
@@ -363,15 +367,17 @@ impl Transactions {
                 *known = true;
             }
         }
-        for (place, micro) in self.micros.iter_mut().enumerate() {
+
+        for (index, micro) in self.micros.iter_mut().enumerate() {
             let is_written = is_written.get(micro.key as usize) == Some(&true);
             if micro.kind == MicroKind::Read && micro.value == initial && !is_written {
-                self.originals.keep_value(place, micro.value);
+                self.originals.keep_value(index, micro.value);
                 micro.value = Self::NIL;
             }
         }
+
         self.originals.sort();
-        self.settle_empty_lists();
+        self.normalize_empty_lists();
     }
 
     #[doc(hidden)]
@@ -456,7 +462,7 @@ impl Transactions {
                 self.spine(micro.key).get(..micro.value as usize).unwrap_or_default()
             }
             MicroKind::ReadStrange => {
-                self.strange.get(micro.value as usize).map_or(&[], Vec::as_slice)
+                self.non_prefix_lists.get(micro.value as usize).map_or(&[], Vec::as_slice)
             }
             _ => &[],
         }
@@ -488,7 +494,7 @@ pub struct Builder {
     history: Transactions,
     numbers: BTreeMap<ProcessId, u32>,
     scratch: Vec<u32>,
-    /// The memory of the lists, and of the texts of keys and values.
+    /// The heap memory of lists, keys and values.
     heap_bytes: usize,
 }
 
@@ -512,10 +518,10 @@ impl Builder {
                 keys: Interner::new(),
                 values,
                 spines: Vec::new(),
-                strange: Vec::new(),
+                non_prefix_lists: Vec::new(),
                 lines: Lines::new(),
                 layout: Layout::Indexed,
-                open_beginnings: Vec::new(),
+                is_initial_ambiguous: Vec::new(),
                 originals: recorded::Originals::default(),
             },
             numbers: BTreeMap::new(),
@@ -542,11 +548,12 @@ impl Builder {
 
     /// Begins a transaction of `process` at `call`. Until it is completed it is indeterminate and has no steps.
     pub fn invoke(&mut self, process: ProcessId, call: Moment) -> OperationId {
-        let fresh = self.history.sessions.len() as u32;
-        let session = *self.numbers.entry(process).or_insert(fresh);
-        if session == fresh {
+        let next_session = self.history.sessions.len() as u32;
+        let session = *self.numbers.entry(process).or_insert(next_session);
+        if session == next_session {
             self.history.sessions.push(process);
         }
+
         let id = OperationId(self.history.headers.len());
         self.history.headers.push(Header {
             session,
@@ -562,7 +569,7 @@ impl Builder {
 
     /// Records the line of a file on which the last invoked transaction begins. Call it for every transaction or for
     /// none.
-    pub(crate) fn stand_on_line(&mut self, line: u64) {
+    pub(crate) fn record_line(&mut self, line: u64) {
         self.history.lines.push(line);
     }
 
@@ -579,17 +586,19 @@ impl Builder {
         at: Option<Moment>,
         steps: impl IntoIterator<Item = MicroOperation>,
     ) -> Result<(), Error> {
-        let refused = Error::NotOpen { operation: id };
+        let not_open = Error::NotOpen { operation: id };
         let header = self.history.headers.get(id.0);
         if header.is_none_or(|header| header.first != OPEN) {
-            return Err(refused);
+            return Err(not_open);
         }
+
         let first = self.history.micros.len();
         for step in steps {
             let micro = self.micro(step);
             self.history.micros.push(micro);
         }
         let count = self.history.micros.len().saturating_sub(first) as u32;
+
         if let Some(header) = self.history.headers.get_mut(id.0) {
             header.ending = ending;
             header.first = first as u32;
@@ -605,7 +614,7 @@ impl Builder {
     /// The history so far. A read of "never written" from a list becomes a read of the empty list. O(its size).
     #[must_use]
     pub fn finish(mut self) -> Transactions {
-        self.history.settle_empty_lists();
+        self.history.normalize_empty_lists();
         self.history
     }
 
@@ -659,6 +668,7 @@ impl Builder {
         let mut numbers = core::mem::take(&mut self.scratch);
         numbers.clear();
         numbers.extend(values.into_iter().map(|value| self.value(value)));
+
         let length = numbers.len() as u32;
         let mut micro = Micro { kind: MicroKind::ReadPrefix, key, value: length };
         if let Some(spine) = self.history.spines.get_mut(key as usize) {
@@ -667,11 +677,12 @@ impl Builder {
                 spine.extend(numbers.iter().skip(spine.len()));
             } else if !spine.starts_with(&numbers) {
                 micro.kind = MicroKind::ReadStrange;
-                micro.value = self.history.strange.len() as u32;
+                micro.value = self.history.non_prefix_lists.len() as u32;
                 self.heap_bytes += size_of::<Vec<u32>>() + size_of_val(numbers.as_slice());
-                self.history.strange.push(numbers.clone());
+                self.history.non_prefix_lists.push(numbers.clone());
             }
         }
+
         self.scratch = numbers;
         micro
     }

@@ -7,7 +7,7 @@ use super::{Ending, Header, Micro, MicroKind, Transactions};
 use crate::indexed::{IndexedMap, IndexedSet};
 use crate::{Anomaly, Consistency, Value};
 
-/// The first calls of transactions that write.
+/// The earliest invocation of a writing transaction.
 struct Writes {
     /// By key and value.
     of_values: IndexedMap<(u32, u32), u64>,
@@ -18,9 +18,9 @@ struct Writes {
 impl Writes {
     fn of(history: &Transactions) -> Self {
         let (mut of_values, mut of_keys) = (IndexedMap::new(), IndexedMap::new());
-        for (place, header) in history.headers.iter().enumerate() {
+        for (index, header) in history.headers.iter().enumerate() {
             let call = header.call.position;
-            for micro in history.micros_of(place).iter().filter(|micro| micro.is_write()) {
+            for micro in history.micros_of(index).iter().filter(|micro| micro.is_write()) {
                 of_values.entry((micro.key, micro.value)).or_insert(call);
                 of_keys.entry(micro.key).or_insert(call);
             }
@@ -28,11 +28,11 @@ impl Writes {
         Self { of_values, of_keys }
     }
 
-    fn contain(&self, key: u32, value: u32) -> bool {
+    fn contains(&self, key: u32, value: u32) -> bool {
         self.of_values.contains_key(&(key, value))
     }
 
-    /// Whether a read that ended here saw a value that no transaction had begun to write.
+    /// Whether a read that ended at `end` saw a value that no transaction had begun to write.
     fn are_after(&self, read: Micro, end: u64) -> bool {
         self.of_values.get(&(read.key, read.value)).is_none_or(|call| end < *call)
     }
@@ -42,7 +42,8 @@ impl Writes {
     }
 }
 
-/// By key and value: when its writes had returned, `u64::MAX` if one may still take effect.
+/// For each key and value, the position at which all its writes had returned, or `u64::MAX` if one
+/// may still take effect.
 type Returned = IndexedMap<(u32, u32), u64>;
 
 fn returned<'a>(writes: impl Iterator<Item = (&'a Header, Micro)>) -> Returned {
@@ -55,9 +56,10 @@ fn returned<'a>(writes: impl Iterator<Item = (&'a Header, Micro)>) -> Returned {
 }
 
 impl Transactions {
-    /// Takes these elements off the front of every list to which no transaction appends any of them. The rest is the
-    /// history of lists that began empty. A read of a part of them stays as it is: it shows a list that never was.
-    pub(crate) fn settle_initial_list(&mut self, elements: &[Value]) {
+    /// Removes this prefix from every list to which no transaction appends any of its elements, so
+    /// that the lists appear to start empty. A read of only part of the prefix is left unchanged,
+    /// because that list never existed.
+    pub(crate) fn strip_initial_list(&mut self, elements: &[Value]) {
         let elements = elements.iter().cloned();
         let head: Vec<u32> = elements.map(|it| self.values.intern_bounded(it)).collect();
         let mut is_appended = vec![false; self.keys.len()];
@@ -69,8 +71,9 @@ impl Transactions {
                 *known = true;
             }
         }
+
         let heads = is_appended.iter().map(|it| if *it { Vec::new() } else { head.clone() });
-        self.take_heads(&heads.collect::<Vec<_>>());
+        self.strip_heads(&heads.collect::<Vec<_>>());
     }
 
     /// Declares that the initial values of the keys are unknown, and infers them. O(n log n).
@@ -96,19 +99,21 @@ impl Transactions {
     #[must_use]
     pub fn with_initial_unknown(mut self) -> Self {
         let writes = Writes::of(&self);
-        let mut before: Vec<Option<u32>> = vec![None; self.keys.len()];
-        let mut listed: Vec<u32> = vec![0; self.keys.len()];
-        // A list only grows.
+        let mut initial: Vec<Option<u32>> = vec![None; self.keys.len()];
+        let mut initial_len: Vec<u32> = vec![0; self.keys.len()];
+        // Lists only grow, so a list that is ever read as empty began empty.
         let mut began_empty: Vec<bool> = vec![false; self.keys.len()];
+
         for (header, micro) in self.committed_steps() {
             let key = micro.key as usize;
             match micro.kind {
                 MicroKind::Read if writes.are_after(micro, header.end_position) => {
-                    let Some(known) = before.get_mut(key) else { continue };
-                    // A value that nobody wrote tells more than one that was written later.
-                    let is_certain = !writes.contain(micro.key, micro.value);
+                    let Some(known) = initial.get_mut(key) else { continue };
+                    // A value that is never written is stronger evidence than one that is written
+                    // later.
+                    let is_certain = !writes.contains(micro.key, micro.value);
                     let is_better = known.is_none_or(|known| {
-                        is_certain && known != Self::NIL && writes.contain(micro.key, known)
+                        is_certain && known != Self::NIL && writes.contains(micro.key, known)
                     });
                     if is_better || micro.value == Self::NIL {
                         *known = Some(micro.value);
@@ -120,50 +125,58 @@ impl Transactions {
                     }
                 }
                 MicroKind::ReadPrefix if writes.have_not_begun(micro.key, header.end_position) => {
-                    if let Some(known) = listed.get_mut(key) {
+                    if let Some(known) = initial_len.get_mut(key) {
                         *known = micro.value.max(*known);
                     }
                 }
                 _ => {}
             }
         }
+
+        // Turn reads of a register's initial value into reads of "never written".
         let Self { headers, micros, spines, originals, .. } = &mut self;
         for header in headers.iter() {
             let first = header.first as usize;
             let steps = micros.get_mut(first..first.saturating_add(header.count as usize));
-            for (place, micro) in (first..).zip(steps.unwrap_or_default()) {
+            for (index, micro) in (first..).zip(steps.unwrap_or_default()) {
                 if micro.kind == MicroKind::Read
-                    && before.get(micro.key as usize) == Some(&Some(micro.value))
+                    && initial.get(micro.key as usize) == Some(&Some(micro.value))
                     && writes.are_after(*micro, header.end_position)
                 {
-                    originals.keep_value(place, micro.value);
+                    originals.keep_value(index, micro.value);
                     micro.value = Self::NIL;
                 }
             }
         }
-        let heads = spines.iter().zip(&listed).zip(0..).map(|((spine, listed), key)| {
+
+        // Remove the initial elements of each list.
+        let heads = spines.iter().zip(&initial_len).zip(0..).map(|((spine, initial_len), key)| {
             if began_empty.get(key as usize) == Some(&true) {
                 return Vec::new();
             }
-            let strangers = spine.iter().take_while(|value| !writes.contain(key, **value)).count();
-            spine.get(..strangers.max(*listed as usize)).unwrap_or_default().to_vec()
+            let never_appended =
+                spine.iter().take_while(|value| !writes.contains(key, **value)).count();
+            spine.get(..never_appended.max(*initial_len as usize)).unwrap_or_default().to_vec()
         });
         let heads: Vec<Vec<u32>> = heads.collect();
-        self.take_heads(&heads);
-        // A value that was there before and was written too has two sources, so its reads show nothing.
-        let beginnings = before.iter().zip(&heads).zip(0..);
-        let is_known = beginnings.map(|((value, head), key)| {
+        self.strip_heads(&heads);
+
+        // An initial value that is also written has two possible sources, so its reads are
+        // ambiguous.
+        let initials = initial.iter().zip(&heads).zip(0..);
+        let is_known = initials.map(|((value, head), key)| {
             let mut values = value.iter().chain(head);
-            values.all(|value| !writes.contain(key, *value))
+            values.all(|value| !writes.contains(key, *value))
         });
         let is_known: Vec<bool> = is_known.collect();
-        self.open_beginnings = self.open_keys(&is_known);
+        self.is_initial_ambiguous = self.ambiguous_keys(&is_known);
         self
     }
 
-    /// By key: whether no read shows the beginning for certain. `is_known` tells which beginnings no transaction wrote.
-    fn open_keys(&self, is_known: &[bool]) -> Vec<bool> {
-        let mut is_open = vec![true; self.keys.len()];
+    /// For each key, whether its initial value is ambiguous. `is_known` marks the keys whose
+    /// inferred initial value no transaction wrote.
+    fn ambiguous_keys(&self, is_known: &[bool]) -> Vec<bool> {
+        let mut is_ambiguous = vec![true; self.keys.len()];
         for (_, read) in self.committed_steps() {
             let key = read.key as usize;
             let is_shown = match read.kind {
@@ -172,19 +185,19 @@ impl Transactions {
                 _ => false,
             };
             let is_shown = is_shown && is_known.get(key) == Some(&true);
-            if let Some(open) = is_open.get_mut(key).filter(|_| is_shown) {
-                *open = false;
+            if let Some(ambiguous) = is_ambiguous.get_mut(key).filter(|_| is_shown) {
+                *ambiguous = false;
             }
         }
-        is_open
+        is_ambiguous
     }
 
-    /// The steps that have answers: the reads of any other transaction are its plan.
+    /// The steps of committed transactions. Other transactions have no read results.
     fn committed_steps(&self) -> impl Iterator<Item = (&Header, Micro)> {
         let headers = self.headers.iter().enumerate();
         let committed = headers.filter(|(_, header)| header.ending == Ending::Committed);
-        committed.flat_map(|(place, header)| {
-            self.micros_of(place).iter().map(move |micro| (header, *micro))
+        committed.flat_map(|(index, header)| {
+            self.micros_of(index).iter().map(move |micro| (header, *micro))
         })
     }
 
@@ -192,22 +205,25 @@ impl Transactions {
     /// concurrently with its write may also be pre-existing. O(evidence · log(evidence)).
     #[doc(hidden)]
     pub fn rests_on_beginning(&self, violation: &Anomaly, level: Consistency) -> bool {
-        let is_open = |micro: &&Micro| self.open_beginnings.get(micro.key as usize) == Some(&true);
+        let is_ambiguous =
+            |micro: &&Micro| self.is_initial_ambiguous.get(micro.key as usize) == Some(&true);
         let evidence = || {
             let transactions = violation.operations.iter();
             let transactions =
                 transactions.filter_map(|id| Some((self.headers.get(id.0)?, self.micros_of(id.0))));
             transactions.flat_map(|(header, micros)| {
-                micros.iter().filter(is_open).map(move |micro| (header, *micro))
+                micros.iter().filter(is_ambiguous).map(move |micro| (header, *micro))
             })
         };
+
         if !violation.is_minimal {
-            // It may rest on further transactions.
+            // The violation may depend on transactions that are not listed.
             return evidence().next().is_some();
         }
+
         let writes = evidence().filter(|(_, micro)| micro.is_write());
         let returned = returned(writes);
-        evidence().any(|(header, read)| self.may_be_older(read, header, level, &returned))
+        evidence().any(|(header, read)| self.may_be_preexisting(read, header, level, &returned))
     }
 
     /// The same history without the results of the reads that other initial values may explain.
@@ -216,12 +232,13 @@ impl Transactions {
     pub fn without_open_reads(&self, level: Consistency) -> Self {
         let steps = || {
             let headers = self.headers.iter().enumerate();
-            headers.flat_map(|(place, header)| {
-                self.micros_of(place).iter().map(move |micro| (header, *micro))
+            headers.flat_map(|(index, header)| {
+                self.micros_of(index).iter().map(move |micro| (header, *micro))
             })
         };
         let returned = returned(steps().filter(|(_, micro)| micro.is_write()));
-        let is_open = |key: u32| self.open_beginnings.get(key as usize) == Some(&true);
+        let is_ambiguous = |key: u32| self.is_initial_ambiguous.get(key as usize) == Some(&true);
+
         let mut certain = self.clone();
         for header in &self.headers {
             let first = header.first as usize;
@@ -229,23 +246,26 @@ impl Transactions {
             for micro in certain.micros.get_mut(steps).unwrap_or_default() {
                 let is_of_list =
                     matches!(micro.kind, MicroKind::ReadPrefix | MicroKind::ReadStrange);
-                let may_be_older = || self.may_be_older(*micro, header, level, &returned);
-                if is_open(micro.key) && (is_of_list || may_be_older()) {
+                let may_be_preexisting =
+                    || self.may_be_preexisting(*micro, header, level, &returned);
+                if is_ambiguous(micro.key) && (is_of_list || may_be_preexisting()) {
                     (micro.kind, micro.value) = (MicroKind::ReadUnheard, 0);
                 }
             }
         }
-        // These show the order of the appends.
+
+        // Spines reveal the order of appends, so clear them too.
         for (spine, key) in certain.spines.iter_mut().zip(0..) {
-            if is_open(key) {
+            if is_ambiguous(key) {
                 spine.clear();
             }
         }
         certain
     }
 
-    /// Whether this read of an open row or list may have seen a value from before, although a transaction wrote it too.
-    fn may_be_older(
+    /// Whether this read of an ambiguous key may have seen a pre-existing value, although a
+    /// transaction also wrote that value.
+    fn may_be_preexisting(
         &self,
         read: Micro,
         header: &Header,
@@ -253,28 +273,29 @@ impl Transactions {
         returned: &Returned,
     ) -> bool {
         let has_time = level == Consistency::StrictSerializable;
-        // In real time, a read behind a write sees that write or a later one, and nothing older.
-        let is_open = |value: u32| {
+        // Under real-time order, a read after a write sees that write or a later one.
+        let is_ambiguous = |value: u32| {
             let end = returned.get(&(read.key, value));
             end.is_some_and(|end| !has_time || *end >= header.call.position)
         };
+
         match read.kind {
             MicroKind::Read if read.value == Self::NIL => !has_time,
-            MicroKind::Read => is_open(read.value),
+            MicroKind::Read => is_ambiguous(read.value),
             MicroKind::ReadPrefix | MicroKind::ReadStrange => {
                 let list = self.list(read);
                 let distinct: IndexedSet<u32> = list.iter().copied().collect();
-                distinct.len() < list.len() || list.iter().any(|value| is_open(*value))
+                distinct.len() < list.len() || list.iter().any(|value| is_ambiguous(*value))
             }
             _ => false,
         }
     }
 
-    /// Takes the head of each key off the front of its list.
-    fn take_heads(&mut self, heads: &[Vec<u32>]) {
+    /// Removes the initial elements, `heads[key]`, from each list and its reads.
+    fn strip_heads(&mut self, heads: &[Vec<u32>]) {
         let head_of = |key: u32| heads.get(key as usize).filter(|head| !head.is_empty());
-        let Self { micros, spines, strange, originals, .. } = self;
-        for (place, micro) in micros.iter_mut().enumerate() {
+        let Self { micros, spines, non_prefix_lists, originals, .. } = self;
+        for (read, micro) in micros.iter_mut().enumerate() {
             let Some(head) = head_of(micro.key) else { continue };
             let (index, count) = (micro.value as usize, head.len() as u32);
             match micro.kind {
@@ -284,18 +305,20 @@ impl Transactions {
                         continue;
                     };
                     if micro.value >= count {
-                        originals.keep_head(place, micro.key, head);
+                        originals.keep_head(read, micro.key, head);
                         micro.value = micro.value.saturating_sub(count);
                     } else {
                         let part = spine.get(..index).unwrap_or_default().to_vec();
                         micro.kind = MicroKind::ReadStrange;
-                        micro.value = strange.len() as u32;
-                        strange.push(part);
+                        micro.value = non_prefix_lists.len() as u32;
+                        non_prefix_lists.push(part);
                     }
                 }
                 MicroKind::ReadStrange => {
-                    if let Some(list) = strange.get_mut(index).filter(|it| it.starts_with(head)) {
-                        originals.keep_head(place, micro.key, head);
+                    if let Some(list) =
+                        non_prefix_lists.get_mut(index).filter(|it| it.starts_with(head))
+                    {
+                        originals.keep_head(read, micro.key, head);
                         list.drain(..head.len());
                     }
                 }
@@ -303,6 +326,7 @@ impl Transactions {
             }
         }
         originals.sort();
+
         for (spine, key) in spines.iter_mut().zip(0..) {
             if let Some(head) = head_of(key).filter(|head| spine.starts_with(head)) {
                 spine.drain(..head.len());

@@ -12,7 +12,7 @@ use crate::{OperationId, Value};
 pub(super) struct Originals {
     /// The index of a read of a register, and the number of its value.
     values: Vec<(u32, u32)>,
-    /// The indices of the reads of lists that lost their initial elements.
+    /// The indices of the list reads whose initial elements were removed.
     shortened: Vec<u32>,
     /// The initial elements, by key.
     heads: IndexedMap<u32, Vec<u32>>,
@@ -28,7 +28,7 @@ impl Originals {
         self.heads.entry(key).or_insert_with(|| head.to_vec());
     }
 
-    /// Sorts the reads for the search. Call it after the last of them was kept.
+    /// Sorts the reads for binary search. Call it after recording the last one.
     pub(super) fn sort(&mut self) {
         self.values.sort_unstable();
         self.shortened.sort_unstable();
@@ -49,9 +49,9 @@ impl Transactions {
     /// ```
     #[must_use]
     pub fn unrecorded_transactions(&self) -> Vec<OperationId> {
-        let is_unrecorded = |place: &usize| {
-            self.ending(*place as u32) == Some(Ending::Committed)
-                && self.micros_of(*place).iter().any(|micro| micro.kind == MicroKind::ReadUnheard)
+        let is_unrecorded = |index: &usize| {
+            self.ending(*index as u32) == Some(Ending::Committed)
+                && self.micros_of(*index).iter().any(|micro| micro.kind == MicroKind::ReadUnheard)
         };
         (0..self.len()).filter(is_unrecorded).map(OperationId).collect()
     }
@@ -62,12 +62,13 @@ impl Transactions {
         let mut transaction = self.get(id)?;
         let Originals { values, shortened, heads } = &self.originals;
         let micros = (self.headers.get(id.0)?.first..=u32::MAX).zip(self.micros_of(id.0));
-        for ((place, micro), step) in micros.zip(&mut transaction.steps) {
-            if let Ok(found) = values.binary_search_by_key(&place, |(place, _)| *place) {
+
+        for ((index, micro), step) in micros.zip(&mut transaction.steps) {
+            if let Ok(found) = values.binary_search_by_key(&index, |(index, _)| *index) {
                 let value = values.get(found).map(|(_, value)| self.value(*value));
                 *step = MicroOperation::Read { key: step.key().clone(), value };
             } else if let MicroOperation::ReadList { values: Some(list), .. } = step
-                && shortened.binary_search(&place).is_ok()
+                && shortened.binary_search(&index).is_ok()
             {
                 let head = heads.get(&micro.key).into_iter().flatten();
                 list.splice(0..0, head.map(|it| self.value(*it)).collect::<Vec<Value>>());

@@ -26,21 +26,21 @@ pub(crate) enum Layout {
     WholeOperations,
 }
 
-/// The first event whose time is below that of an earlier one.
+/// Detects decreasing or missing timestamps in a file.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Clock {
+pub(crate) struct TimestampCheck {
     latest: u64,
-    fall: Option<u64>,
-    is_absent: bool,
+    first_decrease: Option<u64>,
+    has_missing: bool,
 }
 
-impl Clock {
-    /// Takes the time of the next event of the file, and its line.
+impl TimestampCheck {
+    /// Records the timestamp and the line of the next event.
     pub(crate) fn tick(&mut self, time_ns: Option<u64>, line: u64) {
         match time_ns {
-            None => self.is_absent = true,
+            None => self.has_missing = true,
             Some(time) if time < self.latest => {
-                self.fall.get_or_insert(line);
+                self.first_decrease.get_or_insert(line);
             }
             Some(time) => self.latest = time,
         }
@@ -49,12 +49,12 @@ impl Clock {
     /// Whether the events must be sorted.
     ///
     /// # Errors
-    /// The line at which the time falls, if some event has none.
+    /// The line of the first decreasing timestamp, if some event has no timestamp.
     pub(crate) const fn needs_sorting(self, layout: Layout) -> Result<bool, u64> {
-        match (layout, self.fall) {
+        match (layout, self.first_decrease) {
             (Layout::Indexed, _) | (Layout::Events, None) => Ok(false),
-            (_, Some(line)) if self.is_absent => Err(line),
-            _ => Ok(!self.is_absent),
+            (_, Some(line)) if self.has_missing => Err(line),
+            _ => Ok(!self.has_missing),
         }
     }
 }
@@ -68,24 +68,26 @@ impl History {
         layout: Layout,
     ) -> Result<Self, Error> {
         let (table, lines) = with_calls(table, lines)?;
-        let mut clock = Clock::default();
+
+        let mut clock = TimestampCheck::default();
         let timed = if layout == Layout::Indexed { 0 } else { table.len() };
-        for place in 0..timed {
-            clock.tick(table.time_ns(place), place as u64);
+        for index in 0..timed {
+            clock.tick(table.time_ns(index), index as u64);
         }
-        let line = |place: u64| lines.get(place as usize).unwrap_or(0);
-        if !clock.needs_sorting(layout).map_err(|place| Error::TimeFalls { line: line(place) })? {
+
+        let line = |index: u64| lines.get(index as usize).unwrap_or(0);
+        if !clock.needs_sorting(layout).map_err(|index| Error::TimeFalls { line: line(index) })? {
             return Self::from_lines(table, lines, skipped);
         }
         Self::sorted_by_time(&table, lines, skipped, layout)
     }
 
-    /// The history of some events of a file. The clock has seen all of them.
+    /// Builds a history from a subset of a file's events. `clock` must have recorded all events.
     pub(crate) fn from_part(
         table: EventTable,
         lines: Lines,
         skipped: u64,
-        clock: Clock,
+        clock: TimestampCheck,
         layout: Layout,
     ) -> Result<Self, Error> {
         if clock.needs_sorting(layout).map_err(|line| Error::TimeFalls { line })? {
@@ -95,32 +97,33 @@ impl History {
         }
     }
 
-    /// The history of these events, each of which has a time.
+    /// Builds a history sorted by timestamp. Every event must have one.
     pub(super) fn sorted_by_time(
         table: &EventTable,
         lines: Lines,
         skipped: u64,
         layout: Layout,
     ) -> Result<Self, Error> {
-        let timed = table.heads().enumerate().map(|(place, (process, kind))| {
-            let time_ns = table.time_ns(place);
+        let timed = table.heads().enumerate().map(|(index, (process, kind))| {
+            let time_ns = table.time_ns(index);
             let is_end = kind != EventKind::Invoke;
-            let partner = (layout == Layout::WholeOperations).then_some(place ^ 1);
+            let partner = (layout == Layout::WholeOperations).then_some(index ^ 1);
             let spans_ticks = partner.is_some_and(|partner| table.time_ns(partner) != time_ns);
             let time_ns = time_ns.unwrap_or(0);
-            Timed { time_ns, process, number: place as u32, is_end, spans_ticks }
+            Timed { time_ns, process, number: index as u32, is_end, spans_ticks }
         });
         let mut timed: Vec<Timed> = timed.collect();
         let positions = Positions::sort(&mut timed, layout);
-        let places: Vec<usize> = timed.iter().map(|event| event.number as usize).collect();
+        let indices: Vec<usize> = timed.iter().map(|event| event.number as usize).collect();
         drop(timed);
 
-        let line = |place: &usize| lines.get(*place).unwrap_or(0);
-        let lines = Lines::in_any_order(places.iter().map(line).collect());
-        let mut sorted = EventTable::of(places.iter().filter_map(|place| table.event(*place)))?;
-        for (number, place) in places.iter().enumerate() {
-            sorted.mark(number, table.marks(*place));
+        let line = |index: &usize| lines.get(*index).unwrap_or(0);
+        let lines = Lines::in_any_order(indices.iter().map(line).collect());
+        let mut sorted = EventTable::of(indices.iter().filter_map(|index| table.event(*index)))?;
+        for (number, index) in indices.iter().enumerate() {
+            sorted.mark(number, table.marks(*index));
         }
+
         let mut history = Self::from_lines(sorted, lines, skipped)?;
         history.sorted = Some(positions);
         Ok(history)
@@ -132,8 +135,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fall_without_all_times_names_its_line() {
-        let mut clock = Clock::default();
+    fn unsortable_timestamps_report_first_decrease() {
+        let mut clock = TimestampCheck::default();
         for (line, time) in [(1, Some(4)), (2, Some(4)), (3, Some(2))] {
             clock.tick(time, line);
         }

@@ -9,7 +9,7 @@ use alloc::{collections::BTreeMap, vec::Vec};
 
 use super::{
     Format,
-    taken::{Numbered, Taken},
+    item::{Item, NumberedStep},
 };
 use crate::order::Arrange;
 use crate::{
@@ -21,17 +21,17 @@ const NO_TIME: Moment = Moment { position: 0, time_ns: None };
 
 /// Collects transactions session by session.
 #[derive(Debug)]
-pub(super) struct Gatherer {
+pub(super) struct Assembler {
     builder: Builder,
     is_zero_initial: bool,
     session: u64,
     /// The line of the current transaction.
     line: u64,
     steps: Vec<MicroOperation>,
-    scattered: Scattered,
+    interleaved: Interleaved,
 }
 
-impl Gatherer {
+impl Assembler {
     pub(super) fn new(format: Format) -> Self {
         Self {
             builder: Builder::new(),
@@ -39,34 +39,34 @@ impl Gatherer {
             session: 0,
             line: 0,
             steps: Vec::new(),
-            scattered: Scattered::default(),
+            interleaved: Interleaved::default(),
         }
     }
 
-    /// The memory of the transactions so far.
+    /// The memory used so far, in bytes.
     pub(super) fn bytes(&self) -> usize {
-        let steps = self.scattered.steps.capacity();
-        let scattered = steps.saturating_mul(size_of::<Step>());
-        self.builder.bytes().saturating_add(scattered)
+        let steps = self.interleaved.steps.capacity();
+        let interleaved = steps.saturating_mul(size_of::<Step>());
+        self.builder.bytes().saturating_add(interleaved)
     }
 
-    pub(super) fn take(&mut self, taken: Taken) -> Result<(), Error> {
-        match taken {
-            Taken::Step(line, step) => {
+    pub(super) fn take(&mut self, item: Item) -> Result<(), Error> {
+        match item {
+            Item::Step(line, step) => {
                 if self.steps.is_empty() {
                     self.line = line;
                 }
                 self.steps.push(step);
                 Ok(())
             }
-            Taken::TransactionEnd => self.end(),
-            Taken::SessionEnd => {
+            Item::TransactionEnd => self.end(),
+            Item::SessionEnd => {
                 self.end()?;
                 self.session = self.session.saturating_add(1);
                 Ok(())
             }
-            Taken::Whole(line, ending, steps) => self.add(self.session, line, ending, steps),
-            Taken::Numbered(step) => self.scattered.take(step),
+            Item::Whole(line, ending, steps) => self.add(self.session, line, ending, steps),
+            Item::NumberedStep(step) => self.interleaved.take(step),
             _ => Ok(()),
         }
     }
@@ -87,39 +87,42 @@ impl Gatherer {
             return Ok(());
         }
         let id = self.builder.invoke(ProcessId(session), NO_TIME);
-        self.builder.stand_on_line(line);
+        self.builder.record_line(line);
         self.builder.complete(id, ending, Some(NO_TIME), steps)
     }
 
     pub(super) fn finish(mut self) -> Result<Transactions, Error> {
         self.end()?;
-        let mut scattered = core::mem::take(&mut self.scattered);
-        scattered.steps.arrange_by_key(|step| step.transaction);
-        let steps = scattered.steps;
+
+        let mut interleaved = core::mem::take(&mut self.interleaved);
+        interleaved.steps.arrange_by_key(|step| step.transaction);
+        let steps = interleaved.steps;
         for part in steps.chunk_by(|left, right| left.transaction == right.transaction) {
-            let Some(begun) =
-                part.first().and_then(|step| scattered.transactions.get(step.transaction as usize))
+            let Some(header) = part
+                .first()
+                .and_then(|step| interleaved.transactions.get(step.transaction as usize))
             else {
                 continue;
             };
             let steps = part.iter().map(Step::micro).collect();
-            self.add(begun.session, begun.line, begun.ending, steps)?;
+            self.add(header.session, header.line, header.ending, steps)?;
         }
+
         let mut history = self.builder.finish();
         if self.is_zero_initial {
-            history.settle_initial(Value::Int(0));
+            history.normalize_initial(Value::Int(0));
             // Some programs write every number as text.
-            history.settle_initial("0".into());
+            history.normalize_initial("0".into());
         }
         Ok(history)
     }
 }
 
-/// Steps that each name their transaction, collected until all are known.
+/// Interleaved steps of numbered transactions, buffered until the end of the file.
 #[derive(Debug, Default)]
-struct Scattered {
+struct Interleaved {
     steps: Vec<Step>,
-    transactions: Vec<Begun>,
+    transactions: Vec<Header>,
     numbers: BTreeMap<i64, u32>,
     last: Option<(i64, u32)>,
 }
@@ -133,31 +136,34 @@ struct Step {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Begun {
+struct Header {
     session: u64,
     line: u64,
     ending: Ending,
 }
 
-impl Scattered {
-    fn take(&mut self, step: Numbered) -> Result<(), Error> {
-        let fresh = self.transactions.len() as u32;
+impl Interleaved {
+    fn take(&mut self, step: NumberedStep) -> Result<(), Error> {
+        let next_number = self.transactions.len() as u32;
         // The transaction -1 stands for any aborted one, so each of its steps is an aborted transaction of its own.
         let is_aborted = step.transaction == -1;
         let number = match self.last {
-            _ if is_aborted => fresh,
+            _ if is_aborted => next_number,
             Some((name, number)) if name == step.transaction => number,
-            _ => *self.numbers.entry(step.transaction).or_insert(fresh),
+            _ => *self.numbers.entry(step.transaction).or_insert(next_number),
         };
-        if number == fresh {
+
+        if number == next_number {
             let ending = if is_aborted { Ending::Aborted } else { Ending::Committed };
-            self.transactions.push(Begun { session: step.session, line: step.line, ending });
+            self.transactions.push(Header { session: step.session, line: step.line, ending });
         }
         self.last = (!is_aborted).then_some((step.transaction, number));
-        let begun = self.transactions.get(number as usize);
-        if let Some(begun) = begun.filter(|begun| begun.session != step.session) {
-            return Err(Error::TwoSessions { line: step.line, opened_line: begun.line });
+
+        let header = self.transactions.get(number as usize);
+        if let Some(header) = header.filter(|header| header.session != step.session) {
+            return Err(Error::TwoSessions { line: step.line, opened_line: header.line });
         }
+
         self.steps.push(Step {
             transaction: number,
             is_write: step.is_write,

@@ -2,27 +2,27 @@
 
 use alloc::{boxed::Box, vec::Vec};
 
-use super::{found::Found, memory::Memory};
+use super::{context::Context, simple_event::SimpleEvent};
 use crate::{
     Error, Event, EventKind, ProcessId,
-    history::{Marks, in_time::Layout},
+    history::{Marks, time_order::Layout},
     transactions::{Ending, MicroOperation},
 };
 
-/// One piece of a file.
+/// One parsed item of a file.
 #[derive(Debug)]
-pub(super) enum Taken {
+pub(super) enum Item {
     /// The end of the file.
     End,
-    /// A piece without content.
+    /// Syntax without content, such as a bracket or a blank line.
     Nothing,
     /// An event or a line that is skipped and counted.
     Skipped,
     /// An event of a single operation, with its line and its marks.
     Event(u64, Event, Marks),
     /// An event of a transaction.
-    Part(Part),
-    /// The call and the completion of an operation that stands on one line.
+    TransactionEvent(TransactionEvent),
+    /// The invocation and the completion of an operation that is written on one line.
     Both(Box<[Self; 2]>),
     /// A whole transaction of the current session, and its line.
     Whole(u64, Ending, Vec<MicroOperation>),
@@ -32,14 +32,14 @@ pub(super) enum Taken {
     Step(u64, MicroOperation),
     /// The end of the current transaction.
     TransactionEnd,
-    /// A step of any transaction of any session.
-    Numbered(Numbered),
+    /// A step with explicit session and transaction numbers.
+    NumberedStep(NumberedStep),
 }
 
-impl Taken {
-    /// An event of a single operation. `has_value` tells a value of nil from a missing one.
+impl Item {
+    /// An event of a single operation. `has_value` distinguishes nil from a missing value.
     pub(super) fn event(line: u64, mut event: Event, has_value: bool, is_final: bool) -> Self {
-        let marks = Marks::settle(&mut event, has_value, is_final);
+        let marks = Marks::classify(&mut event, has_value, is_final);
         Self::Event(line, event, marks)
     }
 
@@ -53,7 +53,7 @@ impl Taken {
 
 /// An event of a transaction.
 #[derive(Debug)]
-pub(super) struct Part {
+pub(super) struct TransactionEvent {
     pub(super) line: u64,
     pub(super) process: Option<ProcessId>,
     pub(super) kind: EventKind,
@@ -64,7 +64,7 @@ pub(super) struct Part {
 
 /// A step that names its session and transaction.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Numbered {
+pub(super) struct NumberedStep {
     pub(super) line: u64,
     pub(super) session: u64,
     pub(super) transaction: i64,
@@ -73,40 +73,44 @@ pub(super) struct Numbered {
     pub(super) value: i64,
 }
 
-/// The facts about a file that its events do not contain.
+/// Properties of a parsed file other than its events.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Read {
+pub(super) struct FileSummary {
     /// The number of skipped events or lines.
     pub(super) skipped: u64,
     pub(super) layout: Layout,
 }
 
-/// Takes the pieces of a file.
+/// Receives the items of a file.
 pub(super) trait Sink {
-    fn take(&mut self, taken: Taken) -> Result<(), Error>;
+    fn take(&mut self, item: Item) -> Result<(), Error>;
 
-    /// Takes an event of simple values.
-    fn take_found(&mut self, found: &Found<'_>, memory: &mut Memory) -> Result<(), Error> {
-        self.take(found.taken(memory))
+    /// Receives an event from the fast path.
+    fn take_simple(
+        &mut self,
+        simple: &SimpleEvent<'_>,
+        context: &mut Context,
+    ) -> Result<(), Error> {
+        self.take(simple.to_item(context))
     }
 }
 
-impl<F: FnMut(Taken) -> Result<(), Error>> Sink for F {
-    fn take(&mut self, taken: Taken) -> Result<(), Error> {
-        self(taken)
+impl<F: FnMut(Item) -> Result<(), Error>> Sink for F {
+    fn take(&mut self, item: Item) -> Result<(), Error> {
+        self(item)
     }
 }
 
-/// Passes on an event of a single operation, and rejects transactions.
+/// Forwards events of single operations, and rejects transactions.
 pub(super) fn only_events(
-    taken: Taken,
+    item: Item,
     take: &mut dyn FnMut(u64, Event) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    match taken {
-        Taken::Event(line, event, _) => take(line, event),
-        Taken::Part(part) => Err(Error::Transaction { line: part.line }),
-        Taken::Whole(line, ..) | Taken::Step(line, _) => Err(Error::Transaction { line }),
-        Taken::Numbered(step) => Err(Error::Transaction { line: step.line }),
+    match item {
+        Item::Event(line, event, _) => take(line, event),
+        Item::TransactionEvent(part) => Err(Error::Transaction { line: part.line }),
+        Item::Whole(line, ..) | Item::Step(line, _) => Err(Error::Transaction { line }),
+        Item::NumberedStep(step) => Err(Error::Transaction { line: step.line }),
         _ => Ok(()),
     }
 }

@@ -2,46 +2,46 @@
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
-use super::{Annotations, cursor::Place, node::Texts};
+use super::{Annotations, cursor::Location, node::StringCache};
 use crate::Function;
 
-/// The number of names of unknown fields that are kept.
+/// The maximum number of unknown field names that are kept.
 const NAMES_MAX: usize = 16;
 
 /// The state kept between events.
 #[derive(Clone, Debug)]
-pub(super) struct Memory {
-    pub(super) texts: Texts,
-    /// The last function without a variant of its own.
+pub(super) struct Context {
+    pub(super) texts: StringCache,
+    /// The most recent `Function::Other`, cached for reuse.
     other: Function,
-    /// The names of fields that no event has, as far as they were noted.
+    /// The names of unknown fields, up to `NAMES_MAX`.
     pub(super) other_fields: Vec<String>,
     /// The names of the clients, in the order of their first events.
     pub(super) clients: Vec<String>,
-    /// The place of the first name.
-    pub(super) first_client: Place,
-    /// The numbers of the clients with names.
+    /// The location of the first client name.
+    pub(super) first_client: Location,
+    /// The process ID of each named client.
     numbers: BTreeMap<String, u64>,
-    /// Whether a client had a number.
+    /// Whether any client was identified by number.
     pub(super) has_numbers: bool,
-    /// Whether a transaction was called.
+    /// Whether any transaction invocation was read.
     pub(super) has_calls: bool,
-    /// Whether each line is a whole operation. The first event decides.
+    /// Whether each line is a whole operation. Determined by the first event.
     pub(super) are_whole: Option<bool>,
-    /// Whether times are seconds with a decimal point. The first one decides.
+    /// Whether timestamps are decimal seconds. Determined by the first non-zero timestamp.
     pub(super) is_in_seconds: Option<bool>,
     /// Faults and nodes, if they are collected.
     pub(super) annotations: Option<Annotations>,
 }
 
-impl Default for Memory {
+impl Default for Context {
     fn default() -> Self {
         Self {
-            texts: Texts::default(),
+            texts: StringCache::default(),
             other: Function::Txn,
             other_fields: Vec::new(),
             clients: Vec::new(),
-            first_client: Place::START,
+            first_client: Location::START,
             numbers: BTreeMap::new(),
             has_numbers: false,
             has_calls: false,
@@ -52,8 +52,8 @@ impl Default for Memory {
     }
 }
 
-impl Memory {
-    pub(super) fn note(&mut self, names: &[&str]) {
+impl Context {
+    pub(super) fn record_unknown_fields(&mut self, names: &[&str]) {
         for name in names.iter().filter(|name| !name.is_empty()) {
             let is_new = !self.other_fields.iter().any(|known| known == name);
             if is_new && self.other_fields.len() < NAMES_MAX {
@@ -62,12 +62,12 @@ impl Memory {
         }
     }
 
-    /// Whether an event means what its fields say, so that the next one of its form can be read without its tree.
+    /// Whether the fields of events need no conversion, so that the fast path can be used.
     pub(super) fn is_plain(&self) -> bool {
         self.clients.is_empty() && self.are_whole != Some(true) && self.is_in_seconds != Some(true)
     }
 
-    /// The number of a client with this name.
+    /// The process ID of the client with this name. Assigns one if the name is new.
     pub(super) fn client(&mut self, name: &str) -> u64 {
         if let Some(number) = self.numbers.get(name) {
             return *number;

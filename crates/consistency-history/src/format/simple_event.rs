@@ -1,9 +1,9 @@
-//! An event of simple values that borrows from the input, before any allocation.
+//! The event type of the parser's fast path. It borrows from the input and does not allocate.
 
 use super::{
-    memory::Memory,
-    scan::{Held, Simple},
-    taken::Taken,
+    context::Context,
+    item::Item,
+    scan::{Simple, SimpleOrPair},
 };
 use crate::{
     Error, Event, EventKind, ProcessId, Value,
@@ -13,35 +13,35 @@ use crate::{
     },
 };
 
-/// An event of simple values.
+/// An event whose key and value are scalars or pairs of scalars.
 #[derive(Debug)]
-pub(super) struct Found<'a> {
+pub(super) struct SimpleEvent<'a> {
     pub(super) line: u64,
     pub(super) process: ProcessId,
     pub(super) kind: EventKind,
     pub(super) function: &'a str,
     pub(super) key: Simple<'a>,
-    pub(super) value: Held<'a>,
+    pub(super) value: SimpleOrPair<'a>,
     pub(super) has_value: bool,
     pub(super) time_ns: Option<u64>,
     pub(super) index: Option<i64>,
 }
 
-impl<'a> Found<'a> {
+impl<'a> SimpleEvent<'a> {
     pub(super) const EMPTY: Self = Self {
         line: 1,
         process: ProcessId(0),
         kind: EventKind::Invoke,
         function: "",
         key: Simple::Nil,
-        value: Held::One(Simple::Nil),
+        value: SimpleOrPair::One(Simple::Nil),
         has_value: false,
         time_ns: None,
         index: None,
     };
 
-    pub(super) fn taken(&self, memory: &mut Memory) -> Taken {
-        Taken::event(self.line, self.event(memory), self.has_value, false)
+    pub(super) fn to_item(&self, context: &mut Context) -> Item {
+        Item::event(self.line, self.event(context), self.has_value, false)
     }
 
     /// Whether it is an `ok` without a value.
@@ -49,18 +49,18 @@ impl<'a> Found<'a> {
         !self.has_value && self.kind == EventKind::Ok
     }
 
-    fn event(&self, memory: &mut Memory) -> Event {
+    fn event(&self, context: &mut Context) -> Event {
         Event {
             process: self.process,
             kind: self.kind,
-            function: memory.function(self.function),
+            function: context.function(self.function),
             key: match self.key {
                 Simple::Nil => None,
-                key => Some(key.value(memory)),
+                key => Some(key.value(context)),
             },
             value: match self.value {
-                Held::One(value) => value.value(memory),
-                Held::Two(halves) => Value::list(halves.map(|half| half.value(memory))),
+                SimpleOrPair::One(value) => value.value(context),
+                SimpleOrPair::Two(halves) => Value::list(halves.map(|half| half.value(context))),
             },
             error: None,
             time_ns: self.time_ns,
@@ -79,14 +79,15 @@ impl<'a> Found<'a> {
             function: table.function_named(self.function),
             key: self.key.code(&mut table.values),
             value: match self.value {
-                Held::One(value) => value.code(&mut table.values),
-                Held::Two(halves) => {
+                SimpleOrPair::One(value) => value.code(&mut table.values),
+                SimpleOrPair::Two(halves) => {
                     let halves = halves.map(|half| half.code(&mut table.values));
                     table.values.pair(halves)
                 }
             },
             time_ns: self.time_ns,
         };
+
         table.push_draft(self.line, draft)?;
         if self.is_bare() {
             table.mark_last(Marks::BARE);

@@ -1,9 +1,9 @@
 //! Parser fast path: matches events against templates learned from earlier events.
 //!
 //! A recorder writes the same fields in the same order for most events. The text between the values
-//! of an event is therefore stored as a template (a *form*), and an event with the same text and
-//! simple values is matched directly. Any other event falls back to the general parser of its
-//! format, so the result is always the same.
+//! of an event is therefore stored as a template, and an event with the same text and simple values
+//! is matched directly. Any other event falls back to the general parser of its format, so the
+//! result is always the same.
 //!
 //! Invariant: the fast path accepts an event only if its closing brace and the following separator
 //! are in the buffer. So the result never depends on later input.
@@ -11,40 +11,41 @@
 use alloc::{string::String, vec::Vec};
 
 use super::{
+    context::Context,
     cursor::{Cursor, ELEMENT_BYTES_MAX},
     edn_bytes,
-    found::Found,
-    memory::Memory,
-    scan::{Held, Scan, Simple},
+    item::Sink,
+    scan::{Scanner, Simple, SimpleOrPair},
     separator::Separator,
-    taken::Sink,
+    simple_event::SimpleEvent,
 };
 use crate::{Error, EventKind, ProcessId, history::has_result};
 
-/// The number of forms that are remembered: a call and its completion may differ, and so may functions.
-const FORMS_MAX: usize = 4;
-/// A file whose events keep changing their form is not worth the effort.
+/// The number of cached templates. Invocations, completions and functions may each need their own.
+const TEMPLATES_MAX: usize = 4;
+/// Learning stops after this many templates: it does not pay off if the layout keeps changing.
 const LEARNED_MAX: u32 = 64;
-const PARTS_MAX: usize = 16;
+const SEGMENTS_MAX: usize = 16;
 
-/// The forms of earlier events.
+/// The templates learned from earlier events.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Forms {
-    forms: Vec<Form>,
+pub(super) struct Templates {
+    templates: Vec<Template>,
     learned: u32,
 }
 
-/// The texts before the values of an event, each with the field to which the value belongs. A brace ends the event.
+/// The literal text before each value of an event, with the value's field. A closing brace follows
+/// the last value.
 #[derive(Clone, Debug)]
-struct Form {
-    parts: Vec<Part>,
+struct Template {
+    segments: Vec<Segment>,
     line_breaks: u64,
 }
 
 #[derive(Clone, Debug)]
-struct Part {
+struct Segment {
     before: String,
-    /// The first 16 bytes of `before`, and a mask of those that it has.
+    /// The first 16 bytes of `before`, zero-padded. `mask` excludes the padding.
     head: u128,
     mask: u128,
     field: Field,
@@ -59,103 +60,114 @@ enum Field {
     Value,
     Time,
     Index,
-    /// A field that no event has, which is skipped.
+    /// An unknown field, which is skipped.
     Other,
 }
 
-impl Forms {
-    /// Passes on the events from the cursor on that have a known form, up to the first other one.
+impl Templates {
+    /// Passes events to `sink` until one matches no template.
     ///
     /// # Errors
-    /// Those of `sink`.
+    /// Any error of `sink`.
     pub(super) fn read(
         &self,
         cursor: &mut Cursor<'_>,
         separator: Separator,
         last_index: &mut Option<i64>,
         sink: &mut dyn Sink,
-        memory: &mut Memory,
+        context: &mut Context,
     ) -> Result<(), Error> {
-        if self.forms.is_empty() {
+        if self.templates.is_empty() {
             return Ok(());
         }
+
         let text = cursor.rest();
-        let is_json = separator != Separator::SpaceOfEdn;
-        // The reader of the format stops in front of white space or behind it.
+        let is_json = separator != Separator::EdnSpace;
+
+        // The general parser may have stopped before or after the whitespace.
         let is_space =
             |byte: &u8| matches!(byte, b'\n' | b'\r' | b' ') || !is_json && *byte == b',';
         let mut start = text.bytes().take_while(is_space).count();
-        let mut found =
-            Found { line: cursor.line(cursor.offset().saturating_add(start)), ..Found::EMPTY };
+        let mut event = SimpleEvent {
+            line: cursor.line(cursor.offset().saturating_add(start)),
+            ..SimpleEvent::EMPTY
+        };
+
         loop {
-            let mut forms = self.forms.iter();
-            let read = forms.find_map(|form| {
-                let end = found.read(form, text, start, is_json)?;
-                Some((end, form.line_breaks))
+            let mut templates = self.templates.iter();
+            let read = templates.find_map(|template| {
+                let end = event.read(template, text, start, is_json)?;
+                Some((end, template.line_breaks))
             });
             let Some((end, line_breaks)) = read else {
                 break;
             };
-            let does_rise = match (found.index, *last_index) {
+
+            let index_increases = match (event.index, *last_index) {
                 (Some(index), Some(last)) => index > last,
                 _ => true,
             };
-            let Some((next, breaks_behind)) = separator.end(text.as_bytes(), end) else {
+            let Some((next, breaks_after)) = separator.end(text.as_bytes(), end) else {
                 break;
             };
-            if !does_rise || end.saturating_sub(start) > ELEMENT_BYTES_MAX {
+            if !index_increases || end.saturating_sub(start) > ELEMENT_BYTES_MAX {
                 break;
             }
-            *last_index = found.index.or(*last_index);
-            sink.take_found(&found, memory)?;
-            found.line = found.line.saturating_add(line_breaks.saturating_add(breaks_behind));
+
+            *last_index = event.index.or(*last_index);
+            sink.take_simple(&event, context)?;
+            event.line = event.line.saturating_add(line_breaks.saturating_add(breaks_after));
             start = next;
         }
-        cursor.advance_to_line(start, found.line);
+
+        cursor.advance_to_line(start, event.line);
         Ok(())
     }
 
-    /// Remembers the form of an event that the reader of its format accepted.
+    /// Learns the template of an event that the general parser accepted.
     pub(super) fn learn(&mut self, event: &str, is_json: bool) {
         if self.learned >= LEARNED_MAX {
             return;
         }
-        let Some(form) = form_of(event, is_json) else {
+        let Some(template) = template_of(event, is_json) else {
             return;
         };
-        let place = self.learned as usize % FORMS_MAX;
+
+        let slot = self.learned as usize % TEMPLATES_MAX;
         self.learned = self.learned.saturating_add(1);
-        match self.forms.get_mut(place) {
-            Some(old) => *old = form,
-            None => self.forms.push(form),
+        match self.templates.get_mut(slot) {
+            Some(old) => *old = template,
+            None => self.templates.push(template),
         }
     }
 }
 
-fn form_of(event: &str, is_json: bool) -> Option<Form> {
-    let mut form: Vec<Part> = Vec::new();
+fn template_of(event: &str, is_json: bool) -> Option<Template> {
+    let mut template: Vec<Segment> = Vec::new();
     let mut rest = event;
     loop {
-        // The text up to the name of the next field: brackets, tags and white space.
+        // The text up to the name of the next field: brackets, tags and whitespace.
         let mark = if is_json { '"' } else { ':' };
         let start = rest.find(mark)?;
         let is_plain = |byte: u8| !matches!(byte, b';' | b'_' | b'^' | b'"' | b'\\' | b'}');
         if !rest.get(..start)?.bytes().all(is_plain) {
             return None;
         }
+
         let named = rest.get(start.checked_add(1)?..)?;
         let (name, value) = if is_json {
-            let (name, behind) = named.split_once('"')?;
-            (name, behind.trim_start().strip_prefix(':')?.trim_start())
+            let (name, after) = named.split_once('"')?;
+            (name, after.trim_start().strip_prefix(':')?.trim_start())
         } else {
             let length = named.bytes().position(|byte| !edn_bytes::is_word(byte))?;
-            let (name, behind) = named.split_at_checked(length)?;
+            let (name, after) = named.split_at_checked(length)?;
             let is_space = |letter: char| letter == ',' || letter.is_ascii_whitespace();
-            (name, behind.trim_start_matches(is_space))
+            (name, after.trim_start_matches(is_space))
         };
         if name.contains('\\') {
             return None;
         }
+
         let before = rest.get(..rest.len().checked_sub(value.len())?)?;
         let field = match name {
             "process" => Field::Process,
@@ -165,27 +177,28 @@ fn form_of(event: &str, is_json: bool) -> Option<Form> {
             "value" => Field::Value,
             "time" => Field::Time,
             "index" => Field::Index,
-            // Their meaning depends on other fields, or few events have them.
+            // These fields are rare, or their meaning depends on other fields.
             "error" | "result" | "output" | "final?" => return None,
             _ => Field::Other,
         };
-        form.push(Part::new(before, field));
-        let mut scan = Scan { text: value, place: 0, is_json };
-        scan.held()?;
-        rest = value.get(scan.place..)?;
+        template.push(Segment::new(before, field));
+
+        let mut scan = Scanner { text: value, offset: 0, is_json };
+        scan.simple_or_pair()?;
+        rest = value.get(scan.offset..)?;
         if rest == "}" {
-            let has = |wanted| form.iter().any(|part| part.field == wanted);
-            let is_whole = has(Field::Process) && has(Field::Kind) && has(Field::Function);
+            let has = |wanted| template.iter().any(|segment| segment.field == wanted);
+            let is_complete = has(Field::Process) && has(Field::Kind) && has(Field::Function);
             let line_breaks = event.bytes().filter(|byte| *byte == b'\n').count() as u64;
-            return is_whole.then_some(Form { parts: form, line_breaks });
+            return is_complete.then_some(Template { segments: template, line_breaks });
         }
-        if form.len() >= PARTS_MAX {
+        if template.len() >= SEGMENTS_MAX {
             return None;
         }
     }
 }
 
-impl Part {
+impl Segment {
     fn new(before: &str, field: Field) -> Self {
         let mut head = [0; 16];
         let mut mask = [0; 16];
@@ -200,7 +213,7 @@ impl Part {
         }
     }
 
-    /// The end of this text, if it stands here.
+    /// Matches the literal text at `start`, and returns its end offset.
     #[inline]
     fn end(&self, text: &[u8], start: usize) -> Option<usize> {
         let rest = text.get(start..)?;
@@ -213,24 +226,31 @@ impl Part {
     }
 }
 
-impl<'a> Found<'a> {
-    /// Reads the event that begins at this place, and returns its end. `None` also if a value has a meaning of its own: a
-    /// nemesis, a reason in place of a value, a missing result, a transaction.
+impl<'a> SimpleEvent<'a> {
+    /// Parses the event at `start`, and returns its end offset. Also returns `None` for events that
+    /// need special handling: the nemesis, a reason instead of a value, a missing result, or a
+    /// transaction.
     #[inline]
-    fn read(&mut self, form: &Form, text: &'a str, start: usize, is_json: bool) -> Option<usize> {
+    fn read(
+        &mut self,
+        template: &Template,
+        text: &'a str,
+        start: usize,
+        is_json: bool,
+    ) -> Option<usize> {
         *self = Self { line: self.line, ..Self::EMPTY };
-        let mut scan = Scan { text, place: start, is_json };
-        for part in &form.parts {
-            scan.place = part.end(text.as_bytes(), scan.place)?;
-            match part.field {
+        let mut scan = Scanner { text, offset: start, is_json };
+        for segment in &template.segments {
+            scan.offset = segment.end(text.as_bytes(), scan.offset)?;
+            match segment.field {
                 Field::Process => {
                     self.process = ProcessId(u64::try_from(scan.number()?).ok()?);
                 }
                 Field::Kind => self.kind = scan.kind()?,
                 Field::Function => self.function = scan.word()?,
                 Field::Key => self.key = scan.simple()?,
-                Field::Value => (self.value, self.has_value) = (scan.held()?, true),
-                Field::Other => drop(scan.held()?),
+                Field::Value => (self.value, self.has_value) = (scan.simple_or_pair()?, true),
+                Field::Other => drop(scan.simple_or_pair()?),
                 Field::Time => {
                     let time = scan.number_or_nil()?;
                     self.time_ns = time.and_then(|time| u64::try_from(time).ok());
@@ -241,11 +261,13 @@ impl<'a> Found<'a> {
         if scan.peek()? != b'}' {
             return None;
         }
+
         let may_be_reason = matches!(self.kind, EventKind::Fail | EventKind::Info);
-        let is_reason = may_be_reason && matches!(self.value, Held::One(Simple::Keyword(_)));
+        let is_reason =
+            may_be_reason && matches!(self.value, SimpleOrPair::One(Simple::Keyword(_)));
         let is_unrecorded = self.is_bare() && has_result(self.function);
         (!is_reason && !is_unrecorded && self.function != "txn")
-            .then_some(scan.place.saturating_add(1))
+            .then_some(scan.offset.saturating_add(1))
     }
 }
 
@@ -254,17 +276,17 @@ mod tests {
     use super::*;
     use crate::{
         Format, History,
-        format::{parse, taken::Taken},
+        format::{item::Item, parse},
     };
     use alloc::{format, string::ToString};
 
     fn read(events: &[&str], format: Format) -> History {
-        parse(events.join("\n").as_bytes(), format).expect("a history")
+        parse(events.join("\n").as_bytes(), format).expect("valid history")
     }
 
-    /// Each event alone has no form before it, so the reader of its format takes it.
+    /// The first event of a file has no template, so it goes through the general parser.
     #[test]
-    fn an_event_is_the_same_with_and_without_a_known_form() {
+    fn fast_path_matches_general_parser() {
         let json = |value: &str| {
             format!(
                 r#"{{"process":0,"type":"invoke","f":"cas","key":"x","value":{value},"time":7,"n":1}}"#
@@ -275,17 +297,19 @@ mod tests {
                 "{{:process 0, :type :invoke, :f :cas, :key x:y, :value {value}, :time -1, :n? nil}}"
             )
         };
+
         let numbers =
             ["0", "-7", "123456789012345678", "9223372036854775807", "[1,2]", "[3]", "[]"];
         let both =
             numbers.iter().chain(&["true", "false", r#""text""#, r#""a \" b""#, r#"[1,[2,3]]"#]);
+
         for value in both.clone().chain(&["null", r#"{"a":1}"#, r#"[ 1 , "x" ]"#, "[null, 4]"]) {
-            same(&json("1"), &json(value), Format::JsonLines);
+            assert_same_event(&json("1"), &json(value), Format::JsonLines);
         }
         for value in
             both.chain(&["nil", ":word", "[nil 4]", "#{1 2}", "010", "7N", "[:a, :b]", "{:a 1}"])
         {
-            same(
+            assert_same_event(
                 &edn("1").replace("x:y", ":x"),
                 &edn(value).replace("x:y", ":x"),
                 Format::JepsenEdn,
@@ -293,8 +317,8 @@ mod tests {
         }
     }
 
-    fn same(first: &str, event: &str, format: Format) {
-        // A process has one open operation.
+    fn assert_same_event(first: &str, event: &str, format: Format) {
+        // Use distinct processes, since each may have only one open operation.
         let event = |process: usize| match format {
             Format::JsonLines => event.replacen(":0,", &format!(":{process},"), 1),
             _ => event.replacen(":process 0", &format!(":process {process}"), 1),
@@ -305,32 +329,35 @@ mod tests {
     }
 
     #[test]
-    fn forms_are_learned_and_used() {
-        let mut forms = Forms::default();
+    fn learned_template_matches_later_events() {
+        let mut templates = Templates::default();
         let text = r#"{"process":3,"type":"ok","f":"read","value":[1,"x"],"index":5}"#;
-        forms.learn(text, true);
-        assert_eq!(forms.forms.len(), 1);
-        let place = super::super::cursor::Place::START;
+        templates.learn(text, true);
+        assert_eq!(templates.templates.len(), 1);
+
+        let location = super::super::cursor::Location::START;
         let read = |text: &str, last: Option<i64>| {
-            let (mut cursor, mut last) = (Cursor::new(text, place), last);
-            let (mut events, mut memory) = (Vec::new(), Memory::default());
-            let mut sink = |taken| {
-                events.push(taken);
+            let (mut cursor, mut last) = (Cursor::new(text, location), last);
+            let (mut events, mut context) = (Vec::new(), Context::default());
+            let mut sink = |item| {
+                events.push(item);
                 Ok(())
             };
             let separator = Separator::LineBreak;
-            let read = forms.read(&mut cursor, separator, &mut last, &mut sink, &mut memory);
+            let read = templates.read(&mut cursor, separator, &mut last, &mut sink, &mut context);
             assert_eq!(read, Ok(()));
             (events, last, cursor.offset(), cursor.line(cursor.offset()))
         };
+
         let twice = format!("{text}\n{}\r\n", text.replace(":5", ":6"));
         let (events, last, offset, line) = read(&twice, Some(4));
-        let [Taken::Event(1, ..), Taken::Event(2, event, _)] = events.as_slice() else {
+        let [Item::Event(1, ..), Item::Event(2, event, _)] = events.as_slice() else {
             panic!("{events:?}")
         };
         assert_eq!(event.value.to_string(), r#"[1,"x"]"#);
         assert_eq!((last, offset, line), (Some(6), twice.len(), 3));
-        assert!(read(&twice, Some(5)).0.is_empty(), "the index did not rise");
+
+        assert!(read(&twice, Some(5)).0.is_empty(), "non-increasing index was accepted");
         for other in ["", ",\n", "{", " "] {
             let events = read(&format!("{text}{other}"), None).0;
             assert!(events.is_empty(), "no line break in {other:?}");
