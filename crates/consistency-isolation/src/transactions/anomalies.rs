@@ -6,8 +6,8 @@
 //! Alvaro 2020) are named by their edges: *G0* only ww; *G1c* ww and wr; *G-single* one rw; *G-nonadjacent* several rw,
 //! none directly after another; *G2-item* several rw. The best known shapes among these have names of their own:
 //! *lost-update* (two transactions, one key), *long-fork* (rw, wr, rw, wr), *write-skew* (two transactions that each
-//! miss the other's write). The suffix `-process` or `-realtime` says that the cycle needs the order of sessions, or of
-//! time.
+//! miss the other's write). The suffix `-process` or `-realtime` means that the cycle needs session order or
+//! real-time order.
 //!
 //! The name of a cycle alone does not decide which level it excludes: a G-single whose rw follows a ww is prefix
 //! consistent. So the checkers run on each anomaly's own transactions, weakest level first. The weakest level that is
@@ -36,20 +36,20 @@ use super::{
         explain,
         open::{Chains, OpenKeys},
         saturate::{Saturated, saturate},
-        step::Besides,
+        step::ExtraOrder,
     },
 };
 use crate::order::Arrange;
 use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, UnknownReason};
 use cycles::{Cycles, Form};
 
-/// The most anomalies reported for one name.
-const EACH_MAX: usize = 3;
+/// The maximum number of anomalies reported per name.
+const PER_NAME_MAX: usize = 3;
 
-/// The most arcs visited for each form of cycle.
+/// The maximum number of arcs visited per form of cycle.
 const STEPS_MAX: u64 = 5_000_000;
 
-/// The most transactions in an anomaly that is tried level by level.
+/// The maximum number of transactions in an anomaly that is checked level by level.
 const TRIED_MAX: usize = 2_000;
 
 /// An anomaly, and the weakest isolation level that it violates.
@@ -107,19 +107,20 @@ pub fn anomalies(
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Found {
-    let mut gathering = Gathering {
+    let mut collector = Collector {
         history,
         limits,
         counts: BTreeMap::new(),
         known: BTreeSet::new(),
         found: Found { anomalies: Vec::new(), not_checkable: None, unknown: None },
     };
-    match gathering.run(keep_going) {
+    match collector.run(keep_going) {
         Ok(()) | Err(Stop::Violated(_)) => {}
-        Err(Stop::Unknown(reason)) => gathering.found.unknown = Some(reason),
-        Err(Stop::NotCheckable(reason)) => gathering.found.not_checkable = Some(reason),
+        Err(Stop::Unknown(reason)) => collector.found.unknown = Some(reason),
+        Err(Stop::NotCheckable(reason)) => collector.found.not_checkable = Some(reason),
     }
-    let mut found = gathering.found;
+
+    let mut found = collector.found;
     found.anomalies.retain(|it| {
         let level = it.excludes.unwrap_or(Consistency::ReadUncommitted);
         !history.rests_on_beginning(&it.anomaly, level)
@@ -131,35 +132,38 @@ pub fn anomalies(
     found
 }
 
-struct Gathering<'h> {
+struct Collector<'h> {
     history: &'h Transactions,
     limits: &'h Limits,
     counts: BTreeMap<&'static str, usize>,
     found: Found,
-    /// The name of each cycle found, with the ends of its edges.
+    /// The name and edge endpoints of each cycle found.
     known: BTreeSet<(&'static str, Vec<(OperationId, OperationId)>)>,
 }
 
-impl Gathering<'_> {
+impl Collector<'_> {
     fn run(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Stop> {
         let level = Consistency::StrictSerializable;
         let mut facts = Facts::gather(self.history, View::Snapshot, keep_going)?;
-        let faults = core::mem::take(&mut facts.faults);
-        facts.pass_over(faults.iter().map(|fault| fault.key));
-        for fault in faults {
-            if self.wants(fault.kind.rule().name) {
-                self.add(fault.anomaly(self.history), keep_going)?;
+
+        let findings = core::mem::take(&mut facts.findings);
+        facts.exclude_keys(findings.iter().map(|finding| finding.key));
+        for finding in findings {
+            if self.wants(finding.kind.rule().name) {
+                self.add(finding.anomaly(self.history), keep_going)?;
             }
         }
         if let Some(reason) = facts.ambiguous.take() {
             return Err(reason.into());
         }
+
         order_registers(&mut facts, level);
         let facts = facts;
         let bytes = Constraints::bytes_expected(&facts, level).saturating_add(facts.bytes());
         if bytes.saturating_mul(2) > self.limits.bytes_max {
             return Err(Stop::Unknown(UnknownReason::MemoryBound));
         }
+
         let mut constraints = Constraints::new(&facts, level);
         let open = OpenKeys::new(&facts, level);
         if !open.keys.is_empty() {
@@ -172,6 +176,7 @@ impl Gathering<'_> {
             }
             constraints.inherit();
         }
+
         self.cycles(&facts, &constraints, keep_going)
     }
 
@@ -181,17 +186,18 @@ impl Gathering<'_> {
         constraints: &Constraints<'_, '_>,
         keep_going: &mut dyn FnMut() -> bool,
     ) -> Result<(), Stop> {
-        for besides in [Besides::Nothing, Besides::Session, Besides::RealTime] {
-            let graph = constraints.graph_by_place(besides);
+        for extra_order in [ExtraOrder::Nothing, ExtraOrder::Session, ExtraOrder::RealTime] {
+            let graph = constraints.indexed_graph(extra_order);
             let components = graph.components();
             if components.is_empty() {
                 continue;
             }
+
             let mut cycles = Cycles::new(constraints, &graph, &components);
             for form in Form::ALL {
-                let ways = shortest(&mut cycles, &graph, &components, form, keep_going)?;
-                for way in ways {
-                    let anomaly = explain::of_cycle(facts, constraints, &graph, &way);
+                let paths = shortest(&mut cycles, &graph, &components, form, keep_going)?;
+                for path in paths {
+                    let anomaly = explain::of_cycle(facts, constraints, &graph, &path);
                     if self.wants(anomaly.rule.name) && !self.is_known(&anomaly) {
                         self.add(anomaly, keep_going)?;
                     }
@@ -202,7 +208,7 @@ impl Gathering<'_> {
     }
 
     fn wants(&self, name: &'static str) -> bool {
-        self.counts.get(name).is_none_or(|count| *count < EACH_MAX)
+        self.counts.get(name).is_none_or(|count| *count < PER_NAME_MAX)
     }
 
     /// Whether the same cycle was found from another of its arcs.
@@ -222,6 +228,7 @@ impl Gathering<'_> {
         if !keep_going() {
             return Err(Stop::Unknown(UnknownReason::Interrupted));
         }
+
         let count = self.counts.entry(anomaly.rule.name).or_default();
         *count = count.saturating_add(1);
         let mut excludes = None;
@@ -230,10 +237,10 @@ impl Gathering<'_> {
             // A smaller core may violate another level first.
             let cores = [anomaly.operations.clone(), wider].map(|core| {
                 let level = self.weakest(&core, keep_going);
-                let place = LEVELS.iter().position(|known| Some(*known) == level);
-                (place.unwrap_or(LEVELS.len()), level, core)
+                let index = LEVELS.iter().position(|known| Some(*known) == level);
+                (index.unwrap_or(LEVELS.len()), level, core)
             });
-            let weakest = cores.into_iter().min_by_key(|(place, ..)| *place);
+            let weakest = cores.into_iter().min_by_key(|(index, ..)| *index);
             if let Some((_, Some(level), core)) = weakest {
                 excludes = Some(level);
                 let small = keep_only(self.history, &core);
@@ -243,10 +250,11 @@ impl Gathering<'_> {
                 }
             }
         }
-        let of_name = self.found.anomalies.iter().map(|found| &found.anomaly);
-        let mut of_name = of_name.filter(|known| known.rule.name == anomaly.rule.name);
-        let is_known = of_name.clone().any(|known| known.operations == anomaly.operations);
-        if !is_known && of_name.nth(EACH_MAX - 1).is_none() {
+
+        let same_name = self.found.anomalies.iter().map(|found| &found.anomaly);
+        let mut same_name = same_name.filter(|known| known.rule.name == anomaly.rule.name);
+        let is_known = same_name.clone().any(|known| known.operations == anomaly.operations);
+        if !is_known && same_name.nth(PER_NAME_MAX - 1).is_none() {
             self.found.anomalies.push(FoundAnomaly { anomaly, excludes });
         }
         Ok(())
@@ -259,10 +267,10 @@ impl Gathering<'_> {
         keep_going: &mut dyn FnMut() -> bool,
     ) -> Option<Consistency> {
         let small = keep_only(self.history, core);
-        LEVELS.into_iter().find(|level| self.is_broken(&small, *level, keep_going))
+        LEVELS.into_iter().find(|level| self.is_violated(&small, *level, keep_going))
     }
 
-    fn is_broken(
+    fn is_violated(
         &self,
         history: &Transactions,
         level: Consistency,
@@ -281,7 +289,7 @@ fn shortest(
     form: Form,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Vec<Vec<Arc>>, Stop> {
-    let mut ways: Vec<Vec<Arc>> = Vec::new();
+    let mut paths: Vec<Vec<Arc>> = Vec::new();
     let steps_before = cycles.steps;
     'components: for component in components {
         for node in component {
@@ -291,14 +299,14 @@ fn shortest(
                 if !keep_going() {
                     return Err(Stop::Unknown(UnknownReason::Interrupted));
                 }
-                ways.extend(cycles.through(first, form));
-                ways.arrange_by_key(Vec::len);
-                ways.truncate(8 * EACH_MAX);
+                paths.extend(cycles.through(first, form));
+                paths.arrange_by_key(Vec::len);
+                paths.truncate(8 * PER_NAME_MAX);
                 if cycles.steps.wrapping_sub(steps_before) > STEPS_MAX {
                     break 'components;
                 }
             }
         }
     }
-    Ok(ways)
+    Ok(paths)
 }

@@ -35,8 +35,8 @@ impl<W> From<Stop> for Judgement<W> {
     }
 }
 
-/// Steps between two calls of `keep_going`. Steps are cheap here, some ten instructions each.
-const STEPS_PER_QUESTION: usize = 1 << 14;
+/// Steps between two calls of `keep_going`. A step takes about ten instructions.
+const POLL_INTERVAL: usize = 1 << 14;
 
 /// The deadline and the memory bound of one check.
 pub(super) struct Budget<'a> {
@@ -65,12 +65,12 @@ impl<'a> Budget<'a> {
             self.left = left;
             return Ok(());
         }
-        self.left = STEPS_PER_QUESTION;
+        self.left = POLL_INTERVAL;
         if (self.keep_going)() { Ok(()) } else { Err(Stop::Unknown(UnknownReason::Interrupted)) }
     }
 
     /// Rejects an allocation above the memory bound.
-    pub(super) const fn claim(&self, bytes: usize) -> Result<(), Stop> {
+    pub(super) const fn check_memory(&self, bytes: usize) -> Result<(), Stop> {
         if bytes > self.bytes_max {
             return Err(Stop::Unknown(UnknownReason::MemoryBound));
         }
@@ -81,8 +81,8 @@ impl<'a> Budget<'a> {
 /// The number of transactions or keys between two calls of `keep_going`.
 pub(super) const STRIDE: usize = 4_096;
 
-/// Calls `keep_going` once for every few thousand transactions or keys done.
-pub(super) fn ask(done: usize, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Stop> {
+/// Calls `keep_going` once every [`STRIDE`] transactions or keys.
+pub(super) fn poll(done: usize, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Stop> {
     if done.is_multiple_of(STRIDE) && !keep_going() {
         return Err(Stop::Unknown(UnknownReason::Interrupted));
     }

@@ -58,14 +58,16 @@ pub fn check(
     if !level.is_transactional() {
         return Judgement::NotCheckable(NotCheckable::NotTransactional { level });
     }
-    let judgement = with_beginning(history, level, limits, keep_going);
-    let is_open = |anomaly: &Anomaly| history.rests_on_beginning(anomaly, level);
-    if !judgement.anomaly().is_some_and(is_open) {
+
+    let judgement = check_with_initial_values(history, level, limits, keep_going);
+    let is_ambiguous = |anomaly: &Anomaly| history.rests_on_beginning(anomaly, level);
+    if !judgement.anomaly().is_some_and(is_ambiguous) {
         return judgement;
     }
+
     // Other evidence may show a violation for any initial values.
     let certain = history.without_open_reads(level);
-    match with_beginning(&certain, level, limits, keep_going) {
+    match check_with_initial_values(&certain, level, limits, keep_going) {
         Judgement::Violated(anomaly) if !certain.rests_on_beginning(&anomaly, level) => {
             Judgement::Violated(anomaly)
         }
@@ -73,34 +75,39 @@ pub fn check(
     }
 }
 
-/// [`check`] of rows and lists that began as the history says.
-fn with_beginning(
+/// [`check`], assuming that the inferred initial values are correct.
+fn check_with_initial_values(
     history: &Transactions,
     level: Consistency,
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Judgement<Vec<OperationId>> {
-    let of_sessions = level.with_sessions();
-    if of_sessions == level || history.sessions_count() == history.len() {
-        judge(history, of_sessions, limits, keep_going)
+    let session_level = level.with_sessions();
+    if session_level == level || history.sessions_count() == history.len() {
+        decide_and_shrink(history, session_level, limits, keep_going)
     } else {
-        plain(history, of_sessions, limits, keep_going)
+        check_without_sessions(history, session_level, limits, keep_going)
     }
 }
 
-/// The most transactions of a history that is checked a second time as a whole.
+/// The maximum number of transactions for which the whole history is checked again without
+/// sessions.
 const SHORT_MAX: usize = 256;
-/// The effort for a second opinion: questions, and bytes.
-const QUESTIONS_MAX: u32 = 1_000;
+/// The effort limit of a second check, in calls of `keep_going`.
+const POLLS_MAX: u32 = 1_000;
+
+/// The memory limit of a second check.
 const BYTES_MAX: usize = 1 << 26;
 
-/// Decides a level without the order of sessions, by its form with them: each transaction has a session of its own.
+/// Decides a level without session order, by running `level`, its session variant, with each
+/// transaction in a separate session.
 ///
-/// Most histories keep both forms or neither, and a few long sessions are quicker to check than many short ones. So the
-/// form with sessions is checked first, and its order is a witness of both. If it is violated, its evidence usually refutes
-/// without sessions too. A short history is checked again as a whole all the same: then the evidence is the same for every
-/// assignment of its transactions to processes.
-fn plain(
+/// Most histories satisfy both variants or neither, and a few long sessions are faster to check
+/// than many short ones. So the original sessions are checked first: a commit order for them is a
+/// witness for both variants, and a violation usually holds without sessions too. A short history
+/// is still checked again in full, so that its evidence does not depend on how transactions are
+/// assigned to processes.
+fn check_without_sessions(
     history: &Transactions,
     level: Consistency,
     limits: &Limits,
@@ -112,28 +119,33 @@ fn plain(
         Err(Stop::Unknown(UnknownReason::NoOrderFound)) => None,
         Err(stop) => return stop.into(),
     };
-    let alone = history.without_sessions();
+
+    let sessionless = history.without_sessions();
     if history.len() <= SHORT_MAX {
         let small = Limits { bytes_max: limits.bytes_max.min(BYTES_MAX), ..*limits };
-        let quick = judge(&alone, level, &small, &mut at_most(QUESTIONS_MAX, keep_going));
+        let quick =
+            decide_and_shrink(&sessionless, level, &small, &mut at_most(POLLS_MAX, keep_going));
         if !matches!(quick, Judgement::Unknown(_)) {
             return quick;
         }
     }
+
     if let Some(anomaly) = anomaly {
         let found = shrink(history, level, anomaly, limits, keep_going);
         let core = &found.operations;
-        let small = keep_only(&alone, core);
-        if let Judgement::Violated(mut found) = judge(&small, level, limits, keep_going) {
+        let small = keep_only(&sessionless, core);
+        if let Judgement::Violated(mut found) = decide_and_shrink(&small, level, limits, keep_going)
+        {
             found.rename(&|id| core.get(id.0).copied().unwrap_or(id));
             return Judgement::Violated(found);
         }
     }
-    judge(&alone, level, limits, keep_going)
+
+    decide_and_shrink(&sessionless, level, limits, keep_going)
 }
 
-/// Decides a level that has the order of sessions, and shrinks the evidence.
-fn judge(
+/// Decides a level with session order, and shrinks the evidence.
+fn decide_and_shrink(
     history: &Transactions,
     level: Consistency,
     limits: &Limits,
@@ -145,15 +157,16 @@ fn judge(
             Judgement::Violated(shrink(history, level, anomaly, limits, keep_going))
         }
         Err(Stop::Unknown(UnknownReason::NoOrderFound)) => {
-            by_stronger(history, level, limits, &mut at_most(QUESTIONS_MAX, keep_going))
+            try_snapshot_isolation(history, level, limits, &mut at_most(POLLS_MAX, keep_going))
         }
         Err(stop) => stop.into(),
     }
 }
 
-/// Asks snapshot isolation about a history in which parallel snapshot isolation found neither an order nor a cycle. An
-/// order of the stronger level is a witness of both. Its evidence is small, and may refute the weaker one too.
-fn by_stronger(
+/// Falls back to snapshot isolation when parallel snapshot isolation finds neither an order nor a
+/// cycle. An order for the stronger level is a witness for both. A violation of it is small, and
+/// may violate the weaker level too.
+fn try_snapshot_isolation(
     history: &Transactions,
     level: Consistency,
     limits: &Limits,
@@ -167,16 +180,18 @@ fn by_stronger(
         }
         Err(_) => Vec::new(),
     };
+
     let small = keep_only(history, &core);
     let Err(Stop::Violated(anomaly)) = decide(&small, level, limits, keep_going) else {
         return Judgement::Unknown(UnknownReason::NoOrderFound);
     };
+
     let mut found = shrink(&small, level, anomaly, limits, keep_going);
     found.rename(&|id| core.get(id.0).copied().unwrap_or(id));
     Judgement::Violated(found)
 }
 
-/// Decides a level that has the order of sessions, once. The witness is a commit order.
+/// Decides a level with session order, without shrinking. The witness is a commit order.
 pub(super) fn decide(
     history: &Transactions,
     level: Consistency,
@@ -197,9 +212,9 @@ pub(super) fn decide(
     }
 }
 
-fn at_most(mut questions: u32, keep_going: &mut dyn FnMut() -> bool) -> impl FnMut() -> bool {
+fn at_most(mut polls: u32, keep_going: &mut dyn FnMut() -> bool) -> impl FnMut() -> bool {
     move || {
-        questions = questions.saturating_sub(1);
-        questions > 0 && keep_going()
+        polls = polls.saturating_sub(1);
+        polls > 0 && keep_going()
     }
 }

@@ -6,15 +6,15 @@
 //! the other, and the longest gives the order of all elements ever read (Kingsbury and Alvaro
 //! 2020). The appends of a transaction are atomic: they are adjacent in the list, and no read ends
 //! between them. Committed appends that are in no read follow all that were read, in an unknown
-//! order. Their writers are called *loose*.
+//! order. Their writers are called *unordered*.
 //!
-//! Registers. Each value read has one writer. All writers of a key are loose, unless each of them read the version that
+//! Registers. Each value read has one writer. All writers of a key are unordered, unless each of them read the version that
 //! it replaced (see `strong::chain`).
 //!
 //! An indeterminate transaction is included exactly when a committed one read one of its writes.
 //! Omitting an unread one never turns a legal order into an illegal one.
 
-mod fault;
+mod finding;
 mod gather;
 mod per_key;
 mod rows;
@@ -24,18 +24,18 @@ use alloc::vec::Vec;
 
 use super::Transactions;
 use crate::{Consistency, NotCheckable};
-pub(super) use fault::{Fault, FaultKind};
+pub(super) use finding::{Finding, FindingKind};
 pub(super) use rows::{NONE, Rows, at, count_at, put};
-pub(super) use scan::OutsideRead;
+pub(super) use scan::ExternalRead;
 
-/// The part of its own and of others' writes that a transaction must see.
+/// The writes that a level requires a transaction to see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum View {
-    /// Committed states of others. It may miss its own writes. (Read committed.)
+    /// Committed states of other transactions. It may miss its own writes (read committed).
     Committed,
-    /// Its own writes, and committed states of others, not always the same one.
+    /// Its own writes, and committed states of other transactions, which may differ between reads.
     EachRead,
-    /// Its own writes, and one unchanging state of all others.
+    /// Its own writes, and one fixed snapshot of all other transactions.
     Snapshot,
 }
 
@@ -60,43 +60,44 @@ struct Entry {
     writer: u32,
     value: u32,
     /// For a list, its index in the longest list read, or [`NONE`].
-    place: u32,
+    position: u32,
 }
 
 /// All data that the checkers need, key by key.
 #[derive(Debug)]
 pub(super) struct Facts<'a> {
     pub(super) history: &'a Transactions,
-    /// Whether a transaction takes part in the order.
-    pub(super) takes_part: Vec<bool>,
-    pub(super) reads: Rows<OutsideRead>,
-    /// The writers of all keys, key by key. In each key the writers in certain order precede the loose ones.
+    /// Whether each transaction is included in the commit order.
+    pub(super) is_included: Vec<bool>,
+    pub(super) reads: Rows<ExternalRead>,
+    /// The writers, grouped by key. Within a key, the ordered writers precede the unordered ones.
     pub(super) writers: Vec<u32>,
     pub(super) starts: Vec<u32>,
     pub(super) ordered: Vec<u32>,
-    /// For each key the reader of the longest list, or [`NONE`].
+    /// For each key, the reader of the longest list, or [`NONE`].
     pub(super) longest: Vec<u32>,
     pub(super) is_list: Vec<bool>,
-    /// Each of them violates the level, whatever the order.
-    pub(super) faults: Vec<Fault>,
-    /// The first value that was read and has no unique writer. The order is unknown then.
+    /// The anomalies that violate the level in any commit order.
+    pub(super) findings: Vec<Finding>,
+    /// The first value that was read and has no unique writer. It makes the order unknown.
     pub(super) ambiguous: Option<NotCheckable>,
-    /// The keys passed to [`Self::pass_over`].
-    passed_over: Vec<bool>,
+    /// The keys passed to [`Self::exclude_keys`].
+    excluded_keys: Vec<bool>,
 }
 
 impl Facts<'_> {
-    /// Excludes these keys from the order. After a read that is wrong by itself, the version it saw is unknown.
-    pub(super) fn pass_over(&mut self, keys: impl Iterator<Item = u32>) {
+    /// Excludes these keys from the order, because the version that an anomalous read saw is
+    /// unknown.
+    pub(super) fn exclude_keys(&mut self, keys: impl Iterator<Item = u32>) {
         for key in keys {
-            if let Some(is_passed_over) = self.passed_over.get_mut(key as usize) {
-                *is_passed_over = true;
+            if let Some(is_excluded) = self.excluded_keys.get_mut(key as usize) {
+                *is_excluded = true;
             }
         }
     }
 
-    pub(super) fn is_passed_over(&self, key: u32) -> bool {
-        self.passed_over.get(key as usize) == Some(&true)
+    pub(super) fn is_excluded(&self, key: u32) -> bool {
+        self.excluded_keys.get(key as usize) == Some(&true)
     }
 
     pub(super) fn is_list(&self, key: u32) -> bool {
@@ -109,13 +110,13 @@ impl Facts<'_> {
         all.get(..at(&self.ordered, key) as usize).unwrap_or(all)
     }
 
-    /// The writers of a key in no certain order. They follow the ordered ones.
-    pub(super) fn loose(&self, key: u32) -> &[u32] {
+    /// The writers of a key whose order is unknown. They follow the ordered ones.
+    pub(super) fn unordered(&self, key: u32) -> &[u32] {
         let all = self.writers(key);
         all.get(at(&self.ordered, key) as usize..).unwrap_or_default()
     }
 
-    /// All writers of a key. [`OutsideRead::version`] is an index here.
+    /// All writers of a key. [`ExternalRead::version`] is an index here.
     pub(super) fn writers(&self, key: u32) -> &[u32] {
         let start = at(&self.starts, key) as usize;
         let end = at(&self.starts, key.saturating_add(1)) as usize;

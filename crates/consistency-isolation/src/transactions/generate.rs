@@ -25,7 +25,7 @@ pub use planted::Planted;
 
 use super::{Builder, Ending, MicroOperation, Transactions};
 use crate::order::Arrange;
-use crate::{Consistency, Moment, ProcessId, Value};
+use crate::{Consistency, Moment, ProcessId, Rng, Value};
 
 /// The parameters of a generated history. The same plan gives the same history.
 ///
@@ -36,12 +36,12 @@ use crate::{Consistency, Moment, ProcessId, Value};
 ///
 /// let plan = Plan { transactions: 200, level: Consistency::SnapshotIsolation, ..Plan::default() };
 /// let history = generate(&plan);
-/// let mut judge = |history, level| check(history, level, &Limits::default(), &mut || true);
-/// assert!(judge(&history, Consistency::CausalTransactions).holds());
+/// let mut verdict = |history, level| check(history, level, &Limits::default(), &mut || true);
+/// assert!(verdict(&history, Consistency::CausalTransactions).holds());
 ///
-/// let spoilt = generate(&Plan { planted: Some(Planted::FracturedRead), ..plan });
-/// assert!(judge(&spoilt, Consistency::MonotonicAtomicView).holds());
-/// assert!(judge(&spoilt, Consistency::ReadAtomic).anomaly().is_some());
+/// let faulty = generate(&Plan { planted: Some(Planted::FracturedRead), ..plan });
+/// assert!(verdict(&faulty, Consistency::MonotonicAtomicView).holds());
+/// assert!(verdict(&faulty, Consistency::ReadAtomic).anomaly().is_some());
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -101,16 +101,12 @@ pub fn generate(plan: &Plan) -> Transactions {
     generator.finish()
 }
 
-/// Splitmix (Steele, Lea and Flood 2014).
-struct Random(u64);
+/// Reduces random words by remainder. `Rng::below` would change the history of each seed.
+struct Random(Rng);
 
 impl Random {
     fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut word = self.0;
-        word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((word ^ (word >> 31)) >> 1).checked_rem(bound as u64).unwrap_or(0) as usize
+        (self.0.word() >> 1).checked_rem(bound as u64).unwrap_or(0) as usize
     }
 
     fn percent(&mut self, percent: u8) -> bool {
@@ -128,7 +124,7 @@ enum Step {
 struct Draft {
     session: u32,
     ending: Ending,
-    /// The moment of its commit.
+    /// The commit time.
     moment: u64,
     steps_end: u32,
 }
@@ -140,26 +136,26 @@ struct Version {
     value: u32,
 }
 
-/// The moment of a commit plus one, and the values written to each key.
+/// The commit time plus one, and the values written to each key.
 type Commit = (u32, Vec<(u32, u32)>);
 
 /// The number of replicas, for the models that have them.
 const REPLICAS: usize = 4;
-/// The distance between two commits, in the unit in which a lag is drawn.
+/// The distance between two commits, in event positions.
 const TICKS: u64 = 16;
 
 struct Generator<'a> {
     plan: &'a Plan,
     level: Consistency,
     random: Random,
-    /// For each key its versions, in the order of their commits.
+    /// The versions of each key, in commit order.
     versions: Vec<Vec<Version>>,
     values: Vec<u32>,
-    /// For each session the moment of its last commit, plus one.
+    /// The time of each session's last commit, plus one.
     session_moments: Vec<u32>,
-    /// For each replica and key the commit moment of the version it holds, plus one, and its value.
+    /// For each replica and key, the stored version: its commit time plus one, and its value.
     replicas: Vec<Vec<(u32, u32)>>,
-    /// For each replica the commits that it has not received yet: moments and writes.
+    /// The commits that each replica has not received yet.
     pending: Vec<VecDeque<Commit>>,
     drafts: Vec<Draft>,
     steps: Vec<Step>,
@@ -185,16 +181,18 @@ impl<'a> Generator<'a> {
             }
             level => level,
         };
+
         let has_replicas = matches!(
             level,
             Consistency::StrongSessionCausalTransactions | Consistency::StrongSessionReadAtomic
         );
         let replicas = if has_replicas { REPLICAS } else { 0 };
         let keys = plan.keys.max(1);
+
         Self {
             plan,
             level,
-            random: Random(plan.seed),
+            random: Random(Rng::new(plan.seed)),
             versions: vec![Vec::new(); keys],
             values: vec![0; keys],
             session_moments: vec![0; plan.sessions.max(1)],
@@ -210,11 +208,13 @@ impl<'a> Generator<'a> {
         let session = self.random.below(self.session_moments.len());
         let replica = session.checked_rem(self.replicas.len()).unwrap_or(0);
         self.deliver(replica);
+
         let ending = match self.random.percent(self.plan.faults_percent) {
             true => Ending::Aborted,
             false if self.random.percent(self.plan.faults_percent) => Ending::Indeterminate,
             false => Ending::Committed,
         };
+
         let mut snapshot = self.snapshot(session);
         let keys = self.values.len();
         let plan: Vec<(u32, bool)> = (0..self.plan.steps)
@@ -223,6 +223,8 @@ impl<'a> Generator<'a> {
                 (self.random.below(keys) as u32, is_read)
             })
             .collect();
+
+        // A stale snapshot would cause a write-write conflict, so use the current state.
         if self.level == Consistency::StrongSessionSnapshotIsolation {
             let writes = plan.iter().filter(|(_, is_read)| !is_read);
             let is_stale = writes.clone().any(|(key, _)| {
@@ -233,6 +235,7 @@ impl<'a> Generator<'a> {
                 snapshot = self.moment;
             }
         }
+
         let mut own: Vec<(u32, u32)> = Vec::new();
         for (key, is_read) in plan {
             if !is_read {
@@ -244,17 +247,19 @@ impl<'a> Generator<'a> {
                 self.steps.push(Step::Write { key, version: value });
                 continue;
             }
+
             if self.level == Consistency::StrongSessionMonotonicAtomicView {
                 snapshot = self.later(snapshot);
             }
-            let mine = own.iter().rev().find(|(written, _)| *written == key);
-            let version = match (mine, self.replicas.get(replica)) {
+            let own_write = own.iter().rev().find(|(written, _)| *written == key);
+            let version = match (own_write, self.replicas.get(replica)) {
                 (Some((_, value)), _) if !self.plan.is_list => *value,
-                (None, Some(replica)) => replica.get(key as usize).map_or(0, |held| held.1),
+                (None, Some(replica)) => replica.get(key as usize).map_or(0, |stored| stored.1),
                 _ => self.version_at(key, snapshot),
             };
             self.steps.push(Step::Read { key, version });
         }
+
         let takes_effect = match ending {
             Ending::Committed => true,
             Ending::Aborted => false,
@@ -266,6 +271,7 @@ impl<'a> Generator<'a> {
         if let (Some(last), Ending::Committed) = (self.session_moments.get_mut(session), ending) {
             *last = self.moment.saturating_add(1);
         }
+
         self.drafts.push(Draft {
             session: session as u32,
             ending,
@@ -275,7 +281,7 @@ impl<'a> Generator<'a> {
         self.moment = self.moment.saturating_add(1);
     }
 
-    /// The moment up to which the transaction sees commits, exclusive.
+    /// Chooses a snapshot. The transaction sees the commits before this time.
     fn snapshot(&mut self, session: usize) -> u32 {
         match self.level {
             Consistency::StrongSessionSnapshotIsolation | Consistency::StrongSessionPrefix => {
@@ -313,6 +319,7 @@ impl<'a> Generator<'a> {
                 versions.push(Version { moment: self.moment, value: *value });
             }
         }
+
         let moment = self.moment.saturating_add(1);
         apply(self.replicas.get_mut(replica), moment, own);
         for (other, pending) in self.pending.iter_mut().enumerate() {
@@ -322,19 +329,20 @@ impl<'a> Generator<'a> {
         }
     }
 
-    /// Delivers the commits by which a replica lags too far, and now and then more. In the order of commits, the past
-    /// of a transaction arrives before it.
+    /// Delivers commits until the replica's lag is within a random bound. Delivery in commit order
+    /// preserves causality.
     fn deliver(&mut self, replica: usize) {
         let Some(pending) = self.pending.get_mut(replica) else {
             return;
         };
-        let keeps = self.random.below(self.plan.lag.saturating_add(1));
-        while pending.len() > keeps {
-            let place = match self.level {
+
+        let lag = self.random.below(self.plan.lag.saturating_add(1));
+        while pending.len() > lag {
+            let index = match self.level {
                 Consistency::StrongSessionReadAtomic => self.random.below(pending.len()),
                 _ => 0,
             };
-            if let Some((moment, writes)) = pending.remove(place) {
+            if let Some((moment, writes)) = pending.remove(index) {
                 apply(self.replicas.get_mut(replica), moment, &writes);
             }
         }
@@ -344,48 +352,53 @@ impl<'a> Generator<'a> {
         let spans = self.spans();
         let mut calls: Vec<u32> = (0..self.drafts.len() as u32).collect();
         calls.arrange_by_key(|draft| spans.get(*draft as usize).map(|span| span.0));
+
+        // Spread the planted transactions through the history.
         let mut builder = Builder::new();
         let planted = self.plan.planted.map(|planted| planted.drafts(self.plan.is_list));
         let mut planted = planted.unwrap_or_default().into_iter().enumerate().peekable();
-        let every = self.drafts.len() / 8;
+        let spacing = self.drafts.len() / 8;
         for (count, draft) in calls.into_iter().enumerate() {
             let (call, end) = spans.get(draft as usize).copied().unwrap_or_default();
-            while let Some((_, spoilt)) =
-                planted.next_if(|(nth, _)| every.saturating_mul(nth.saturating_add(1)) <= count)
+            while let Some((_, anomalous)) =
+                planted.next_if(|(nth, _)| spacing.saturating_mul(nth.saturating_add(1)) <= count)
             {
-                spoilt.put(&mut builder, self.session_moments.len(), call);
+                anomalous.put(&mut builder, self.session_moments.len(), call);
             }
             self.put(&mut builder, draft, call, end);
         }
+
         let after = u64::from(self.moment).saturating_add(1).saturating_mul(TICKS * 4);
-        for (_, spoilt) in planted {
-            spoilt.put(&mut builder, self.session_moments.len(), after);
+        for (_, anomalous) in planted {
+            anomalous.put(&mut builder, self.session_moments.len(), after);
         }
         builder.finish()
     }
 
     fn put(&self, builder: &mut Builder, draft: u32, call: u64, end: u64) {
-        let place = draft as usize;
-        let Some(draft) = self.drafts.get(place) else {
+        let index = draft as usize;
+        let Some(draft) = self.drafts.get(index) else {
             return;
         };
-        let before = place.checked_sub(1).and_then(|before| self.drafts.get(before));
+        let before = index.checked_sub(1).and_then(|before| self.drafts.get(before));
         let start = before.map_or(0, |before| before.steps_end as usize);
         let steps = self.steps.get(start..draft.steps_end as usize);
         let steps = steps.unwrap_or_default();
+
         let id = builder.invoke(ProcessId(u64::from(draft.session)), Moment::at(call));
-        let named = steps.iter().enumerate().map(|(place, step)| {
-            let earlier = steps.get(..place).unwrap_or_default();
-            self.named(*step, earlier, draft.ending)
+        let operations = steps.iter().enumerate().map(|(index, step)| {
+            let earlier = steps.get(..index).unwrap_or_default();
+            self.to_micro_operation(*step, earlier, draft.ending)
         });
         // A transaction that was just invoked is open, so this call cannot fail.
-        let _ = builder.complete(id, draft.ending, Some(Moment::at(end)), named);
+        let _ = builder.complete(id, draft.ending, Some(Moment::at(end)), operations);
     }
 
-    fn named(&self, step: Step, earlier: &[Step], ending: Ending) -> MicroOperation {
-        let is_heard = ending == Ending::Committed;
+    fn to_micro_operation(&self, step: Step, earlier: &[Step], ending: Ending) -> MicroOperation {
+        let has_results = ending == Ending::Committed;
         let name = |key: u32| Value::Int(i64::from(key));
         let number = |value: u32| Value::Int(i64::from(value));
+
         match step {
             Step::Write { key, version } if self.plan.is_list => {
                 MicroOperation::Append { key: name(key), value: number(version) }
@@ -403,12 +416,12 @@ impl<'a> Generator<'a> {
                 let values = seen.map(|version| version.value).chain(own).map(number);
                 MicroOperation::ReadList {
                     key: name(key),
-                    values: is_heard.then(|| values.collect()),
+                    values: has_results.then(|| values.collect()),
                 }
             }
             Step::Read { key, version } => MicroOperation::Read {
                 key: name(key),
-                value: is_heard.then(|| match version {
+                value: has_results.then(|| match version {
                     0 => Value::Nil,
                     version => number(version),
                 }),
@@ -416,8 +429,8 @@ impl<'a> Generator<'a> {
         }
     }
 
-    /// The calls and returns. A commit lies between those of its transaction, and a session runs one transaction at a
-    /// time.
+    /// Chooses call and return positions, so that each commit lies between them and a session runs
+    /// one transaction at a time.
     fn spans(&mut self) -> Vec<(u64, u64)> {
         let mut skews = vec![0; self.session_moments.len()];
         if self.level != Consistency::StrictSerializable && self.plan.level.is_transactional() {
@@ -425,6 +438,7 @@ impl<'a> Generator<'a> {
                 *skew = (self.random.below(20) as u64).saturating_mul(TICKS);
             }
         }
+
         let mut last: Vec<Option<(usize, u64)>> = vec![None; skews.len()];
         let mut spans: Vec<(u64, u64)> = Vec::with_capacity(self.drafts.len());
         for draft in &self.drafts {
@@ -433,6 +447,8 @@ impl<'a> Generator<'a> {
             let commit = draft.moment.saturating_add(1).saturating_mul(TICKS).saturating_add(skew);
             let mut call = commit.saturating_sub(self.random.below(6 * TICKS as usize) as u64);
             let mut end = commit.saturating_add(self.random.below(6 * TICKS as usize) as u64);
+
+            // Avoid an overlap with the previous transaction of the session.
             if let Some(Some((before, commit_before))) = last.get(session).copied() {
                 let middle = commit.midpoint(commit_before);
                 if let Some((_, end_before)) = spans.get_mut(before) {
@@ -440,6 +456,7 @@ impl<'a> Generator<'a> {
                 }
                 call = call.max(middle.saturating_add(1));
             }
+
             end = end.max(commit);
             if let Some(last) = last.get_mut(session) {
                 *last = Some((spans.len(), commit));
@@ -455,10 +472,10 @@ fn apply(replica: Option<&mut Vec<(u32, u32)>>, moment: u32, writes: &[(u32, u32
         return;
     };
     for (key, value) in writes {
-        if let Some(held) = replica.get_mut(*key as usize)
-            && held.0 <= moment
+        if let Some(stored) = replica.get_mut(*key as usize)
+            && stored.0 <= moment
         {
-            *held = (moment, *value);
+            *stored = (moment, *value);
         }
     }
 }

@@ -24,7 +24,8 @@ pub(crate) struct Graph {
 const NONE: u32 = u32::MAX;
 
 impl Graph {
-    /// O(nodes + arcs). Arcs with an unknown node are left out. At most 2³² - 2 nodes and arcs.
+    /// Builds a graph in O(nodes + arcs). Ignores arcs with an unknown node. Supports at most 2³² -
+    /// 2 nodes and arcs.
     pub(crate) fn new(nodes: usize, arcs: &[Arc]) -> Self {
         let is_inside = |arc: &&Arc| (arc.source as usize) < nodes && (arc.target as usize) < nodes;
         let mut starts = vec![0_u32; nodes.saturating_add(1)];
@@ -33,12 +34,14 @@ impl Graph {
                 *count = count.wrapping_add(1);
             }
         }
+
         // The slots first hold the ends of the rows. Placing arcs from last to first turns them into the beginnings.
         let mut sum = 0_u32;
         for start in &mut starts {
             sum = sum.wrapping_add(*start);
             *start = sum;
         }
+
         let mut heads = vec![(0, 0); sum as usize];
         for arc in arcs.iter().rev().filter(is_inside) {
             if let Some(start) = starts.get_mut(arc.source as usize) {
@@ -64,25 +67,27 @@ impl Graph {
         })
     }
 
-    /// A topological order; `None` if there is a cycle. Of the nodes without unplaced predecessors, the one that has
-    /// been free longest is next, so the order is a function of the graph. O(nodes + arcs).
+    /// A topological order; `None` if there is a cycle. Ready nodes are taken in FIFO order, so the
+    /// result is deterministic. O(nodes + arcs).
     pub(crate) fn order(&self) -> Option<Vec<u32>> {
-        let mut waits_for = vec![0_u32; self.nodes_count()];
+        let mut in_degree = vec![0_u32; self.nodes_count()];
         for (target, _) in &self.heads {
-            if let Some(count) = waits_for.get_mut(*target as usize) {
+            if let Some(count) = in_degree.get_mut(*target as usize) {
                 *count = count.wrapping_add(1);
             }
         }
+
         let mut order: Vec<u32> = (0_u32..)
-            .zip(&waits_for)
+            .zip(&in_degree)
             .filter_map(|(node, count)| (*count == 0).then_some(node))
             .collect();
         order.reserve(self.nodes_count().saturating_sub(order.len()));
+
         let mut next = 0;
         while let Some(node) = order.get(next).copied() {
             next = next.saturating_add(1);
             for (target, _) in self.row(node) {
-                if let Some(count) = waits_for.get_mut(*target as usize) {
+                if let Some(count) = in_degree.get_mut(*target as usize) {
                     *count = count.wrapping_sub(1);
                     if *count == 0 {
                         order.push(*target);
@@ -135,22 +140,24 @@ impl Graph {
     ) -> Vec<Arc> {
         let mut search = Search::new(self.nodes_count());
         for node in component {
-            if let Some(place) = search.is_outside.get_mut(*node as usize) {
-                *place = false;
+            if let Some(flag) = search.is_outside.get_mut(*node as usize) {
+                *flag = false;
             }
         }
+
         let mut best: Vec<Arc> = Vec::new();
         let mut steps = steps_max;
         for node in component {
             if best.len() == 1 || (steps == 0 && !best.is_empty()) {
                 break;
             }
+
             let shorter_than = best.len().try_into().ok().filter(|length| *length > 0);
-            let mut endless = u64::MAX;
-            let budget = if best.is_empty() { &mut endless } else { &mut steps };
+            let mut unlimited = u64::MAX;
+            let budget = if best.is_empty() { &mut unlimited } else { &mut steps };
             let bound = shorter_than.unwrap_or(NONE);
-            let is_home = |target| target == *node;
-            let cycle = search.run(self, *node, &is_home, bound, budget, &mut is_allowed);
+            let is_start = |target| target == *node;
+            let cycle = search.run(self, *node, &is_start, bound, budget, &mut is_allowed);
             best = cycle.unwrap_or(best);
         }
         best
@@ -174,7 +181,7 @@ struct Search {
     seen: Vec<u32>,
     stamp: u32,
     queue: Vec<(u32, u32)>,
-    came_by: Vec<(u32, u32)>,
+    parents: Vec<(u32, u32)>,
 }
 
 impl Search {
@@ -184,12 +191,12 @@ impl Search {
             seen: vec![0; nodes],
             stamp: 0,
             queue: Vec::new(),
-            came_by: Vec::new(),
+            parents: Vec::new(),
         }
     }
 
-    /// A path of at least one arc and fewer than `shorter_than`. If `source` is in the component to search, the search
-    /// stays within it.
+    /// Finds a path of at least one arc and fewer than `shorter_than`. If `source` is in the
+    /// component to search, the search stays within it.
     fn run(
         &mut self,
         graph: &Graph,
@@ -202,11 +209,12 @@ impl Search {
         self.stamp = self.stamp.wrapping_add(1);
         let stays_inside = self.is_outside.get(source as usize) == Some(&false);
         self.queue.clear();
-        self.came_by.clear();
+        self.parents.clear();
         self.queue.push((source, 0));
-        self.came_by.push((NONE, 0));
-        let mut place = 0;
-        while let Some((node, depth)) = self.queue.get(place).copied() {
+        self.parents.push((NONE, 0));
+
+        let mut index = 0;
+        while let Some((node, depth)) = self.queue.get(index).copied() {
             if depth.saturating_add(1) >= shorter_than {
                 return None;
             }
@@ -217,34 +225,35 @@ impl Search {
                 if is_known || !is_allowed(arc) {
                     continue;
                 }
+
                 if let Some(seen) = self.seen.get_mut(arc.target as usize) {
                     *seen = self.stamp;
                 }
                 self.queue.push((arc.target, depth.saturating_add(1)));
-                self.came_by.push((place as u32, arc.label));
+                self.parents.push((index as u32, arc.label));
                 if is_target(arc.target) {
-                    return Some(self.way_here());
+                    return Some(self.trace_path());
                 }
             }
-            place = place.saturating_add(1);
+            index = index.saturating_add(1);
         }
         None
     }
 
-    fn way_here(&self) -> Vec<Arc> {
-        let mut way = Vec::new();
-        let mut place = self.queue.len().saturating_sub(1);
+    fn trace_path(&self) -> Vec<Arc> {
+        let mut path = Vec::new();
+        let mut index = self.queue.len().saturating_sub(1);
         while let (Some((target, _)), Some((from, label))) =
-            (self.queue.get(place), self.came_by.get(place))
+            (self.queue.get(index), self.parents.get(index))
         {
             let Some((source, _)) = self.queue.get(*from as usize) else {
                 break;
             };
-            way.push(Arc { source: *source, target: *target, label: *label });
-            place = *from as usize;
+            path.push(Arc { source: *source, target: *target, label: *label });
+            index = *from as usize;
         }
-        way.reverse();
-        way
+        path.reverse();
+        path
     }
 }
 
@@ -278,11 +287,12 @@ impl Tarjan {
         if self.number_of(root) != NONE {
             return;
         }
+
         self.enter(root);
-        while let Some((node, place)) = self.frames.last_mut() {
+        while let Some((node, index)) = self.frames.last_mut() {
             let node = *node;
-            if let Some((target, _)) = graph.row(node).get(*place as usize) {
-                *place = place.wrapping_add(1);
+            if let Some((target, _)) = graph.row(node).get(*index as usize) {
+                *index = index.wrapping_add(1);
                 match self.number_of(*target) {
                     NONE => self.enter(*target),
                     DONE => {}
@@ -314,6 +324,7 @@ impl Tarjan {
         if low != self.number_of(node) {
             return;
         }
+
         let begin = self.stack.iter().rposition(|other| *other == node);
         let mut component = self.stack.split_off(begin.unwrap_or(0));
         for member in &component {
@@ -330,8 +341,8 @@ impl Tarjan {
     }
 
     fn set_number(&mut self, node: u32, number: u32) {
-        if let Some(place) = self.number.get_mut(node as usize) {
-            *place = number;
+        if let Some(slot) = self.number.get_mut(node as usize) {
+            *slot = number;
         }
     }
 
@@ -363,31 +374,34 @@ mod tests {
     }
 
     #[test]
-    fn an_order_keeps_every_arc_and_a_cycle_has_none() {
-        let given = arcs(&[(3, 1), (1, 0), (3, 0), (2, 0)]);
-        let graph = Graph::new(4, &given);
+    fn topological_order_exists_only_without_cycle() {
+        let input = arcs(&[(3, 1), (1, 0), (3, 0), (2, 0)]);
+        let graph = Graph::new(4, &input);
         assert_eq!(graph.order(), Some(vec![2, 3, 1, 0]));
-        assert_eq!(graph.out(3).collect::<Vec<_>>(), [given[0], given[2]]);
+        assert_eq!(graph.out(3).collect::<Vec<_>>(), [input[0], input[2]]);
         assert!(graph.components().is_empty());
+
         assert_eq!(Graph::new(2, &arcs(&[(0, 1), (1, 0)])).order(), None);
         assert_eq!(Graph::new(2, &arcs(&[(0, 7), (7, 0)])).out(0).count(), 0);
     }
 
     #[test]
-    fn a_loop_is_a_component_and_the_shortest_cycle() {
-        let given = arcs(&[(0, 1), (1, 2), (2, 0), (2, 2), (3, 0)]);
-        let graph = Graph::new(4, &given);
+    fn self_loop_is_shortest_cycle() {
+        let input = arcs(&[(0, 1), (1, 2), (2, 0), (2, 2), (3, 0)]);
+        let graph = Graph::new(4, &input);
         assert_eq!(graph.components(), [[0, 1, 2]]);
-        assert_eq!(graph.shortest_cycle(&[0, 1, 2], 100, |_| true), [given[3]]);
+        assert_eq!(graph.shortest_cycle(&[0, 1, 2], 100, |_| true), [input[3]]);
+
         let others = graph.shortest_cycle(&[0, 1, 2], 100, |arc| arc.source != arc.target);
-        assert_eq!(others, [given[0], given[1], given[2]]);
+        assert_eq!(others, [input[0], input[1], input[2]]);
+
         let path = graph.shortest_path(3, 2, |_| true);
-        assert_eq!(path, Some(vec![given[4], given[0], given[1]]));
+        assert_eq!(path, Some(vec![input[4], input[0], input[1]]));
         assert_eq!(graph.nearest(0, |node| node == 3), None);
     }
 
     #[test]
-    fn components_and_cycles_agree_with_reachability_on_random_graphs() {
+    fn components_and_cycles_match_floyd_warshall() {
         let mut seed = 0x5eed_0001;
         let (mut cyclic, mut acyclic) = (0, 0);
         for _ in 0..4_000 {
@@ -396,32 +410,36 @@ mod tests {
             let pairs: Vec<(u32, u32)> =
                 (0..count).map(|_| (random(&mut seed, nodes), random(&mut seed, nodes))).collect();
             let graph = Graph::new(nodes as usize, &arcs(&pairs));
-            // Lengths of shortest paths, by Floyd and Warshall.
-            let mut far = vec![vec![100; nodes as usize]; nodes as usize];
+
+            // All-pairs shortest paths (Floyd-Warshall), with 100 for "unreachable".
+            let mut distance = vec![vec![100; nodes as usize]; nodes as usize];
             for (source, target) in &pairs {
-                far[*source as usize][*target as usize] = 1;
+                distance[*source as usize][*target as usize] = 1;
             }
-            for by in 0..nodes as usize {
+            for via in 0..nodes as usize {
                 for from in 0..nodes as usize {
                     for to in 0..nodes as usize {
-                        far[from][to] = far[from][to].min(far[from][by] + far[by][to]);
+                        distance[from][to] =
+                            distance[from][to].min(distance[from][via] + distance[via][to]);
                     }
                 }
             }
+
             let components = graph.components();
             for node in 0..nodes {
-                let both_ways = |mate: &u32| {
-                    let (node, mate) = (node as usize, *mate as usize);
-                    far[node][mate] + far[mate][node] < 100
+                let is_mutually_reachable = |other_node: &u32| {
+                    let (node, other_node) = (node as usize, *other_node as usize);
+                    distance[node][other_node] + distance[other_node][node] < 100
                 };
-                let mates: Vec<u32> = (0..nodes).filter(both_ways).collect();
+                let expected: Vec<u32> = (0..nodes).filter(is_mutually_reachable).collect();
                 let found = components.iter().find(|component| component.contains(&node));
-                assert_eq!(found.cloned().unwrap_or_default(), mates, "{pairs:?}");
+                assert_eq!(found.cloned().unwrap_or_default(), expected, "{pairs:?}");
             }
             assert_eq!(graph.order().is_some(), components.is_empty());
+
             for component in &components {
                 let shortest =
-                    component.iter().map(|node| far[*node as usize][*node as usize]).min();
+                    component.iter().map(|node| distance[*node as usize][*node as usize]).min();
                 let cycle = graph.shortest_cycle(component, 10_000, |_| true);
                 assert_eq!(Some(cycle.len()), shortest, "{pairs:?}");
                 for (arc, next) in cycle.iter().zip(cycle.iter().cycle().skip(1)) {
@@ -429,25 +447,29 @@ mod tests {
                     assert_eq!(pairs[arc.label as usize], (arc.source, arc.target));
                 }
             }
+
             if components.is_empty() {
                 acyclic += 1;
             } else {
                 cyclic += 1;
             }
         }
+
         assert!(cyclic > 1_000 && acyclic > 1_000, "{cyclic} {acyclic}");
     }
 
     #[test]
-    fn a_cycle_of_a_million_nodes_does_not_overflow_the_stack() {
+    fn long_cycle_does_not_overflow_stack() {
         let nodes = 1_000_000;
         let ring: Vec<Arc> = (0..nodes)
             .map(|node| Arc { source: node, target: (node + 1) % nodes, label: 0 })
             .collect();
         let graph = Graph::new(nodes as usize, &ring);
+
         let components = graph.components();
         assert_eq!(components.len(), 1);
         assert_eq!(graph.shortest_cycle(&components[0], 1_000, |_| true).len(), nodes as usize);
+
         let chain = Graph::new(nodes as usize, &ring[..ring.len() - 1]);
         assert_eq!(chain.order().map(|order| order.len()), Some(nodes as usize));
     }

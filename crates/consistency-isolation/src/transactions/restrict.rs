@@ -34,8 +34,10 @@ impl Writers {
     }
 }
 
-/// The history of these transactions alone. They must be ascending, and keep that order. O(history · log(core)).
+/// Restricts the history to the transactions in `core`, which must be ascending. O(history ·
+/// log(core)).
 pub(super) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transactions {
+    // Only the values that the kept transactions read are of interest.
     let mut wanted: IndexedMap<(u32, u32), Writers> = IndexedMap::new();
     for id in core {
         for micro in history.micros_of(id.0) {
@@ -52,6 +54,7 @@ pub(super) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
             }
         }
     }
+
     for (transaction, header) in history.headers().iter().enumerate() {
         let is_kept = core.binary_search(&OperationId(transaction)).is_ok();
         let is_aborted = header.ending == super::Ending::Aborted;
@@ -69,6 +72,7 @@ pub(super) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
             }
         }
     }
+
     let is_kept =
         |key: u32, value: u32| wanted.get(&(key, value)).is_none_or(|writers| writers.is_kept());
     let mut builder = Builder::new();
@@ -82,10 +86,11 @@ pub(super) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
         own.sort_unstable();
         let steps: Vec<MicroOperation> =
             micros.iter().filter_map(|micro| step(history, &own, *micro, &is_kept)).collect();
-        let place = builder.invoke(history.process(header.session), header.call);
+
+        let new_id = builder.invoke(history.process(header.session), header.call);
         let end = Moment { position: header.end_position, time_ns: header.end_time_ns };
         // A transaction that was just invoked is open, so this call cannot fail.
-        let _ = builder.complete(place, header.ending, Some(end), steps);
+        let _ = builder.complete(new_id, header.ending, Some(end), steps);
     }
     builder.finish()
 }
@@ -107,11 +112,12 @@ fn step(
         MicroKind::ReadPrefix | MicroKind::ReadStrange => {
             let list = history.list(micro);
             let is_own = |value: &&u32| own.binary_search(&(micro.key, **value)).is_ok();
-            // The read is one of the last element that another transaction wrote.
+            // A list read counts as a read of the last element that another transaction wrote.
             let last = list.iter().rev().find(|value| !is_own(value));
             if last.is_some_and(|last| !is_kept(micro.key, *last)) {
                 return None;
             }
+
             let kept = list.iter().filter(|value| is_kept(micro.key, **value));
             MicroOperation::ReadList {
                 key,

@@ -2,11 +2,11 @@
 //!
 //! [`Phenomenon`] has the names of dependency cycles.
 
-use super::strong::{name::Phenomenon, step::Besides};
+use super::strong::{name::Phenomenon, step::ExtraOrder};
 use crate::Rule;
 
-pub(crate) const WRITE_CYCLE: Rule = Phenomenon::WriteCycle.rule(Besides::Nothing);
-pub(crate) const LOST_UPDATE: Rule = Phenomenon::LostUpdate.rule(Besides::Nothing);
+pub(crate) const WRITE_CYCLE: Rule = Phenomenon::WriteCycle.rule(ExtraOrder::Nothing);
+pub(crate) const LOST_UPDATE: Rule = Phenomenon::LostUpdate.rule(ExtraOrder::Nothing);
 
 #[doc(hidden)]
 pub const INTERNAL: Rule =

@@ -14,13 +14,13 @@ use super::{Transactions, budget::Stop, check::decide, restrict::keep_only};
 use crate::indexed::IndexedSet;
 use crate::{Anomaly, Consistency, Limits, OperationId, UnknownReason};
 
-/// The largest core that is shrunk.
+/// The maximum size of a *core*, the set of transactions to shrink.
 const CORE_MAX: usize = 20_000;
 
-/// The largest core that is tried at weaker levels.
+/// The maximum size of a core that is checked at weaker levels.
 const NAMED_MAX: usize = 2_000;
 
-/// Sorted from the weakest to the strongest, the plain forms before those with the order of sessions.
+/// The levels from weakest to strongest, first without session order and then with it.
 pub(super) const LEVELS: [Consistency; 18] = [
     Consistency::ReadUncommitted,
     Consistency::ReadCommitted,
@@ -42,8 +42,8 @@ pub(super) const LEVELS: [Consistency; 18] = [
     Consistency::StrictSerializable,
 ];
 
-/// The smallest anomaly found by forgetting transactions. The operations of `anomaly` are tried first. `level` has the
-/// order of sessions.
+/// Minimizes an anomaly by removing transactions, starting from those in `anomaly`. `level` must
+/// include session order.
 pub(super) fn shrink(
     history: &Transactions,
     level: Consistency,
@@ -52,19 +52,22 @@ pub(super) fn shrink(
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Box<Anomaly> {
     let mut shrinker = Shrinker { level, limits, keep_going, steps_left: limits.shrink_steps_max };
+
+    // The anomaly's own transactions may not reproduce it, so try increasingly large sets.
     type Wider = fn(&Transactions, &[OperationId]) -> Vec<OperationId>;
-    let wider: [Wider; 3] = [|_, core| core.to_vec(), with_writers, everybody];
+    let wider: [Wider; 3] = [|_, core| core.to_vec(), with_writers, all_transactions];
     for widen in wider {
         let core = widen(history, &anomaly.operations);
         if core.len() > CORE_MAX || shrinker.steps_left == 0 {
             break;
         }
+
         let small = keep_only(history, &core);
         shrinker.spend(history.len());
         let whole: Vec<OperationId> = (0..small.len()).map(OperationId).collect();
         if let Some(found) = shrinker.violated(&small, &whole) {
-            let found = shrinker.forget(&small, whole, found);
-            let mut found = shrinker.named(&small, found);
+            let found = shrinker.minimize(&small, whole, found);
+            let mut found = shrinker.classify(&small, found);
             found.rename(&|id| core.get(id.0).copied().unwrap_or(id));
             return found;
         }
@@ -82,6 +85,7 @@ pub(super) fn with_writers(history: &Transactions, core: &[OperationId]) -> Vec<
             wanted.extend(list.map(|value| (micro.key, *value)));
         }
     }
+
     let writes = |number: &usize| {
         let mut micros = history.micros_of(*number).iter();
         micros.any(|micro| micro.is_write() && wanted.contains(&(micro.key, micro.value)))
@@ -93,7 +97,7 @@ pub(super) fn with_writers(history: &Transactions, core: &[OperationId]) -> Vec<
     wider
 }
 
-fn everybody(history: &Transactions, _: &[OperationId]) -> Vec<OperationId> {
+fn all_transactions(history: &Transactions, _: &[OperationId]) -> Vec<OperationId> {
     (0..history.len()).map(OperationId).collect()
 }
 
@@ -105,8 +109,8 @@ struct Shrinker<'k> {
 }
 
 impl Shrinker<'_> {
-    /// Forgets as many transactions of `core` as possible, in ever smaller groups.
-    fn forget(
+    /// Removes as many transactions of `core` as possible, in groups of decreasing size.
+    fn minimize(
         &mut self,
         history: &Transactions,
         mut core: Vec<OperationId>,
@@ -115,7 +119,7 @@ impl Shrinker<'_> {
         let mut group = core.len().div_ceil(2).max(1);
         let mut is_minimal = true;
         loop {
-            // The loop runs from the last to the first, so the indices of the groups to come stay valid.
+            // Iterate backwards, so that the indices of the remaining groups stay valid.
             let mut end = core.len();
             while let Some(begin) = end.checked_sub(1).map(|last| last / group * group) {
                 let mut rest = core.clone();
@@ -126,29 +130,32 @@ impl Shrinker<'_> {
                 }
                 is_minimal = is_minimal && self.steps_left > 0;
             }
+
             if group == 1 {
                 break;
             }
             group = group.div_ceil(2);
         }
+
         last.operations = core;
         last.is_minimal = is_minimal;
         last
     }
 
-    /// The same evidence, as the weakest level that it violates puts it.
-    fn named(&mut self, history: &Transactions, found: Box<Anomaly>) -> Box<Anomaly> {
+    /// Names and explains the anomaly at the weakest level that it violates.
+    fn classify(&mut self, history: &Transactions, found: Box<Anomaly>) -> Box<Anomaly> {
         if found.operations.len() > NAMED_MAX || self.steps_left == 0 {
             return found;
         }
+
         let core = keep_only(history, &found.operations);
-        let alone = core.without_sessions();
+        let sessionless = core.without_sessions();
         for level in LEVELS.into_iter().filter(|level| self.level.implies(*level)) {
-            let of_sessions = level.with_sessions();
-            let core = if of_sessions == level { &core } else { &alone };
-            let judged = decide(core, of_sessions, self.limits, self.keep_going);
-            // A search that found no order gives no argument.
-            if let Err(Stop::Violated(mut named)) = judged
+            let session_level = level.with_sessions();
+            let core = if session_level == level { &core } else { &sessionless };
+            let result = decide(core, session_level, self.limits, self.keep_going);
+            // An exhausted search has no edges, so it explains nothing.
+            if let Err(Stop::Violated(mut named)) = result
                 && !named.edges.is_empty()
             {
                 named.rename(&|id| found.operations.get(id.0).copied().unwrap_or(id));
@@ -163,12 +170,13 @@ impl Shrinker<'_> {
         self.steps_left = self.steps_left.saturating_sub(steps as u64);
     }
 
-    /// The anomaly of these transactions alone, in the numbering of `history`. `None` when they hold, or when the
-    /// allowed effort is spent.
+    /// The anomaly of these transactions alone, in the numbering of `history`. `None` if they
+    /// satisfy the level, or if the budget is exhausted.
     fn violated(&mut self, history: &Transactions, core: &[OperationId]) -> Option<Box<Anomaly>> {
         if self.steps_left == 0 {
             return None;
         }
+
         let small = keep_only(history, core);
         self.spend(history.len().saturating_add(history.steps_count()));
         match decide(&small, self.level, self.limits, self.keep_going) {

@@ -30,7 +30,8 @@ struct Step {
     newer: u32,
 }
 
-/// The witness is an order of the committed transactions that keeps the order of the versions. O(n log n).
+/// Decides read uncommitted. The witness is an order of the committed transactions that respects
+/// the version order. O(n log n).
 pub(super) fn decide(
     history: &Transactions,
     budget: &mut Budget<'_>,
@@ -56,18 +57,24 @@ pub(super) fn decide(
             }
         }
     }
+
+    // Consecutive committed elements of each longest list give the ww edges.
     let (mut arcs, mut steps) = (Vec::new(), Vec::new());
     for longest in lists.values() {
         let list = history.list(longest.micro);
         budget.spend(list.len())?;
         let mut before: Option<(u32, u32)> = None;
+
         let mut sorted = list.to_vec();
         sorted.sort_unstable();
-        let twice = sorted.windows(2).filter(|pair| pair.first() == pair.last());
-        let mut twice = twice.filter_map(<[u32]>::first);
-        if let Some(value) = twice.find(|value| is_appended(history, longest.micro.key, **value)) {
+        let duplicates = sorted.windows(2).filter(|pair| pair.first() == pair.last());
+        let mut duplicates = duplicates.filter_map(<[u32]>::first);
+        if let Some(value) =
+            duplicates.find(|value| is_appended(history, longest.micro.key, **value))
+        {
             return Err(duplicate(history, *longest, *value).into());
         }
+
         for value in list {
             let Some(writer) = writers.get(&(longest.micro.key, *value)) else {
                 continue;
@@ -79,6 +86,7 @@ pub(super) fn decide(
             before = Some((*writer, *value));
         }
     }
+
     let graph = Graph::new(history.len(), &arcs);
     let Some(order) = graph.order() else {
         return Err(cycle(history, &graph, &steps).into());
@@ -108,6 +116,7 @@ fn cycle(history: &Transactions, graph: &Graph, steps: &[Step]) -> Anomaly {
     let components = graph.components();
     let smallest = components.iter().min_by_key(|component| component.len());
     let smallest = smallest.map_or(&[][..], Vec::as_slice);
+
     let mut edges = Vec::new();
     for arc in graph.shortest_cycle(smallest, 1 << 20, |_| true) {
         let Some(step) = steps.get(arc.label as usize) else {

@@ -77,11 +77,11 @@ pub fn verify(
     if !level.is_transactional() {
         return Err(Error::NotTransactional { level });
     }
-    let of_sessions = level.with_sessions();
-    if of_sessions != level {
-        // The witness of the form with sessions is also one of the plain form.
-        return verify(history, of_sessions, order)
-            .or_else(|_| verify(&history.without_sessions(), of_sessions, order));
+    let session_level = level.with_sessions();
+    if session_level != level {
+        // A witness for the session variant is also valid without session order.
+        return verify(history, session_level, order)
+            .or_else(|_| verify(&history.without_sessions(), session_level, order));
     }
 
     let positions = positions(history, order)?;

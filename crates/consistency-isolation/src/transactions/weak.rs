@@ -32,12 +32,12 @@
 //!   The elements of the list give the order of the key's versions. An append that is missing from
 //!   the list is ordered after them.
 
+mod access;
 mod arcs;
 mod causal;
 mod decide;
 mod explain;
 mod parallel;
-mod reading;
 mod saturate;
 
 pub(super) use decide::decide;

@@ -18,9 +18,9 @@ use crate::transactions::{
 pub(super) enum Form {
     /// Only ww.
     Writes,
-    /// At least one wr, and ww and wr.
+    /// At least one wr; the other edges are ww or wr.
     Flow,
-    /// One rw, and ww and wr.
+    /// Exactly one rw; the other edges are ww or wr.
     Single,
     /// Two rw or more, none directly after another.
     Nonadjacent,
@@ -47,50 +47,50 @@ impl Form {
 
     /// The state after one more arc, or `None` if the form forbids it.
     fn step(self, state: u8, kind: Kind) -> Option<u8> {
-        let met = state & SECOND;
+        let carried = state & HAS_SECOND_RW;
         match kind {
-            Kind::Session | Kind::RealTime | Kind::Overwrites | Kind::Own => Some(met),
-            Kind::Follows => (self.first() == Kind::Misses).then_some(met),
-            Kind::ReadsFrom => (self != Self::Writes).then_some(met),
+            Kind::Session | Kind::RealTime | Kind::Overwrites | Kind::Own => Some(carried),
+            Kind::Follows => (self.first() == Kind::Misses).then_some(carried),
+            Kind::ReadsFrom => (self != Self::Writes).then_some(carried),
             Kind::Misses => match self {
-                Self::Nonadjacent if state & JUST == 0 => Some(SECOND | JUST),
-                Self::Several => Some(SECOND | JUST),
+                Self::Nonadjacent if state & AFTER_RW == 0 => Some(HAS_SECOND_RW | AFTER_RW),
+                Self::Several => Some(HAS_SECOND_RW | AFTER_RW),
                 _ => None,
             },
         }
     }
 
-    const fn is_closed(self, state: u8) -> bool {
+    const fn is_accepting(self, state: u8) -> bool {
         match self {
-            Self::Nonadjacent => state == SECOND,
-            Self::Several => state & SECOND != 0,
+            Self::Nonadjacent => state == HAS_SECOND_RW,
+            Self::Several => state & HAS_SECOND_RW != 0,
             _ => true,
         }
     }
 }
 
 /// The path contains a second rw.
-const SECOND: u8 = 1;
+const HAS_SECOND_RW: u8 = 1;
 /// The previous arc was an rw.
-const JUST: u8 = 2;
+const AFTER_RW: u8 = 2;
 
-/// The search; its tables serve every arc.
+/// The search state. Its tables are reused for every starting arc.
 #[derive(Debug)]
 pub(super) struct Cycles<'c, 'f, 'a> {
     constraints: &'c Constraints<'f, 'a>,
     graph: &'c Graph,
-    /// For each node its component, or [`NONE`].
+    /// The component of each node, or [`NONE`].
     component_of: Vec<u32>,
-    /// For each node and state the last search that visited it.
+    /// For each node and state, the last search that visited it.
     seen: Vec<u32>,
     search: u32,
     queue: Vec<(u32, u8)>,
-    came_by: Vec<(u32, Arc)>,
+    parents: Vec<(u32, Arc)>,
     pub(super) steps: u64,
 }
 
 impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
-    /// `graph` is that of the constraints. Its labels are the indices of their arcs.
+    /// `graph` must be built from `constraints`, with arc indices as labels.
     pub(super) fn new(
         constraints: &'c Constraints<'f, 'a>,
         graph: &'c Graph,
@@ -102,6 +102,7 @@ impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
                 put(&mut component_of, *node, number);
             }
         }
+
         Self {
             constraints,
             graph,
@@ -109,7 +110,7 @@ impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
             seen: vec![0; graph.nodes_count().saturating_mul(4)],
             search: 0,
             queue: Vec::new(),
-            came_by: Vec::new(),
+            parents: Vec::new(),
             steps: 0,
         }
     }
@@ -128,17 +129,20 @@ impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
         let component = at(&self.component_of, first.source);
         self.search = self.search.wrapping_add(1);
         self.queue.clear();
-        self.came_by.clear();
-        let state = if form.first() == Kind::Misses { JUST } else { 0 };
+        self.parents.clear();
+
+        let state = if form.first() == Kind::Misses { AFTER_RW } else { 0 };
         self.queue.push((first.target, state));
-        self.came_by.push((NONE, first));
-        let mut place = 0;
-        while let Some((node, state)) = self.queue.get(place).copied() {
+        self.parents.push((NONE, first));
+
+        let mut index = 0;
+        while let Some((node, state)) = self.queue.get(index).copied() {
             for arc in self.graph.out(node) {
                 self.steps = self.steps.wrapping_add(1);
                 if at(&self.component_of, arc.target) != component {
                     continue;
                 }
+
                 // An arc out of a hub continues the arc that led there.
                 let kind = Kind::of(self.constraints.label(arc));
                 let state = match nodes.transaction(node) {
@@ -147,40 +151,42 @@ impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
                 };
                 let Some(state) = state else { continue };
                 let is_end = arc.target == first.source;
-                if is_end && !form.is_closed(state) {
+                if is_end && !form.is_accepting(state) {
                     continue;
                 }
+
                 let mark = arc.target.wrapping_mul(4).wrapping_add(u32::from(state));
                 if at(&self.seen, mark) == self.search {
                     continue;
                 }
                 put(&mut self.seen, mark, self.search);
                 self.queue.push((arc.target, state));
-                self.came_by.push((place as u32, arc));
+                self.parents.push((index as u32, arc));
                 if is_end {
-                    return self.way_here();
+                    return self.trace_path();
                 }
             }
-            place = place.saturating_add(1);
+            index = index.saturating_add(1);
         }
         None
     }
 
-    fn way_here(&self) -> Option<Vec<Arc>> {
-        let mut way = Vec::new();
-        let mut place = self.came_by.len().saturating_sub(1);
-        while let Some((from, arc)) = self.came_by.get(place) {
-            way.push(*arc);
-            place = *from as usize;
+    fn trace_path(&self) -> Option<Vec<Arc>> {
+        let mut path = Vec::new();
+        let mut index = self.parents.len().saturating_sub(1);
+        while let Some((from, arc)) = self.parents.get(index) {
+            path.push(*arc);
+            index = *from as usize;
         }
-        way.reverse();
-        let mut sources: Vec<u32> = way.iter().map(|arc| arc.source).collect();
+        path.reverse();
+
+        let mut sources: Vec<u32> = path.iter().map(|arc| arc.source).collect();
         sources.sort_unstable();
         let nodes = self.constraints.nodes;
         let transactions = sources.iter().filter_map(|node| nodes.transaction(*node));
-        let is_one = transactions.count() < 2;
+        let is_trivial = transactions.count() < 2;
         let is_simple =
             sources.iter().zip(sources.iter().skip(1)).all(|(left, right)| left != right);
-        (is_simple && !is_one).then_some(way)
+        (is_simple && !is_trivial).then_some(path)
     }
 }

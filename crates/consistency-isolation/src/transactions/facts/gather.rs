@@ -2,19 +2,19 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::{Entry, Facts, NONE, OutsideRead, Rows, View, per_key::Judge, scan::Scan};
+use super::{Entry, ExternalRead, Facts, NONE, Rows, View, per_key::KeyAnalyzer, scan::Scan};
 use crate::{
     NotCheckable,
     transactions::{
         Ending, MicroKind, Transactions,
-        budget::{Stop, ask},
+        budget::{Stop, poll},
     },
 };
 
-const BLANK: Entry = Entry { writer: NONE, value: NONE, place: NONE };
+const PLACEHOLDER: Entry = Entry { writer: NONE, value: NONE, position: NONE };
 
 impl<'a> Facts<'a> {
-    /// O(size of the history). It calls `keep_going` every few thousand transactions.
+    /// Analyzes a history in O(its size). Calls `keep_going` every few thousand transactions.
     pub(crate) fn gather(
         history: &'a Transactions,
         view: View,
@@ -23,17 +23,19 @@ impl<'a> Facts<'a> {
         let is_list = kinds_of_keys(history)?;
         let mut scan = Scan::new(history, view);
         for number in 0..history.len() {
-            ask(number, keep_going)?;
+            poll(number, keep_going)?;
             scan.transaction(number as u32, &is_list);
         }
-        let Scan { reads, faults, .. } = scan;
-        let blank = OutsideRead { reader: NONE, step: 0, seen: 0, version: NONE };
+
+        let Scan { reads, findings, .. } = scan;
+        let placeholder = ExternalRead { reader: NONE, step: 0, seen: 0, version: NONE };
         let keys_count = history.keys_count();
-        let reads = Rows::group(keys_count, blank, || reads.iter().copied());
-        let entries = Rows::group(keys_count, BLANK, || entries_of(history));
+        let reads = Rows::group(keys_count, placeholder, || reads.iter().copied());
+        let entries = Rows::group(keys_count, PLACEHOLDER, || entries_of(history));
+
         let mut facts = Self {
             history,
-            takes_part: history
+            is_included: history
                 .headers()
                 .iter()
                 .map(|header| header.ending == Ending::Committed)
@@ -44,54 +46,57 @@ impl<'a> Facts<'a> {
             ordered: Vec::new(),
             longest: vec![NONE; keys_count],
             is_list,
-            faults,
+            findings,
             ambiguous: None,
-            passed_over: vec![false; keys_count],
+            excluded_keys: vec![false; keys_count],
         };
-        facts.judge_keys(entries, keep_going)?;
+        facts.analyze_keys(entries, keep_going)?;
         Ok(facts)
     }
 
-    /// [`Self::gather`] for a level: the first fault, or else the first ambiguous value, is the answer. A fault is a
-    /// violation whatever the ambiguous values mean.
-    pub(crate) fn without_faults(
+    /// Like [`Self::gather`], but stops with the first anomaly, or else the first ambiguous value.
+    /// Anomalies take precedence because they are violations however the ambiguity is resolved.
+    pub(crate) fn gather_checked(
         history: &'a Transactions,
         view: View,
         keep_going: &mut dyn FnMut() -> bool,
     ) -> Result<Self, Stop> {
         let mut facts = Self::gather(history, view, keep_going)?;
-        if let Some(fault) = facts.faults.first() {
-            return Err(fault.anomaly(history).into());
+        if let Some(finding) = facts.findings.first() {
+            return Err(finding.anomaly(history).into());
         }
         facts.ambiguous.take().map_or(Ok(facts), |reason| Err(reason.into()))
     }
 
-    fn judge_keys(
+    fn analyze_keys(
         &mut self,
         mut entries: Rows<Entry>,
         keep_going: &mut dyn FnMut() -> bool,
     ) -> Result<(), Stop> {
-        let mut judge = Judge::new(self.history.values_count());
+        let mut analyzer = KeyAnalyzer::new(self.history.values_count());
         for key in self.keys() {
-            ask(key as usize, keep_going)?;
+            poll(key as usize, keep_going)?;
             let is_list = self.is_list(key);
-            judge.index(self.history, key, is_list, entries.row(key));
+            analyzer.index(self.history, key, is_list, entries.row(key));
             if is_list {
-                let judged = judge.list(self, key, entries.row_mut(key));
-                self.ambiguous = self.ambiguous.take().or(judged.err());
+                let result = analyzer.list(self, key, entries.row_mut(key));
+                self.ambiguous = self.ambiguous.take().or(result.err());
             } else {
-                judge.register(self, key, entries.row(key));
+                analyzer.register(self, key, entries.row(key));
             }
         }
+
+        // This needs a second pass: a read of any key can cause an indeterminate writer to be
+        // included.
         for key in self.keys() {
-            ask(key as usize, keep_going)?;
-            judge.writers(self, key, entries.row(key));
+            poll(key as usize, keep_going)?;
+            analyzer.writers(self, key, entries.row(key));
         }
         Ok(())
     }
 }
 
-/// For each key whether it is a list. Reads alone decide it for a key without a writer.
+/// Whether each key is a list. For a key without writers, the reads determine this.
 fn kinds_of_keys(history: &Transactions) -> Result<Vec<bool>, Stop> {
     let mut is_list = vec![false; history.keys_count()];
     let mut is_register = vec![false; history.keys_count()];
@@ -109,6 +114,7 @@ fn kinds_of_keys(history: &Transactions) -> Result<Vec<bool>, Stop> {
             }
         }
     }
+
     let both = is_list.iter().zip(&is_register).position(|both| both == (&true, &true));
     match both {
         Some(key) => Err(NotCheckable::ListAndRegister { key: history.key(key as u32) }.into()),
@@ -120,7 +126,7 @@ fn entries_of(history: &Transactions) -> impl Iterator<Item = (u32, Entry)> + '_
     (0..history.len()).flat_map(move |number| {
         let micros = history.micros_of(number).iter();
         micros.filter(|micro| micro.is_write()).map(move |micro| {
-            (micro.key, Entry { writer: number as u32, value: micro.value, place: NONE })
+            (micro.key, Entry { writer: number as u32, value: micro.value, position: NONE })
         })
     })
 }

@@ -5,7 +5,7 @@ use alloc::{vec, vec::Vec};
 /// Marks the absence of a transaction, entry, version or list.
 pub(crate) const NONE: u32 = u32::MAX;
 
-/// `rows_count` rows. Each keeps the order of its items.
+/// A fixed number of rows. Each keeps its items in insertion order.
 #[derive(Clone, Debug)]
 pub(crate) struct Rows<T> {
     starts: Vec<u32>,
@@ -16,13 +16,14 @@ impl<T: Copy> Rows<T> {
     /// Groups pairs of row and item. The iterator must yield the same items each time. O(rows + items).
     pub(crate) fn group<I: Iterator<Item = (u32, T)>>(
         rows_count: usize,
-        blank: T,
+        placeholder: T,
         items: impl Fn() -> I,
     ) -> Self {
         let mut starts = vec![0_u32; rows_count.saturating_add(1)];
         for (row, _) in items() {
             add_one(&mut starts, row);
         }
+
         // Each count becomes the beginning of its row. Filling a row moves that to the row's end.
         let mut sum = 0_u32;
         for start in &mut starts {
@@ -30,14 +31,16 @@ impl<T: Copy> Rows<T> {
             *start = sum;
             sum = sum.wrapping_add(count);
         }
-        let mut grouped = vec![blank; sum as usize];
+
+        let mut grouped = vec![placeholder; sum as usize];
         for (row, item) in items() {
-            let place = at(&starts, row);
-            if let Some(slot) = grouped.get_mut(place as usize) {
+            let index = at(&starts, row);
+            if let Some(slot) = grouped.get_mut(index as usize) {
                 *slot = item;
             }
             add_one(&mut starts, row);
         }
+
         // Each start has moved to its row's end, which is the next row's beginning.
         starts.rotate_right(1);
         put(&mut starts, 0, 0);
@@ -59,7 +62,7 @@ impl<T: Copy> Rows<T> {
         self.items.get_mut(range).unwrap_or_default()
     }
 
-    /// The rows one by one.
+    /// Calls `visit` on each row.
     pub(crate) fn each_row(&mut self, visit: &mut dyn FnMut(&mut [T])) {
         for row in 0..self.starts.len().saturating_sub(1) as u32 {
             visit(self.row_mut(row));
@@ -71,23 +74,23 @@ impl<T: Copy> Rows<T> {
     }
 }
 
-pub(crate) fn at(numbers: &[u32], place: u32) -> u32 {
-    numbers.get(place as usize).copied().unwrap_or(NONE)
+pub(crate) fn at(numbers: &[u32], index: u32) -> u32 {
+    numbers.get(index as usize).copied().unwrap_or(NONE)
 }
 
-pub(crate) fn put(numbers: &mut [u32], place: u32, number: u32) {
-    if let Some(slot) = numbers.get_mut(place as usize) {
+pub(crate) fn put(numbers: &mut [u32], index: u32, number: u32) {
+    if let Some(slot) = numbers.get_mut(index as usize) {
         *slot = number;
     }
 }
 
-fn add_one(numbers: &mut [u32], place: u32) {
-    if let Some(slot) = numbers.get_mut(place as usize) {
+fn add_one(numbers: &mut [u32], index: u32) {
+    if let Some(slot) = numbers.get_mut(index as usize) {
         *slot = slot.wrapping_add(1);
     }
 }
 
-/// A count in a table: zero outside it.
-pub(crate) fn count_at(counts: &[u32], place: usize) -> u32 {
-    counts.get(place).copied().unwrap_or(0)
+/// The count at this index, or zero if it is out of range.
+pub(crate) fn count_at(counts: &[u32], index: usize) -> u32 {
+    counts.get(index).copied().unwrap_or(0)
 }

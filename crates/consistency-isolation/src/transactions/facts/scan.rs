@@ -9,14 +9,14 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::{Fault, FaultKind, NONE, View, at};
+use super::{Finding, FindingKind, NONE, View, at};
 use crate::transactions::{Ending, Micro, MicroKind, Transactions};
 
 /// The state of one key that a committed transaction saw, without its own writes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OutsideRead {
+pub(crate) struct ExternalRead {
     pub(crate) reader: u32,
-    /// The micro-operation that read, counted within its transaction.
+    /// The index of the read within its transaction.
     pub(crate) step: u32,
     /// For a list, the number of elements from other transactions. For a register, the number of the value.
     pub(crate) seen: u32,
@@ -30,21 +30,22 @@ pub(crate) struct OutsideRead {
 struct KeyState {
     /// The transaction plus one.
     stamp: u32,
-    /// The last append, or [`NONE`]. If the transaction sees one state, only appends since the last read count.
+    /// The last append, or [`NONE`]. With a snapshot, only appends since the last read count.
     pending: u32,
-    /// The micro-operation that a read must repeat, or [`NONE`]: the last write, or the last read of the one state.
+    /// The step that the next read must agree with, or [`NONE`]: the last write, or the last
+    /// snapshot read.
     last: u32,
 }
 
-/// The visit of all transactions.
+/// The state of the scan over all transactions.
 pub(super) struct Scan<'a> {
     history: &'a Transactions,
     view: View,
     states: Vec<KeyState>,
-    /// For each micro-operation of the current transaction the pending append before it.
+    /// For each step of the current transaction, the pending append before it.
     links: Vec<u32>,
-    pub(super) reads: Vec<(u32, OutsideRead)>,
-    pub(super) faults: Vec<Fault>,
+    pub(super) reads: Vec<(u32, ExternalRead)>,
+    pub(super) findings: Vec<Finding>,
 }
 
 impl<'a> Scan<'a> {
@@ -56,17 +57,19 @@ impl<'a> Scan<'a> {
             states: vec![fresh; history.keys_count()],
             links: Vec::new(),
             reads: Vec::new(),
-            faults: Vec::new(),
+            findings: Vec::new(),
         }
     }
 
-    /// O(its micro-operations, and the lengths of its reads that are no prefix of the key's spine).
+    /// Scans one transaction. Linear in its steps and in the lengths of its reads that are not a
+    /// prefix of the key's spine.
     pub(super) fn transaction(&mut self, number: u32, is_list: &[bool]) {
         let history = self.history;
         let header = history.headers().get(number as usize);
         if header.is_none_or(|header| header.ending != Ending::Committed) {
             return;
         }
+
         let micros = history.micros_of(number as usize);
         self.links.clear();
         for (step, micro) in (0_u32..).zip(micros) {
@@ -76,6 +79,7 @@ impl<'a> Scan<'a> {
             if state.stamp != number.wrapping_add(1) {
                 *state = KeyState { stamp: number.wrapping_add(1), pending: NONE, last: NONE };
             }
+
             let mut link = NONE;
             match micro.kind {
                 MicroKind::Append => {
@@ -97,22 +101,23 @@ impl<'a> Scan<'a> {
         let Some(state) = self.states.get_mut(micro.key as usize) else {
             return;
         };
+
         match micros.get(state.last as usize) {
             None => {
                 if self.view == View::Snapshot {
                     state.last = step;
                 }
-                self.outside(number, step, micro, micro.value);
+                self.record_external(number, step, micro, micro.value);
             }
             Some(before) if before.value == micro.value => {}
             Some(before) if !before.is_write() => {
-                self.fault(FaultKind::NonRepeatable, number, step, micro);
+                self.report(FindingKind::NonRepeatable, number, step, micro);
             }
             Some(_) if self.view != View::Committed => {
-                self.fault(FaultKind::Internal, number, step, micro);
+                self.report(FindingKind::Internal, number, step, micro);
             }
             Some(_) if wrote(micros, step, micro, &[micro.value]) => {}
-            Some(_) => self.outside(number, step, micro, micro.value),
+            Some(_) => self.record_external(number, step, micro, micro.value),
         }
     }
 
@@ -125,14 +130,16 @@ impl<'a> Scan<'a> {
             state.pending = NONE;
             state.last = step;
         }
-        // Its own appends since the last read must be at the end. They are compared from the last to the first.
+
+        // The list must end with the transaction's own pending appends. Compare them from last to
+        // first.
         let list = self.history.list(micro);
         let mut length = list.len();
         while let Some(own) = micros.get(pending as usize) {
             length = length.wrapping_sub(1);
             if list.get(length) != Some(&own.value) {
                 if self.view != View::Committed {
-                    return self.fault(FaultKind::Internal, number, step, micro);
+                    return self.report(FindingKind::Internal, number, step, micro);
                 }
                 if wrote(micros, step, micro, list) {
                     return;
@@ -142,10 +149,11 @@ impl<'a> Scan<'a> {
             }
             pending = at(&self.links, pending);
         }
+
         match micros.get(last as usize) {
-            None => self.outside(number, step, micro, length as u32),
+            None => self.record_external(number, step, micro, length as u32),
             Some(before) if self.is_list_of_length(*before, micro, length) => {}
-            Some(_) => self.fault(FaultKind::NonRepeatable, number, step, micro),
+            Some(_) => self.report(FindingKind::NonRepeatable, number, step, micro),
         }
     }
 
@@ -157,14 +165,21 @@ impl<'a> Scan<'a> {
         earlier.len() == length && (are_prefixes || list.get(..length) == Some(earlier))
     }
 
-    fn outside(&mut self, reader: u32, step: u32, micro: Micro, seen: u32) {
+    fn record_external(&mut self, reader: u32, step: u32, micro: Micro, seen: u32) {
         let version = NONE;
-        let read = OutsideRead { reader, step, seen, version };
+        let read = ExternalRead { reader, step, seen, version };
         self.reads.push((micro.key, read));
     }
 
-    fn fault(&mut self, kind: FaultKind, reader: u32, step: u32, micro: Micro) {
-        self.faults.push(Fault { kind, key: micro.key, value: NONE, reader, step, writer: reader });
+    fn report(&mut self, kind: FindingKind, reader: u32, step: u32, micro: Micro) {
+        self.findings.push(Finding {
+            kind,
+            key: micro.key,
+            value: NONE,
+            reader,
+            step,
+            writer: reader,
+        });
     }
 }
 

@@ -47,7 +47,7 @@ pub enum Planted {
     StaleRead,
 }
 
-/// One transaction: session, ending, and steps as text: `w` or `r`, the key, the value.
+/// One transaction of an anomaly. Each step is `w` or `r`, a key and a value.
 pub(super) struct Draft {
     session: u64,
     ending: Ending,
@@ -138,9 +138,9 @@ impl Planted {
     pub(super) fn drafts(self, is_list: bool) -> Vec<Draft> {
         let template = self.template().iter().enumerate();
         template
-            .map(|(place, (session, steps))| Draft {
+            .map(|(index, (session, steps))| Draft {
                 session: *session,
-                ending: match (self, place) {
+                ending: match (self, index) {
                     (Self::AbortedRead, 0) => Ending::Aborted,
                     _ => Ending::Committed,
                 },
@@ -152,13 +152,13 @@ impl Planted {
 }
 
 impl Draft {
-    /// Adds the transactions. Each returns directly after its call.
+    /// Adds the transaction, which returns immediately after its call.
     pub(super) fn put(&self, builder: &mut Builder, sessions: usize, position: u64) {
         let process = (sessions as u64).saturating_add(self.session);
         let id = builder.invoke(ProcessId(process), Moment::at(position));
-        let steps = self.steps.iter().map(|(what, key, value)| {
+        let steps = self.steps.iter().map(|(kind, key, value)| {
             let (key, value) = (planted_key(*key), *value);
-            match (*what, self.is_list) {
+            match (*kind, self.is_list) {
                 ('w', true) => MicroOperation::Append { key, value: value.into() },
                 ('w', false) => MicroOperation::Write { key, value: value.into() },
                 (_, true) => MicroOperation::ReadList {
@@ -171,6 +171,7 @@ impl Draft {
                 },
             }
         });
+
         // A transaction that was just invoked is open, so this call cannot fail.
         let _ = builder.complete(id, self.ending, Some(Moment::at(position)), steps);
     }

@@ -13,7 +13,7 @@ use crate::{
     transactions::facts::{Facts, NONE, at, put},
 };
 
-/// Orders the writers of such registers. O(reads log writers).
+/// Orders the writers of each register whose version order is determined. O(reads log writers).
 pub(crate) fn order_registers(facts: &mut Facts<'_>, level: Consistency) {
     for key in facts.keys() {
         let is_list = facts.is_list.get(key as usize) == Some(&true);
@@ -21,6 +21,7 @@ pub(crate) fn order_registers(facts: &mut Facts<'_>, level: Consistency) {
         if is_list || count == 0 {
             continue;
         }
+
         if count == 1 {
             put(&mut facts.ordered, key, 1);
         } else if !matches!(
@@ -36,22 +37,23 @@ pub(crate) fn order_registers(facts: &mut Facts<'_>, level: Consistency) {
 /// The indices of all writers, ordered so that each replaces the previous one.
 fn chain(facts: &Facts<'_>, key: u32) -> Option<Vec<u32>> {
     let writers = facts.writers(key);
-    // The replacer of each version. The initial version is first.
-    let mut replacers = vec![NONE; writers.len().saturating_add(1)];
+    // The successor of each version, starting with the initial version.
+    let mut successors = vec![NONE; writers.len().saturating_add(1)];
     for read in facts.reads.row(key) {
-        if let Ok(place) = writers.binary_search(&read.reader) {
-            // `NONE` plus one is zero.
-            let replacer = replacers.get_mut(read.version.wrapping_add(1) as usize)?;
-            if *replacer != NONE {
+        if let Ok(index) = writers.binary_search(&read.reader) {
+            // `NONE` wraps to zero, the slot of the initial version.
+            let successor = successors.get_mut(read.version.wrapping_add(1) as usize)?;
+            if *successor != NONE {
                 return None;
             }
-            *replacer = place as u32;
+            *successor = index as u32;
         }
     }
+
     let mut order = Vec::with_capacity(writers.len());
     let mut version = NONE;
     while order.len() < writers.len() {
-        version = at(&replacers, version.wrapping_add(1));
+        version = at(&successors, version.wrapping_add(1));
         if version == NONE {
             return None;
         }
@@ -63,13 +65,14 @@ fn chain(facts: &Facts<'_>, key: u32) -> Option<Vec<u32>> {
 fn reorder(facts: &mut Facts<'_>, key: u32, order: &[u32]) {
     let old = facts.writers(key).to_vec();
     let start = at(&facts.starts, key);
-    let mut places = vec![NONE; old.len()];
-    for (place, number) in (0_u32..).zip(order) {
-        put(&mut places, *number, place);
-        put(&mut facts.writers, start.wrapping_add(place), at(&old, *number));
+    let mut new_indices = vec![NONE; old.len()];
+    for (index, number) in (0_u32..).zip(order) {
+        put(&mut new_indices, *number, index);
+        put(&mut facts.writers, start.wrapping_add(index), at(&old, *number));
     }
+
     for read in facts.reads.row_mut(key) {
-        read.version = at(&places, read.version);
+        read.version = at(&new_indices, read.version);
     }
     put(&mut facts.ordered, key, order.len() as u32);
 }

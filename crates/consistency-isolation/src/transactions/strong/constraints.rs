@@ -28,12 +28,12 @@
 //!
 //! Auxiliary nodes (*hubs*) keep the number of edges at O(transactions + reads + writes). The
 //! ordered versions of a key form a chain. All readers of the last one point to a hub, which points
-//! to the *loose* writers, whose order is unknown. Real-time order is a chain of hubs, sorted by
-//! return time.
+//! to the remaining, *unordered* writers. Real-time order is a chain of hubs, sorted by return
+//! time.
 
 use alloc::vec::Vec;
 
-use super::step::{Besides, Forced, Kind};
+use super::step::{ExtraOrder, Forced, Kind};
 use crate::{
     Consistency,
     transactions::{
@@ -121,11 +121,13 @@ pub(crate) struct Constraints<'f, 'a> {
     pub(crate) forced: Vec<Forced>,
 }
 
-/// The most arcs visited to find the dependencies of forced arcs. Any further arc counts as dependent on everything.
+/// The maximum number of arcs visited to find the dependencies of forced arcs. Any remaining forced
+/// arc is assumed to depend on everything.
 const INHERIT_STEPS_MAX: usize = 5_000_000;
 
 impl<'f, 'a> Constraints<'f, 'a> {
-    /// Builds the certain order. O(transactions log transactions + reads + writes); linear without real time.
+    /// Builds the known constraints. O(transactions log transactions + reads + writes); linear
+    /// without real time.
     pub(crate) fn new(facts: &'f Facts<'a>, level: Consistency) -> Self {
         let nodes = Nodes::new(facts.history.len(), level);
         let mut constraints = Self {
@@ -135,12 +137,13 @@ impl<'f, 'a> Constraints<'f, 'a> {
             arcs: Vec::with_capacity(Self::arcs_expected(facts, nodes)),
             forced: Vec::new(),
         };
-        constraints.own();
-        constraints.sessions();
+
+        constraints.add_start_to_commit();
+        constraints.add_session_order();
         if level.keeps_real_time() {
-            constraints.real_time();
+            constraints.add_real_time_order();
         }
-        for key in facts.keys().filter(|key| !facts.is_passed_over(*key)) {
+        for key in facts.keys().filter(|key| !facts.is_excluded(*key)) {
             constraints.key(key);
         }
         constraints
@@ -153,13 +156,13 @@ impl<'f, 'a> Constraints<'f, 'a> {
     }
 
     fn arcs_expected(facts: &Facts<'_>, nodes: Nodes) -> usize {
-        let each = match nodes.level {
+        let per_transaction = match nodes.level {
             Consistency::StrictSerializable | Consistency::StrongReadCommitted => 4,
             Consistency::StrongSnapshotIsolation => 5,
             Consistency::StrongSessionSerializable => 1,
             _ => 2,
         };
-        let transactions = facts.history.len().saturating_mul(each);
+        let transactions = facts.history.len().saturating_mul(per_transaction);
         let reads = facts.reads.items_count().saturating_mul(2);
         transactions.saturating_add(reads).saturating_add(facts.writers.len().saturating_mul(2))
     }
@@ -172,72 +175,76 @@ impl<'f, 'a> Constraints<'f, 'a> {
         Graph::new(self.nodes_count as usize, &self.arcs)
     }
 
-    /// The graph with the indices of the arcs as labels, which identify the forced arcs. It omits the orders of
-    /// sessions and of time that are not in `besides`.
-    pub(crate) fn graph_by_place(&self, besides: Besides) -> Graph {
-        let by_place = (0_u32..).zip(&self.arcs);
-        let allowed = by_place.filter(|(_, arc)| match Kind::of(arc.label) {
-            Kind::Session => besides >= Besides::Session,
-            Kind::RealTime => besides >= Besides::RealTime,
+    /// The graph with arc indices as labels, which identify the forced arcs. It includes session
+    /// order and real-time order only up to `extra_order`.
+    pub(crate) fn indexed_graph(&self, extra_order: ExtraOrder) -> Graph {
+        let indexed = (0_u32..).zip(&self.arcs);
+        let allowed = indexed.filter(|(_, arc)| match Kind::of(arc.label) {
+            Kind::Session => extra_order >= ExtraOrder::Session,
+            Kind::RealTime => extra_order >= ExtraOrder::RealTime,
             _ => true,
         });
-        let allowed = allowed.filter(|(place, _)| {
-            let forced = self.forced_at(*place);
-            forced.is_none_or(|forced| besides >= forced.besides)
+        let allowed = allowed.filter(|(index, _)| {
+            let forced = self.forced_at(*index);
+            forced.is_none_or(|forced| extra_order >= forced.extra_order)
         });
         let arcs: Vec<Arc> = allowed.map(|(label, arc)| Arc { label, ..*arc }).collect();
         Graph::new(self.nodes_count as usize, &arcs)
     }
 
     /// The reason for the arc at this index, if saturation added it.
-    pub(crate) fn forced_at(&self, place: u32) -> Option<Forced> {
+    pub(crate) fn forced_at(&self, index: u32) -> Option<Forced> {
         let forced = &self.forced;
-        let found = forced.binary_search_by_key(&place, |forced| forced.arc);
+        let found = forced.binary_search_by_key(&index, |forced| forced.arc);
         found.ok().and_then(|found| forced.get(found).copied())
     }
 
-    /// Finds for each forced arc, in their order, the weakest orders on which its reason depends.
+    /// Computes for each forced arc the weakest kinds of edges from which it can be derived.
     pub(crate) fn inherit(&mut self) {
-        let graph = self.graph_by_place(Besides::RealTime);
+        let graph = self.indexed_graph(ExtraOrder::RealTime);
         let mut steps = 0_usize;
-        for place in 0..self.forced.len() {
-            let Some(forced) = self.forced.get(place).copied() else {
+        for index in 0..self.forced.len() {
+            let Some(forced) = self.forced.get(index).copied() else {
                 continue;
             };
+
             let mut found = None;
-            for needs in [Besides::Nothing, Besides::Session, Besides::RealTime] {
-                for missed in [false, true] {
+            for needs in [ExtraOrder::Nothing, ExtraOrder::Session, ExtraOrder::RealTime] {
+                for allow_rw in [false, true] {
                     if found.is_some() || steps > INHERIT_STEPS_MAX {
                         continue;
                     }
                     steps = steps.saturating_add(graph.nodes_count());
-                    let way = graph.shortest_path(forced.from, forced.to, |arc| {
+                    let path = graph.shortest_path(forced.from, forced.to, |arc| {
                         steps = steps.saturating_add(1);
-                        arc.label < forced.arc && self.is_within(arc, needs, missed)
+                        arc.label < forced.arc && self.is_within(arc, needs, allow_rw)
                     });
-                    found = way.map(|_| (needs, missed));
+                    found = path.map(|_| (needs, allow_rw));
                 }
             }
-            if let (Some((besides, needs_missed)), Some(forced)) =
-                (found, self.forced.get_mut(place))
+
+            if let (Some((extra_order, needs_rw)), Some(forced)) =
+                (found, self.forced.get_mut(index))
             {
-                (forced.besides, forced.needs_missed) = (besides, needs_missed);
+                (forced.extra_order, forced.needs_rw) = (extra_order, needs_rw);
             }
         }
     }
 
-    /// Whether an arc, by its index, depends on no more than this.
-    pub(crate) fn is_within(&self, arc: Arc, besides: Besides, missed: bool) -> bool {
+    /// Whether an index-labelled arc needs no order beyond `extra_order`, and no rw edge unless
+    /// `allow_rw`.
+    pub(crate) fn is_within(&self, arc: Arc, extra_order: ExtraOrder, allow_rw: bool) -> bool {
         let forced = self.forced_at(arc.label);
         let is_allowed = match Kind::of(self.label(arc)) {
-            Kind::Session => besides >= Besides::Session,
-            Kind::RealTime => besides >= Besides::RealTime,
-            Kind::Misses | Kind::Follows => missed,
+            Kind::Session => extra_order >= ExtraOrder::Session,
+            Kind::RealTime => extra_order >= ExtraOrder::RealTime,
+            Kind::Misses | Kind::Follows => allow_rw,
             _ => true,
         };
         is_allowed
-            && forced
-                .is_none_or(|forced| besides >= forced.besides && (missed || !forced.needs_missed))
+            && forced.is_none_or(|forced| {
+                extra_order >= forced.extra_order && (allow_rw || !forced.needs_rw)
+            })
     }
 
     /// The label of an arc from a graph whose labels are indices of arcs.
@@ -256,14 +263,14 @@ impl<'f, 'a> Constraints<'f, 'a> {
         hub
     }
 
-    fn takes_part(&self) -> impl Iterator<Item = u32> + use<'f, 'a> {
-        let flags = (0_u32..).zip(&self.facts.takes_part);
-        flags.filter_map(|(number, takes_part)| takes_part.then_some(number))
+    fn included(&self) -> impl Iterator<Item = u32> + use<'f, 'a> {
+        let flags = (0_u32..).zip(&self.facts.is_included);
+        flags.filter_map(|(number, is_included)| is_included.then_some(number))
     }
 
-    fn own(&mut self) {
+    fn add_start_to_commit(&mut self) {
         if self.nodes.is_split() {
-            for number in self.takes_part() {
+            for number in self.included() {
                 let (start, commit) = (self.nodes.start(number), self.nodes.commit(number));
                 self.arc(start, commit, Kind::Own, 0);
             }
@@ -272,13 +279,14 @@ impl<'f, 'a> Constraints<'f, 'a> {
 
     /// Adds arcs from each committed transaction to the later ones of its session. An indeterminate one precedes no
     /// other, because it may take effect late.
-    fn sessions(&mut self) {
+    fn add_session_order(&mut self) {
         let mut last = Vec::new();
         last.resize(self.facts.history.sessions_count(), NONE);
-        for number in self.takes_part() {
+        for number in self.included() {
             let Some(header) = self.facts.history.headers().get(number as usize) else {
                 continue;
             };
+
             let before = at(&last, header.session);
             if before != NONE {
                 let (source, target) = (self.nodes.commit(before), self.nodes.start(number));
@@ -290,18 +298,19 @@ impl<'f, 'a> Constraints<'f, 'a> {
         }
     }
 
-    /// Adds a chain of hubs, one for each end, in their order. Each transaction leads to the hub of its end, and the
-    /// last hub before a call leads to the transaction called.
-    fn real_time(&mut self) {
+    /// Adds a chain of hubs, one for each return, in time order. Each transaction points to the hub
+    /// of its return, and the last hub before a call points to the called transaction.
+    fn add_real_time_order(&mut self) {
         let headers = self.facts.history.headers();
         let mut ends: Vec<(u64, u32)> = Vec::with_capacity(headers.len());
-        for number in self.takes_part() {
+        for number in self.included() {
             let end = headers.get(number as usize).map_or(u64::MAX, |header| header.end_position);
             if end != u64::MAX {
                 ends.push((end, number));
             }
         }
         ends.sort_unstable();
+
         let first = self.nodes_count;
         for (_, number) in &ends {
             let hub = self.hub();
@@ -310,11 +319,12 @@ impl<'f, 'a> Constraints<'f, 'a> {
             }
             self.arc(self.nodes.commit(*number), hub, Kind::RealTime, 0);
         }
-        for number in self.takes_part() {
+
+        for number in self.included() {
             let call = headers.get(number as usize).map_or(0, |header| header.call.position);
             let before = ends.partition_point(|(end, _)| *end < call);
-            if let Some(place) = before.checked_sub(1) {
-                let hub = first.wrapping_add(place as u32);
+            if let Some(index) = before.checked_sub(1) {
+                let hub = first.wrapping_add(index as u32);
                 self.arc(hub, self.nodes.start(number), Kind::RealTime, 0);
             }
         }
@@ -322,15 +332,17 @@ impl<'f, 'a> Constraints<'f, 'a> {
 
     fn key(&mut self, key: u32) {
         let facts = self.facts;
-        let (ordered, loose) = (facts.ordered(key), facts.loose(key));
+        let (ordered, unordered) = (facts.ordered(key), facts.unordered(key));
         let is_list = facts.is_list.get(key as usize) == Some(&true);
-        // In a register each writer has read the version that it replaced, and the order follows from that.
+
+        // Ordered register writers need no ww arcs: each read the version that it replaced.
         let count = if is_list { ordered.len() } else { 0 };
         let ordered_list = ordered.iter().take(count);
         for (older, newer) in ordered_list.zip(ordered.iter().skip(1)) {
             let (source, target) = (self.nodes.commit(*older), self.nodes.overwriting(*newer));
             self.arc(source, target, Kind::Overwrites, key);
         }
+
         let writers = facts.writers(key);
         let may_miss = self.nodes.level == Consistency::StrongReadCommitted;
         for read in facts.reads.row(key) {
@@ -346,70 +358,73 @@ impl<'f, 'a> Constraints<'f, 'a> {
                 self.arc(source, target, Kind::Misses, key);
             }
         }
+
         if may_miss {
             if let Some(last) = ordered.last() {
-                loose.iter().for_each(|later| self.arc(*last, *later, Kind::Overwrites, key));
+                unordered.iter().for_each(|later| self.arc(*last, *later, Kind::Overwrites, key));
             }
-        } else if !loose.is_empty() {
+        } else if !unordered.is_empty() {
             if self.nodes.is_split() {
-                self.loose_split(key);
+                self.add_unordered_split(key);
             } else {
-                self.loose_whole(key);
+                self.add_unordered_unsplit(key);
             }
         }
     }
 
-    /// The readers of the last version with a certain place. (`NONE` plus one is zero: the initial version.)
+    /// The readers of the last ordered version. `NONE`, the initial version, wraps to zero.
     fn last_readers(&self, key: u32) -> impl Iterator<Item = u32> + Clone + use<'f, 'a> {
         let last = self.facts.ordered(key).len() as u32;
         let reads = self.facts.reads.row(key).iter();
         reads.filter_map(move |read| (read.version.wrapping_add(1) == last).then_some(read.reader))
     }
 
-    /// A transaction that missed a loose write starts before that write commits. This also holds for its own write,
+    /// A transaction that missed an unordered write starts before that write commits. This also holds for its own write,
     /// because a start precedes its commit.
-    fn loose_split(&mut self, key: u32) {
+    fn add_unordered_split(&mut self, key: u32) {
         let facts = self.facts;
         let missed = self.hub();
         for reader in self.last_readers(key) {
             self.arc(self.nodes.start(reader), missed, Kind::Misses, key);
         }
-        for writer in facts.loose(key) {
+        for writer in facts.unordered(key) {
             self.arc(missed, self.nodes.commit(*writer), Kind::Misses, key);
         }
+
         if is_snapshot_isolation(self.nodes.level) {
-            self.loose_readers_first(key);
+            self.order_readers_first(key);
         }
+
         if let Some(last) = facts.ordered(key).last() {
             let overwritten = self.hub();
             self.arc(self.nodes.commit(*last), overwritten, Kind::Overwrites, key);
-            for writer in facts.loose(key) {
+            for writer in facts.unordered(key) {
                 let target = self.nodes.overwriting(*writer);
                 self.arc(overwritten, target, Kind::Overwrites, key);
             }
         }
     }
 
-    /// The readers of the last version that are loose writers of the key themselves. If there is one, it appended
-    /// directly after the list it read, so the other loose writes follow its own. If there are two, they miss each
+    /// The readers of the last version that are unordered writers of the key themselves. If there is one, it appended
+    /// directly after the list it read, so the other unordered writes follow its own. If there are two, they miss each
     /// other, and the order of their versions is unknown: read committed allows the other write in between.
-    fn loose_readers(&self, key: u32) -> (Option<u32>, Option<u32>, Kind) {
-        let loose = self.facts.loose(key);
+    fn unordered_readers(&self, key: u32) -> (Option<u32>, Option<u32>, Kind) {
+        let unordered = self.facts.unordered(key);
         let both = self.last_readers(key);
-        let mut both = both.filter(|reader| loose.binary_search(reader).is_ok());
+        let mut both = both.filter(|reader| unordered.binary_search(reader).is_ok());
         match (both.next(), both.next()) {
             (first, None) => (first, None, Kind::Follows),
             (first, second) => (first, second, Kind::Misses),
         }
     }
 
-    /// Under snapshot isolation such a reader has committed before the other loose writers start. Two such readers
+    /// Under snapshot isolation such a reader has committed before the other unordered writers start. Two such readers
     /// already form a cycle, so the others need no arcs.
-    fn loose_readers_first(&mut self, key: u32) {
+    fn order_readers_first(&mut self, key: u32) {
         let facts = self.facts;
-        let (first, second, kind) = self.loose_readers(key);
+        let (first, second, kind) = self.unordered_readers(key);
         for reader in [first, second].into_iter().flatten() {
-            let others = facts.loose(key).iter().filter(|writer| **writer != reader);
+            let others = facts.unordered(key).iter().filter(|writer| **writer != reader);
             for writer in others {
                 let (source, target) = (self.nodes.commit(reader), self.nodes.start(*writer));
                 self.arc(source, target, kind, key);
@@ -417,16 +432,17 @@ impl<'f, 'a> Constraints<'f, 'a> {
         }
     }
 
-    /// A reader of the last version that is a loose writer itself misses all others, and must not miss itself. Two such
+    /// A reader of the last version that is an unordered writer itself misses all others, and must not miss itself. Two such
     /// readers miss each other, which is a cycle, so at most one of them matters.
-    fn loose_whole(&mut self, key: u32) {
+    fn add_unordered_unsplit(&mut self, key: u32) {
         let facts = self.facts;
-        let loose = facts.loose(key);
-        let (first, second, kind) = self.loose_readers(key);
+        let unordered = facts.unordered(key);
+        let (first, second, kind) = self.unordered_readers(key);
         if let (Some(first), Some(second)) = (first, second) {
             self.arc(first, second, Kind::Misses, key);
             self.arc(second, first, Kind::Misses, key);
         }
+
         let hub = self.hub();
         for reader in self.last_readers(key) {
             let is_first = first == Some(reader);
@@ -439,10 +455,11 @@ impl<'f, 'a> Constraints<'f, 'a> {
         if let Some(last) = facts.ordered(key).last() {
             self.arc(*last, hub, Kind::Overwrites, key);
         }
+
         let mut readers: Vec<u32> = self.last_readers(key).collect();
         readers.sort_unstable();
         let is_blind = |writer: &&u32| readers.binary_search(writer).is_err();
-        for writer in loose.iter().filter(is_blind) {
+        for writer in unordered.iter().filter(is_blind) {
             self.arc(hub, *writer, Kind::Misses, key);
         }
     }

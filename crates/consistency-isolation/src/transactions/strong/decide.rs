@@ -20,16 +20,17 @@ use crate::{
     },
 };
 
-/// The witness is an order of the transactions that take part.
+/// Decides a strong level. The witness is a commit order of the included transactions.
 pub(crate) fn decide(
     history: &Transactions,
     level: Consistency,
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Vec<OperationId>, Stop> {
-    let mut facts = Facts::without_faults(history, View::of(level), keep_going)?;
+    let mut facts = Facts::gather_checked(history, View::of(level), keep_going)?;
     chain::order_registers(&mut facts, level);
     let facts = facts;
+
     let bytes = Constraints::bytes_expected(&facts, level).saturating_add(facts.bytes());
     if bytes > limits.bytes_max {
         return Err(Stop::Unknown(UnknownReason::MemoryBound));
@@ -38,10 +39,13 @@ pub(crate) fn decide(
     if !keep_going() {
         return Err(Stop::Unknown(UnknownReason::Interrupted));
     }
+
     let open = OpenKeys::new(&facts, level);
     if !open.keys.is_empty() {
         return search(&facts, constraints, &open, limits, keep_going);
     }
+
+    // No version order is left to choose, so any topological order is a witness.
     let nodes = constraints.nodes;
     let Some(order) = constraints.graph().order() else {
         return Err(explain::cycle(&facts, &mut constraints).into());
@@ -49,13 +53,13 @@ pub(crate) fn decide(
     let commits = order.into_iter().filter(|node| nodes.is_commit(*node));
     let transactions = commits.filter_map(|node| nodes.transaction(node));
     let order = transactions.filter(|number| {
-        let takes_part = facts.takes_part.get(*number as usize);
-        takes_part == Some(&true)
+        let is_included = facts.is_included.get(*number as usize);
+        is_included == Some(&true)
     });
     Ok(ids(order))
 }
 
-/// Decides a history in which the order of some writers is open.
+/// Decides a history in which the order of some writers is unknown.
 fn search(
     facts: &Facts<'_>,
     mut constraints: Constraints<'_, '_>,
@@ -67,11 +71,13 @@ fn search(
     let chains = Chains::new(facts);
     let bytes_max = limits.bytes_max / 2;
     let saturated = saturate(facts, &mut constraints, open, &chains, bytes_max, keep_going)?;
+
     let graph = constraints.graph();
     if matches!(saturated, Saturated::Cyclic) || graph.order().is_none() {
         drop(graph);
         return Err(explain::cycle(facts, &mut constraints).into());
     }
+
     let search = Search::new(facts, nodes, &graph, open, &chains);
     search
         .run(limits, keep_going)?

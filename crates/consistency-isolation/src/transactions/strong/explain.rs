@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::{
     constraints::{Constraints, is_snapshot_isolation},
     name::{name, name_with_snapshots},
-    step::{Besides, Forced, Kind, Step, key_of},
+    step::{ExtraOrder, Forced, Kind, Step, key_of},
 };
 use crate::indexed::IndexedSet;
 use crate::{
@@ -17,20 +17,21 @@ use crate::{
     },
 };
 
-/// The most arcs visited in search of a shorter cycle, once there is one.
+/// The maximum number of arcs visited to find a shorter cycle than the first.
 const STEPS_MAX: u64 = 20_000_000;
 
-/// The most steps that are explained before the cycle itself.
+/// The maximum number of supporting edges that are explained before the cycle itself.
 const LEMMAS_MAX: usize = 100;
 
-/// A short cycle of constraints that have one.
+/// Finds and explains a short cycle. The constraints must be cyclic.
 pub(super) fn cycle(facts: &Facts<'_>, constraints: &mut Constraints<'_, '_>) -> Anomaly {
     constraints.inherit();
+
     let mut arcs = Vec::new();
     // Cycles of dependencies alone are the most informative, then those with session order. Real time is used only if
     // no other cycle exists.
-    for besides in [Besides::Nothing, Besides::Session, Besides::RealTime] {
-        let graph = constraints.graph_by_place(besides);
+    for extra_order in [ExtraOrder::Nothing, ExtraOrder::Session, ExtraOrder::RealTime] {
+        let graph = constraints.indexed_graph(extra_order);
         let components = graph.components();
         let smallest = components.iter().min_by_key(|component| component.len());
         if let Some(component) = smallest {
@@ -38,10 +39,11 @@ pub(super) fn cycle(facts: &Facts<'_>, constraints: &mut Constraints<'_, '_>) ->
             break;
         }
     }
+
     let graph = if constraints.forced.is_empty() {
         Graph::new(0, &[])
     } else {
-        constraints.graph_by_place(Besides::RealTime)
+        constraints.indexed_graph(ExtraOrder::RealTime)
     };
     of_cycle(facts, constraints, &graph, &arcs)
 }
@@ -54,7 +56,8 @@ pub(crate) fn of_cycle(
     arcs: &[Arc],
 ) -> Anomaly {
     let mut steps = steps(constraints, arcs);
-    settle_follows(facts, &mut steps);
+    resolve_follows(facts, &mut steps);
+
     let (lemmas, known) = (Vec::new(), IndexedSet::new());
     let mut explainer = Explainer { facts, constraints, graph, lemmas, known };
     let edges: Vec<Edge> = steps.iter().map(|step| explainer.edge(*step)).collect();
@@ -63,9 +66,10 @@ pub(crate) fn of_cycle(
     } else {
         name(&steps)
     };
-    let mut argument = explainer.lemmas;
-    argument.extend(edges);
-    Anomaly::of(rule, argument)
+
+    let mut explanation = explainer.lemmas;
+    explanation.extend(edges);
+    Anomaly::of(rule, explanation)
 }
 
 /// The steps between transactions along a cycle of nodes. A path through hubs is one step, of the first arc's kind.
@@ -73,6 +77,7 @@ fn steps(constraints: &Constraints<'_, '_>, arcs: &[Arc]) -> Vec<Step> {
     let nodes = constraints.nodes;
     let begin = arcs.iter().position(|arc| nodes.transaction(arc.source).is_some()).unwrap_or(0);
     let (tail, head) = arcs.split_at(begin);
+
     let mut steps: Vec<Step> = Vec::new();
     let mut open: Option<(u32, Arc)> = None;
     for arc in head.iter().chain(tail) {
@@ -85,6 +90,7 @@ fn steps(constraints: &Constraints<'_, '_>, arcs: &[Arc]) -> Vec<Step> {
             open = Some((source, first));
             continue;
         };
+
         let label = constraints.label(first);
         let kind = Kind::of(label);
         if kind != Kind::Own {
@@ -101,9 +107,9 @@ fn steps(constraints: &Constraints<'_, '_>, arcs: &[Arc]) -> Vec<Step> {
     steps
 }
 
-/// Settles steps of the kind "follows". In a cycle with a missed write, a version after one that its writer read itself
-/// is a *ww* step. In every other case only the missed write is certain.
-fn settle_follows(facts: &Facts<'_>, steps: &mut [Step]) {
+/// Resolves [`Kind::Follows`] steps. Such a step counts as ww if the cycle has another rw edge and
+/// the source read its own append. Otherwise only the rw edge is certain.
+fn resolve_follows(facts: &Facts<'_>, steps: &mut [Step]) {
     let has_missed = steps.iter().any(|step| step.kind == Kind::Misses);
     for step in steps.iter_mut().filter(|step| step.kind == Kind::Follows) {
         step.kind = if has_missed && sees_own(facts, step.source, step.key) {
@@ -126,10 +132,10 @@ fn sees_own(facts: &Facts<'_>, transaction: u32, key: u32) -> bool {
     })
 }
 
-/// The anomaly when no order fits, although no cycle is forced.
+/// The anomaly for a history that has no valid commit order, but no forced cycle either.
 pub(super) fn no_order(facts: &Facts<'_>) -> Anomaly {
-    let operations = (0..).zip(&facts.takes_part);
-    let operations = operations.filter(|(_, takes_part)| **takes_part);
+    let operations = (0..).zip(&facts.is_included);
+    let operations = operations.filter(|(_, is_included)| **is_included);
     Anomaly {
         rule: Rule {
             name: "no-commit-order",
@@ -145,9 +151,9 @@ struct Explainer<'e, 'f, 'a> {
     facts: &'e Facts<'a>,
     constraints: &'e Constraints<'f, 'a>,
     graph: &'e Graph,
-    /// The steps on which those of the cycle rest.
+    /// The supporting edges from which those of the cycle are derived.
     lemmas: Vec<Edge>,
-    /// The forced arcs that are explained.
+    /// The forced arcs that have already been explained.
     known: IndexedSet<u32>,
 }
 
@@ -166,15 +172,16 @@ impl Explainer<'_, '_, '_> {
         Edge { source, target, reason }
     }
 
-    /// Whether the source missed a write to a key that it writes itself, and the level lets no two such writers overlap.
+    /// Whether the source missed a write to a key that it also writes, at a level that forbids such
+    /// writers to overlap.
     fn replaces(&self, step: Step) -> bool {
         step.kind == Kind::Misses
             && is_snapshot_isolation(self.constraints.nodes.level())
             && self.facts.writers(step.key).contains(&step.source)
     }
 
-    /// The writer of the version read follows one that the reader must have seen, or the reader missed a later one. Of
-    /// two writers that must not overlap, one ends before the other begins.
+    /// The reason for an arc added by saturation: two writers must not overlap, the reader had seen
+    /// an older writer, or the reader missed a newer one.
     fn forced(&mut self, step: Step, forced: Forced) -> Reason {
         let facts = self.facts;
         let key = || facts.history.key(step.key);
@@ -190,6 +197,7 @@ impl Explainer<'_, '_, '_> {
                 read: last_write(facts, step.target, step.key),
             };
         }
+
         let read = read_of(facts, step.source, step.key);
         let newer = last_write(facts, step.target, step.key);
         if read == read_of(facts, step.target, step.key) {
@@ -200,15 +208,16 @@ impl Explainer<'_, '_, '_> {
         Reason::MissesLater { key: key(), read, newer, writer, through: self.path(forced) }
     }
 
-    /// The transactions between the two of which a forced arc orders the commits. Forced steps are explained first, and
-    /// so are the steps that the sentence about the arc does not imply.
+    /// The intermediate transactions on the path that justifies a forced arc. Adds lemmas for the
+    /// forced steps on it, and for the steps that the arc's own explanation does not imply.
     fn path(&mut self, forced: Forced) -> Vec<OperationId> {
         let constraints = self.constraints;
-        let way = self.graph.shortest_path(forced.from, forced.to, |arc| {
+        let path = self.graph.shortest_path(forced.from, forced.to, |arc| {
             arc.label < forced.arc
-                && constraints.is_within(arc, forced.besides, forced.needs_missed)
+                && constraints.is_within(arc, forced.extra_order, forced.needs_rw)
         });
-        let steps = steps(constraints, &way.unwrap_or_default());
+        let steps = steps(constraints, &path.unwrap_or_default());
+
         for step in &steps {
             if let Some(inner) = step.forced
                 && self.known.len() < LEMMAS_MAX
@@ -217,21 +226,23 @@ impl Explainer<'_, '_, '_> {
                 let lemma = self.edge(*step);
                 self.lemmas.push(lemma);
             }
-            // That the reader had seen a transaction says that it read from it, unless another reason is given.
+
+            // In an explanation, "had seen" implies reads-from unless a lemma gives another reason.
             let is_seen =
                 forced.reader != NONE && forced.to == constraints.nodes.start(forced.reader);
-            let is_told = match step.kind {
+            let needs_lemma = match step.kind {
                 Kind::Session | Kind::RealTime => true,
                 Kind::ReadsFrom | Kind::Overwrites => !is_seen,
                 _ => false,
             };
-            if is_told && step.forced.is_none() && self.lemmas.len() < LEMMAS_MAX {
+            if needs_lemma && step.forced.is_none() && self.lemmas.len() < LEMMAS_MAX {
                 let lemma = self.edge(*step);
                 if !self.lemmas.contains(&lemma) {
                     self.lemmas.push(lemma);
                 }
             }
         }
+
         steps.iter().skip(1).map(|step| OperationId(step.source as usize)).collect()
     }
 }
@@ -242,6 +253,7 @@ fn reason(facts: &Facts<'_>, step: Step) -> Reason {
     let is_list = facts.is_list(step.key);
     let older = || last_write(facts, step.source, step.key);
     let newer = || first_write(facts, step.target, step.key, is_list);
+
     match step.kind {
         Kind::Session | Kind::Own => Reason::Session,
         Kind::RealTime => Reason::RealTime,
@@ -251,7 +263,7 @@ fn reason(facts: &Facts<'_>, step: Step) -> Reason {
             let is_own = step.kind == Kind::Follows;
             let reader = if is_own { step.source } else { at(&facts.longest, step.key) };
             let reader = OperationId(reader as usize);
-            if is_own || facts.loose(step.key).contains(&step.target) {
+            if is_own || facts.unordered(step.key).contains(&step.target) {
                 Reason::AppendsBeyond { key, older: older(), newer: newer(), reader }
             } else {
                 Reason::AppendsBehind { key, older: older(), newer: newer(), reader }
@@ -275,7 +287,7 @@ fn last_write(facts: &Facts<'_>, transaction: u32, key: u32) -> Value {
     write.map_or(Value::Nil, |micro| facts.history.value(micro.value))
 }
 
-/// The value of the first append; of several writes to a register, the value that lasts.
+/// The first value appended to a list, or the final value written to a register.
 fn first_write(facts: &Facts<'_>, transaction: u32, key: u32, is_list: bool) -> Value {
     if !is_list {
         return last_write(facts, transaction, key);

@@ -1,7 +1,7 @@
 //! Classification of dependency cycles (Adya 1999; Kingsbury and Alvaro 2020), and the levels that
 //! forbid each class.
 
-use super::step::{Besides, Kind, Step};
+use super::step::{ExtraOrder, Kind, Step};
 use crate::{Rule, transactions::facts::NONE};
 
 /// The name of a cycle, by its dependencies.
@@ -20,17 +20,19 @@ pub(crate) enum Phenomenon {
 
 /// The name of a cycle.
 pub(crate) fn name(steps: &[Step]) -> Rule {
-    phenomenon(steps).rule(besides(steps))
+    phenomenon(steps).rule(extra_order(steps))
 }
 
-/// The name of a cycle that excludes snapshot isolation or prefix consistency. Both allow a G2-item. In such a cycle two missed
-/// writes are adjacent only if one of them is an order of versions: its reader writes the key too. `replacing` counts these.
+/// The name of a cycle that violates snapshot isolation or prefix consistency, both of which allow
+/// G2-item. In such a cycle, two rw edges are adjacent only if one is really a ww edge, because its
+/// reader also writes the key. `replacing` is the number of those edges.
 pub(crate) fn name_with_snapshots(steps: &[Step], replacing: usize) -> Rule {
     let missed = steps.iter().filter(|step| step.kind == Kind::Misses).count();
-    let rests_on_missed = steps.iter().any(|step| step.forced.is_some_and(|it| it.needs_missed));
+    let depends_on_rw = steps.iter().any(|step| step.forced.is_some_and(|it| it.needs_rw));
+
     match phenomenon(steps) {
         Phenomenon::WriteSkew | Phenomenon::Antidependencies => {
-            if missed.saturating_sub(replacing) > 1 || rests_on_missed {
+            if missed.saturating_sub(replacing) > 1 || depends_on_rw {
                 Phenomenon::NonadjacentAntidependencies
             } else {
                 Phenomenon::SingleAntidependency
@@ -38,22 +40,22 @@ pub(crate) fn name_with_snapshots(steps: &[Step], replacing: usize) -> Rule {
         }
         other => other,
     }
-    .rule(besides(steps))
+    .rule(extra_order(steps))
 }
 
-pub(crate) fn besides(steps: &[Step]) -> Besides {
+pub(crate) fn extra_order(steps: &[Step]) -> ExtraOrder {
     let each = steps.iter().map(|step| match step.kind {
-        Kind::RealTime => Besides::RealTime,
-        Kind::Session => Besides::Session,
-        _ => step.forced.map_or(Besides::Nothing, |forced| forced.besides),
+        Kind::RealTime => ExtraOrder::RealTime,
+        Kind::Session => ExtraOrder::Session,
+        _ => step.forced.map_or(ExtraOrder::Nothing, |forced| forced.extra_order),
     });
-    each.max().unwrap_or(Besides::Nothing)
+    each.max().unwrap_or(ExtraOrder::Nothing)
 }
 
 pub(crate) fn phenomenon(steps: &[Step]) -> Phenomenon {
     let is_rw = |step: &Step| step.kind == Kind::Misses;
     let rw_count = steps.iter().filter(|step| is_rw(step)).count();
-    let is_two = steps.len() == 2;
+    let has_two_edges = steps.len() == 2;
     let is_one_key =
         steps.iter().all(|step| Some(step.key) == steps.first().map(|first| first.key));
     let are_adjacent = steps
@@ -61,31 +63,40 @@ pub(crate) fn phenomenon(steps: &[Step]) -> Phenomenon {
         .zip(steps.iter().cycle().skip(1))
         .any(|(step, next)| is_rw(step) && is_rw(next));
     let reads_from = steps.iter().any(|step| step.kind == Kind::ReadsFrom);
-    let is_plain = |step: &Step| matches!(step.kind, Kind::Session | Kind::RealTime);
-    let is_apart = |step: &Step| step.forced.is_some_and(|forced| forced.reader == NONE);
+    let is_order_edge = |step: &Step| matches!(step.kind, Kind::Session | Kind::RealTime);
+    let is_no_overlap = |step: &Step| step.forced.is_some_and(|forced| forced.reader == NONE);
     let mut forced = steps.iter().filter_map(|step| step.forced);
     let is_forced = forced.clone().next().is_some();
-    if steps.iter().all(is_plain) {
+
+    if steps.iter().all(is_order_edge) {
         return Phenomenon::Contradiction;
     }
-    // The order of two writers that do not overlap may rest on a missed write: then it is one of versions all the same.
-    if forced.any(|forced| forced.needs_missed && forced.reader != NONE) {
+
+    // An edge derived from an rw edge counts as one, unless it only orders two non-overlapping
+    // writers.
+    if forced.any(|forced| forced.needs_rw && forced.reader != NONE) {
         return Phenomenon::Antidependencies;
     }
+
     match rw_count {
-        // If a forced order of versions is not the true one, a reader missed a write that was before it.
-        0 | 1 if is_two && steps.iter().any(is_apart) => Phenomenon::LostUpdate,
+        // If a forced version order is not the real one, then a reader missed an earlier write.
+        0 | 1 if has_two_edges && steps.iter().any(is_no_overlap) => Phenomenon::LostUpdate,
         0 if is_forced => Phenomenon::SingleAntidependency,
         0 if reads_from => Phenomenon::InformationFlow,
         0 => Phenomenon::WriteCycle,
         // Both read one version and both replace it. One misses the other, which is overwritten or misses it too.
-        1 | 2 if is_two && is_one_key && !reads_from && besides(steps) == Besides::Nothing => {
+        1 | 2
+            if has_two_edges
+                && is_one_key
+                && !reads_from
+                && extra_order(steps) == ExtraOrder::Nothing =>
+        {
             Phenomenon::LostUpdate
         }
         1 => Phenomenon::SingleAntidependency,
         2 if !are_adjacent && is_long_fork(steps) => Phenomenon::LongFork,
         _ if !are_adjacent => Phenomenon::NonadjacentAntidependencies,
-        2 if is_two => Phenomenon::WriteSkew,
+        2 if has_two_edges => Phenomenon::WriteSkew,
         _ => Phenomenon::Antidependencies,
     }
 }
@@ -101,7 +112,7 @@ fn is_long_fork(steps: &[Step]) -> bool {
 
 impl Phenomenon {
     /// The name, and the behaviour that the rule forbids.
-    pub(crate) const fn rule(self, besides: Besides) -> Rule {
+    pub(crate) const fn rule(self, extra_order: ExtraOrder) -> Rule {
         let about = match self {
             Self::Contradiction => "a session whose order contradicts real time",
             Self::WriteCycle => "a cycle of transactions that overwrite one another",
@@ -121,30 +132,30 @@ impl Phenomenon {
             Self::WriteSkew => "two transactions that each miss what the other writes",
             Self::Antidependencies => "a cycle of dependencies and missed writes",
         };
-        Rule { name: self.name(besides), about }
+        Rule { name: self.name(extra_order), about }
     }
 
-    const fn name(self, besides: Besides) -> &'static str {
-        match (self, besides) {
+    const fn name(self, extra_order: ExtraOrder) -> &'static str {
+        match (self, extra_order) {
             (Self::Contradiction, _) => "session-against-time",
-            (Self::WriteCycle, Besides::Nothing) => "G0",
-            (Self::WriteCycle, Besides::Session) => "G0-process",
-            (Self::WriteCycle, Besides::RealTime) => "G0-realtime",
-            (Self::InformationFlow, Besides::Nothing) => "G1c",
-            (Self::InformationFlow, Besides::Session) => "G1c-process",
-            (Self::InformationFlow, Besides::RealTime) => "G1c-realtime",
+            (Self::WriteCycle, ExtraOrder::Nothing) => "G0",
+            (Self::WriteCycle, ExtraOrder::Session) => "G0-process",
+            (Self::WriteCycle, ExtraOrder::RealTime) => "G0-realtime",
+            (Self::InformationFlow, ExtraOrder::Nothing) => "G1c",
+            (Self::InformationFlow, ExtraOrder::Session) => "G1c-process",
+            (Self::InformationFlow, ExtraOrder::RealTime) => "G1c-realtime",
             (Self::LostUpdate, _) => "lost-update",
-            (Self::SingleAntidependency, Besides::Nothing) => "G-single",
-            (Self::SingleAntidependency, Besides::Session) => "G-single-process",
-            (Self::SingleAntidependency, Besides::RealTime) => "G-single-realtime",
+            (Self::SingleAntidependency, ExtraOrder::Nothing) => "G-single",
+            (Self::SingleAntidependency, ExtraOrder::Session) => "G-single-process",
+            (Self::SingleAntidependency, ExtraOrder::RealTime) => "G-single-realtime",
             (Self::LongFork, _) => "long-fork",
-            (Self::NonadjacentAntidependencies, Besides::Nothing) => "G-nonadjacent",
-            (Self::NonadjacentAntidependencies, Besides::Session) => "G-nonadjacent-process",
-            (Self::NonadjacentAntidependencies, Besides::RealTime) => "G-nonadjacent-realtime",
+            (Self::NonadjacentAntidependencies, ExtraOrder::Nothing) => "G-nonadjacent",
+            (Self::NonadjacentAntidependencies, ExtraOrder::Session) => "G-nonadjacent-process",
+            (Self::NonadjacentAntidependencies, ExtraOrder::RealTime) => "G-nonadjacent-realtime",
             (Self::WriteSkew, _) => "write-skew",
-            (Self::Antidependencies, Besides::Nothing) => "G2-item",
-            (Self::Antidependencies, Besides::Session) => "G2-item-process",
-            (Self::Antidependencies, Besides::RealTime) => "G2-item-realtime",
+            (Self::Antidependencies, ExtraOrder::Nothing) => "G2-item",
+            (Self::Antidependencies, ExtraOrder::Session) => "G2-item-process",
+            (Self::Antidependencies, ExtraOrder::RealTime) => "G2-item-realtime",
         }
     }
 }

@@ -12,13 +12,13 @@ use crate::{
     },
 };
 
-/// Whether the order of this key's loose writers matters. The order of unread appends does not, unless two writers of a
-/// key must not overlap. Under read committed any order will do.
+/// Whether the order of this key's unordered writers must be determined. The order of unread
+/// appends matters only if two writers of a key must not overlap. Read committed accepts any order.
 pub(crate) fn is_open(facts: &Facts<'_>, level: Consistency, key: u32) -> bool {
     let is_list = facts.is_list.get(key as usize) == Some(&true);
     level != Consistency::StrongReadCommitted
-        && !facts.is_passed_over(key)
-        && facts.loose(key).len() > 1
+        && !facts.is_excluded(key)
+        && facts.unordered(key).len() > 1
         && (!is_list || is_snapshot_isolation(level))
 }
 
@@ -26,7 +26,7 @@ pub(crate) fn is_open(facts: &Facts<'_>, level: Consistency, key: u32) -> bool {
 #[derive(Debug)]
 pub(crate) struct OpenKeys {
     pub(crate) keys: Vec<u32>,
-    /// For each transaction, indices into `keys`, and its version there.
+    /// For each transaction, the index into `keys` and the version of each of its writes.
     pub(crate) written_by: Rows<(u32, u32)>,
 }
 
@@ -34,35 +34,37 @@ impl OpenKeys {
     pub(crate) fn new(facts: &Facts<'_>, level: Consistency) -> Self {
         let keys: Vec<u32> = facts.keys().filter(|key| is_open(facts, level, *key)).collect();
         let written_by = Rows::group(facts.history.len(), (NONE, 0), || {
-            (0_u32..).zip(&keys).flat_map(|(place, key)| {
+            (0_u32..).zip(&keys).flat_map(|(index, key)| {
                 let first = facts.ordered(*key).len() as u32;
-                let writers = (first..).zip(facts.loose(*key));
-                writers.map(move |(version, writer)| (*writer, (place, version)))
+                let writers = (first..).zip(facts.unordered(*key));
+                writers.map(move |(version, writer)| (*writer, (index, version)))
             })
         });
         Self { keys, written_by }
     }
 }
 
-/// The transactions that take part, in chains in which each member precedes the next. The committed transactions of a
-/// session form one chain. An indeterminate transaction forms its own.
+/// The included transactions, partitioned into totally ordered chains. The committed transactions
+/// of a session form one chain. Each indeterminate transaction forms its own.
 #[derive(Debug)]
 pub(crate) struct Chains {
     pub(crate) members: Vec<Vec<u32>>,
-    /// For each transaction its chain and its place there.
-    pub(crate) places: Vec<(u32, u32)>,
+    /// The chain of each transaction, and its index in that chain.
+    pub(crate) locations: Vec<(u32, u32)>,
 }
 
 impl Chains {
     pub(crate) fn new(facts: &Facts<'_>) -> Self {
         let mut chains =
-            Self { members: Vec::new(), places: vec![(NONE, NONE); facts.history.len()] };
+            Self { members: Vec::new(), locations: vec![(NONE, NONE); facts.history.len()] };
         let mut of_session = vec![NONE; facts.history.sessions_count()];
         let headers = facts.history.headers();
-        for (number, takes_part) in (0_u32..).zip(&facts.takes_part) {
-            let Some(header) = headers.get(number as usize).filter(|_| *takes_part) else {
+
+        for (number, is_included) in (0_u32..).zip(&facts.is_included) {
+            let Some(header) = headers.get(number as usize).filter(|_| *is_included) else {
                 continue;
             };
+
             let is_committed = header.ending == Ending::Committed;
             let mut chain = if is_committed { at(&of_session, header.session) } else { NONE };
             if chain == NONE {
@@ -72,9 +74,10 @@ impl Chains {
                     put(&mut of_session, header.session, chain);
                 }
             }
+
             if let Some(members) = chains.members.get_mut(chain as usize) {
-                if let Some(place) = chains.places.get_mut(number as usize) {
-                    *place = (chain, members.len() as u32);
+                if let Some(location) = chains.locations.get_mut(number as usize) {
+                    *location = (chain, members.len() as u32);
                 }
                 members.push(number);
             }

@@ -18,10 +18,10 @@ use alloc::{vec, vec::Vec};
 use super::{
     constraints::{Constraints, is_snapshot_isolation},
     open::{Chains, OpenKeys},
-    step::{Besides, Forced, Kind},
+    step::{ExtraOrder, Forced, Kind},
 };
 use crate::transactions::{
-    budget::{STRIDE, Stop, ask},
+    budget::{STRIDE, Stop, poll},
     facts::{Facts, NONE},
     graph::Graph,
 };
@@ -29,11 +29,11 @@ use crate::transactions::{
 /// The result of saturation.
 #[derive(Debug)]
 pub(crate) enum Saturated {
-    /// No more order follows. The constraints hold all order found, and their graph has a topological order.
+    /// A fixed point was reached. The constraints contain all derived arcs, and are acyclic.
     Yes,
     /// The constraints have a cycle.
     Cyclic,
-    /// It would take more memory than allowed.
+    /// Saturation would exceed the memory limit.
     TooLarge,
 }
 
@@ -50,6 +50,7 @@ pub(crate) fn saturate(
     if cells.saturating_mul(8) > bytes_max {
         return Ok(Saturated::TooLarge);
     }
+
     let mut saturation = Saturation {
         facts,
         chains,
@@ -57,16 +58,17 @@ pub(crate) fn saturate(
         width,
         before: vec![0; cells],
         after: vec![NONE; cells],
-        places: Vec::new(),
+        locations: Vec::new(),
         runs: Vec::new(),
         steps: 0,
     };
+
     loop {
         let graph = constraints.graph();
         let Some(order) = graph.order() else {
             return Ok(Saturated::Cyclic);
         };
-        saturation.close(constraints, &graph, &order, keep_going)?;
+        saturation.transitive_closure(constraints, &graph, &order, keep_going)?;
         if !saturation.round(constraints, keep_going)? {
             return Ok(Saturated::Yes);
         }
@@ -82,16 +84,16 @@ struct Saturation<'s, 'a> {
     before: Vec<u32>,
     /// For each node and chain, the first index in the chain whose commit is certainly after the node or is the node.
     after: Vec<u32>,
-    /// The writers of the current key by chain and place.
-    places: Vec<(u32, u32, u32)>,
-    /// The range of each chain in `places`.
+    /// The writers of the current key, sorted by chain and index in the chain.
+    locations: Vec<(u32, u32, u32)>,
+    /// The range of each chain in `locations`.
     runs: Vec<(usize, usize)>,
     /// The number of runs visited since the last call of `keep_going`.
     steps: usize,
 }
 
 impl Saturation<'_, '_> {
-    fn close(
+    fn transitive_closure(
         &mut self,
         constraints: &Constraints<'_, '_>,
         graph: &Graph,
@@ -101,36 +103,38 @@ impl Saturation<'_, '_> {
         let nodes = constraints.nodes;
         let own = |node: u32| {
             let transaction = nodes.transaction(node).filter(|_| nodes.is_commit(node))?;
-            self.chains.places.get(transaction as usize).copied()
+            self.chains.locations.get(transaction as usize).copied()
         };
+
         for (done, node) in order.iter().enumerate() {
-            ask(done, keep_going)?;
-            if let Some((chain, place)) = own(*node).filter(|(chain, _)| *chain != NONE) {
+            poll(done, keep_going)?;
+            if let Some((chain, position)) = own(*node).filter(|(chain, _)| *chain != NONE) {
                 let cell = cell(self.width, *node, chain);
                 if let Some(cell) = self.before.get_mut(cell) {
-                    *cell = (*cell).max(place.saturating_add(1));
+                    *cell = (*cell).max(position.saturating_add(1));
                 }
             }
             for arc in graph.out(*node) {
                 merge(&mut self.before, self.width, arc.target, *node, u32::max);
             }
         }
+
         for (done, node) in order.iter().rev().enumerate() {
-            ask(done, keep_going)?;
+            poll(done, keep_going)?;
             for arc in graph.out(*node) {
                 merge(&mut self.after, self.width, *node, arc.target, u32::min);
             }
-            if let Some((chain, place)) = own(*node).filter(|(chain, _)| *chain != NONE) {
+            if let Some((chain, position)) = own(*node).filter(|(chain, _)| *chain != NONE) {
                 let cell = cell(self.width, *node, chain);
                 if let Some(cell) = self.after.get_mut(cell) {
-                    *cell = (*cell).min(place);
+                    *cell = (*cell).min(position);
                 }
             }
         }
         Ok(())
     }
 
-    /// Adds the order that follows. Returns whether there was any.
+    /// Adds the arcs that the rules imply. Returns whether any was added.
     fn round(
         &mut self,
         constraints: &mut Constraints<'_, '_>,
@@ -138,7 +142,7 @@ impl Saturation<'_, '_> {
     ) -> Result<bool, Stop> {
         let arcs_before = constraints.arcs.len();
         for (done, key) in self.open.keys.iter().enumerate() {
-            ask(done, keep_going)?;
+            poll(done, keep_going)?;
             self.index(*key);
             self.key(constraints, *key, keep_going)?;
         }
@@ -146,28 +150,29 @@ impl Saturation<'_, '_> {
     }
 
     fn index(&mut self, key: u32) {
-        self.places.clear();
-        for writer in self.facts.loose(key) {
-            if let Some((chain, place)) = self.chains.places.get(*writer as usize) {
-                self.places.push((*chain, *place, *writer));
+        self.locations.clear();
+        for writer in self.facts.unordered(key) {
+            if let Some((chain, position)) = self.chains.locations.get(*writer as usize) {
+                self.locations.push((*chain, *position, *writer));
             }
         }
-        self.places.sort_unstable();
+        self.locations.sort_unstable();
+
         self.runs.clear();
         let mut begin = 0_usize;
-        for run in self.places.chunk_by(|left, right| left.0 == right.0) {
+        for run in self.locations.chunk_by(|left, right| left.0 == right.0) {
             let end = begin.saturating_add(run.len());
             self.runs.push((begin, end));
             begin = end;
         }
     }
 
-    /// Counts a visit of all runs.
+    /// Charges one pass over all runs to the budget.
     fn spend(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Stop> {
         self.steps = self.steps.saturating_add(self.runs.len()).saturating_add(1);
         if self.steps >= STRIDE {
             self.steps = 0;
-            return ask(0, keep_going);
+            return poll(0, keep_going);
         }
         Ok(())
     }
@@ -182,156 +187,162 @@ impl Saturation<'_, '_> {
         let nodes = constraints.nodes;
         let writers = facts.writers(key);
         let is_list = facts.is_list.get(key as usize) == Some(&true);
+
         if is_snapshot_isolation(nodes.level()) {
-            for writer in facts.loose(key) {
+            for writer in facts.unordered(key) {
                 self.spend(keep_going)?;
-                // The one that began before the other committed commits before the other begins.
+                // Writers do not overlap: if one starts before another commits, it also commits
+                // before the other starts.
                 for later in self.firsts_after(nodes.start(*writer), *writer) {
-                    let grounds = Grounds {
-                        from: nodes.start(*writer),
-                        to: nodes.commit(later),
-                        reader: NONE,
-                    };
-                    self.follow(constraints, *writer, nodes.start(later), key, grounds);
+                    let cause =
+                        Cause { from: nodes.start(*writer), to: nodes.commit(later), reader: NONE };
+                    self.add_ww(constraints, *writer, nodes.start(later), key, cause);
                 }
             }
         }
+
         if is_list {
             return Ok(());
         }
+
         for read in facts.reads.row(key) {
             self.spend(keep_going)?;
             let Some(writer) = writers.get(read.version as usize).copied() else {
                 continue;
             };
+
             let (start, replaced) = (nodes.start(read.reader), nodes.overwriting(writer));
             for later in self.firsts_after(nodes.commit(writer), writer) {
-                let grounds = Grounds {
+                let cause = Cause {
                     from: nodes.commit(writer),
                     to: nodes.commit(later),
                     reader: read.reader,
                 };
-                self.miss(constraints, read.reader, later, key, grounds);
+                self.add_rw(constraints, read.reader, later, key, cause);
             }
+
             for earlier in self.lasts_before(start, read.reader, writer) {
-                let grounds =
-                    Grounds { from: nodes.commit(earlier), to: start, reader: read.reader };
-                self.follow(constraints, earlier, replaced, key, grounds);
+                let cause = Cause { from: nodes.commit(earlier), to: start, reader: read.reader };
+                self.add_ww(constraints, earlier, replaced, key, cause);
             }
         }
         Ok(())
     }
 
-    /// For each chain the first writer of the current key whose commit is after this node, except `but`.
-    fn firsts_after(&self, node: u32, but: u32) -> impl Iterator<Item = u32> {
+    /// For each chain, the first writer of the current key that commits after this node, other than
+    /// `except`.
+    fn firsts_after(&self, node: u32, except: u32) -> impl Iterator<Item = u32> {
         self.runs().filter_map(move |run| {
             let (chain, ..) = run.first()?;
             let from = self.after.get(cell(self.width, node, *chain)).copied()?;
-            let first = run.partition_point(|(_, place, _)| *place < from);
+            let first = run.partition_point(|(_, position, _)| *position < from);
             let mut rest = run.get(first..)?.iter().map(|(.., writer)| *writer);
-            rest.find(|writer| *writer != but)
+            rest.find(|writer| *writer != except)
         })
     }
 
-    /// For each chain the last writer of the current key whose commit is before this node, except these two.
-    fn lasts_before(&self, node: u32, but: u32, nor: u32) -> impl Iterator<Item = u32> {
+    /// For each chain, the last writer of the current key that commits before this node, other than
+    /// `reader` and `source`.
+    fn lasts_before(&self, node: u32, reader: u32, source: u32) -> impl Iterator<Item = u32> {
         self.runs().filter_map(move |run| {
             let (chain, ..) = run.first()?;
             let below = self.before.get(cell(self.width, node, *chain)).copied()?;
-            let end = run.partition_point(|(_, place, _)| *place < below);
+            let end = run.partition_point(|(_, position, _)| *position < below);
             let mut rest = run.get(..end)?.iter().rev().map(|(.., writer)| *writer);
-            rest.find(|writer| *writer != but && *writer != nor)
+            rest.find(|writer| *writer != reader && *writer != source)
         })
     }
 
     /// The key's writers, chain by chain.
     fn runs(&self) -> impl Iterator<Item = &[(u32, u32, u32)]> {
         let runs = self.runs.iter();
-        runs.filter_map(|(begin, end)| self.places.get(*begin..*end))
+        runs.filter_map(|(begin, end)| self.locations.get(*begin..*end))
     }
 
-    /// The source's commit must be before the target node.
-    fn follow(
+    /// Orders the source's commit before the target node.
+    fn add_ww(
         &self,
         constraints: &mut Constraints<'_, '_>,
         source: u32,
         target: u32,
         key: u32,
-        grounds: Grounds,
+        cause: Cause,
     ) {
         if !self.is_before(source, target) {
             let commit = constraints.nodes.commit(source);
-            note(constraints, grounds);
+            record_cause(constraints, cause);
             constraints.arc(commit, target, Kind::Overwrites, key);
         }
     }
 
-    /// The reader's start must be before the writer's commit. Under snapshot isolation, a reader that writes the key
-    /// too even commits before the writer starts.
-    fn miss(
+    /// Orders the reader's start before the writer's commit. Under snapshot isolation, a reader
+    /// that also writes the key must commit before the writer starts.
+    fn add_rw(
         &self,
         constraints: &mut Constraints<'_, '_>,
         reader: u32,
         writer: u32,
         key: u32,
-        grounds: Grounds,
+        cause: Cause,
     ) {
         let nodes = constraints.nodes;
         if reader == writer {
             return;
         }
-        let writes = self.facts.loose(key).binary_search(&reader).is_ok();
+
+        let writes = self.facts.unordered(key).binary_search(&reader).is_ok();
         let (source, target) = if writes && is_snapshot_isolation(nodes.level()) {
             (nodes.commit(reader), nodes.start(writer))
         } else {
             (nodes.start(reader), nodes.commit(writer))
         };
+
         let is_known = if nodes.is_commit(source) {
             self.is_before(reader, target)
         } else {
             self.is_after(writer, source)
         };
         if !is_known {
-            note(constraints, grounds);
+            record_cause(constraints, cause);
             constraints.arc(source, target, Kind::Misses, key);
         }
     }
 
     /// Whether the transaction's commit is certainly before this node.
     fn is_before(&self, transaction: u32, node: u32) -> bool {
-        let place = self.chains.places.get(transaction as usize);
-        place.is_none_or(|(chain, place)| {
+        let location = self.chains.locations.get(transaction as usize);
+        location.is_none_or(|(chain, position)| {
             let below = self.before.get(cell(self.width, node, *chain));
-            below.is_none_or(|below| *below > *place)
+            below.is_none_or(|below| *below > *position)
         })
     }
 
     /// Whether the transaction's commit is certainly after this node.
     fn is_after(&self, transaction: u32, node: u32) -> bool {
-        let place = self.chains.places.get(transaction as usize);
-        place.is_none_or(|(chain, place)| {
+        let location = self.chains.locations.get(transaction as usize);
+        location.is_none_or(|(chain, position)| {
             let from = self.after.get(cell(self.width, node, *chain));
-            from.is_none_or(|from| *from <= *place)
+            from.is_none_or(|from| *from <= *position)
         })
     }
 }
 
 /// The reason for an arc that is about to be added.
 #[derive(Clone, Copy, Debug)]
-struct Grounds {
+struct Cause {
     from: u32,
     to: u32,
     reader: u32,
 }
 
-fn note(constraints: &mut Constraints<'_, '_>, grounds: Grounds) {
+fn record_cause(constraints: &mut Constraints<'_, '_>, cause: Cause) {
     constraints.forced.push(Forced {
         arc: constraints.arcs.len() as u32,
-        from: grounds.from,
-        to: grounds.to,
-        reader: grounds.reader,
-        besides: Besides::RealTime,
-        needs_missed: true,
+        from: cause.from,
+        to: cause.to,
+        reader: cause.reader,
+        extra_order: ExtraOrder::RealTime,
+        needs_rw: true,
     });
 }
 
@@ -339,13 +350,13 @@ const fn cell(width: usize, node: u32, chain: u32) -> usize {
     (node as usize).saturating_mul(width).saturating_add(chain as usize)
 }
 
-fn merge(table: &mut [u32], width: usize, into: u32, from: u32, better: fn(u32, u32) -> u32) {
+fn merge(table: &mut [u32], width: usize, into: u32, from: u32, combine: fn(u32, u32) -> u32) {
     let (into, from) = (cell(width, into, 0), cell(width, from, 0));
     for chain in 0..width {
         let known = table.get(from.saturating_add(chain)).copied();
-        let place = table.get_mut(into.saturating_add(chain));
-        if let (Some(known), Some(place)) = (known, place) {
-            *place = better(*place, known);
+        let slot = table.get_mut(into.saturating_add(chain));
+        if let (Some(known), Some(slot)) = (known, slot) {
+            *slot = combine(*slot, known);
         }
     }
 }

@@ -36,27 +36,27 @@ pub(super) struct Search<'s, 'a> {
     graph: &'s Graph,
     open: &'s OpenKeys,
     chains: &'s Chains,
-    /// For each node the number of arcs from nodes that are not placed yet.
-    waits_for: Vec<u32>,
-    /// For each chain the number of its placed nodes.
+    /// For each node, the number of arcs from nodes that are not placed yet.
+    in_degree: Vec<u32>,
+    /// For each chain, the number of its placed nodes.
     positions: Vec<u32>,
-    laid_out: Vec<u32>,
-    /// For each open key its newest version plus one (zero: none).
+    placed: Vec<u32>,
+    /// For each open key, its newest version plus one, or zero if it has none.
     newest: Vec<u32>,
     /// The value of `newest` before each placed commit, for backtracking.
     replaced: Vec<u32>,
-    /// For each open key the number of writers that have yet to commit.
+    /// For each open key, the number of writers that have yet to commit.
     writers_left: Vec<u32>,
-    /// For each open key the writer that has started but not committed, for snapshot isolation.
-    under_way: Vec<u32>,
-    /// For each open key and version plus one the number of readers that have yet to start.
+    /// For each open key, the writer that has started but not committed (snapshot isolation only).
+    active_writer: Vec<u32>,
+    /// The number of readers that have yet to start, indexed by open key and by version plus one.
     readers_left: Vec<Vec<u32>>,
-    /// For each transaction the open keys it reads, each with its version plus one.
+    /// For each transaction, the open keys that it reads, each with its version plus one.
     reads_of: Rows<(u32, u32)>,
     steps: usize,
 }
 
-/// A choice: the number of placed nodes, and the candidates that are left, the best one last.
+/// A choice point: the number of placed nodes, and the remaining candidates, with the best last.
 #[derive(Debug)]
 struct Frame {
     mark: usize,
@@ -74,33 +74,35 @@ impl<'s, 'a> Search<'s, 'a> {
         let is_list = |key: u32| facts.is_list.get(key as usize) == Some(&true);
         let registers = || (0_u32..).zip(&open.keys).filter(|(_, key)| !is_list(**key));
         let reads_of = Rows::group(facts.history.len(), (NONE, 0), || {
-            registers().flat_map(|(place, key)| {
+            registers().flat_map(|(index, key)| {
                 let reads = facts.reads.row(*key).iter();
-                reads.map(move |read| (read.reader, (place, read.version.wrapping_add(1))))
+                reads.map(move |read| (read.reader, (index, read.version.wrapping_add(1))))
             })
         });
+
         let mut readers_left = Vec::with_capacity(open.keys.len());
         for key in &open.keys {
             let mut left = vec![0; facts.writers(*key).len().saturating_add(1)];
             let reads = facts.reads.row(*key).iter().filter(|_| !is_list(*key));
             for read in reads {
-                change(&mut left, read.version.wrapping_add(1), 1);
+                adjust(&mut left, read.version.wrapping_add(1), 1);
             }
             readers_left.push(left);
         }
+
         let mut search = Self {
             facts,
             nodes,
             graph,
             open,
             chains,
-            waits_for: vec![0; graph.nodes_count()],
+            in_degree: vec![0; graph.nodes_count()],
             positions: vec![0; chains.members.len()],
-            laid_out: Vec::new(),
+            placed: Vec::new(),
             newest: vec![0; open.keys.len()],
             replaced: Vec::new(),
-            writers_left: open.keys.iter().map(|key| facts.loose(*key).len() as u32).collect(),
-            under_way: vec![NONE; open.keys.len()],
+            writers_left: open.keys.iter().map(|key| facts.unordered(*key).len() as u32).collect(),
+            active_writer: vec![NONE; open.keys.len()],
             readers_left,
             reads_of,
             steps: 0,
@@ -112,11 +114,12 @@ impl<'s, 'a> Search<'s, 'a> {
     fn count_arcs(&mut self) {
         for node in 0..self.graph.nodes_count() as u32 {
             for arc in self.graph.out(node) {
-                change(&mut self.waits_for, arc.target, 1);
+                adjust(&mut self.in_degree, arc.target, 1);
             }
         }
+
         let free: Vec<u32> = (self.nodes.first_hub()..self.graph.nodes_count() as u32)
-            .filter(|hub| at(&self.waits_for, *hub) == 0)
+            .filter(|hub| at(&self.in_degree, *hub) == 0)
             .collect();
         for hub in free {
             self.release(hub);
@@ -132,55 +135,60 @@ impl<'s, 'a> Search<'s, 'a> {
         let nodes_each = if self.nodes.is_split() { 2 } else { 1 };
         let members = self.chains.members.iter().map(Vec::len).sum::<usize>();
         let total = members.saturating_mul(nodes_each);
-        let mut dead: BTreeSet<Vec<u32>> = BTreeSet::new();
+        let mut dead_ends: BTreeSet<Vec<u32>> = BTreeSet::new();
         let mut frames: Vec<Frame> = Vec::new();
-        let each = self.positions.len().saturating_mul(4).saturating_add(64);
+        let state_bytes = self.positions.len().saturating_mul(4).saturating_add(64);
+
         loop {
-            self.settle(keep_going)?;
-            if self.laid_out.len() >= total {
-                let commits = self.laid_out.iter().filter(|node| self.nodes.is_commit(**node));
+            self.place_safe_nodes(keep_going)?;
+            if self.placed.len() >= total {
+                let commits = self.placed.iter().filter(|node| self.nodes.is_commit(**node));
                 return Ok(Some(
                     commits.filter_map(|node| self.nodes.transaction(*node)).collect(),
                 ));
             }
-            let is_dead = dead.contains(&self.positions);
+
+            let is_dead_end = dead_ends.contains(&self.positions);
             frames.push(Frame {
-                mark: self.laid_out.len(),
-                candidates: if is_dead { Vec::new() } else { self.candidates() },
+                mark: self.placed.len(),
+                candidates: if is_dead_end { Vec::new() } else { self.candidates() },
             });
-            let remembered = dead.len().saturating_add(frames.len());
-            if remembered.saturating_mul(each) > limits.bytes_max || dead.len() > limits.entries_max
+            let remembered = dead_ends.len().saturating_add(frames.len());
+            if remembered.saturating_mul(state_bytes) > limits.bytes_max
+                || dead_ends.len() > limits.entries_max
             {
                 return Err(Stop::Unknown(UnknownReason::MemoryBound));
             }
+
+            // Try the next candidate, backtracking over exhausted choice points.
             loop {
                 let Some(frame) = frames.last_mut() else {
                     return Ok(None);
                 };
                 let (mark, next) = (frame.mark, frame.candidates.pop());
-                self.go_back(mark);
+                self.backtrack(mark);
                 if let Some(node) = next {
-                    self.lay_out(node, keep_going)?;
+                    self.place_node(node, keep_going)?;
                     break;
                 }
-                dead.insert(self.positions.clone());
+                dead_ends.insert(self.positions.clone());
                 frames.pop();
             }
         }
     }
 
-    /// Places every node that excludes no other order.
-    fn settle(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Stop> {
+    /// Places every node that can be placed without excluding a valid order.
+    fn place_safe_nodes(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Stop> {
         let mut has_changed = true;
         while has_changed {
             has_changed = false;
             for chain in 0..self.positions.len() {
                 self.count_step(keep_going)?;
                 while let Some(node) = self.next_of(chain)
-                    && self.may_come(node)
-                    && self.rules_nothing_out(node)
+                    && self.can_place(node)
+                    && self.is_safe_to_place(node)
                 {
-                    self.lay_out(node, keep_going)?;
+                    self.place_node(node, keep_going)?;
                     has_changed = true;
                 }
             }
@@ -206,7 +214,7 @@ impl<'s, 'a> Search<'s, 'a> {
     /// The nodes that may be next. The one that committed first is last.
     fn candidates(&self) -> Vec<u32> {
         let nodes = (0..self.positions.len()).filter_map(|chain| self.next_of(chain));
-        let mut candidates: Vec<u32> = nodes.filter(|node| self.may_come(*node)).collect();
+        let mut candidates: Vec<u32> = nodes.filter(|node| self.can_place(*node)).collect();
         let headers = self.facts.history.headers();
         candidates.arrange_by_key(|node| {
             let transaction = self.nodes.transaction(*node).unwrap_or(NONE);
@@ -217,12 +225,13 @@ impl<'s, 'a> Search<'s, 'a> {
         candidates
     }
 
-    fn may_come(&self, node: u32) -> bool {
+    fn can_place(&self, node: u32) -> bool {
         let Some(transaction) = self.nodes.transaction(node) else {
             return false;
         };
+
         let is_commit = self.nodes.is_commit(node);
-        at(&self.waits_for, node) == 0
+        at(&self.in_degree, node) == 0
             && self.open.written_by.row(transaction).iter().all(|(key, _)| {
                 if is_commit {
                     let newest = at(&self.newest, *key);
@@ -232,7 +241,8 @@ impl<'s, 'a> Search<'s, 'a> {
                     let own = !self.nodes.is_split() && self.reads_newest(transaction, *key);
                     others == u32::from(own)
                 } else {
-                    !is_snapshot_isolation(self.nodes.level()) || at(&self.under_way, *key) == NONE
+                    !is_snapshot_isolation(self.nodes.level())
+                        || at(&self.active_writer, *key) == NONE
                 }
             })
     }
@@ -243,10 +253,11 @@ impl<'s, 'a> Search<'s, 'a> {
     }
 
     /// Whether placing this node keeps every order possible.
-    fn rules_nothing_out(&self, node: u32) -> bool {
+    fn is_safe_to_place(&self, node: u32) -> bool {
         let Some(transaction) = self.nodes.transaction(node) else {
             return false;
         };
+
         let level = self.nodes.level();
         let is_commit = self.nodes.is_commit(node);
         let is_harmless = match level {
@@ -255,8 +266,8 @@ impl<'s, 'a> Search<'s, 'a> {
         };
         is_harmless
             || self.open.written_by.row(transaction).iter().all(|(key, _)| {
-                // No other writer may replace a version that one writer has read, unless the level considers only
-                // prefixes.
+                // Except under prefix consistency, no other writer may replace a version that this
+                // writer has read.
                 at(&self.writers_left, *key) == 1
                     || (level != Consistency::StrongSessionPrefix
                         && self.reads_newest(transaction, *key))
@@ -271,52 +282,57 @@ impl<'s, 'a> Search<'s, 'a> {
         Ok(())
     }
 
-    fn lay_out(&mut self, node: u32, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Stop> {
+    fn place_node(&mut self, node: u32, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Stop> {
         self.count_step(keep_going)?;
         let Some(transaction) = self.nodes.transaction(node) else {
             return Ok(());
         };
-        self.laid_out.push(node);
+
+        self.placed.push(node);
         self.move_chain(transaction, 1);
         self.release(node);
+
         let open = self.open;
         if self.is_start(node) {
             self.count_reads(transaction, -1);
             for (key, _) in open.written_by.row(transaction) {
-                put(&mut self.under_way, *key, transaction);
+                put(&mut self.active_writer, *key, transaction);
             }
         }
+
         if self.nodes.is_commit(node) {
             for (key, version) in open.written_by.row(transaction) {
                 self.replaced.push(at(&self.newest, *key));
                 put(&mut self.newest, *key, version.wrapping_add(1));
-                change(&mut self.writers_left, *key, -1);
-                put(&mut self.under_way, *key, NONE);
+                adjust(&mut self.writers_left, *key, -1);
+                put(&mut self.active_writer, *key, NONE);
             }
         }
         Ok(())
     }
 
-    fn go_back(&mut self, mark: usize) {
-        while self.laid_out.len() > mark
-            && let Some(node) = self.laid_out.pop()
+    fn backtrack(&mut self, mark: usize) {
+        while self.placed.len() > mark
+            && let Some(node) = self.placed.pop()
             && let Some(transaction) = self.nodes.transaction(node)
         {
             let open = self.open;
             if self.nodes.is_commit(node) {
                 for (key, _) in open.written_by.row(transaction).iter().rev() {
                     put(&mut self.newest, *key, self.replaced.pop().unwrap_or(0));
-                    change(&mut self.writers_left, *key, 1);
-                    put(&mut self.under_way, *key, transaction);
+                    adjust(&mut self.writers_left, *key, 1);
+                    put(&mut self.active_writer, *key, transaction);
                 }
             }
+
             if self.is_start(node) {
                 self.count_reads(transaction, 1);
                 for (key, _) in open.written_by.row(transaction) {
-                    put(&mut self.under_way, *key, NONE);
+                    put(&mut self.active_writer, *key, NONE);
                 }
             }
-            self.take_back(node);
+
+            self.undo_release(node);
             self.move_chain(transaction, -1);
         }
     }
@@ -325,17 +341,17 @@ impl<'s, 'a> Search<'s, 'a> {
         !self.nodes.is_split() || !self.nodes.is_commit(node)
     }
 
-    fn move_chain(&mut self, transaction: u32, by: i32) {
-        let place = self.chains.places.get(transaction as usize);
-        if let Some((chain, _)) = place {
-            change(&mut self.positions, *chain, by);
+    fn move_chain(&mut self, transaction: u32, delta: i32) {
+        let location = self.chains.locations.get(transaction as usize);
+        if let Some((chain, _)) = location {
+            adjust(&mut self.positions, *chain, delta);
         }
     }
 
-    fn count_reads(&mut self, transaction: u32, by: i32) {
+    fn count_reads(&mut self, transaction: u32, delta: i32) {
         for (key, version) in self.reads_of.row(transaction) {
             if let Some(left) = self.readers_left.get_mut(*key as usize) {
-                change(left, *version, by);
+                adjust(left, *version, delta);
             }
         }
     }
@@ -345,8 +361,8 @@ impl<'s, 'a> Search<'s, 'a> {
         let mut released = vec![node];
         while let Some(node) = released.pop() {
             for arc in self.graph.out(node) {
-                change(&mut self.waits_for, arc.target, -1);
-                if arc.target >= self.nodes.first_hub() && at(&self.waits_for, arc.target) == 0 {
+                adjust(&mut self.in_degree, arc.target, -1);
+                if arc.target >= self.nodes.first_hub() && at(&self.in_degree, arc.target) == 0 {
                     released.push(arc.target);
                 }
             }
@@ -354,21 +370,21 @@ impl<'s, 'a> Search<'s, 'a> {
     }
 
     /// Undoes [`Search::release`].
-    fn take_back(&mut self, node: u32) {
+    fn undo_release(&mut self, node: u32) {
         let mut taken = vec![node];
         while let Some(node) = taken.pop() {
             for arc in self.graph.out(node) {
-                if arc.target >= self.nodes.first_hub() && at(&self.waits_for, arc.target) == 0 {
+                if arc.target >= self.nodes.first_hub() && at(&self.in_degree, arc.target) == 0 {
                     taken.push(arc.target);
                 }
-                change(&mut self.waits_for, arc.target, 1);
+                adjust(&mut self.in_degree, arc.target, 1);
             }
         }
     }
 }
 
-fn change(numbers: &mut [u32], place: u32, by: i32) {
-    if let Some(number) = numbers.get_mut(place as usize) {
-        *number = number.wrapping_add_signed(by);
+fn adjust(numbers: &mut [u32], index: u32, delta: i32) {
+    if let Some(number) = numbers.get_mut(index as usize) {
+        *number = number.wrapping_add_signed(delta);
     }
 }

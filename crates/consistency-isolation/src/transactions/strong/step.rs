@@ -19,9 +19,8 @@ pub(crate) enum Kind {
     ReadsFrom,
     Overwrites,
     Misses,
-    /// The source read the last known version and wrote the key. Every other writer that it did not see follows it. The
-    /// arc is a missed write, and also a later version than the source's own if every level concerned is at least
-    /// snapshot isolation.
+    /// The source read the last known version and wrote the key, so every writer that it did not
+    /// see follows it. This is an rw edge, and also a ww edge under snapshot isolation and above.
     Follows,
     /// From a transaction's start to its commit.
     Own,
@@ -53,7 +52,8 @@ pub(crate) const fn key_of(label: u32) -> u32 {
     label >> 3
 }
 
-/// The reason why an arc was added: earlier arcs order `from` before `to`, and `reader` read a certain version.
+/// The reason why saturation added an arc: earlier arcs order `from` before `to`, and `reader` read
+/// a particular version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Forced {
     pub(crate) arc: u32,
@@ -61,15 +61,15 @@ pub(crate) struct Forced {
     pub(crate) to: u32,
     /// [`NONE`](crate::transactions::facts::NONE) if the reason includes no read.
     pub(crate) reader: u32,
-    /// The orders besides dependencies on which the reason depends. `Constraints::inherit` sets it.
-    pub(crate) besides: Besides,
-    /// Whether the reason depends on a missed write.
-    pub(crate) needs_missed: bool,
+    /// The extra order that the derivation needs. Set by `Constraints::inherit`.
+    pub(crate) extra_order: ExtraOrder,
+    /// Whether the derivation needs an rw edge.
+    pub(crate) needs_rw: bool,
 }
 
-/// The orders of sessions and of time that a cycle needs besides dependencies.
+/// The order that a cycle needs in addition to data dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Besides {
+pub(crate) enum ExtraOrder {
     Nothing,
     Session,
     RealTime,

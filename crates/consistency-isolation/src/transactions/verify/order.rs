@@ -63,7 +63,7 @@ impl Commit<'_> {
     }
 }
 
-/// The writes of one key, in the order.
+/// The writes of one key, in commit order.
 #[derive(Clone, Default)]
 pub(super) struct Versions {
     pub(super) values: Vec<u32>,
@@ -84,9 +84,9 @@ impl Versions {
     }
 }
 
-/// An order that respects the sessions.
+/// A commit order that respects session order.
 pub(super) struct Order<'a> {
-    /// From position 1.
+    /// The transactions, starting at position 1.
     commits: Vec<Commit<'a>>,
     pub(super) keys: Vec<Versions>,
 }

@@ -6,15 +6,16 @@ use super::order::{INITIAL, Order, Versions};
 use crate::Error;
 use crate::transactions::{Micro, MicroKind, Transactions};
 
-/// A read of the state that another transaction left. It saw all writes of its key up to `source`.
+/// An external read. It saw all writes of its key up to `source`.
 pub(super) struct Read {
-    /// Positions.
+    /// The position of the reading transaction.
     pub(super) reader: usize,
+    /// The position of the transaction that it read from.
     pub(super) source: usize,
     pub(super) key: u32,
 }
 
-/// Whether a transaction must read what it has written itself.
+/// Whether a transaction must see its own writes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OwnWrites {
     AreSeen,
@@ -25,7 +26,7 @@ pub(super) enum OwnWrites {
 /// Every external read of a committed transaction, by position and then in program order.
 ///
 /// # Errors
-/// [`Error::WitnessIllegal`] for a read of a state that no earlier transaction left.
+/// [`Error::WitnessIllegal`] for a read of a state that no earlier transaction produced.
 pub(super) fn external_reads(
     history: &Transactions,
     order: &Order<'_>,
@@ -64,15 +65,15 @@ pub(super) fn external_reads(
 
 /// The result of a read.
 enum Seen {
-    /// A write of its own transaction. That constrains no other.
+    /// A write of the same transaction, which imposes no constraint on others.
     OwnWrite,
     /// The state after the transaction at this position.
     StateOf(usize),
-    /// Something that no transaction left behind.
+    /// A state that no transaction produced.
     NoState,
 }
 
-/// `own` has the values that the reader has written to the key so far.
+/// Classifies a register read. `own` has the values that the reader has written to the key so far.
 fn of_register(
     read: Micro,
     own: &[u32],
@@ -100,7 +101,8 @@ fn of_register(
     }
 }
 
-/// A list must be the appends up to the end of some transaction, followed by `own`: those of the reader so far.
+/// Classifies a list read. It must be all appends up to the end of some transaction, followed by
+/// `own`, the reader's appends so far.
 fn of_list(list: &[u32], own: &[u32], own_writes: OwnWrites, versions: &Versions) -> Seen {
     let of_others = match (list.strip_suffix(own), own_writes) {
         (Some(of_others), _) => of_others,

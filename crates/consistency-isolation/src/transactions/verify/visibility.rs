@@ -1,5 +1,5 @@
-//! The rows of the table in [the parent module](super). Each method checks that no read misses a
-//! writer that must be visible to it.
+//! Visibility checks, for the rows of the table in [the parent module](super). Each method checks
+//! that no read misses a writer that must be visible to it.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -30,7 +30,7 @@ pub(super) enum Snapshot {
 
 pub(super) struct Visibility<'a> {
     pub(super) order: &'a Order<'a>,
-    /// By reader, and then in program order.
+    /// Sorted by reader, and then in program order.
     pub(super) reads: &'a [Read],
 }
 
@@ -77,7 +77,7 @@ impl Visibility<'_> {
         Ok(())
     }
 
-    /// Causal: a read sees all that precedes its reader through sessions and reads.
+    /// Causal: a read sees the causal past of its reader.
     ///
     /// A *chain* is a session, or one indeterminate transaction. The past of a transaction has a prefix of each chain.
     /// The chains are taken one at a time, so that the memory is linear.
@@ -99,7 +99,8 @@ impl Visibility<'_> {
         let next_writers = self.reads.iter().map(|read| self.next_writer(read));
         let next_writers = next_writers.collect::<Result<Vec<_>, Error>>()?;
 
-        // For each position, the last transaction of the chain that it is or follows.
+        // For each position, the last transaction of the chain in its causal past, including
+        // itself.
         let mut known = vec![INITIAL; self.order.positions_count()];
         for chain in 0..chains_count {
             let mut end = 0;
@@ -112,7 +113,7 @@ impl Visibility<'_> {
                 }
 
                 for index in start..end {
-                    // Most reads have no newer writer that early, in any chain.
+                    // Fast path: usually no chain has a newer writer at or before `past`.
                     if next_writers.at(index)?.is_none_or(|next| next > past) {
                         continue;
                     }
@@ -253,7 +254,8 @@ impl<'a> VisibleWriters<'a> {
         self.latest.get(&key).copied().ok_or(Error::WitnessUnverified { index: key as usize })
     }
 
-    /// Makes a transaction visible. It goes through its steps or the reader's keys, whichever are fewer.
+    /// Makes a transaction visible. Iterates over its steps or the reader's keys, whichever are
+    /// fewer.
     fn add(&mut self, source: usize) -> Result<(), Error> {
         if source == INITIAL || !self.sources.insert(source) {
             return Ok(());

@@ -14,7 +14,7 @@
 //!
 //! Writers in the causal past of `t1` can be skipped, because they already precede `t1`. So can
 //! writers in the past of any other transaction that is known to precede `t1`. For each `t1`, the
-//! checker remembers the *latest known predecessor* in topological order (`herald` in the code).
+//! checker remembers the *latest known predecessor* in topological order.
 //! Usually these two pasts contain all that the reader saw of a session, and then that session's
 //! writers are not visited.
 //!
@@ -24,36 +24,38 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::reading::{INITIAL, Reading};
+use super::access::{AccessSets, INITIAL};
 use super::saturate::Forced;
 use crate::order::Arrange;
 use crate::transactions::budget::{Budget, Stop};
 use crate::transactions::facts::count_at;
 use crate::transactions::{Ending, Transactions};
 
-/// The most counters in one pass: 64 MiB.
+/// The maximum number of counters in one pass: 64 MiB.
 const COUNTERS_MAX: usize = 1 << 24;
-/// The fewest columns in one pass.
+/// The minimum number of columns in one pass.
 const COLUMNS_MIN: usize = 16;
 
-/// `order` holds the transactions that count, each after its session predecessor and the transactions it reads from.
+/// Derives the forced edges. `order` must list the included transactions in a topological order of
+/// session order and reads-from.
 pub(super) fn causal(
     history: &Transactions,
-    reading: &Reading,
+    access: &AccessSets,
     order: &[u32],
     budget: &mut Budget<'_>,
 ) -> Result<Vec<Forced>, Stop> {
-    let chains = Chains::new(history, reading);
-    let writers = Writers::new(history, reading, &chains);
+    let chains = Chains::new(history, access);
+    let writers = Writers::new(history, access, &chains);
     let width = COUNTERS_MAX
         .checked_div(order.len())
         .unwrap_or(0)
         .max(COLUMNS_MIN)
         .min(chains.count as usize)
         .max(1);
-    budget.claim(order.len().saturating_mul(width).saturating_mul(4))?;
+    budget.check_memory(order.len().saturating_mul(width).saturating_mul(4))?;
+
     let mut columns = Columns {
-        reading,
+        access,
         chains: &chains,
         writers: &writers,
         first: 0,
@@ -62,19 +64,20 @@ pub(super) fn causal(
         counters: vec![0; order.len().saturating_mul(width)],
         row: vec![0; width],
         cursors: writers.starts.clone(),
-        heralds: vec![INITIAL; history.len()],
+        predecessors: vec![INITIAL; history.len()],
         pairs: Pairs::default(),
     };
     for (row, transaction) in (0_u32..).zip(order) {
-        if let Some(place) = columns.rows.get_mut(*transaction as usize) {
-            *place = row;
+        if let Some(slot) = columns.rows.get_mut(*transaction as usize) {
+            *slot = row;
         }
     }
+
     loop {
         for transaction in order {
             columns.visit(*transaction, budget)?;
         }
-        columns.pairs.settle(&chains, budget)?;
+        columns.pairs.compact(&chains, budget)?;
         let next = (columns.first as usize).saturating_add(width);
         if next >= chains.count as usize {
             break;
@@ -88,57 +91,59 @@ pub(super) fn causal(
 #[derive(Debug)]
 struct Chains {
     count: u32,
-    /// For each transaction its chain and its place there, counted from one.
-    places: Vec<(u32, u32)>,
+    /// The chain of each transaction, and its position in that chain, from one.
+    locations: Vec<(u32, u32)>,
 }
 
 impl Chains {
-    fn new(history: &Transactions, reading: &Reading) -> Self {
+    fn new(history: &Transactions, access: &AccessSets) -> Self {
         let sessions = history.sessions_count();
         let mut last_committed: Vec<u32> = vec![0; sessions];
         let headers = history.headers();
-        let counted = || reading.counted().filter_map(|it| Some((it, headers.get(it as usize)?)));
-        for (transaction, header) in counted() {
+        let included = || access.included().filter_map(|it| Some((it, headers.get(it as usize)?)));
+        for (transaction, header) in included() {
             let last = last_committed.get_mut(header.session as usize);
             if let Some(last) = last.filter(|_| header.ending == Ending::Committed) {
                 *last = transaction;
             }
         }
+
         let mut lengths: Vec<(u32, bool)> = vec![(0, false); sessions];
         let mut count = sessions as u32;
-        let mut places = vec![(0, 0); history.len()];
-        for (transaction, header) in counted() {
+        let mut locations = vec![(0, 0); history.len()];
+        for (transaction, header) in included() {
             let session = header.session as usize;
-            let (Some((length, is_closed)), Some(place)) =
-                (lengths.get_mut(session), places.get_mut(transaction as usize))
+            let (Some((length, is_closed)), Some(location)) =
+                (lengths.get_mut(session), locations.get_mut(transaction as usize))
             else {
                 continue;
             };
+
             let is_committed = header.ending == Ending::Committed;
             if is_committed || (!*is_closed && transaction > count_at(&last_committed, session)) {
                 *is_closed = !is_committed;
                 *length = length.saturating_add(1);
-                *place = (header.session, *length);
+                *location = (header.session, *length);
             } else {
-                *place = (count, 1);
+                *location = (count, 1);
                 count = count.saturating_add(1);
             }
         }
-        Self { count, places }
+        Self { count, locations }
     }
 
     fn of(&self, transaction: u32) -> (u32, u32) {
-        self.places.get(transaction as usize).copied().unwrap_or_default()
+        self.locations.get(transaction as usize).copied().unwrap_or_default()
     }
 }
 
 /// The writers of each key, grouped into runs of one chain.
 #[derive(Debug)]
 struct Writers {
-    /// For each key the beginning of its runs.
+    /// The index of each key's first run.
     starts: Vec<u32>,
     runs: Vec<Run>,
-    /// Places in the chain, and the transactions there.
+    /// Pairs of a chain position and its transaction.
     entries: Vec<(u32, u32)>,
 }
 
@@ -150,14 +155,15 @@ struct Run {
 }
 
 impl Writers {
-    fn new(history: &Transactions, reading: &Reading, chains: &Chains) -> Self {
-        let mut all: Vec<(u32, u32, u32, u32)> = Vec::with_capacity(reading.written.items_count());
-        for transaction in reading.counted() {
-            let (chain, place) = chains.of(transaction);
-            let written = reading.written.row(transaction).iter();
-            all.extend(written.map(|key| (*key, chain, place, transaction)));
+    fn new(history: &Transactions, access: &AccessSets, chains: &Chains) -> Self {
+        let mut all: Vec<(u32, u32, u32, u32)> = Vec::with_capacity(access.written.items_count());
+        for transaction in access.included() {
+            let (chain, position) = chains.of(transaction);
+            let written = access.written.row(transaction).iter();
+            all.extend(written.map(|key| (*key, chain, position, transaction)));
         }
         all.sort_unstable();
+
         let mut writers = Self {
             starts: vec![0; history.keys_count().saturating_add(1)],
             runs: Vec::new(),
@@ -166,7 +172,7 @@ impl Writers {
         for run in all.chunk_by(|one, other| (one.0, one.1) == (other.0, other.1)) {
             writers
                 .entries
-                .extend(run.iter().map(|(_, _, place, transaction)| (*place, *transaction)));
+                .extend(run.iter().map(|(_, _, position, transaction)| (*position, *transaction)));
             if let Some((key, chain, _, _)) = run.first() {
                 writers.runs.push(Run { chain: *chain, end: writers.entries.len() as u32 });
                 if let Some(end) = writers.starts.get_mut((*key as usize).saturating_add(1)) {
@@ -174,6 +180,7 @@ impl Writers {
                 }
             }
         }
+
         // A key without a writer has no run, so its rows are empty.
         let mut latest = 0;
         for start in &mut writers.starts {
@@ -191,7 +198,7 @@ impl Writers {
 }
 
 struct Columns<'a> {
-    reading: &'a Reading,
+    access: &'a AccessSets,
     chains: &'a Chains,
     writers: &'a Writers,
     /// The chains `first..first + width` belong to this pass.
@@ -199,22 +206,25 @@ struct Columns<'a> {
     width: usize,
     /// The beginning of each transaction's row of counters.
     rows: Vec<u32>,
-    /// For each transaction, in topological order, the length of each chain that it and its past contain.
+    /// The vector clock of each transaction, in topological order, restricted to the columns of
+    /// this pass.
     counters: Vec<u32>,
     row: Vec<u32>,
-    /// For each key its first run in this pass.
+    /// The first run of each key in this pass.
     cursors: Vec<u32>,
-    /// For each transaction, its *herald*: its latest known predecessor in topological order.
-    heralds: Vec<u32>,
+    /// The latest known predecessor of each transaction, in topological order.
+    predecessors: Vec<u32>,
     pairs: Pairs,
 }
 
 impl Columns<'_> {
     fn visit(&mut self, reader: u32, budget: &mut Budget<'_>) -> Result<(), Stop> {
-        let reads = self.reading.reads.row(reader);
+        let reads = self.access.reads.row(reader);
         budget.spend(reads.len().saturating_add(self.width / 16))?;
+
+        // The reader's clock is the join of its session predecessor's and those of its sources.
         self.row.fill(0);
-        let follows = self.reading.follows.get(reader as usize).copied();
+        let follows = self.access.follows.get(reader as usize).copied();
         self.join(follows.unwrap_or(INITIAL));
         let mut joined = INITIAL;
         for read in reads {
@@ -223,13 +233,15 @@ impl Columns<'_> {
                 self.join(joined);
             }
         }
+
         for read in reads {
             self.force(read.key, read.writer, budget)?;
         }
-        let (chain, place) = self.chains.of(reader);
+
+        let (chain, position) = self.chains.of(reader);
         let column = chain.wrapping_sub(self.first);
         if let Some(counter) = self.row.get_mut(column as usize) {
-            *counter = place;
+            *counter = position;
         }
         let range = self.range(reader);
         if let Some(counters) = self.counters.get_mut(range) {
@@ -266,12 +278,14 @@ impl Columns<'_> {
         }
     }
 
-    /// The writers of this key that the reader knows, and the writer it read from does not, precede that writer.
+    /// Orders before `writer` the writers of `key` that are in the reader's causal past but not in
+    /// that of `writer`.
     fn force(&mut self, key: u32, writer: u32, budget: &mut Budget<'_>) -> Result<(), Stop> {
-        let mut herald = self.heralds.get(writer as usize).copied().unwrap_or(INITIAL);
+        let mut predecessor = self.predecessors.get(writer as usize).copied().unwrap_or(INITIAL);
         let mut pairs = core::mem::take(&mut self.pairs);
-        let known_to_writer = self.counters_of(writer);
-        let mut known_to_herald = self.counters_of(herald);
+        let writer_clock = self.counters_of(writer);
+        let mut predecessor_clock = self.counters_of(predecessor);
+
         let end = count_at(&self.writers.starts, (key as usize).saturating_add(1));
         let mut run = count_at(&self.cursors, key as usize);
         let mut steps = 0_usize;
@@ -284,28 +298,31 @@ impl Columns<'_> {
                 break;
             };
             steps = steps.saturating_add(1);
-            let old = count_at(known_to_writer, column).max(count_at(known_to_herald, column));
+
+            let old = count_at(writer_clock, column).max(count_at(predecessor_clock, column));
             if known > old {
                 let entries = self.writers.entries(run);
-                let after = entries.partition_point(|(place, _)| *place <= known);
+                let after = entries.partition_point(|(position, _)| *position <= known);
                 let last = after.checked_sub(1).and_then(|last| entries.get(last));
-                if let Some((_, seen)) = last.filter(|(place, _)| *place > old) {
+                if let Some((_, seen)) = last.filter(|(position, _)| *position > old) {
                     pairs.forced.push(Forced { earlier: *seen, later: writer });
-                    if herald == INITIAL || self.row_of(*seen) > self.row_of(herald) {
-                        herald = *seen;
-                        known_to_herald = self.counters_of(herald);
+                    if predecessor == INITIAL || self.row_of(*seen) > self.row_of(predecessor) {
+                        predecessor = *seen;
+                        predecessor_clock = self.counters_of(predecessor);
                     }
                 }
             }
             run = run.wrapping_add(1);
         }
+
         self.pairs = pairs;
-        if let Some(place) = self.heralds.get_mut(writer as usize) {
-            *place = herald;
+        if let Some(slot) = self.predecessors.get_mut(writer as usize) {
+            *slot = predecessor;
         }
+
         budget.spend(steps)?;
         if self.pairs.is_full() {
-            self.pairs.settle(self.chains, budget)?;
+            self.pairs.compact(self.chains, budget)?;
         }
         Ok(())
     }
@@ -318,33 +335,35 @@ impl Columns<'_> {
                 *cursor = cursor.wrapping_add(1);
             }
         }
+
         self.first = first;
-        // The past of a herald that is later than the reader is unknown in this pass.
+        // A predecessor may come after the reader in the order, and must not show counters of the
+        // previous pass.
         self.counters.fill(0);
     }
 }
 
-/// Forced pairs. Of those with the same later transaction and the same chain only the latest matters, because the chain
-/// implies the others.
+/// Forced edges. Among edges from one chain to the same target, only the latest matters, because
+/// the chain implies the others.
 #[derive(Default)]
 struct Pairs {
     forced: Vec<Forced>,
-    settled: usize,
+    compacted_len: usize,
 }
 
 impl Pairs {
     fn is_full(&self) -> bool {
-        self.forced.len() >= self.settled.saturating_mul(2).max(1 << 20)
+        self.forced.len() >= self.compacted_len.saturating_mul(2).max(1 << 20)
     }
 
-    fn settle(&mut self, chains: &Chains, budget: &mut Budget<'_>) -> Result<(), Stop> {
-        budget.claim(self.forced.len().saturating_mul(size_of::<Forced>()))?;
+    fn compact(&mut self, chains: &Chains, budget: &mut Budget<'_>) -> Result<(), Stop> {
+        budget.check_memory(self.forced.len().saturating_mul(size_of::<Forced>()))?;
         self.forced.arrange_by_key(|pair| {
-            let (chain, place) = chains.of(pair.earlier);
-            (pair.later, chain, u32::MAX.wrapping_sub(place))
+            let (chain, position) = chains.of(pair.earlier);
+            (pair.later, chain, u32::MAX.wrapping_sub(position))
         });
         self.forced.dedup_by_key(|pair| (pair.later, chains.of(pair.earlier).0));
-        self.settled = self.forced.len();
-        budget.spend(self.settled)
+        self.compacted_len = self.forced.len();
+        budget.spend(self.compacted_len)
     }
 }

@@ -4,10 +4,10 @@
 use alloc::vec::Vec;
 
 use super::{
-    arcs::{add, given},
+    access::{AccessSets, INITIAL},
+    arcs::{add, base_arcs},
     causal, explain,
     parallel::{self, Found},
-    reading::{INITIAL, Reading},
     saturate,
 };
 use crate::{
@@ -25,56 +25,61 @@ pub(crate) fn decide(
     level: Consistency,
     budget: &mut Budget<'_>,
 ) -> Result<Vec<OperationId>, Stop> {
-    let facts = Facts::without_faults(history, View::of(level), budget.keep_going())?;
-    let reading = Reading::new(facts);
-    let mut arcs = given(&reading);
-    let mut grounds = Vec::new();
+    let facts = Facts::gather_checked(history, View::of(level), budget.keep_going())?;
+    let access = AccessSets::new(facts);
+    let mut arcs = base_arcs(&access);
+    let mut causes = Vec::new();
+
     let forced = match level {
         Consistency::StrongSessionReadCommitted => Vec::new(),
         Consistency::StrongSessionParallelSnapshotIsolation => {
-            saturate::read_atomic(history, &reading, budget)?
+            saturate::read_atomic(history, &access, budget)?
         }
         Consistency::StrongSessionMonotonicAtomicView => {
-            saturate::read_committed(history, &reading, budget)?
+            saturate::read_committed(history, &access, budget)?
         }
-        Consistency::StrongSessionReadAtomic => saturate::read_atomic(history, &reading, budget)?,
+        Consistency::StrongSessionReadAtomic => saturate::read_atomic(history, &access, budget)?,
         _ => {
             let graph = Graph::new(history.len(), &arcs);
             let Some(mut order) = graph.order() else {
                 return Err(
-                    explain::cycle(history, &reading, level, (&graph, &grounds), budget)?.into()
+                    explain::cycle(history, &access, level, (&graph, &causes), budget)?.into()
                 );
             };
             drop(graph);
-            order.retain(|transaction| reading.counts(*transaction));
-            causal::causal(history, &reading, &order, budget)?
+            order.retain(|transaction| access.is_included(*transaction));
+            causal::causal(history, &access, &order, budget)?
         }
     };
+
+    // Nothing can precede the initial state.
     if let Some(pair) = forced.iter().find(|pair| pair.later == INITIAL) {
         let seen = pair.earlier;
-        return Err(explain::overlooked(history, &reading, level, seen, budget)?.into());
+        return Err(explain::stale_initial_read(history, &access, level, seen, budget)?.into());
     }
-    add(&mut arcs, &forced, &reading, budget)?;
+
+    add(&mut arcs, &forced, &access, budget)?;
     drop(forced);
     if level == Consistency::StrongSessionParallelSnapshotIsolation {
-        arcs = match parallel::order(history, &reading, arcs, budget)? {
-            Found::Order(order) => return Ok(committed(&reading, order)),
+        arcs = match parallel::order(history, &access, arcs, budget)? {
+            Found::Order(order) => return Ok(committed(&access, order)),
             Found::Cycle(arcs, found) => {
-                grounds = found;
+                causes = found;
                 arcs
             }
         };
     }
+
     budget.spend(arcs.len())?;
     let graph = Graph::new(history.len(), &arcs);
     drop(arcs);
     match graph.order() {
-        Some(order) => Ok(committed(&reading, order)),
-        None => Err(explain::cycle(history, &reading, level, (&graph, &grounds), budget)?.into()),
+        Some(order) => Ok(committed(&access, order)),
+        None => Err(explain::cycle(history, &access, level, (&graph, &causes), budget)?.into()),
     }
 }
 
-fn committed(reading: &Reading, order: Vec<u32>) -> Vec<OperationId> {
-    let counted = order.into_iter().filter(|it| reading.counts(*it));
-    counted.map(|it| OperationId(it as usize)).collect()
+fn committed(access: &AccessSets, order: Vec<u32>) -> Vec<OperationId> {
+    let included = order.into_iter().filter(|it| access.is_included(*it));
+    included.map(|it| OperationId(it as usize)).collect()
 }

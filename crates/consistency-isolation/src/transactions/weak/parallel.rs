@@ -19,8 +19,8 @@
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use super::{
-    arcs::{FORCED, Ground, KINDS},
-    reading::{INITIAL, Read, Reading},
+    access::{AccessSets, INITIAL, Read},
+    arcs::{Cause, FORCED, KINDS},
 };
 use crate::indexed::{IndexedMap, IndexedSet};
 use crate::{
@@ -32,81 +32,88 @@ use crate::{
     },
 };
 
-/// The most orders that are tried.
+/// The maximum number of candidate orders.
 const ROUNDS_MAX: usize = 64;
 
-/// The commit order, or the certain arcs of which some form a cycle, with the grounds of those found here.
+/// A commit order, or certain arcs that contain a cycle, with the causes of the derived arcs.
 pub(super) enum Found {
     Order(Vec<u32>),
-    Cycle(Vec<Arc>, Vec<Ground>),
+    Cycle(Vec<Arc>, Vec<Cause>),
 }
 
-/// `certain` holds the session order, reads-from, the order of the versions of lists, and what read atomic forces.
+/// Searches for a commit order. `certain` must hold session order, reads-from, the version order of
+/// lists, and the edges that read atomic forces.
 pub(super) fn order(
     history: &Transactions,
-    reading: &Reading,
+    access: &AccessSets,
     mut certain: Vec<Arc>,
     budget: &mut Budget<'_>,
 ) -> Result<Found, Stop> {
-    let mut grounds: Vec<Ground> = Vec::new();
-    let mut attempts: Vec<Arc> = Vec::new();
-    if let Some(both) = lost_update(reading) {
-        certain.extend(both.map(|fault| fault.certain(&mut grounds)));
-        return Ok(Found::Cycle(certain, grounds));
+    let mut causes: Vec<Cause> = Vec::new();
+    let mut guesses: Vec<Arc> = Vec::new();
+    if let Some(both) = lost_update(access) {
+        certain.extend(both.map(|conflict| conflict.certain(&mut causes)));
+        return Ok(Found::Cycle(certain, causes));
     }
+
     for _ in 0..ROUNDS_MAX {
-        budget.spend(certain.len().saturating_add(attempts.len()))?;
+        budget.spend(certain.len().saturating_add(guesses.len()))?;
         let graph = Graph::new(history.len(), &certain);
         if graph.order().is_none() {
-            return Ok(Found::Cycle(certain, grounds));
+            return Ok(Found::Cycle(certain, causes));
         }
-        let both: Vec<Arc> = certain.iter().chain(&attempts).copied().collect();
+
+        let both: Vec<Arc> = certain.iter().chain(&guesses).copied().collect();
         let Some(order) = Graph::new(history.len(), &both).order() else {
             break;
         };
-        let faults = Lines::new(history, reading, &order).faults(reading, &graph, budget)?;
-        if faults.is_empty() {
+        let conflicts =
+            VersionOrder::new(history, access, &order).conflicts(access, &graph, budget)?;
+        if conflicts.is_empty() {
             return Ok(Found::Order(order));
         }
+
         let before = both.len();
-        for fault in faults {
-            match fault.certainty {
+        for conflict in conflicts {
+            match conflict.certainty {
                 Certainty::Contradiction => {
-                    certain.push(fault.certain(&mut grounds));
-                    return Ok(Found::Cycle(certain, grounds));
+                    certain.push(conflict.certain(&mut causes));
+                    return Ok(Found::Cycle(certain, causes));
                 }
-                Certainty::Certain => certain.push(fault.certain(&mut grounds)),
-                Certainty::Attempt => {
-                    attempts.push(Arc {
-                        source: fault.source,
-                        target: fault.target,
+                Certainty::Certain => certain.push(conflict.certain(&mut causes)),
+                Certainty::Guess => {
+                    guesses.push(Arc {
+                        source: conflict.source,
+                        target: conflict.target,
                         label: FORCED,
                     });
                 }
-                Certainty::NoAttempt => {}
+                Certainty::Unrepairable => {}
             }
         }
-        if certain.len().saturating_add(attempts.len()) == before {
+
+        if certain.len().saturating_add(guesses.len()) == before {
             break;
         }
     }
+
     Err(Stop::Unknown(UnknownReason::NoOrderFound))
 }
 
 /// Two committed transactions that read one version of a key and both replace it. Whichever comes second misses the
 /// first, on which it depends.
-fn lost_update(reading: &Reading) -> Option<[Fault; 2]> {
+fn lost_update(access: &AccessSets) -> Option<[Conflict; 2]> {
     let mut replaced: BTreeMap<(u32, u32), u32> = BTreeMap::new();
-    for reader in reading.counted() {
-        let reads = reading.reads.row(reader).iter();
-        for read in reads.filter(|read| reading.writes(reader, read.key)) {
+    for reader in access.included() {
+        let reads = access.reads.row(reader).iter();
+        for read in reads.filter(|read| access.writes(reader, read.key)) {
             let other = *replaced.entry((read.key, read.writer)).or_insert(reader);
             if other != reader {
-                return Some([(other, reader), (reader, other)].map(|(source, target)| Fault {
+                return Some([(other, reader), (reader, other)].map(|(source, target)| Conflict {
                     source,
                     target,
                     certainty: Certainty::Certain,
-                    ground: Ground { reader: source, key: read.key, read_from: read.writer },
+                    cause: Cause { reader: source, key: read.key, read_from: read.writer },
                 }));
             }
         }
@@ -119,141 +126,148 @@ enum Certainty {
     Certain,
     /// The reader depends on a write that certainly follows the version it read.
     Contradiction,
-    Attempt,
-    /// The order is wrong, and no one change mends it.
-    NoAttempt,
+    Guess,
+    /// The order is invalid, and no single swap repairs it.
+    Unrepairable,
 }
 
 /// `source` must precede `target`, which this commit order does not respect.
-struct Fault {
+struct Conflict {
     source: u32,
     target: u32,
     certainty: Certainty,
-    ground: Ground,
+    cause: Cause,
 }
 
-impl Fault {
-    /// The arc, after its ground was added.
-    fn certain(&self, grounds: &mut Vec<Ground>) -> Arc {
-        grounds.push(self.ground);
-        let label = (grounds.len() as u32).wrapping_mul(KINDS) | FORCED;
+impl Conflict {
+    /// Records the cause, and returns the certain arc.
+    fn certain(&self, causes: &mut Vec<Cause>) -> Arc {
+        causes.push(self.cause);
+        let label = (causes.len() as u32).wrapping_mul(KINDS) | FORCED;
         Arc { source: self.source, target: self.target, label }
     }
 }
 
 /// The writers of each key in a commit order.
-struct Lines {
-    place_of: Vec<u32>,
+struct VersionOrder {
+    positions: Vec<u32>,
     writers: IndexedMap<u32, Vec<u32>>,
 }
 
-impl Lines {
-    fn new(history: &Transactions, reading: &Reading, order: &[u32]) -> Self {
-        let mut lines = Self { place_of: vec![0; history.len()], writers: IndexedMap::new() };
-        for (place, transaction) in (1..).zip(order) {
-            if let Some(slot) = lines.place_of.get_mut(*transaction as usize) {
-                *slot = place;
+impl VersionOrder {
+    fn new(history: &Transactions, access: &AccessSets, order: &[u32]) -> Self {
+        let mut version_order =
+            Self { positions: vec![0; history.len()], writers: IndexedMap::new() };
+        for (position, transaction) in (1..).zip(order) {
+            if let Some(slot) = version_order.positions.get_mut(*transaction as usize) {
+                *slot = position;
             }
-            for key in reading.written.row(*transaction) {
-                lines.writers.entry(*key).or_default().push(*transaction);
+            for key in access.written.row(*transaction) {
+                version_order.writers.entry(*key).or_default().push(*transaction);
             }
         }
-        lines
+        version_order
     }
 
-    fn place(&self, transaction: u32) -> u32 {
-        // The initial state has place 0.
-        self.place_of.get(transaction as usize).copied().unwrap_or(0)
+    fn position(&self, transaction: u32) -> u32 {
+        // The initial state has position 0.
+        self.positions.get(transaction as usize).copied().unwrap_or(0)
     }
 
-    fn faults(
+    fn conflicts(
         &self,
-        reading: &Reading,
+        access: &AccessSets,
         certain: &Graph,
         budget: &mut Budget<'_>,
-    ) -> Result<Vec<Fault>, Stop> {
-        let mut faults = Vec::new();
-        for reader in reading.counted() {
-            for read in reading.reads.row(reader) {
+    ) -> Result<Vec<Conflict>, Stop> {
+        let mut conflicts = Vec::new();
+        for reader in access.included() {
+            for read in access.reads.row(reader) {
                 let writers = self.writers.get(&read.key).map_or(&[][..], Vec::as_slice);
-                let source = self.place(read.writer);
-                let next = writers.partition_point(|writer| self.place(*writer) <= source);
-                // Later writers are reached from this one.
+                let source = self.position(read.writer);
+                let next = writers.partition_point(|writer| self.position(*writer) <= source);
+                // Checking the next writer suffices, since later writers depend on it.
                 let Some(writer) = writers.get(next).copied() else {
                     continue;
                 };
-                if writer == reader || self.place(writer) > self.place(reader) {
+                if writer == reader || self.position(writer) > self.position(reader) {
                     continue;
                 }
-                if let Some(fault) =
-                    self.fault((reader, writer, *read), reading, certain, budget)?
+
+                if let Some(conflict) =
+                    self.conflict((reader, writer, *read), access, certain, budget)?
                 {
-                    faults.push(fault);
+                    conflicts.push(conflict);
                 }
             }
         }
-        Ok(faults)
+        Ok(conflicts)
     }
 
-    /// `writer` wrote the key between the reader and the version that it read.
-    fn fault(
+    /// Checks a read for which `writer` wrote the key after the version read and before the reader.
+    fn conflict(
         &self,
         (reader, writer, read): (u32, u32, Read),
-        reading: &Reading,
+        access: &AccessSets,
         certain: &Graph,
         budget: &mut Budget<'_>,
-    ) -> Result<Option<Fault>, Stop> {
-        let ground = Ground { reader, key: read.key, read_from: read.writer };
-        let fault =
-            |source, target, certainty| Ok(Some(Fault { source, target, certainty, ground }));
+    ) -> Result<Option<Conflict>, Stop> {
+        let cause = Cause { reader, key: read.key, read_from: read.writer };
+        let conflict =
+            |source, target, certainty| Ok(Some(Conflict { source, target, certainty, cause }));
         let is_initial = read.writer == INITIAL;
+
         if self.reaches(writer, reader, certain, None, budget)? {
             // The reader missed a write that it depends on.
             if is_initial || self.reaches(read.writer, writer, certain, None, budget)? {
-                return fault(reader, writer, Certainty::Contradiction);
+                return conflict(reader, writer, Certainty::Contradiction);
             }
-            return fault(writer, read.writer, Certainty::Certain);
+            return conflict(writer, read.writer, Certainty::Certain);
         }
-        if reading.writes(reader, read.key) {
+
+        if access.writes(reader, read.key) {
             // The reader directly follows the version that it read.
             if is_initial || self.reaches(read.writer, writer, certain, None, budget)? {
-                return fault(reader, writer, Certainty::Certain);
+                return conflict(reader, writer, Certainty::Certain);
             }
-            return fault(writer, read.writer, Certainty::Attempt);
+            return conflict(writer, read.writer, Certainty::Guess);
         }
-        if !self.reaches(writer, reader, certain, Some(reading), budget)? {
+
+        if !self.reaches(writer, reader, certain, Some(access), budget)? {
             return Ok(None);
         }
-        let certainty = if is_initial { Certainty::NoAttempt } else { Certainty::Attempt };
-        fault(writer, read.writer, certainty)
+        let certainty = if is_initial { Certainty::Unrepairable } else { Certainty::Guess };
+        conflict(writer, read.writer, certainty)
     }
 
-    /// Whether certain arcs lead from one transaction to the other. With `reading`, also the order of versions in this
-    /// commit order. Only transactions between the two in that order are visited.
+    /// Whether a path of certain arcs leads from `source` to `target`. With `access`, the path may
+    /// also use the version order of this commit order. Only transactions between the two in that
+    /// order are visited.
     fn reaches(
         &self,
         source: u32,
         target: u32,
         certain: &Graph,
-        reading: Option<&Reading>,
+        access: Option<&AccessSets>,
         budget: &mut Budget<'_>,
     ) -> Result<bool, Stop> {
-        let end = self.place(target);
+        let end = self.position(target);
         let mut seen = IndexedSet::from_iter([source]);
         let mut queue = vec![source];
         while let Some(node) = queue.pop() {
             let mut next: Vec<u32> = certain.out(node).map(|arc| arc.target).collect();
-            for key in reading.map_or(&[][..], |reading| reading.written.row(node)) {
+            for key in access.map_or(&[][..], |access| access.written.row(node)) {
                 let writers = self.writers.get(key).map_or(&[][..], Vec::as_slice);
-                let after = writers.partition_point(|it| self.place(*it) <= self.place(node));
+                let after = writers.partition_point(|it| self.position(*it) <= self.position(node));
                 next.extend(writers.get(after));
             }
+
             budget.spend(next.len().saturating_add(1))?;
             for node in next {
                 if node == target {
                     return Ok(true);
                 }
-                if self.place(node) < end && seen.insert(node) {
+                if self.position(node) < end && seen.insert(node) {
                     queue.push(node);
                 }
             }

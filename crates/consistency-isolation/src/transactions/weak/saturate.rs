@@ -16,7 +16,7 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::reading::{INITIAL, Reading};
+use super::access::{AccessSets, INITIAL};
 use crate::transactions::Transactions;
 use crate::transactions::budget::{Budget, Stop};
 use crate::transactions::facts::count_at;
@@ -28,9 +28,9 @@ pub(super) struct Forced {
     pub(super) later: u32,
 }
 
-/// A writer for each key, for one reader at a time. A new reader clears it.
+/// A map from key to writer, cleared in O(1) for each new reader.
 struct Table {
-    since: Vec<u32>,
+    stamps: Vec<u32>,
     writer: Vec<u32>,
     keys: Vec<u32>,
     round: u32,
@@ -38,7 +38,7 @@ struct Table {
 
 impl Table {
     fn new(keys: usize) -> Self {
-        Self { since: vec![0; keys], writer: vec![0; keys], keys: Vec::new(), round: 0 }
+        Self { stamps: vec![0; keys], writer: vec![0; keys], keys: Vec::new(), round: 0 }
     }
 
     fn clear(&mut self) {
@@ -47,37 +47,38 @@ impl Table {
     }
 
     fn get(&self, key: u32) -> Option<u32> {
-        (count_at(&self.since, key as usize) == self.round)
+        (count_at(&self.stamps, key as usize) == self.round)
             .then(|| count_at(&self.writer, key as usize))
     }
 
     fn set(&mut self, key: u32, writer: u32) {
-        if let (Some(since), Some(place)) =
-            (self.since.get_mut(key as usize), self.writer.get_mut(key as usize))
+        if let (Some(stamps), Some(slot)) =
+            (self.stamps.get_mut(key as usize), self.writer.get_mut(key as usize))
         {
-            if *since != self.round {
-                *since = self.round;
+            if *stamps != self.round {
+                *stamps = self.round;
                 self.keys.push(key);
             }
-            *place = writer;
+            *slot = writer;
         }
     }
 
-    /// `seen` precedes the writer in this table of each key that it wrote as well.
+    /// For each key in this table that `seen` also wrote, orders `seen` before the key's writer.
     fn force(
         &self,
-        reading: &Reading,
+        access: &AccessSets,
         seen: u32,
         forced: &mut Vec<Forced>,
         budget: &mut Budget<'_>,
     ) -> Result<(), Stop> {
-        let written = reading.written.row(seen);
+        let written = access.written.row(seen);
         budget.spend(self.keys.len().min(written.len()))?;
         let push = |forced: &mut Vec<Forced>, later: u32| {
             if later != seen {
                 forced.push(Forced { earlier: seen, later });
             }
         };
+
         if written.len() <= self.keys.len() {
             for key in written {
                 if let Some(later) = self.get(*key) {
@@ -86,7 +87,7 @@ impl Table {
             }
         } else {
             for key in &self.keys {
-                if reading.writes(seen, *key) {
+                if access.writes(seen, *key) {
                     push(forced, count_at(&self.writer, *key as usize));
                 }
             }
@@ -97,33 +98,37 @@ impl Table {
 
 pub(super) fn read_committed(
     history: &Transactions,
-    reading: &Reading,
+    access: &AccessSets,
     budget: &mut Budget<'_>,
 ) -> Result<Vec<Forced>, Stop> {
     let mut forced = Vec::new();
     let mut later = Table::new(history.keys_count());
-    // For each transaction the reader, plus one, that read from it before the current read.
+    // For each transaction, the last reader that read from it, plus one.
     let mut first_read: Vec<u32> = vec![0; history.len()];
     let mut is_first: Vec<bool> = Vec::new();
-    for reader in reading.counted() {
-        let reads = reading.reads.row(reader);
+
+    for reader in access.included() {
+        let reads = access.reads.row(reader);
         if reads.len() < 2 {
             continue;
         }
         budget.spend(reads.len())?;
+
         is_first.clear();
         for read in reads {
-            let by = first_read.get_mut(read.writer as usize);
-            is_first.push(by.is_some_and(|by| {
-                let is_new = *by != reader.wrapping_add(1);
-                *by = reader.wrapping_add(1);
+            let last_reader = first_read.get_mut(read.writer as usize);
+            is_first.push(last_reader.is_some_and(|last_reader| {
+                let is_new = *last_reader != reader.wrapping_add(1);
+                *last_reader = reader.wrapping_add(1);
                 is_new
             }));
         }
+
+        // Iterate backwards, so that `later` holds the writer of the next read of each key.
         later.clear();
         for (read, is_first) in reads.iter().zip(&is_first).rev() {
             if *is_first {
-                later.force(reading, read.writer, &mut forced, budget)?;
+                later.force(access, read.writer, &mut forced, budget)?;
             } else if let Some(next) = later.get(read.key)
                 && next != read.writer
                 && read.writer != INITIAL
@@ -138,23 +143,25 @@ pub(super) fn read_committed(
 
 pub(super) fn read_atomic(
     history: &Transactions,
-    reading: &Reading,
+    access: &AccessSets,
     budget: &mut Budget<'_>,
 ) -> Result<Vec<Forced>, Stop> {
     let mut forced = Vec::new();
-    let mut here = Table::new(history.keys_count());
+    let mut sources = Table::new(history.keys_count());
     let mut seen: Vec<u32> = Vec::new();
-    for reader in reading.counted() {
-        let reads = reading.reads.row(reader);
+    for reader in access.included() {
+        let reads = access.reads.row(reader);
         budget.spend(reads.len())?;
-        here.clear();
+
+        sources.clear();
         seen.clear();
         for read in reads {
             if read.writer != INITIAL {
                 seen.push(read.writer);
             }
-            // Two writers of one key: each was seen when the other was read.
-            match here.get(read.key) {
+
+            // Reading one key from two writers forces each of them to precede the other.
+            match sources.get(read.key) {
                 Some(other) if other != read.writer => {
                     for (earlier, later) in [(other, read.writer), (read.writer, other)] {
                         if earlier != INITIAL {
@@ -162,35 +169,39 @@ pub(super) fn read_atomic(
                         }
                     }
                 }
-                _ => here.set(read.key, read.writer),
+                _ => sources.set(read.key, read.writer),
             }
         }
+
         if reads.len() > 1 {
             seen.sort_unstable();
             seen.dedup();
             for seen in &seen {
-                here.force(reading, *seen, &mut forced, budget)?;
+                sources.force(access, *seen, &mut forced, budget)?;
             }
         }
     }
-    sessions(history, reading, &mut forced, budget)?;
+
+    sessions(history, access, &mut forced, budget)?;
     Ok(forced)
 }
 
-/// The earlier writes of the session itself: for each session, the last writer of each key.
+/// Adds the edges forced by a session's own earlier writes. Only the last writer of each key
+/// matters.
 fn sessions(
     history: &Transactions,
-    reading: &Reading,
+    access: &AccessSets,
     forced: &mut Vec<Forced>,
     budget: &mut Budget<'_>,
 ) -> Result<(), Stop> {
     let mut last = Table::new(history.keys_count());
-    for members in by_session(history, reading).windows() {
+    for members in by_session(history, access).windows() {
         last.clear();
         for member in members {
-            let reads = reading.reads.row(*member);
-            let written = reading.written.row(*member);
+            let reads = access.reads.row(*member);
+            let written = access.written.row(*member);
             budget.spend(reads.len().saturating_add(written.len()))?;
+
             for read in reads {
                 if let Some(seen) = last.get(read.key)
                     && seen != read.writer
@@ -221,36 +232,40 @@ impl Sessions {
     }
 }
 
-pub(super) fn by_session(history: &Transactions, reading: &Reading) -> Sessions {
+pub(super) fn by_session(history: &Transactions, access: &AccessSets) -> Sessions {
     let headers = history.headers();
     let committed = || {
-        reading.counted().filter_map(|transaction| {
+        access.included().filter_map(|transaction| {
             let header = headers.get(transaction as usize)?;
             (header.ending == crate::transactions::Ending::Committed)
                 .then_some((transaction, header.session as usize))
         })
     };
+
     let mut starts = vec![0_u32; history.sessions_count().saturating_add(2)];
     for (_, session) in committed() {
         if let Some(count) = starts.get_mut(session.saturating_add(2)) {
             *count = count.saturating_add(1);
         }
     }
+
     let mut sum = 0_u32;
     for start in &mut starts {
         sum = sum.saturating_add(*start);
         *start = sum;
     }
+
     let mut members = vec![0; sum as usize];
     for (transaction, session) in committed() {
-        // Each slot is one further than its session, so that at the end it holds the session's beginning.
+        // The slots are shifted by one, so that each ends up as the start of the next session.
         if let Some(next) = starts.get_mut(session.saturating_add(1)) {
-            if let Some(place) = members.get_mut(*next as usize) {
-                *place = transaction;
+            if let Some(slot) = members.get_mut(*next as usize) {
+                *slot = transaction;
             }
             *next = next.saturating_add(1);
         }
     }
+
     starts.pop();
     Sessions { starts, members }
 }

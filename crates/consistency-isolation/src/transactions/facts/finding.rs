@@ -9,12 +9,12 @@ use crate::{
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum FaultKind {
+pub(crate) enum FindingKind {
     /// The reader does not see its own last write.
     Internal,
-    /// The reader saw two states of one key, although its level has one.
+    /// The reader saw two states of one key, although the level requires a single snapshot.
     NonRepeatable,
-    /// The reader saw what it writes itself only later.
+    /// The reader saw one of its own later writes.
     FutureRead,
     /// The reader saw a value without a writer.
     ThinAir,
@@ -32,19 +32,19 @@ pub(crate) enum FaultKind {
     TornAppends,
 }
 
-/// One such finding. `value` may be [`NONE`].
+/// One non-cycle anomaly. `value` may be [`NONE`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Fault {
-    pub(crate) kind: FaultKind,
+pub(crate) struct Finding {
+    pub(crate) kind: FindingKind,
     pub(crate) key: u32,
     pub(crate) value: u32,
     pub(crate) reader: u32,
-    /// The micro-operation that read, counted within its transaction.
+    /// The index of the read within its transaction.
     pub(crate) step: u32,
     pub(crate) writer: u32,
 }
 
-impl FaultKind {
+impl FindingKind {
     pub(crate) const fn rule(self) -> Rule {
         match self {
             Self::Internal => rules::INTERNAL,
@@ -60,23 +60,24 @@ impl FaultKind {
     }
 }
 
-impl Fault {
+impl Finding {
     pub(crate) fn anomaly(&self, history: &Transactions) -> Anomaly {
         let id = |transaction: u32| OperationId(transaction as usize);
         let writer = if self.writer == NONE { self.reader } else { self.writer };
         let (key, value) = (history.key(self.key), history.value(self.value));
         let (source, target, reason) = match self.kind {
-            FaultKind::TornAppends => {
+            FindingKind::TornAppends => {
                 return Anomaly::of(self.kind.rule(), self.torn(history));
             }
-            FaultKind::AbortedRead => (writer, self.reader, Reason::ReadsAborted { key, value }),
-            FaultKind::IntermediateRead => {
+            FindingKind::AbortedRead => (writer, self.reader, Reason::ReadsAborted { key, value }),
+            FindingKind::IntermediateRead => {
                 let newer = self.written(history).last().copied().unwrap_or(Transactions::NIL);
                 let newer = history.value(newer);
                 (writer, self.reader, Reason::ReadsIntermediate { key, value, newer })
             }
             _ => (self.reader, writer, Reason::Because(self.clause(history, &key, &value))),
         };
+
         let edge = Edge { source: id(source), target: id(target), reason };
         Anomaly::of(self.kind.rule(), vec![edge])
     }
@@ -96,8 +97,9 @@ impl Fault {
         let micros = history.micros_of(self.reader as usize);
         let read = self.read(history);
         let seen = || read.map_or(Value::Nil, |read| seen_value(history, read));
+
         match self.kind {
-            FaultKind::Internal => {
+            FindingKind::Internal => {
                 let mut before = micros.iter().take(self.step as usize);
                 let own = before.rfind(|micro| micro.is_write() && micro.key == self.key);
                 let own = own.map_or(Value::Nil, |own| history.value(own.value));
@@ -106,23 +108,23 @@ impl Fault {
                     "the transaction wrote {own} to {key} and then read {seen} there, not its own write"
                 )
             }
-            FaultKind::NonRepeatable => {
+            FindingKind::NonRepeatable => {
                 let of_key = |micro: &&Micro| !micro.is_write() && micro.key == self.key;
                 let first = micros.iter().find(of_key);
                 let first = first.map_or(Value::Nil, |first| seen_value(history, *first));
                 let seen = seen();
                 format!("the transaction read {first} from {key}, and later {seen}")
             }
-            FaultKind::FutureRead => {
+            FindingKind::FutureRead => {
                 format!("the transaction read {value} from {key} before it wrote that itself")
             }
-            FaultKind::ThinAir => {
+            FindingKind::ThinAir => {
                 format!("the transaction read {value} from {key}, which nobody ever wrote there")
             }
-            FaultKind::Duplicate => {
+            FindingKind::Duplicate => {
                 format!("the transaction read a list from {key} that holds {value} twice")
             }
-            FaultKind::Reordered => {
+            FindingKind::Reordered => {
                 format!(
                     "a list read from {key} has the appends of one transaction in another order"
                 )
@@ -146,30 +148,35 @@ impl Fault {
         })
     }
 
-    /// Another transaction appended between two appends of the writer.
+    /// The ww cycle that results when another transaction appends between two appends of the
+    /// writer.
     fn torn(&self, history: &Transactions) -> Vec<Edge> {
         let list = self.read(history).map_or(&[][..], |read| history.list(read));
-        let place = |value: u32| list.iter().position(|it| *it == value);
+        let index = |value: u32| list.iter().position(|it| *it == value);
         let own = self.written(history);
         let mut pairs = own.iter().zip(own.iter().skip(1));
-        let apart = pairs.find(|(older, newer)| {
-            place(**older).map(|place| place.saturating_add(1)) != place(**newer)
+        let gap = pairs.find(|(older, newer)| {
+            index(**older).map(|index| index.saturating_add(1)) != index(**newer)
         });
-        let Some((older, newer)) = apart else { return Vec::new() };
-        let beyond = place(*newer).is_none();
-        let end = place(*newer).unwrap_or(list.len());
+        let Some((older, newer)) = gap else { return Vec::new() };
+
+        let beyond = index(*newer).is_none();
+        let end = index(*newer).unwrap_or(list.len());
         let between = end.checked_sub(1).and_then(|before| list.get(before)).copied();
         let Some(between) = between else { return Vec::new() };
-        let is_it = |number: &usize| {
+
+        // Find the transaction that appended the intervening element.
+        let is_match = |number: &usize| {
             let mut micros = history.micros_of(*number).iter();
             history.ending(*number as u32) != Some(Ending::Aborted)
                 && micros.any(|micro| {
                     (micro.kind, micro.key, micro.value) == (MicroKind::Append, self.key, between)
                 })
         };
-        let other = OperationId((0..history.len()).find(is_it).unwrap_or(0));
+        let other = OperationId((0..history.len()).find(is_match).unwrap_or(0));
         let (writer, reader) =
             (OperationId(self.writer as usize), OperationId(self.reader as usize));
+
         let key = || history.key(self.key);
         let [older, between, newer] = [*older, between, *newer].map(|value| history.value(value));
         let first = Reason::AppendsBehind { key: key(), older, newer: between.clone(), reader };

@@ -26,30 +26,30 @@ pub(super) struct Version {
     pub(super) later: u32,
     /// The reader of the list that shows this order.
     pub(super) reader: u32,
-    /// Whether that list does not contain the later version.
+    /// Whether the later version is missing from that list.
     pub(super) is_beyond: bool,
 }
 
 #[derive(Debug)]
-pub(super) struct Reading {
-    /// Whether a transaction counts as committed: it committed, or its writes were read.
-    counts: Vec<bool>,
-    /// For each transaction its reads from others, in program order.
+pub(super) struct AccessSets {
+    /// Whether each transaction is included: it committed, or its writes were read.
+    is_included: Vec<bool>,
+    /// The external reads of each transaction, in program order.
     pub(super) reads: Rows<Read>,
-    /// For each transaction the keys it wrote, ascending, without duplicates.
+    /// The keys that each transaction wrote, ascending and without duplicates.
     pub(super) written: Rows<u32>,
-    /// The order of versions that lists show.
+    /// The version order that list reads reveal.
     pub(super) versions: Vec<Version>,
-    /// For each transaction that counts the previous one in its session order.
+    /// The session predecessor of each included transaction.
     pub(super) follows: Vec<u32>,
     is_list: Vec<bool>,
 }
 
-impl Reading {
+impl AccessSets {
     pub(super) fn new(facts: Facts<'_>) -> Self {
         let count = facts.history.len();
-        let blank = Read { key: 0, writer: INITIAL, step: 0 };
-        let mut reads = Rows::group(count, blank, || {
+        let placeholder = Read { key: 0, writer: INITIAL, step: 0 };
+        let mut reads = Rows::group(count, placeholder, || {
             facts.keys().flat_map(|key| {
                 let writers = facts.writers(key);
                 facts.reads.row(key).iter().map(move |read| {
@@ -59,22 +59,24 @@ impl Reading {
             })
         });
         reads.each_row(&mut |row| row.sort_unstable_by_key(|read| read.step));
+
         let written = Rows::group(count, 0, || {
             let each = |key| facts.writers(key).iter().map(move |writer| (*writer, key));
             facts.keys().flat_map(each)
         });
+
         Self {
             reads,
             written,
             versions: versions(&facts),
-            follows: follows(facts.history, &facts.takes_part),
-            counts: facts.takes_part,
+            follows: follows(facts.history, &facts.is_included),
+            is_included: facts.is_included,
             is_list: facts.is_list,
         }
     }
 
-    pub(super) fn counts(&self, transaction: u32) -> bool {
-        self.counts.get(transaction as usize) == Some(&true)
+    pub(super) fn is_included(&self, transaction: u32) -> bool {
+        self.is_included.get(transaction as usize) == Some(&true)
     }
 
     pub(super) fn writes(&self, transaction: u32, key: u32) -> bool {
@@ -85,15 +87,16 @@ impl Reading {
         self.is_list.get(key as usize) == Some(&true)
     }
 
-    /// The transactions that count, ascending.
-    pub(super) fn counted(&self) -> impl Iterator<Item = u32> + '_ {
+    /// The included transactions, ascending.
+    pub(super) fn included(&self) -> impl Iterator<Item = u32> + '_ {
         (0_u32..)
-            .zip(&self.counts)
-            .filter_map(|(transaction, counts)| counts.then_some(transaction))
+            .zip(&self.is_included)
+            .filter_map(|(transaction, is_included)| is_included.then_some(transaction))
     }
 }
 
-/// An append that is not in the longest list follows it, because a list never loses an element.
+/// Infers the version order of lists. An append that is missing from the longest list follows it,
+/// because lists only grow.
 fn versions(facts: &Facts<'_>) -> Vec<Version> {
     let mut versions = Vec::new();
     for key in facts.keys().filter(|key| facts.is_list(*key)) {
@@ -103,27 +106,29 @@ fn versions(facts: &Facts<'_>) -> Vec<Version> {
             let (earlier, later) = (*earlier, *later);
             versions.push(Version { key, earlier, later, reader, is_beyond });
         };
+
         for (earlier, later) in ordered.iter().zip(ordered.iter().skip(1)) {
             add(earlier, later, false);
         }
         if let Some(last) = ordered.last() {
-            facts.loose(key).iter().for_each(|later| add(last, later, true));
+            facts.unordered(key).iter().for_each(|later| add(last, later, true));
         }
     }
     versions
 }
 
-/// A committed transaction precedes all later ones of its session. An indeterminate one precedes none, because it may
-/// take effect at any time.
-fn follows(history: &Transactions, counts: &[bool]) -> Vec<u32> {
+/// Computes the session predecessors. An indeterminate transaction is never a predecessor, because
+/// it may take effect at any time.
+fn follows(history: &Transactions, is_included: &[bool]) -> Vec<u32> {
     let mut last = vec![INITIAL; history.sessions_count()];
     let mut follows = vec![INITIAL; history.len()];
-    let all = history.headers().iter().zip(counts).zip(&mut follows);
-    for (transaction, ((header, counts), follows)) in (0_u32..).zip(all) {
+    let all = history.headers().iter().zip(is_included).zip(&mut follows);
+    for (transaction, ((header, is_included), follows)) in (0_u32..).zip(all) {
         let Some(last) = last.get_mut(header.session as usize) else {
             continue;
         };
-        if *counts {
+
+        if *is_included {
             *follows = *last;
         }
         if header.ending == Ending::Committed {
