@@ -31,11 +31,16 @@ pub(crate) fn count_within<T: Command>(
 }
 
 /// The length of the longest prefix within both limits; at least 1. Each command costs its weight
-/// plus `each` bytes.
-fn prefix<T: Command>(commands: &[T], entries_max: usize, bytes_max: usize, each: usize) -> usize {
+/// plus `overhead` bytes.
+fn prefix<T: Command>(
+    commands: &[T],
+    entries_max: usize,
+    bytes_max: usize,
+    overhead: usize,
+) -> usize {
     let mut bytes = 0_usize;
     let fits = |command: &&T| {
-        bytes = bytes.saturating_add(command.weight_bytes().saturating_add(each));
+        bytes = bytes.saturating_add(command.weight_bytes().saturating_add(overhead));
         bytes <= bytes_max
     };
     let commands = commands.iter().take(entries_max);
@@ -206,8 +211,8 @@ impl<T: Command> Batch<T> {
     /// Raises the weight to match the measured size, if the commands underestimate it.
     pub(crate) fn with_message_bytes(mut self, bytes: usize) -> Self {
         // A record has one more byte, for its tag.
-        let lacking = bytes.saturating_sub(self.message_bytes().saturating_add(1));
-        self.weight_bytes = self.weight_bytes.saturating_add(lacking);
+        let shortfall = bytes.saturating_sub(self.message_bytes().saturating_add(1));
+        self.weight_bytes = self.weight_bytes.saturating_add(shortfall);
         self
     }
 
@@ -221,14 +226,14 @@ impl<T: Command> Batch<T> {
         self.part(from, to)
     }
 
-    /// Whether it was cut from a larger batch, whose measured size says nothing about its parts.
+    /// Whether this is a slice of a larger batch, whose measured size does not apply to the slice.
     pub(crate) fn is_slice(&self) -> bool {
         self.shared.as_ref().is_some_and(|shared| self.len() < shared.len())
     }
 
     /// The suffix that starts at `from`.
     #[inline]
-    pub(crate) fn into_end(self, from: Index) -> Option<Self> {
+    pub(crate) fn into_suffix(self, from: Index) -> Option<Self> {
         if from <= self.first {
             return Some(self);
         }
@@ -267,11 +272,11 @@ impl<T: Command> Batch<T> {
 
     /// Like [`beginning`](Self::beginning), without a clone.
     #[inline]
-    pub(crate) fn into_beginning(self, entries_max: usize, bytes_max: usize) -> Self {
+    pub(crate) fn into_prefix(self, entries_max: usize, bytes_max: usize) -> Self {
         self.cut(entries_max, bytes_max, 0)
     }
 
-    /// Whether it is within both limits, and has no slow command.
+    /// Whether the batch is within both limits, and has no slow command.
     #[inline]
     pub(crate) fn fits_page(&self, entries_max: usize, bytes_max: usize) -> bool {
         self.len() <= entries_max
@@ -281,13 +286,13 @@ impl<T: Command> Batch<T> {
 
     /// The prefix up to and including the first slow command.
     #[inline]
-    pub(crate) fn into_quick(self) -> Self {
+    pub(crate) fn through_first_slow(self) -> Self {
         let slow = self.entries().iter().position(Command::is_slow);
-        let beginning = slow.and_then(|at| self.slice(self.first, self.first.plus(at as u64)));
-        beginning.unwrap_or(self)
+        let quick = slow.and_then(|at| self.slice(self.first, self.first.plus(at as u64)));
+        quick.unwrap_or(self)
     }
 
-    /// Whether one message can carry all of it, even with the longest header.
+    /// Whether one message can carry the whole batch, even with the longest header.
     #[inline]
     pub(crate) fn fits_message(&self, entries_max: usize, bytes_max: usize) -> bool {
         let bytes_max = bytes_max.saturating_sub(MESSAGE_BYTES + BATCH_BYTES);
@@ -307,23 +312,23 @@ impl<T: Command> Batch<T> {
     }
 
     #[inline]
-    fn cut(self, entries_max: usize, bytes_max: usize, each: usize) -> Self {
-        if self.len() <= entries_max && self.weight_with(each) <= bytes_max {
+    fn cut(self, entries_max: usize, bytes_max: usize, overhead: usize) -> Self {
+        if self.len() <= entries_max && self.weight_with(overhead) <= bytes_max {
             return self;
         }
-        self.shorten(entries_max, bytes_max, each)
+        self.shorten(entries_max, bytes_max, overhead)
     }
 
     #[inline(never)]
-    fn shorten(self, entries_max: usize, bytes_max: usize, each: usize) -> Self {
-        let count = prefix(self.entries(), entries_max, bytes_max, each);
+    fn shorten(self, entries_max: usize, bytes_max: usize, overhead: usize) -> Self {
+        let count = prefix(self.entries(), entries_max, bytes_max, overhead);
         let beginning = self.slice(self.first, self.first.plus(count as u64 - 1));
         beginning.unwrap_or(self)
     }
 
-    fn weight_with(&self, each: usize) -> usize {
+    fn weight_with(&self, overhead: usize) -> usize {
         let commands = if self.is_blank() { 0 } else { self.len() };
-        self.weight_bytes.saturating_add(commands.saturating_mul(each))
+        self.weight_bytes.saturating_add(commands.saturating_mul(overhead))
     }
 
     /// The encoded size of the term, first index, count and tag.
@@ -470,7 +475,7 @@ pub struct Entries<T> {
     /// The batches after the first.
     #[expect(
         clippy::box_collection,
-        reason = "rarely there: one word instead of three keeps messages small"
+        reason = "usually `None`, and one word instead of three keeps messages small"
     )]
     tail: Option<Box<Vec<Batch<T>>>>,
 }
@@ -537,12 +542,12 @@ impl<T> Entries<T> {
 
     /// Passes the batches to `take` in order, and stops at the first `false`.
     #[inline]
-    pub(crate) fn all_taken(self, mut take: impl FnMut(Batch<T>) -> bool) -> bool {
+    pub(crate) fn consume_while(self, mut take: impl FnMut(Batch<T>) -> bool) -> bool {
         self.head.is_none_or(&mut take)
             && self.tail.is_none_or(|tail| tail.into_iter().all(&mut take))
     }
 
-    /// A chain of one batch.
+    /// A sequence of one batch.
     #[inline]
     pub(crate) const fn one(batch: Batch<T>) -> Self {
         Self { head: Some(batch), tail: None }

@@ -1,8 +1,8 @@
 //! Log compaction: snapshots, and when to take them.
 //!
-//! A [`Snapshot`] is a list of commands that rebuilds the state, and a [`SnapshotSchedule`] says
-//! when one is due. A state that stays in a database exchanges [`SnapshotTask`]s and
-//! [`SnapshotReport`]s with the node instead.
+//! A [`Snapshot`] is a list of commands that rebuilds the state, and a [`SnapshotSchedule`] decides
+//! when to take one. An application that keeps its state in a database exchanges [`SnapshotTask`]s
+//! and [`SnapshotReport`]s with the node instead.
 
 pub use crate::external::{SnapshotReport, SnapshotTask, ViewId};
 pub use crate::schedule::{SnapshotSchedule, Turn};

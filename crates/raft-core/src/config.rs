@@ -98,7 +98,7 @@ pub struct Config {
     pub(crate) election_delay_ns: u64,
     /// A node raises it in its own copy when it installs an external snapshot.
     pub(crate) last_applied: Index,
-    /// With external snapshots: the position of the database at the start.
+    /// With external snapshots: the position of the database on startup.
     pub(crate) external_state: Option<Position>,
     pub(crate) imports_state: bool,
     pub(crate) transfer_log_bytes_max: usize,
@@ -199,7 +199,7 @@ impl Config {
     /// cluster.take_events(one);
     ///
     /// cluster.crash(one, 0)?;
-    /// cluster.configure(one, config.last_applied(Index(2)))?; // as its database says
+    /// cluster.configure(one, config.last_applied(Index(2)))?; // read from its database
     /// cluster.restart(one)?;
     /// cluster.run(Duration::from_secs(1))?;
     /// let is_command =
@@ -506,8 +506,8 @@ impl Config {
     pub const fn frame_bytes_max(&self) -> usize {
         let append = self.append_bytes_max;
         let command = self.command_bytes_max;
-        let heaviest = if append > command { append } else { command };
-        heaviest.saturating_add(OVERHEAD_BYTES)
+        let largest = if append > command { append } else { command };
+        largest.saturating_add(OVERHEAD_BYTES)
     }
 
     /// Lowers the limits to those of the environment.
@@ -515,8 +515,8 @@ impl Config {
         let bytes_max = limits.bytes_max();
         let room = bytes_max.saturating_sub(OVERHEAD_BYTES);
 
-        // A default gives way silently, but two explicit limits that conflict are a mistake that
-        // the user must see.
+        // A default is lowered silently, but a conflict between two explicit limits is reported as
+        // an error.
         let is_chosen = |value: usize, default: usize| limits.is_chosen() && value != default;
         let of_command = (self.command_bytes_max, COMMAND_BYTES_MAX, "command_bytes_max");
         let of_append = (self.append_bytes_max, APPEND_BYTES_MAX, "append_bytes_max");

@@ -20,15 +20,15 @@ const ENTRIES_SHOWN: u64 = 24;
 
 impl<T: Command> Describe for Raft<T> {
     fn message(message: &Message<T>) -> String {
-        let answer = |granted: &bool| if *granted { "yes" } else { "no" };
+        let yes_or_no = |granted: &bool| if *granted { "yes" } else { "no" };
         match message {
             Message::PreVote { term, last } => format!("pre-vote  in {term}, log ends {last}?"),
             Message::PreVoteReply { term, granted } => {
-                format!("pre-vote  {term}: {}", answer(granted))
+                format!("pre-vote  {term}: {}", yes_or_no(granted))
             }
             Message::Vote { term, last } => format!("vote      in {term}, log ends {last}?"),
             Message::VoteReply { term, granted } => {
-                format!("vote      {term}: {}", answer(granted))
+                format!("vote      {term}: {}", yes_or_no(granted))
             }
             Message::TransferVote { term, last } => {
                 format!("vote      in {term}, log ends {last}? The leader wants it")

@@ -118,7 +118,7 @@ impl<T> Request<T> {
 /// ] {
 ///     match event {
 ///         Event::Committed(batch) => sum += batch.entries().iter().sum::<u64>(),
-///         Event::Proposed { .. } => assert_eq!(sum, 42, "applied before it is answered"),
+///         Event::Proposed { .. } => assert_eq!(sum, 42, "applied before the response"),
 ///         _ => {}
 ///     }
 /// }

@@ -1,4 +1,4 @@
-//! The application's interface for external snapshots: Raft's tasks, and the reports on them.
+//! Application interface for external snapshots: the tasks that Raft issues, and their results.
 
 use alloc::vec::Vec;
 
@@ -16,26 +16,26 @@ pub struct ViewId(pub u64);
 /// delivered. The tasks may run on another thread. If one fails, stop the node.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum SnapshotTask<T> {
-    /// Read the next commands of a view, and answer with [`SnapshotReport::Read`]. A view is read
-    /// once, from its start to its end, and has at most one unanswered task.
+    /// Read the next commands of a view, and report [`SnapshotReport::Read`]. A view is read once,
+    /// from start to end, and has at most one pending task.
     Read {
         /// The view.
         view: ViewId,
         /// Whether to open the view first, on the current state. That state need not be durable.
         is_first: bool,
-        /// The suggested number of commands. Raft splits a longer answer.
+        /// The suggested number of commands. Raft splits a longer result.
         commands_max: usize,
-        /// Their suggested total weight. Raft splits a heavier answer.
+        /// Their suggested total weight. Raft splits a larger result.
         bytes_max: usize,
     },
-    /// Drop a view. Every opened view gets this task, which has no answer.
+    /// Drop a view. Every opened view gets this task, which needs no report.
     Close {
         /// The view.
         view: ViewId,
     },
-    /// Add commands from a peer to the staging area, and answer with [`SnapshotReport::Stored`].
-    /// They need not be durable, and must not affect the live state. At most four of these tasks
-    /// are unanswered.
+    /// Add commands from a peer to the staging area, and report [`SnapshotReport::Stored`]. They
+    /// need not be durable, and must not affect the live state. At most four of these tasks are
+    /// pending.
     Store {
         /// The last entry that the snapshot includes.
         position: Position,
@@ -44,13 +44,13 @@ pub enum SnapshotTask<T> {
         /// Whether to empty the staging area first.
         is_first: bool,
     },
-    /// Replace the live state by the staging area, atomically and durably, and answer with
-    /// [`SnapshotReport::Installed`]. The node delivers no entries meanwhile.
+    /// Replace the live state with the staging area, atomically and durably, and report
+    /// [`SnapshotReport::Installed`]. The node delivers no entries in the meantime.
     Install {
         /// The position of the new state, to be stored in the same transaction.
         position: Position,
     },
-    /// Drop the staging area. This task has no answer.
+    /// Drop the staging area. This task needs no report.
     Discard,
 }
 
@@ -68,7 +68,7 @@ pub enum SnapshotReport<T> {
         /// Whether the view has no further commands.
         is_last: bool,
     },
-    /// The oldest unanswered [`SnapshotTask::Store`] is complete.
+    /// The oldest pending [`SnapshotTask::Store`] is complete.
     Stored,
     /// The new state is durable.
     Installed,

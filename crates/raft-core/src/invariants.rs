@@ -236,8 +236,8 @@ pub fn agreement<'a, T: Command + PartialEq + 'a>(
 
         let leader = node.config().id();
         let term = node.term();
-        // Whatever a node of this or an older term knows as committed was committed by this leader
-        // or an earlier one.
+        // An entry committed on a node of this or an older term was committed by this leader or an
+        // earlier one.
         let older = nodes.iter().filter(|other| other.term() <= term);
         let missing = older
             .map(|other| (other, other.commit()))
@@ -342,14 +342,14 @@ pub struct InvariantChecker<T> {
     committed_in: Vec<Run>,
     /// The membership in effect on the node that committed the last entry, if membership changes
     /// are enabled. It may not be durable anywhere yet.
-    in_force: Option<Members>,
+    active_members: Option<Members>,
     /// The committed configuration entries.
     members: BTreeMap<Index, Members>,
     /// The latest snapshots, by last included index.
     snapshots: BTreeMap<Index, Snapshot<T>>,
     /// Whether snapshots of one state may have different commands.
     has_any_layout: bool,
-    seen: SortedMap<NodeId, Seen>,
+    seen: SortedMap<NodeId, Observation>,
 }
 
 /// Consecutive entries that were committed in one term, which may be later than their own.
@@ -361,12 +361,12 @@ struct Run {
 
 /// The state of a node at its last observation.
 #[derive(Clone, Copy, Debug)]
-struct Seen {
+struct Observation {
     term: Term,
     vote: Option<NodeId>,
     commit: Index,
     snapshot: Index,
-    led: bool,
+    is_leader: bool,
 }
 
 /// The number of snapshots retained for comparison with those of slower nodes.
@@ -380,7 +380,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
             leaders: BTreeMap::new(),
             committed: Log::new(),
             committed_in: Vec::new(),
-            in_force: None,
+            active_members: None,
             members: BTreeMap::new(),
             snapshots: BTreeMap::new(),
             has_any_layout: false,
@@ -410,20 +410,20 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
     pub fn observe(&mut self, node: &Raft<T>) -> Result<(), InvariantViolation> {
         let id = node.config().id();
         let before = self.seen.get(&id).copied();
-        let now = Seen {
+        let now = Observation {
             term: node.term(),
             vote: node.vote(),
             commit: node.commit(),
             snapshot: node.snapshot().map_or(Index(0), |it| it.position().index),
-            led: node.role() == Role::Leader,
+            is_leader: node.role() == Role::Leader,
         };
         if let Some(before) = before {
-            went_back(id, before, now)?;
+            check_monotonic(id, before, now)?;
         }
 
         // A leader only appends, so one check at its election covers its whole term.
-        let was_leading = before.is_some_and(|seen| seen.led && seen.term == now.term);
-        if now.led && !was_leading {
+        let was_leading = before.is_some_and(|seen| seen.is_leader && seen.term == now.term);
+        if now.is_leader && !was_leading {
             note_leader(&mut self.leaders, node)?;
             self.leader_completeness(node)?;
         }
@@ -475,7 +475,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
             }
         }
 
-        let mut systems = systems.into_iter().flatten().chain(&self.in_force);
+        let mut systems = systems.into_iter().flatten().chain(&self.active_members);
         let is_held = |members: &Members| members.is_write_quorum(|id| holders.contains(id));
         if last.index == Index(0) || systems.any(is_held) {
             return Ok(());
@@ -484,8 +484,8 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
     }
 
     fn leader_completeness(&self, leader: &Raft<T>) -> Result<(), InvariantViolation> {
-        // Only earlier terms bind a leader: one that wins a delayed election may lack what a later
-        // term has committed meanwhile (§5.4).
+        // Only commits of earlier terms are required: the winner of a delayed election may lack
+        // entries that were committed in a later term (§5.4).
         let runs = self.committed_in.partition_point(|run| run.term < leader.term());
         let Some(&Run { last, .. }) =
             runs.checked_sub(1).and_then(|run| self.committed_in.get(run))
@@ -523,8 +523,8 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
         let fresh: Vec<Batch<T>> =
             node.log().range(self.committed.last().index.next(), node.commit()).collect();
         let can_change = !fresh.is_empty() && node.config().is_open;
-        if can_change && self.in_force.as_ref() != node.members() {
-            self.in_force = node.members().cloned();
+        if can_change && self.active_members.as_ref() != node.members() {
+            self.active_members = node.members().cloned();
         }
 
         for batch in fresh {
@@ -585,7 +585,11 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
     }
 }
 
-fn went_back(node: NodeId, before: Seen, now: Seen) -> Result<(), InvariantViolation> {
+fn check_monotonic(
+    node: NodeId,
+    before: Observation,
+    now: Observation,
+) -> Result<(), InvariantViolation> {
     let changed_vote = now.term == before.term && before.vote.is_some() && now.vote != before.vote;
     let what = if now.term < before.term {
         "term"

@@ -125,7 +125,7 @@ impl<T> Log<T> {
     /// The batch that contains `index`.
     #[inline]
     pub(crate) fn find(&self, index: Index) -> Option<&Batch<T>> {
-        // Nearly every look-up is near the end.
+        // Nearly every lookup is near the end.
         if let Some(last) = self.batches.last()
             && index >= last.first()
         {
@@ -137,7 +137,7 @@ impl<T> Log<T> {
     /// The offset in `batches` of the batch that contains `index`.
     #[inline]
     fn slot(&self, index: Index) -> Option<usize> {
-        // Nearly every look-up is for one of the last two.
+        // Nearly every lookup is in one of the last two batches.
         let last = self.batches.len().checked_sub(1)?;
         let begins = |slot: &usize| self.batches.get(*slot).is_some_and(|it| it.first() <= index);
         let near = [Some(last), last.checked_sub(1)].into_iter().flatten().find(begins);
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn every_index_is_found_in_a_log_of_uneven_batches() {
+    fn term_at_handles_uneven_batch_sizes() {
         let mut log = Log::<u64>::new();
         let (mut first, mut terms) = (1, std::vec![0]);
         for length in [1, 3, 1, 7, 2, 1, 1, 5, 64, 1, 2] {
@@ -357,6 +357,7 @@ mod tests {
             terms.extend((0..length).map(|_| term.0));
             first += length;
         }
+
         for (index, &term) in (0..).zip(&terms) {
             assert_eq!(log.term_at(Index(index)), Some(Term(term)), "at {index}");
         }

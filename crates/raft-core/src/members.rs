@@ -35,7 +35,7 @@ pub(crate) const MEMBERS_BYTES: usize = 2_048;
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
-#[cfg_attr(feature = "serde", serde(try_from = "serial::Claimed"))]
+#[cfg_attr(feature = "serde", serde(try_from = "serial::Unvalidated"))]
 pub struct Members {
     voters: QuorumSystem<NodeId>,
     /// `C_old`, in a joint configuration.
@@ -297,18 +297,18 @@ mod serial {
     /// A deserialized membership, before validation.
     #[derive(serde::Deserialize)]
     #[serde(rename = "Members")]
-    pub(super) struct Claimed {
+    pub(super) struct Unvalidated {
         voters: QuorumSystem<NodeId>,
         outgoing: Option<QuorumSystem<NodeId>>,
         learners: Vec<NodeId>,
     }
 
-    impl TryFrom<Claimed> for Members {
+    impl TryFrom<Unvalidated> for Members {
         type Error = ConfigError;
 
-        fn try_from(claimed: Claimed) -> Result<Self, ConfigError> {
-            let members = Self::new(claimed.voters)?.with_learners(claimed.learners)?;
-            let outgoing = claimed.outgoing.map(Self::new).transpose()?;
+        fn try_from(raw: Unvalidated) -> Result<Self, ConfigError> {
+            let members = Self::new(raw.voters)?.with_learners(raw.learners)?;
+            let outgoing = raw.outgoing.map(Self::new).transpose()?;
             let members = Self { outgoing: outgoing.map(|old| old.voters), ..members };
             match members.ids().len() {
                 0..=VOTERS_MAX => Ok(members),

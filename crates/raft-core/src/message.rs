@@ -16,7 +16,7 @@
 //! `src/raft/catch_up.rs`.
 //!
 //! Every message carries a term. A node that sees a higher term adopts it and becomes a follower,
-//! and the sender of a stale request is told the current term. Pre-Vote is the exception: it
+//! and the sender of a stale request receives the current term. Pre-Vote is the exception: it
 //! carries a term that the sender has not entered.
 
 use alloc::boxed::Box;
@@ -143,7 +143,7 @@ pub enum Message<T> {
         /// The offset up to which the follower has the snapshot.
         held: Index,
     },
-    /// Tells the target of a leadership transfer to start an election immediately (dissertation
+    /// Makes the target of a leadership transfer start an election immediately (dissertation
     /// §3.10).
     TimeoutNow {
         /// The leader's term.
@@ -186,17 +186,6 @@ pub struct SnapshotHead {
 }
 
 /// The result of the AppendEntries consistency check.
-///
-/// ```
-/// use raft_core::parts::Verdict;
-/// use raft_core::{Index, Position, Term};
-/// // "I have no entry 9 of your term 5; my last one not newer than that is entry 6 of term 4."
-/// let verdict = Verdict::Conflict {
-///     previous: Index(9),
-///     hint: Position { term: Term(4), index: Index(6) },
-/// };
-/// assert_ne!(verdict, Verdict::Matched { index: Index(9) });
-/// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Verdict {
@@ -244,8 +233,8 @@ impl<T> Message<T> {
     /// use raft_core::{Index, Message, Position, Term};
     /// let last = Position { term: Term(2), index: Index(7) };
     /// let verdict = Verdict::Conflict { previous: last.index, hint: last };
-    /// let question = Message::<u64>::AppendReply { term: Term(3), round: u64::MAX, verdict };
-    /// assert!(question.is_loan());
+    /// let request = Message::<u64>::AppendReply { term: Term(3), round: u64::MAX, verdict };
+    /// assert!(request.is_loan());
     /// ```
     #[must_use]
     pub const fn is_loan(&self) -> bool {

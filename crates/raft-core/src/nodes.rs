@@ -9,10 +9,10 @@ pub(crate) struct Nodes<'a>(pub(crate) &'a [NodeId]);
 
 impl fmt::Display for Nodes<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut between = "{";
+        let mut separator = "{";
         for node in self.0 {
-            write!(f, "{between}{node}")?;
-            between = ", ";
+            write!(f, "{separator}{node}")?;
+            separator = ", ";
         }
         f.write_str(if self.0.is_empty() { "{}" } else { "}" })
     }

@@ -8,7 +8,7 @@
 //! | follower | election timeout | pre-candidate, or candidate if it is a quorum by itself |
 //! | pre-candidate | a read quorum grants pre-votes, and a write quorum has responded | candidate in the next term |
 //! | pre-candidate, candidate | election timeout, once its own vote is durable | pre-candidate |
-//! | pre-candidate, candidate | hears from the leader of the term | follower |
+//! | pre-candidate, candidate | receives a request from the leader of the term | follower |
 //! | pre-candidate | receives catch-up entries from a voter | follower without a leader, then pre-candidate |
 //! | candidate | a read quorum grants votes; its own counts once durable | leader; appends a no-op entry |
 //! | leader | CheckQuorum fails (dissertation §6.2), its disk stalls, or its removal commits | follower |
@@ -83,13 +83,13 @@ use crate::{
 use catch_up::CatchUp;
 use durability::Durability;
 use external::External;
-use follower::Addition;
+use follower::Payload;
 use keepalive::Stalls;
 use leader::Leadership;
 use membership::Membership;
 use requests::Waiting;
 use sizing::Sizer;
-use snapshots::{Arriving, Snapshots, Source};
+use snapshots::{Chunk, Snapshots, Source};
 
 /// One node of a Raft cluster: a sans-IO state machine that implements [`Process`].
 ///
@@ -136,14 +136,14 @@ pub struct Raft<T> {
     sizer: Sizer<T>,
     /// The election deadline. A message from the leader or a granted vote resets it.
     election_due: Time,
-    /// When this node last heard from the current leader.
-    leader_heard: Option<Time>,
+    /// When this node last received a request from the current leader.
+    leader_contact: Option<Time>,
     /// When this node last acknowledged any leader, whose lease may depend on that.
-    bound_from: Option<Time>,
+    leader_acked_at: Option<Time>,
     /// When the disk last acknowledged a record or was last idle.
-    disk_heard: Time,
+    disk_acked_at: Time,
     /// The node's [`Context::busy_time`] at that moment.
-    disk_heard_busy: Duration,
+    disk_acked_busy: Duration,
     stalls: Stalls,
     /// The node could not campaign because its state machine is ahead of its log.
     has_withheld_election: bool,
@@ -160,7 +160,7 @@ enum RoleState {
         granted: Votes,
         /// The voters that responded at all. Without a write quorum of them, a leader could not
         /// commit.
-        answered: Votes,
+        responded: Votes,
     },
     Candidate {
         granted: Votes,
@@ -170,7 +170,7 @@ enum RoleState {
     Leader(Leadership),
 }
 
-/// A term and its leader, as far as this node knows them.
+/// A term and its leader, if known.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct KnownLeader {
     term: Term,
@@ -426,7 +426,7 @@ impl<T: Command> Raft<T> {
         }
 
         // Before the crash it may have acknowledged a leader whose lease is still running.
-        self.bound_from = (self.term > Term(0)).then_some(cx.now());
+        self.leader_acked_at = (self.term > Term(0)).then_some(cx.now());
         self.reset_election(cx);
     }
 
@@ -448,11 +448,11 @@ impl<T: Command> Raft<T> {
         // Any higher term ends this node's role (§5.1). A pre-vote and its grant only name a term
         // that the pre-candidate has not entered, so they must not disrupt the cluster
         // (dissertation §9.6).
-        let binds = !matches!(
+        let adopts_term = !matches!(
             message,
             Message::PreVote { .. } | Message::PreVoteReply { granted: true, .. }
         );
-        if binds && message.term() > self.term {
+        if adopts_term && message.term() > self.term {
             self.become_follower(message.term(), cx);
         }
 
@@ -504,16 +504,16 @@ impl<T: Command> Raft<T> {
     fn on_peer_request(&mut self, from: NodeId, message: Message<T>, cx: &mut Context<'_, Self>) {
         match message {
             Message::Append { term, previous, entries, commit, round } => {
-                let entries = Addition::Entries(entries);
+                let entries = Payload::Entries(entries);
                 self.on_append(from, term, previous, entries, commit, round, cx);
             }
             Message::AppendMembers { term, previous, entry, members, commit, round } => {
-                let members = Addition::Members(entry, members);
+                let members = Payload::Members(entry, members);
                 self.on_append(from, term, previous, members, commit, round, cx);
             }
             Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last } => {
-                let source = Source { node: from, term, is_loan: round == CATCH_UP };
-                let part = Arriving { source, head: *snapshot, previous, commands, is_last };
+                let source = Source { node: from, term, is_catch_up: round == CATCH_UP };
+                let part = Chunk { source, head: *snapshot, previous, commands, is_last };
                 self.on_install_snapshot(round, part, cx);
             }
             Message::PreVote { term, last } => self.on_pre_vote(from, term, last, cx),
@@ -581,16 +581,16 @@ impl<T: Command> Raft<T> {
     }
 
     fn reset_disk_timer(&mut self, cx: &Context<'_, Self>) {
-        self.disk_heard = cx.now();
-        self.disk_heard_busy = cx.busy_time();
+        self.disk_acked_at = cx.now();
+        self.disk_acked_busy = cx.busy_time();
     }
 
     /// Whether the disk has stalled. The records of a long step reach the disk only when the step
     /// ends, and then get a quarter of `disk_patience`.
-    fn disk_hangs(&self, cx: &Context<'_, Self>) -> bool {
-        let patience = Duration::from_nanos(self.config.disk_patience_ns);
-        let busy = cx.busy_time().saturating_sub(self.disk_heard_busy).min(cx.step_limit());
-        let due = self.disk_heard + patience.max(busy.saturating_add(patience / 4));
+    fn is_disk_stalled(&self, cx: &Context<'_, Self>) -> bool {
+        let timeout = Duration::from_nanos(self.config.disk_patience_ns);
+        let busy = cx.busy_time().saturating_sub(self.disk_acked_busy).min(cx.step_limit());
+        let due = self.disk_acked_at + timeout.max(busy.saturating_add(timeout / 4));
         !self.durability.is_idle() && cx.caught_up_to() >= due
     }
 
@@ -607,9 +607,9 @@ impl<T: Command> Raft<T> {
             (self.term, self.vote, self.ballot_dirty) = (term, None, true);
         }
 
-        let was = mem::replace(&mut self.role, RoleState::Follower { leader: None });
-        self.leader_heard = None;
-        if let RoleState::Leader(leadership) = was {
+        let previous_role = mem::replace(&mut self.role, RoleState::Follower { leader: None });
+        self.leader_contact = None;
+        if let RoleState::Leader(leadership) = previous_role {
             if let Some(transfer) = leadership.transfer {
                 self.end_transfer(transfer, is_newer, cx);
             }
@@ -633,7 +633,7 @@ impl<T: Command> Raft<T> {
         }
         self.renew_keepalives(cx);
 
-        // A series of failed elections changes only the term, which is no news to the application.
+        // Failed elections change only the term, which the application does not need to know.
         let KnownLeader { term, leader } = current;
         if leader.is_some() || known.leader.is_some() {
             if !matches!(self.role, RoleState::Leader(_)) {
@@ -723,10 +723,10 @@ impl<T: Command> Raft<T> {
             catch_up: CatchUp::Unwanted,
             sizer: Sizer::NONE,
             election_due: Time::MAX,
-            leader_heard: None,
-            bound_from: None,
-            disk_heard: Time::ZERO,
-            disk_heard_busy: Duration::ZERO,
+            leader_contact: None,
+            leader_acked_at: None,
+            disk_acked_at: Time::ZERO,
+            disk_acked_busy: Duration::ZERO,
             stalls: Stalls::default(),
             has_withheld_election: false,
             ignored: 0,

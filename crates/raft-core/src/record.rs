@@ -93,8 +93,8 @@ impl<T> Record<T> {
     }
 }
 
-/// [`Checkpoint::commands`] of an external snapshot. A release without such snapshots reports it as
-/// incomplete, where it would take 0 for an empty state.
+/// [`Checkpoint::commands`] of an external snapshot. A release without external snapshots rejects
+/// this value as incomplete, whereas it would restore 0 as an empty state.
 pub(crate) const EXTERNAL: Index = Index(u64::MAX);
 
 /// The record that completes a snapshot. It repeats the persistent state, so that older records can
@@ -199,7 +199,7 @@ pub enum RecoverError {
          and index are at least 1"
     )]
     BadImport,
-    /// [`recover_from`](transport::Recover::recover_from) met the latest checkpoint after other
+    /// [`recover_from`](transport::Recover::recover_from) found the latest checkpoint after other
     /// records. Pass a log in that order to `recover`.
     #[error("the checkpoint {token} is not the first record of the stream")]
     LateCheckpoint {
@@ -249,13 +249,13 @@ impl<T: Command> Durable<T> {
         records: &mut dyn Iterator<Item = Stored<Record<T>>>,
     ) -> Result<Self, RecoverError> {
         let mut records = records.peekable();
-        let closing = records.peek().and_then(checkpoint_in);
-        let closing = closing.as_ref();
-        let mut state = Self::after(closing.map(|(_, checkpoint)| checkpoint));
+        let latest = records.peek().and_then(checkpoint_in);
+        let latest = latest.as_ref();
+        let mut state = Self::after(latest.map(|(_, checkpoint)| checkpoint));
 
         for Stored { token, record } in records {
             state.newest = state.newest.max(token);
-            let older = closing.filter(|&&(closed, _)| token < closed);
+            let older = latest.filter(|&&(written, _)| token < written);
             match (record, older) {
                 (Record::Snapshot { position, commands }, Some((_, checkpoint))) => {
                     if position == checkpoint.position {
@@ -263,7 +263,9 @@ impl<T: Command> Durable<T> {
                     }
                 }
                 // The chunks of its snapshot have been dropped.
-                (Record::Checkpoint(_), _) if closing.is_none_or(|&(closed, _)| closed < token) => {
+                (Record::Checkpoint(_), _)
+                    if latest.is_none_or(|&(written, _)| written < token) =>
+                {
                     return Err(RecoverError::LateCheckpoint { token });
                 }
                 // Chunks of an incomplete snapshot, and state that the latest checkpoint repeats.
@@ -287,7 +289,7 @@ impl<T: Command> Durable<T> {
             }
         }
 
-        if let Some((_, checkpoint)) = closing.filter(|_| !state.is_external) {
+        if let Some((_, checkpoint)) = latest.filter(|_| !state.is_external) {
             // An empty snapshot has no first chunk that would discard those of an incomplete one.
             if let Some(snapshot) = &mut state.snapshot
                 && checkpoint.commands == Index(0)
@@ -333,7 +335,7 @@ impl<T: Command> Durable<T> {
     }
 
     fn enter(&mut self, term: Term, vote: Option<NodeId>) -> Result<(), RecoverError> {
-        // Taking the later record on trust could let the node vote twice in one term.
+        // Accepting a contradictory record could let the node vote twice in one term.
         let second_vote = term == self.term && self.vote.is_some_and(|old| Some(old) != vote);
         if term < self.term || second_vote {
             return Err(RecoverError::BallotWentBack { term });

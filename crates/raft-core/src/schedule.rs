@@ -15,7 +15,7 @@ use transport::{RequestId, Token};
 
 use crate::{Batch, Command, Event, Index, Request};
 
-/// Tells the application of a [`Raft`](crate::Raft) node when to write the next snapshot chunk.
+/// Decides when the application of a [`Raft`](crate::Raft) node writes the next snapshot chunk.
 ///
 /// Pass it every event and every durable sequence number, and call [`turn`](Self::turn) after each
 /// step. The `kv` crate is an example.
@@ -147,8 +147,8 @@ impl SnapshotSchedule {
         self.early_turn(keys, 1_000)
     }
 
-    /// As [`turn`](Self::turn), with both thresholds lowered to so many thousandths. Nodes with
-    /// different shares begin their snapshots at different entries.
+    /// Like [`turn`](Self::turn), with both thresholds scaled by `per_mille` / 1,000. Nodes with
+    /// different values start their snapshots at different entries.
     #[must_use]
     pub fn early_turn(&self, keys: usize, per_mille: u16) -> Turn {
         let has_reached = |amount: u64, threshold: u64| {

@@ -1,4 +1,4 @@
-//! The demonstration: runs three nodes as processes, kills them, and checks what they recover.
+//! Crash recovery demo: runs three nodes as processes, kills them, and checks the recovered state.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
@@ -65,7 +65,7 @@ fn kill_and_restart(directory: &Path) -> Result<(), Failure> {
         // A retry after an unknown outcome may have committed a line twice.
         node.applied.dedup();
         if node.applied != acknowledged {
-            return Err(format!("n{} has applied other lines", node.id).into());
+            return Err(format!("n{} applied different lines", node.id).into());
         }
         println!("n{} has restarted, and applied all {} lines", node.id, acknowledged.len());
     }
@@ -107,7 +107,7 @@ impl Node {
         command.arg(id.to_string()).arg(log).args(ports);
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
 
-        let lines = BufReader::new(process.stdout.take().expect("it is piped")).lines();
+        let lines = BufReader::new(process.stdout.take().expect("stdout is piped")).lines();
         let (sender, output) = mpsc::channel();
         thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| sender.send(line)));
         Ok(Self { id, process, output, applied: Vec::new() })
@@ -115,7 +115,7 @@ impl Node {
 
     /// Proposes a line, and returns whether the node reports it as committed.
     fn propose(&mut self, line: &str) -> Result<bool, Failure> {
-        writeln!(self.process.stdin.as_mut().expect("it is piped"), "{line}")?;
+        writeln!(self.process.stdin.as_mut().expect("stdin is piped"), "{line}")?;
         loop {
             let response = self.next_line()?;
             if response == "ok" || response.starts_with("error: ") {
@@ -134,7 +134,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // It may have exited already.
+        // The process may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }

@@ -1,16 +1,16 @@
 //! A write-ahead log in one file: a header with the node's ID, then a checksummed frame per record.
 //!
-//! | the file begins with | meaning | at a start |
+//! | the file begins with | meaning | on startup |
 //! |---|---|---|
 //! | nothing | a new node | the header is written |
 //! | this node's header | its log | the records are read |
 //! | a record | a log of release 0.1.1 | the same; it gets a header when it is compacted |
 //! | anything else | another node's log, or no log at all | an error; the file is unchanged |
 //!
-//! | after the last valid frame | meaning | at a start |
+//! | after the last valid frame | meaning | on startup |
 //! |---|---|---|
 //! | nothing | a clean end | the node starts |
-//! | invalid bytes up to the end | a torn write, which was never acknowledged | they are cut off and reported |
+//! | invalid bytes up to the end | a torn write, which was never acknowledged | they are truncated and reported |
 //! | invalid bytes, then a valid frame | damage to a record that may be acknowledged | an error; the file is unchanged |
 //!
 //! Damage that reaches the end of the file looks like a torn write, however many acknowledged
@@ -55,10 +55,10 @@ struct Frame {
     bytes: Vec<u8>,
 }
 
-/// The contents of a log at a start.
+/// The contents of a log on startup.
 pub(crate) struct Recovered<R> {
     pub(crate) records: Vec<Stored<R>>,
-    /// The length of the invalid end that was cut off.
+    /// The length of the invalid tail that was truncated.
     pub(crate) torn_bytes: usize,
 }
 
@@ -85,8 +85,8 @@ impl Log {
         file.set_len((bytes.len() - recovered.torn_bytes) as u64)?;
         file.seek(SeekFrom::End(0))?;
 
-        // After a kill, the last records may exist only in the cache of the operating system. So
-        // may the name of the file.
+        // After a kill, the last records and the file's directory entry may exist only in the page
+        // cache.
         file.sync_all()?;
         sync_directory_of(&path)?;
 
@@ -136,7 +136,7 @@ impl Log {
         FRAMING.encode(&self.node, &mut bytes).map_err(io::Error::other)?;
         self.frames.iter().for_each(|frame| bytes.extend_from_slice(&frame.bytes));
 
-        // This overwrites what a crash may have left of an earlier attempt.
+        // This overwrites any temporary file left by a crash.
         let mut temporary = self.path.clone().into_os_string();
         temporary.push(".compacting");
         let mut file = File::create(&temporary)?;

@@ -1,7 +1,7 @@
 //! Raft over UDP with a log file: a replicated `tail` that survives a crash of all nodes.
 //!
 //! `cargo run -p raft-core --features codec --example udp` starts three processes, kills them, and
-//! checks what they recover.
+//! checks the recovered state.
 //!
 //! To run a node yourself, create an empty log file, and add `-- ID LOG PORT...`. The ports are
 //! those of all members on 127.0.0.1, and `ID` is the index of this node among them:

@@ -1,7 +1,7 @@
 //! The event loop of a durable node. It runs Raft, Paxos or any other process.
 //!
-//! Heartbeats must leave on time under any load. So a second thread waits for the disk, and each
-//! turn of the loop takes a bounded number of messages and requests.
+//! Heartbeats must be sent on time under any load, so disk writes run on a second thread, and each
+//! iteration of the loop handles a bounded number of messages and requests.
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -118,7 +118,7 @@ where
                 Output::Write { token, record, keep_from } => {
                     batch.push(Write { stored: Stored { token, record }, keep_from });
                 }
-                // If the disk thread has failed, the next turn receives its error.
+                // If the disk thread has failed, the next iteration receives its error.
                 Output::Sync(_) => drop(disk.batches.send(mem::take(&mut batch))),
                 Output::Event(event) => {
                     open_requests -= usize::from(event.ends().is_some());
@@ -130,7 +130,7 @@ where
             eprintln!("{}: {warning}", socket.node());
         }
 
-        // Requests come last, so that the loop uses the room of completed ones before it sleeps.
+        // Accept requests last, to reuse the capacity freed by completed ones before sleeping.
         while open_requests < OPEN_REQUESTS_MAX && driver.has_room() {
             match own_requests.pop_front().map_or_else(|| requests.try_recv(), Ok) {
                 Ok(request) => {

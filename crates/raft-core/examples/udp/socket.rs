@@ -66,12 +66,12 @@ impl<M> Socket<M> {
 
     /// Returns a handle with which another thread ends the current or next wait for a message.
     pub(crate) fn waker(&self) -> io::Result<Waker> {
-        let doorbell = Doorbell {
+        let handle = SocketWaker {
             socket: self.socket.try_clone()?,
-            own: self.socket.local_addr()?,
+            local_address: self.socket.local_addr()?,
             is_woken: Arc::clone(&self.is_woken),
         };
-        Ok(Arc::new(doorbell).into())
+        Ok(Arc::new(handle).into())
     }
 }
 
@@ -147,26 +147,26 @@ impl<M: DeserializeOwned + Serialize> Transport for Socket<M> {
     }
 }
 
-/// Whether a receive merely found nothing. Windows also reports there that an earlier datagram
-/// reached a closed port.
+/// Whether the error only means that no datagram was received. On Windows, a receive also fails if
+/// an earlier datagram was sent to a closed port.
 fn is_harmless(error: &io::Error) -> bool {
     use ErrorKind::{ConnectionReset, Interrupted, TimedOut, WouldBlock};
     matches!(error.kind(), WouldBlock | TimedOut | Interrupted | ConnectionReset)
 }
 
 /// Wakes the node with an empty datagram to itself, so that its loop never polls.
-struct Doorbell {
+struct SocketWaker {
     socket: UdpSocket,
-    own: SocketAddr,
+    local_address: SocketAddr,
     is_woken: Arc<AtomicBool>,
 }
 
-impl Wake for Doorbell {
+impl Wake for SocketWaker {
     fn wake(self: Arc<Self>) {
         // One datagram per wait is enough, and more would crowd out the peers' messages. If the
         // receive buffer is full, the datagram is lost, but then the node is not waiting.
         if !self.is_woken.swap(true, Ordering::AcqRel) {
-            let _ = self.socket.send_to(&[], self.own);
+            let _ = self.socket.send_to(&[], self.local_address);
         }
     }
 }

@@ -10,7 +10,7 @@ impl Config {
     /// is the snapshot, and the node keeps no copy. Set it on all nodes or on none.
     ///
     /// `state` is the last entry that is durable in the database, or the default position for an
-    /// empty one. It takes the place of [`last_applied`](Self::last_applied).
+    /// empty one. It replaces [`last_applied`](Self::last_applied).
     ///
     /// ```
     /// use raft_core::{Config, Position};
@@ -49,7 +49,7 @@ impl Config {
     }
 
     /// Sets how many bytes of compacted entries stay in memory for the receiver of an external
-    /// snapshot, or for another responsive follower. It counts as at least
+    /// snapshot, or for another responsive follower. The effective value is at least
     /// [`kept_bytes_max`](Self::kept_bytes_max).
     ///
     /// If more is written during a transfer, the node warns (`snapshot-transfer-outrun`) and starts
@@ -60,8 +60,8 @@ impl Config {
         self
     }
 
-    /// Sets how long a node keeps a view of an external snapshot, and log entries, for a silent
-    /// peer. It counts as at least two election timeouts.
+    /// Sets how long a node retains a snapshot view and log entries for an unresponsive peer. The
+    /// effective value is at least two election timeouts.
     #[must_use]
     pub fn transfer_patience(mut self, patience: Duration) -> Self {
         self.transfer_patience_ns = nanos(patience);

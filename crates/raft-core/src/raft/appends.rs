@@ -19,8 +19,8 @@ pub(super) struct Sender<'a, T> {
     pub(super) round: u64,
 }
 
-/// A request with entries or with a snapshot chunk, and what flow control needs to know of it.
-pub(super) struct Next<T> {
+/// A request with entries or a snapshot chunk, plus its last index and size for flow control.
+pub(super) struct Outgoing<T> {
     pub(super) message: Message<T>,
     pub(super) last: Index,
     pub(super) weight_bytes: usize,
@@ -36,15 +36,15 @@ pub(super) struct Piece<T> {
 
 impl<T: Command> Sender<'_, T> {
     /// Builds the request that starts at `next`. A configuration entry is sent alone. Entries
-    /// cached in `shared` are reused if they start at the same index; `shares` caches them for the
+    /// cached in `shared` are reused if they start at the same index; `should_cache` caches them for the
     /// next peer.
     #[inline]
     pub(super) fn append(
         &self,
         next: Index,
         shared: &mut Option<Piece<T>>,
-        shares: bool,
-    ) -> Option<Next<T>> {
+        should_cache: bool,
+    ) -> Option<Outgoing<T>> {
         let Self { log, term, commit, round, .. } = *self;
 
         // A configuration entry is not a command, so it has a message of its own.
@@ -57,7 +57,7 @@ impl<T: Command> Sender<'_, T> {
 
             let members = Box::new(members.clone());
             let message = Message::AppendMembers { term, previous, entry, members, commit, round };
-            return Some(Next { message, last: index, weight_bytes: 0 });
+            return Some(Outgoing { message, last: index, weight_bytes: 0 });
         }
 
         // The request ends before the next configuration entry, which would otherwise arrive as a
@@ -70,9 +70,10 @@ impl<T: Command> Sender<'_, T> {
         };
 
         let Piece { previous, last, weight_bytes, .. } = piece;
-        let entries = if shares { shared.insert(piece).entries.clone() } else { piece.entries };
+        let entries =
+            if should_cache { shared.insert(piece).entries.clone() } else { piece.entries };
         let message = Message::Append { term, previous, entries, commit, round };
-        Some(Next { message, last, weight_bytes })
+        Some(Outgoing { message, last, weight_bytes })
     }
 
     /// The newest batch, if it is all that a peer at `next` lacks and one request can carry it.
@@ -138,7 +139,7 @@ pub(super) fn next_part<T: Command>(
     sizer: &Sizer<T>,
     term: Term,
     round: u64,
-) -> Next<T> {
+) -> Outgoing<T> {
     let end = snapshot.commands.last().index;
     let commands = fitting_entries(&snapshot.commands, previous.next(), end, config, sizer);
     let weight_bytes = commands.weight_bytes();
@@ -149,7 +150,7 @@ pub(super) fn next_part<T: Command>(
 
     let snapshot = head(snapshot);
     let message = Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last };
-    Next { message, last, weight_bytes }
+    Outgoing { message, last, weight_bytes }
 }
 
 /// Builds an empty chunk, which the peer acknowledges like any other.

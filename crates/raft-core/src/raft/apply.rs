@@ -14,8 +14,9 @@
 //! known to be committed. Its index implies nothing else, because it may be ahead of the durable
 //! log.
 //!
-//! Delivery pauses while overwritten entries are still on disk. After a crash, the index would name
-//! one of them, and a forced recovery could take it for the applied entry.
+//! Delivery pauses while overwritten entries are still on disk. Otherwise, after a crash, the
+//! applied index could refer to one of them, and a forced recovery could mistake it for the applied
+//! entry.
 
 use transport::{Context, Token};
 
@@ -44,7 +45,7 @@ impl<T: Command> Raft<T> {
 
     /// Advances the commit index and delivers the next page.
     pub(super) fn commit_to(&mut self, commit: Index, cx: &mut Context<'_, Self>) {
-        debug_assert!(commit >= self.commit, "commit never goes back");
+        debug_assert!(commit >= self.commit, "commit index never decreases");
         self.commit = commit;
         self.deliver(cx);
     }
@@ -90,7 +91,7 @@ impl<T: Command> Raft<T> {
             };
 
             // A slow command ends the page, so that heartbeats are processed before the next one.
-            let page = batch.into_beginning(entries_left, bytes_left).into_quick();
+            let page = batch.into_prefix(entries_left, bytes_left).through_first_slow();
             let is_slow = page.entries().last().is_some_and(Command::is_slow);
             entries_left = if is_slow { 0 } else { entries_left.saturating_sub(page.len()) };
             bytes_left = bytes_left.saturating_sub(page.weight_bytes());
@@ -98,7 +99,7 @@ impl<T: Command> Raft<T> {
             // A persistent state machine already has the entries up to `last_applied`, and must not
             // execute them twice.
             self.applied = page.last();
-            if let Some(page) = page.into_end(self.config.last_applied.next()) {
+            if let Some(page) = page.into_suffix(self.config.last_applied.next()) {
                 // A committed entry is durable on a write quorum, so it need not wait for the local
                 // disk.
                 cx.emit_early(Event::Committed(page));
@@ -127,7 +128,7 @@ impl<T: Command> Raft<T> {
         let position = snapshot.position;
         let all = &snapshot.commands;
 
-        // Restoring a snapshot that the state machine already includes could move it back.
+        // Restoring a snapshot that the state machine already includes could roll it back.
         if position.index > self.config.last_applied {
             let commands = all.chain_from(previous.next(), PAGE_ENTRIES_MAX, PAGE_BYTES_MAX);
             let last = commands.last().unwrap_or(previous);

@@ -45,8 +45,8 @@
 use transport::{Context, NodeId};
 
 use super::appends::{Sender, next_part};
-use super::follower::{Addition, is_well_formed};
-use super::snapshots::{Arriving, Received};
+use super::follower::{Payload, is_well_formed};
+use super::snapshots::{Chunk, Received};
 use super::{Raft, RoleState};
 use crate::message::CATCH_UP;
 use crate::{Command, Index, Message, Position, Term, Verdict};
@@ -132,7 +132,7 @@ impl<T: Command> Raft<T> {
 /// The requester's side.
 impl<T: Command> Raft<T> {
     /// Requests the entries after `last`. The source must already have entered `term`.
-    pub(super) fn ask_for_log(
+    pub(super) fn request_log(
         &mut self,
         source: NodeId,
         term: Term,
@@ -156,10 +156,10 @@ impl<T: Command> Raft<T> {
         from: NodeId,
         term: Term,
         previous: Position,
-        addition: Addition<T>,
+        payload: Payload<T>,
         cx: &mut Context<'_, Self>,
     ) {
-        if !is_well_formed(term, previous, addition.span(previous)) {
+        if !is_well_formed(term, previous, payload.span(previous)) {
             return self.ignore();
         }
         if !self.accepts_catch_up(from, term) {
@@ -170,13 +170,13 @@ impl<T: Command> Raft<T> {
         if !self.follows(previous) {
             if previous.index > self.commit {
                 self.wait_for(from, cx);
-                self.ask_for_log(from, term, self.shared_with(previous), cx);
+                self.request_log(from, term, self.shared_with(previous), cx);
             }
             return;
         }
 
         // Duplicates must not trigger further requests, and committed entries are never replaced.
-        let fresh = self.first_new(previous, &addition);
+        let fresh = self.first_new(previous, &payload);
         let Some(fresh) = fresh.filter(|&fresh| fresh > self.commit) else {
             return;
         };
@@ -192,7 +192,7 @@ impl<T: Command> Raft<T> {
             self.become_follower(newer, cx);
         }
 
-        if self.add(previous, addition, cx) {
+        if self.add(previous, payload, cx) {
             self.request_more(from, term, cx);
         }
     }
@@ -203,19 +203,19 @@ impl<T: Command> Raft<T> {
         &mut self,
         from: NodeId,
         term: Term,
-        arriving: Arriving<T>,
+        chunk: Chunk<T>,
         cx: &mut Context<'_, Self>,
     ) {
-        let position = arriving.head.position;
+        let position = chunk.head.position;
         if !self.accepts_catch_up(from, term) || self.has_snapshot(position) {
             return;
         }
         if self.config.has_external_snapshots() {
-            return self.stage_part(CATCH_UP, arriving, cx);
+            return self.stage_part(CATCH_UP, chunk, cx);
         }
 
-        match self.receive(arriving, cx) {
-            Received::Whole => self.request_more(from, term, cx),
+        match self.receive(chunk, cx) {
+            Received::Complete => self.request_more(from, term, cx),
             Received::UpTo(held) => {
                 self.wait_for(from, cx);
                 let reply = Message::SnapshotReply { term, round: CATCH_UP, position, held };
@@ -224,7 +224,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Once the new entries are durable, asks the source for a pre-vote and for more entries.
+    /// Once the new entries are durable, requests a pre-vote and more entries from the source.
     pub(super) fn request_more(
         &mut self,
         source: NodeId,
@@ -236,7 +236,7 @@ impl<T: Command> Raft<T> {
         if let Some(term) = self.term.next() {
             self.reply(source, Message::PreVote { term, last }, cx);
         }
-        self.ask_for_log(source, source_term, last, cx);
+        self.request_log(source, source_term, last, cx);
     }
 
     /// Makes `source` the only source, and postpones the next election while it makes progress.

@@ -186,13 +186,14 @@ mod tests {
     }
 
     #[test]
-    fn claims_are_bounded_and_a_joined_one_waits_for_the_later_record() {
+    fn writes_beyond_pending_limit_are_merged() {
         let mut durability = empty();
         for number in 1..=5_000 {
             assert_eq!(durability.has_room(usize::MAX), number <= 1_024);
             durability.appended(Token(number), Index(number), Index(number), 10);
         }
         assert_eq!(durability.pending.len(), PENDING_MAX);
+
         durability.advance(Token(4_999));
         assert_eq!(durability.index(), Index(PENDING_MAX as u64 - 1));
         durability.advance(Token(5_000));
@@ -201,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_wait_for_the_disk_are_bounded_too() {
+    fn pending_bytes_are_bounded() {
         let mut durability = empty();
         durability.appended(Token(1), Index(1), Index(1), 60);
         assert!(durability.has_room(100));
@@ -212,9 +213,9 @@ mod tests {
     }
 
     // etcd `async_storage_writes_append_aba_race`: an acknowledgement of an overwritten append must
-    // not count for the entries that took its place.
+    // not count for the entries that replaced it.
     #[test]
-    fn late_acknowledgement_of_an_overwritten_append_does_not_count() {
+    fn late_ack_of_overwritten_append_is_ignored() {
         let mut durability = empty();
         durability.appended(Token(1), Index(1), Index(10), 0);
         durability.truncated(Index(4));
@@ -226,12 +227,13 @@ mod tests {
     }
 
     #[test]
-    fn a_checkpoint_retains_few_obsolete_records_and_never_refers_to_deleted_ones() {
+    fn first_record_is_recent_and_never_deleted() {
         let mut durability = empty();
         for number in 1..=100 {
             durability.appended(Token(number), Index(number), Index(number), 0);
         }
         assert_eq!(durability.first_record(Index(100)), Some(Token(97)));
+
         durability.expect(Token(101), Index(101));
         assert_eq!(durability.first_record(Index(101)), Some(Token(101)));
         durability.appended(Token(102), Index(101), Index(103), 0);
@@ -239,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_record_of_the_rest_of_the_log_survives_truncations() {
+    fn first_record_tracks_truncation_and_compaction() {
         let mut durability = empty();
         assert_eq!(durability.first_record(Index(1)), None);
         for number in 0..4 {
@@ -247,11 +249,13 @@ mod tests {
             durability.appended(Token(number + 1), first, first.plus(1_999), 0);
         }
         assert_eq!(durability.first_record(Index(2_001)), Some(Token(2)));
+
         // Everything from entry 4,000 on was written again, in record 9.
         durability.truncated(Index(3_999));
         durability.appended(Token(9), Index(4_000), Index(9_000), 0);
         assert_eq!(durability.first_record(Index(3_999)), Some(Token(2)));
         assert_eq!(durability.first_record(Index(9_000)), Some(Token(9)));
+
         durability.compacted(Index(5_000));
         assert_eq!(durability.first_record(Index(5_001)), Some(Token(9)));
         assert_eq!(durability.first_record(Index(1)), None);

@@ -20,9 +20,9 @@ impl<T: Command> Raft<T> {
     /// Restarts the election timer, with a random timeout between the minimum and twice that
     /// (§5.2).
     pub(super) fn reset_election(&mut self, cx: &mut Context<'_, Self>) {
-        let least_ns = self.config.election_timeout_ns;
-        let extra_ns = cx.choose(least_ns);
-        let wait_ns = least_ns.saturating_add(extra_ns);
+        let min_ns = self.config.election_timeout_ns;
+        let extra_ns = cx.choose(min_ns);
+        let wait_ns = min_ns.saturating_add(extra_ns);
         self.election_due =
             cx.now().plus_nanos(wait_ns.saturating_add(self.config.election_delay_ns));
     }
@@ -36,8 +36,8 @@ impl<T: Command> Raft<T> {
             return;
         }
 
-        // A node that cannot campaign still forgets the silent leader, so that it stops sending
-        // clients there.
+        // A node that cannot campaign still clears the unresponsive leader, so that it stops
+        // redirecting clients to it.
         if !self.may_campaign() {
             self.role = RoleState::Follower { leader: None };
             return self.announce_leader(known, cx);
@@ -63,7 +63,7 @@ impl<T: Command> Raft<T> {
         if let Some(slot) = self.members.roster().slot(self.config.id()) {
             granted.add(slot);
         }
-        self.role = RoleState::PreCandidate { granted, answered: granted };
+        self.role = RoleState::PreCandidate { granted, responded: granted };
         self.announce_leader(known, cx);
 
         // A voter that is a quorum by itself skips Pre-Vote.
@@ -163,8 +163,8 @@ impl<T: Command> Raft<T> {
         last: Position,
         cx: &mut Context<'_, Self>,
     ) {
-        // A voter that still hears from a leader rejects even an up-to-date log, so that a node
-        // with a bad link cannot depose a working leader (dissertation §9.6).
+        // A voter with a live leader rejects even an up-to-date log, so that a node with a bad link
+        // cannot depose a working leader (dissertation §9.6).
         let would_vote = term > self.term && self.is_up_to_date(last);
         let granted = would_vote && !self.leader_is_alive_besides(from, cx);
 
@@ -185,10 +185,10 @@ impl<T: Command> Raft<T> {
             return true;
         }
 
-        let heard_lately = self.leader_heard.is_some_and(|heard| {
-            cx.caught_up_to() < heard.plus_nanos(self.config.election_timeout_ns)
+        let has_recent_contact = self.leader_contact.is_some_and(|contact| {
+            cx.caught_up_to() < contact.plus_nanos(self.config.election_timeout_ns)
         });
-        heard_lately && self.leader() != Some(requester)
+        has_recent_contact && self.leader() != Some(requester)
     }
 
     #[cold]
@@ -202,15 +202,15 @@ impl<T: Command> Raft<T> {
     ) {
         let for_this_attempt = granted && Some(term) == self.term.next();
 
-        if let RoleState::PreCandidate { granted, answered } = &mut self.role {
+        if let RoleState::PreCandidate { granted, responded } = &mut self.role {
             // Even a rejection shows that the voter is reachable, which a commit would need.
-            answered.add(slot);
+            responded.add(slot);
             if for_this_attempt {
                 granted.add(slot);
             }
             let granted = *granted;
-            let answered = *answered;
-            if self.would_lead(granted, answered) {
+            let responded = *responded;
+            if self.would_lead(granted, responded) {
                 return self.campaign(Campaign::Timeout, cx);
             }
         }
@@ -220,23 +220,23 @@ impl<T: Command> Raft<T> {
             self.begin_election(cx);
         } else if !granted && self.catch_up == CatchUp::Wanted {
             // The voter may have rejected this log as outdated. If not, it ignores the request.
-            self.ask_for_log(from, term, self.log.last(), cx);
+            self.request_log(from, term, self.log.last(), cx);
         }
     }
 
     /// Whether this node could win the election and then commit entries.
-    fn would_lead(&self, granted: Votes, answered: Votes) -> bool {
+    fn would_lead(&self, granted: Votes, responded: Votes) -> bool {
         let roster = self.members.roster();
-        roster.may_elect(|slot| granted.has(slot)) && roster.may_commit(|slot| answered.has(slot))
+        roster.may_elect(|slot| granted.has(slot)) && roster.may_commit(|slot| responded.has(slot))
     }
 
     /// Whether this node must withhold its vote because a leader's lease may depend on it
     /// (dissertation §4.2.3, §6.4.1).
     pub(super) fn honours_lease(&self, now: Time) -> bool {
         let timeout_ns = self.config.election_timeout_ns;
-        let is_lately = |from: Time| now < from.plus_nanos(timeout_ns);
+        let is_recent = |from: Time| now < from.plus_nanos(timeout_ns);
         self.config.lease_ns.is_some()
-            && (self.bound_from.is_some_and(is_lately) || self.hears_quorum(now))
+            && (self.leader_acked_at.is_some_and(is_recent) || self.is_quorum_active(now))
     }
 
     /// Handles RequestVote: one vote per term, first come first served, subject to the election
@@ -252,11 +252,11 @@ impl<T: Command> Raft<T> {
         // One vote per term gives at most one leader per term (§5.2). A committed entry is on a
         // voter of every election quorum, so the log comparison keeps it in every later leader
         // (§5.4.1). A repeated request is granted again, because the response may have been lost.
-        let free = self.vote.is_none() || self.vote == Some(from);
-        let granted = term == self.term && free && self.is_up_to_date(last);
+        let can_vote = self.vote.is_none() || self.vote == Some(from);
+        let granted = term == self.term && can_vote && self.is_up_to_date(last);
         let granted = granted
             || term == self.term && weakness("votes-twice-in-a-term") && last >= self.log.last()
-            || term == self.term && weakness("older-log-elected") && free;
+            || term == self.term && weakness("older-log-elected") && can_vote;
 
         if granted {
             self.ballot_dirty |= self.vote.is_none() && !weakness("vote-not-recorded");

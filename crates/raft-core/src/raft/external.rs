@@ -10,7 +10,7 @@
 //!   compaction only for a durable state, and an installation changes the database first. Recovery
 //!   verifies this.
 //! - The database may be ahead of the log, as with `Config::last_applied`.
-//! - The task queue is bounded even if nobody empties it: a view has one `Read` and one `Close`, a
+//! - The task queue is bounded even if it is never drained: a view has one `Read` and one `Close`, a
 //!   view that was never opened leaves nothing, and each `Discard` follows a `Store`.
 
 use alloc::boxed::Box;
@@ -40,9 +40,9 @@ pub(super) struct External<T> {
     /// No view is opened before this time, because the application's last one was unusable.
     pub(super) retry_at: Time,
     pub(super) incoming: Option<Box<Incoming>>,
-    /// The unanswered `Store` tasks, including those of abandoned transfers.
+    /// The pending `Store` tasks, including those of abandoned transfers.
     pub(super) storing: u64,
-    /// The application is replacing its state by `incoming`.
+    /// The application is replacing its state with `incoming`.
     pub(super) is_installing: bool,
 }
 
@@ -124,13 +124,14 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Whether a chunk at `offset` is of this node's kind of snapshot. Warns if it is not.
+    /// Whether a chunk at `offset` matches this node's snapshot kind (external or ordinary). Warns
+    /// on a mismatch.
     pub(super) fn is_own_kind(&self, offset: Index, cx: &mut Context<'_, Self>) -> bool {
         let is_own = Offset::decode(offset).is_some() == self.config.has_external_snapshots();
         if !is_own {
-            let why = "a peer sent another kind of snapshot: \
+            let reason = "a peer sent another kind of snapshot: \
                        enable external snapshots on all nodes or on none";
-            cx.warn(Warning::new("snapshot-kind-mismatch", why));
+            cx.warn(Warning::new("snapshot-kind-mismatch", reason));
         }
         is_own
     }
@@ -172,14 +173,13 @@ pub(super) fn reconcile<T>(
 }
 
 fn import<T>(config: &Config, durable: &mut Durable<T>) -> Result<(), RecoverError> {
-    let is_stamped = |state: &Position| {
+    let is_valid = |state: &Position| {
         state.term > Term(0) && state.index > Index(0) && state.index < Index(u64::MAX)
     };
 
     // Other initial voters would have empty logs, and could elect one of themselves.
     let members = config.members().filter(|_| config.voters().len() == 1);
-    let (Some(position), Some(members)) = (config.external_state.filter(is_stamped), members)
-    else {
+    let (Some(position), Some(members)) = (config.external_state.filter(is_valid), members) else {
         return Err(RecoverError::BadImport);
     };
 

@@ -19,13 +19,13 @@ use crate::message::CATCH_UP;
 use crate::{Batch, Command, Entries, Index, Members, Message, Position, Record, Term, Verdict};
 
 /// The payload of an AppendEntries request.
-pub(super) enum Addition<T> {
+pub(super) enum Payload<T> {
     Entries(Entries<T>),
     /// One configuration entry, with its term.
     Members(Term, Box<Members>),
 }
 
-impl<T> Addition<T> {
+impl<T> Payload<T> {
     /// The first and last position of the payload, given the `previous` of the request.
     pub(super) fn span(&self, previous: Position) -> Option<(Position, Position)> {
         match self {
@@ -46,26 +46,26 @@ impl<T: Command> Raft<T> {
         from: NodeId,
         term: Term,
         previous: Position,
-        addition: Addition<T>,
+        payload: Payload<T>,
         commit: Index,
         round: u64,
         cx: &mut Context<'_, Self>,
     ) {
         if round == CATCH_UP {
-            return self.catch_up_entries(from, term, previous, addition, cx);
+            return self.catch_up_entries(from, term, previous, payload, cx);
         }
         if term < self.term {
             return self.reject_stale_leader(from, self.conflict(previous), cx);
         }
 
         // A term has one leader (§5.2), so a leader never receives a valid request of its own term.
-        let span = addition.span(previous);
+        let span = payload.span(previous);
         if matches!(self.role, RoleState::Leader(_)) || !is_well_formed(term, previous, span) {
             return self.ignore();
         }
 
         // Even a request that fails the consistency check proves that the leader is alive.
-        let changes_marks = self.leader() != Some(from) && !cx.step_limit().is_zero();
+        let changes_keepalives = self.leader() != Some(from) && !cx.step_limit().is_zero();
         self.follow(from, cx);
 
         // The consistency check is the induction step of Log Matching (§5.3). Every leader has all
@@ -74,21 +74,21 @@ impl<T: Command> Raft<T> {
             if previous.index <= self.commit {
                 return self.ignore();
             }
-            return self.answer_at_once(from, round, self.conflict(previous), cx);
+            return self.respond_now(from, round, self.conflict(previous), cx);
         }
 
         let matched = span.map_or(previous.index, |(_, end)| end.index);
         let token = cx.last_token();
-        if !self.add(previous, addition, cx) {
+        if !self.add(previous, payload, cx) {
             return self.ignore();
         }
 
         // Entries beyond this request may be left over from an older leader, so the leader's commit
-        // index does not vouch for them (figure 2, AppendEntries, step 5).
+        // index does not apply to them (figure 2, AppendEntries, step 5).
         let matched_or_held =
             if weakness("commit-beyond-what-matches") { self.log.last().index } else { matched };
         let commit = commit.min(matched_or_held);
-        if commit > self.commit && changes_marks {
+        if commit > self.commit && changes_keepalives {
             // Deliver the entries in the next step, when the keepalive for this leader is
             // registered.
             self.commit = commit;
@@ -96,27 +96,29 @@ impl<T: Command> Raft<T> {
             self.commit_to(commit, cx);
         }
 
-        // The leader commits on the strength of this response, so it may name only durable entries.
-        // New ones are awaited. Otherwise the response reports what is durable already.
+        // The leader counts this response towards a commit, so it may acknowledge only durable
+        // entries. If there are new entries, wait for their write. Otherwise report the durable
+        // prefix immediately.
         if cx.last_token() > token {
-            self.answer(from, round, Verdict::Matched { index: matched }, cx);
+            self.respond(from, round, Verdict::Matched { index: matched }, cx);
         } else {
             let index = matched.min(self.durability.index());
-            self.answer_at_once(from, round, Verdict::Matched { index }, cx);
+            self.respond_now(from, round, Verdict::Matched { index }, cx);
         }
     }
 
-    /// Tells the sender of a request of an older term the current term, so that it steps down.
+    /// Rejects a request of an older term. The response carries the current term, so that the
+    /// sender steps down.
     pub(super) fn reject_stale_leader(
         &mut self,
         to: NodeId,
         verdict: Verdict,
         cx: &mut Context<'_, Self>,
     ) {
-        // The sender may lead the current term too, and rounds begin anew in each term. If the
+        // The sender may lead the current term too, and rounds restart in each term. If the
         // response repeated the old round, it could confirm a read or a lease that began later.
         const NO_ROUND: u64 = 0;
-        self.answer_at_once(to, NO_ROUND, verdict, cx);
+        self.respond_now(to, NO_ROUND, verdict, cx);
     }
 
     /// Accepts `from` as the leader of this term.
@@ -129,8 +131,8 @@ impl<T: Command> Raft<T> {
             self.announce_leader(known, cx);
         }
 
-        self.leader_heard = Some(cx.now());
-        self.bound_from = Some(cx.now());
+        self.leader_contact = Some(cx.now());
+        self.leader_acked_at = Some(cx.now());
         self.reset_election(cx);
         self.check_read_index(cx);
     }
@@ -143,12 +145,12 @@ impl<T: Command> Raft<T> {
     }
 
     /// The first entry after `previous` that this log does not have yet.
-    pub(super) fn first_new(&self, previous: Position, addition: &Addition<T>) -> Option<Index> {
-        match addition {
-            Addition::Entries(entries) => entries
+    pub(super) fn first_new(&self, previous: Position, payload: &Payload<T>) -> Option<Index> {
+        match payload {
+            Payload::Entries(entries) => entries
                 .batches()
                 .find_map(|it| self.first_difference(it.term(), it.first(), it.last())),
-            Addition::Members(term, _) => {
+            Payload::Members(term, _) => {
                 let index = previous.index.next();
                 self.first_difference(*term, index, index)
             }
@@ -160,12 +162,12 @@ impl<T: Command> Raft<T> {
     pub(super) fn add(
         &mut self,
         previous: Position,
-        addition: Addition<T>,
+        payload: Payload<T>,
         cx: &mut Context<'_, Self>,
     ) -> bool {
-        match addition {
-            Addition::Entries(entries) => self.store(entries, cx),
-            Addition::Members(term, members) => {
+        match payload {
+            Payload::Entries(entries) => self.store(entries, cx),
+            Payload::Members(term, members) => {
                 let index = previous.index.next();
                 self.store_change(Position { term, index }, *members, cx)
             }
@@ -176,7 +178,7 @@ impl<T: Command> Raft<T> {
     /// delayed, shorter request must not delete later entries. Returns `false` if the entries
     /// contradict a committed one, which no correct leader sends.
     fn store(&mut self, entries: Entries<T>, cx: &mut Context<'_, Self>) -> bool {
-        entries.all_taken(|batch| {
+        entries.consume_while(|batch| {
             let Some(from) = self.first_difference(batch.term(), batch.first(), batch.last())
             else {
                 return true;
@@ -194,7 +196,7 @@ impl<T: Command> Raft<T> {
 
             // The leader's log wins a conflict. The deleted entries cannot be committed, because
             // the leader has all of those (§5.3, §5.4).
-            if let Some(fresh) = batch.into_end(from) {
+            if let Some(fresh) = batch.into_suffix(from) {
                 self.truncate(from, cx);
                 self.append_durably(self.sizer.weigh(fresh), cx);
             }
@@ -294,7 +296,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Responds once everything that this node has written is durable.
-    pub(super) fn answer(
+    pub(super) fn respond(
         &mut self,
         to: NodeId,
         round: u64,
@@ -307,7 +309,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Responds as soon as the term is durable. The response must acknowledge only durable entries.
-    pub(super) fn answer_at_once(
+    pub(super) fn respond_now(
         &mut self,
         to: NodeId,
         round: u64,
@@ -327,11 +329,11 @@ pub(super) fn is_well_formed(
     previous: Position,
     span: Option<(Position, Position)>,
 ) -> bool {
-    let joined = span.is_none_or(|(start, _)| {
+    let is_contiguous = span.is_none_or(|(start, _)| {
         start.index == previous.index.next()
             && start.term >= previous.term
             && previous.index < Index(u64::MAX)
     });
-    let past = span.map_or(previous.term, |(_, end)| end.term) <= term;
-    joined && past && (previous.index != Index(0) || previous.term == Term(0))
+    let has_no_future_term = span.map_or(previous.term, |(_, end)| end.term) <= term;
+    is_contiguous && has_no_future_term && (previous.index != Index(0) || previous.term == Term(0))
 }

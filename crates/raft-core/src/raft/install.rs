@@ -38,7 +38,7 @@ pub(super) struct Install {
     /// The oldest unacknowledged probe.
     probe: Option<Probe>,
     /// When the transfer began, advanced, or was last probed.
-    pub(super) moved: Time,
+    pub(super) advanced_at: Time,
 }
 
 /// An empty chunk whose response shows whether earlier chunks were lost.
@@ -58,21 +58,21 @@ impl Install {
             in_flight: [None; IN_FLIGHT_MAX],
             part_bytes: 0,
             probe: None,
-            moved: now,
+            advanced_at: now,
         }
     }
 
     /// Notes that a chunk with the commands up to `last` was sent.
     pub(super) fn sent(&mut self, last: Index, bytes: usize) {
         self.sent = Some(last);
-        self.weighed(bytes);
+        self.record_weight(bytes);
         if let Some(free) = self.in_flight.iter_mut().find(|part| part.is_none()) {
             *free = Some(last);
         }
     }
 
     /// Notes the weight of a chunk that was sent.
-    pub(super) fn weighed(&mut self, bytes: usize) {
+    pub(super) fn record_weight(&mut self, bytes: usize) {
         self.part_bytes = self.part_bytes.max(bytes);
     }
 
@@ -80,7 +80,7 @@ impl Install {
     pub(super) fn probed(&mut self, round: u64, now: Time) {
         let sent = self.previous();
         self.probe.get_or_insert(Probe { round, sent });
-        self.moved = now;
+        self.advanced_at = now;
     }
 
     /// Handles a response: the peer has the commands up to `held`, and the snapshot is incomplete.
@@ -95,7 +95,7 @@ impl Install {
         if is_lost || held < self.held {
             *self = Self { part_bytes: self.part_bytes, ..Self::new(self.position, now) };
         } else if held > self.held {
-            self.moved = now;
+            self.advanced_at = now;
         }
 
         self.held = held;

@@ -34,7 +34,7 @@ const NO_VERDICT: Verdict = Verdict::Conflict { previous: Index(0), hint: START 
 pub(super) struct Stalls {
     total: Duration,
     /// When the last keepalive from a busy peer arrived.
-    heard: Option<Time>,
+    last_contact: Option<Time>,
 }
 
 impl<T> Raft<T> {
@@ -62,7 +62,7 @@ impl<T: Command> Raft<T> {
     #[must_use]
     pub fn is_peer_busy(&self, peer: NodeId, now: Time) -> bool {
         self.progress_of(peer)
-            .is_some_and(|it| it.busy_heard == Some(it.heard) && self.is_alive(it, now))
+            .is_some_and(|it| it.last_keepalive == Some(it.last_contact) && self.is_alive(it, now))
     }
 
     /// Replaces the keepalives after a change of term or leader.
@@ -136,28 +136,32 @@ impl<T: Command> Raft<T> {
 
         // Only the time between consecutive keepalives counts. After a longer silence the peer was
         // idle or down, not busy.
-        let gap = self.stalls.heard.replace(cx.now()).map(|heard| cx.now().since(heard));
+        let gap = self
+            .stalls
+            .last_contact
+            .replace(cx.now())
+            .map(|last_contact| cx.now().since(last_contact));
         let timeout = Duration::from_nanos(self.config.election_timeout_ns);
         self.stalls.total += gap.filter(|&gap| gap <= timeout).unwrap_or_default();
     }
 
-    /// Notes that a follower is busy. If the idle followers are no write quorum, the leader relays
-    /// the keepalive to them and returns `true`.
+    /// Notes that a follower is busy. If the idle followers do not form a write quorum, the leader
+    /// relays the keepalive to them and returns `true`.
     fn waits_for_busy_quorum(&mut self, from: NodeId, cx: &mut Context<'_, Self>) -> bool {
         let now = cx.now();
         let slot = self.members.roster().slot(from);
         if let RoleState::Leader(leadership) = &mut self.role
             && let Some(progress) = slot.and_then(|slot| leadership.peers.get_mut(slot))
         {
-            progress.heard = now;
-            progress.busy_heard = Some(now);
+            progress.last_contact = now;
+            progress.last_keepalive = Some(now);
         }
 
         // A busy follower delays no request while the others can commit without it.
         let RoleState::Leader(leadership) = &self.role else {
             return false;
         };
-        let is_idle = |peer: &Progress| peer.busy_heard != Some(peer.heard);
+        let is_idle = |peer: &Progress| peer.last_keepalive != Some(peer.last_contact);
         let is_ready = |peer: &Progress| is_idle(peer) && self.is_alive(peer, now);
         if self.is_write_quorum_with_self(&leadership.peers, is_ready) {
             return false;

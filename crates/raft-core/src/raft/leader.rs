@@ -106,7 +106,7 @@ impl<T: Command> Raft<T> {
         let has_read_round = self.begin_read_round(now);
 
         // A read round does not restart the timer. Only the timer's heartbeats recover lost probes
-        // and snapshot chunks, so steady reads would keep a follower behind for ever.
+        // and snapshot chunks, so steady reads would keep a follower behind forever.
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
@@ -143,11 +143,11 @@ impl<T: Command> Raft<T> {
         }
 
         leadership.quorum_due = now.plus_nanos(self.config.election_timeout_ns);
-        self.hears_quorum(cx.caught_up_to()) && !self.disk_hangs(cx)
+        self.is_quorum_active(cx.caught_up_to()) && !self.is_disk_stalled(cx)
     }
 
     /// Whether a write quorum, including this node, responded within the last election timeout.
-    pub(super) fn hears_quorum(&self, now: Time) -> bool {
+    pub(super) fn is_quorum_active(&self, now: Time) -> bool {
         let RoleState::Leader(leadership) = &self.role else {
             return false;
         };
@@ -162,7 +162,9 @@ impl<T: Command> Raft<T> {
             Mode::Installing(install) => install.silence_ns(),
             _ => 0,
         };
-        now <= peer.heard.plus_nanos(self.config.election_timeout_ns.saturating_add(silence_ns))
+        now <= peer
+            .last_contact
+            .plus_nanos(self.config.election_timeout_ns.saturating_add(silence_ns))
     }
 
     /// Whether the peers that satisfy `test`, plus this node if it is a voter, form a write quorum.
@@ -190,19 +192,19 @@ impl<T: Command> Raft<T> {
     fn replicate_to(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
         // Most responses leave nothing to send, which is cheaper to find out before the call.
         if let RoleState::Leader(leadership) = &self.role
-            && leadership.peers.get(slot).is_some_and(|it| it.lacks_nothing(self.log.last().index))
+            && leadership.peers.get(slot).is_some_and(|it| it.is_fully_sent(self.log.last().index))
         {
             return;
         }
         self.send_entries(slot, &mut None, false, cx);
     }
 
-    /// Sends one peer its missing entries. `shares` caches them in `shared` for the next peer.
+    /// Sends one peer its missing entries. `should_cache` caches them in `shared` for the next peer.
     fn send_entries(
         &mut self,
         slot: usize,
         shared: &mut Option<Piece<T>>,
-        shares: bool,
+        should_cache: bool,
         cx: &mut Context<'_, Self>,
     ) {
         let base = self.log.base().index;
@@ -216,7 +218,7 @@ impl<T: Command> Raft<T> {
             return;
         };
 
-        if progress.lacks_nothing(last) || peer == self.config.id() {
+        if progress.is_fully_sent(last) || peer == self.config.id() {
             return;
         }
         // The entries that the peer needs are compacted, so only a snapshot can help it (§7).
@@ -245,7 +247,7 @@ impl<T: Command> Raft<T> {
                 return cx.send_early(peer, sender.append_batch(batch));
             }
 
-            let Some(next) = sender.append(progress.next, shared, shares) else {
+            let Some(next) = sender.append(progress.next, shared, should_cache) else {
                 return;
             };
             progress.sent(next.last, next.weight_bytes);
@@ -283,17 +285,17 @@ impl<T: Command> Raft<T> {
                 continue;
             }
 
-            let is_light = progress.probe_bytes <= REPEATED_BYTES_MAX;
+            let is_small = progress.probe_bytes <= REPEATED_BYTES_MAX;
             let previous = match &mut progress.mode {
                 // The probe or its response may be lost, and nothing else would resend it.
-                Mode::Probing { waiting } if repeats && is_light && progress.next <= last => {
+                Mode::Probing { waiting } if repeats && is_small && progress.next <= last => {
                     *waiting = false;
                     self.replicate_to(slot, cx);
                     continue;
                 }
                 Mode::Installing(install) => {
-                    let patience_ns = self.config.election_timeout_ns;
-                    if repeats && now >= install.moved.plus_nanos(patience_ns) {
+                    let timeout_ns = self.config.election_timeout_ns;
+                    if repeats && now >= install.advanced_at.plus_nanos(timeout_ns) {
                         self.probe_snapshot(slot, cx);
                         continue;
                     }
@@ -313,7 +315,12 @@ impl<T: Command> Raft<T> {
 
     /// Notes a response from a peer in this term. Returns `false` if this leader never sent that
     /// round.
-    pub(super) fn hear_peer(&mut self, slot: usize, round: u64, cx: &Context<'_, Self>) -> bool {
+    pub(super) fn record_response(
+        &mut self,
+        slot: usize,
+        round: u64,
+        cx: &Context<'_, Self>,
+    ) -> bool {
         let RoleState::Leader(leadership) = &mut self.role else {
             return false;
         };
@@ -326,7 +333,7 @@ impl<T: Command> Raft<T> {
             return false;
         };
 
-        progress.heard = cx.now();
+        progress.last_contact = cx.now();
         // A lease is measured from the start of the round, not from this response: the peer's timer
         // may have started at any moment in between (dissertation §6.4.1).
         if round > progress.round {
@@ -351,7 +358,7 @@ impl<T: Command> Raft<T> {
         // A response of an earlier term describes a log that other leaders may have overwritten
         // since.
         let term = if weakness("stale-append-answer-counted") { self.term } else { term };
-        if term < self.term || !self.hear_peer(slot, round, cx) {
+        if term < self.term || !self.record_response(slot, round, cx) {
             return;
         }
         let RoleState::Leader(leadership) = &mut self.role else {

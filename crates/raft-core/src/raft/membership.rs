@@ -168,7 +168,7 @@ impl<T: Command> Raft<T> {
                 self.waiting.changes.open.push(id);
                 self.replicate(cx);
             }
-            Err(refusal) => self.refuse(Request::Change { id, members }, refusal, cx),
+            Err(refusal) => self.reject(Request::Change { id, members }, refusal, cx),
         }
     }
 
@@ -226,7 +226,7 @@ impl<T: Command> Raft<T> {
     pub(super) fn leave_changes(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
         let Changes { early, open } = core::mem::take(&mut self.waiting.changes);
         for (id, members) in early {
-            self.refuse(Request::Change { id, members }, refusal, cx);
+            self.reject(Request::Change { id, members }, refusal, cx);
         }
 
         // A committed `C_new` only awaits its delivery. Any earlier stage is up to the next leader.
@@ -256,8 +256,8 @@ impl<T: Command> Raft<T> {
     /// leader appends them in place of its no-op entry. After that the voters in `Config` have no
     /// effect.
     pub(super) fn bootstrap_members(&self) -> Option<Members> {
-        let is_named = self.members.last_change() > Index(0) || self.snapshots.newest.is_some();
-        self.members.current().filter(|_| !is_named).cloned()
+        let is_recorded = self.members.last_change() > Index(0) || self.snapshots.newest.is_some();
+        self.members.current().filter(|_| !is_recorded).cloned()
     }
 
     /// Appends a configuration entry on the leader. It takes effect immediately.

@@ -24,9 +24,9 @@ pub(super) struct Progress {
     pub(super) next: Index,
     pub(super) mode: Mode,
     /// When the peer last responded in this term.
-    pub(super) heard: Time,
+    pub(super) last_contact: Time,
     /// When its last keepalive arrived. It counts as busy until it sends another response.
-    pub(super) busy_heard: Option<Time>,
+    pub(super) last_keepalive: Option<Time>,
     /// Whether a keepalive is registered for it.
     pub(super) has_keepalive: bool,
     /// The latest heartbeat round that it acknowledged, and a lower bound on that round's start.
@@ -60,8 +60,8 @@ impl Progress {
             matched: Index(0),
             next,
             mode: Mode::Probing { waiting: false },
-            heard: now,
-            busy_heard: None,
+            last_contact: now,
+            last_keepalive: None,
             has_keepalive: false,
             round: 0,
             round_began: Time::ZERO,
@@ -72,7 +72,7 @@ impl Progress {
     }
 
     /// Whether every entry up to `last` has been sent.
-    pub(super) const fn lacks_nothing(&self, last: Index) -> bool {
+    pub(super) const fn is_fully_sent(&self, last: Index) -> bool {
         self.next.0 > last.0 && !matches!(self.mode, Mode::Installing(_))
     }
 

@@ -21,7 +21,7 @@ use crate::{Command, Event, Index, Message, Refusal, Request, Term};
 
 /// The range of initial `ReadIndex` numbers, large enough to make a collision across restarts
 /// negligible.
-const QUESTIONS: u64 = 1 << 62;
+const READ_ID_RANGE: u64 = 1 << 62;
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Reads {
@@ -31,9 +31,9 @@ pub(super) struct Reads {
     is_round_wanted: bool,
     /// On a follower: the random number before its first `ReadIndex` request. The leader may still
     /// respond to requests from before a restart, and those read indexes are stale.
-    question_start: u64,
+    read_id_base: u64,
     /// The number of the latest `ReadIndex` request, and when it was sent.
-    question: u64,
+    read_id: u64,
     sent_at: Time,
 }
 
@@ -171,7 +171,7 @@ impl<T: Command> Raft<T> {
                     let index = self.applied;
                     cx.emit_early(Event::Readable { id, index });
                 }
-                // The index is fixed now, or the read could chase a growing commit index for ever.
+                // The index is fixed now, or the read could chase a growing commit index forever.
                 Reader::Client(_) => {
                     if let Some(front) = self.waiting.reads.waiting.front_mut() {
                         front.index = Some(index);
@@ -194,7 +194,7 @@ impl<T: Command> Raft<T> {
         self.waiting.reads.is_round_wanted = false;
         for read in reads {
             if let Reader::Client(id) = read.reader {
-                self.refuse(Request::Read { id }, refusal, cx);
+                self.reject(Request::Read { id }, refusal, cx);
             }
         }
     }
@@ -210,22 +210,22 @@ impl<T: Command> Raft<T> {
 
     pub(super) fn forward_read(&mut self, id: RequestId, cx: &mut Context<'_, Self>) {
         let reads = &mut self.waiting.reads;
-        if reads.question_start == 0 {
-            reads.question_start = cx.choose(QUESTIONS).saturating_add(1);
-            reads.question = reads.question_start;
+        if reads.read_id_base == 0 {
+            reads.read_id_base = cx.choose(READ_ID_RANGE).saturating_add(1);
+            reads.read_id = reads.read_id_base;
         }
 
         // A request that is already in flight may get an index from before this read arrived, so
         // the read waits for the next one.
-        let question = reads.question.saturating_add(1);
-        reads.push(Reader::Client(id), question);
+        let read_id = reads.read_id.saturating_add(1);
+        reads.push(Reader::Client(id), read_id);
     }
 
     /// Sends one `ReadIndex` request for all buffered reads.
     pub(super) fn request_read_index(&mut self, cx: &mut Context<'_, Self>) {
         if self.waiting.reads.is_round_wanted {
             self.waiting.reads.is_round_wanted = false;
-            self.waiting.reads.question += 1;
+            self.waiting.reads.read_id += 1;
             self.send_read_index(cx);
         }
     }
@@ -233,7 +233,7 @@ impl<T: Command> Raft<T> {
     fn send_read_index(&mut self, cx: &mut Context<'_, Self>) {
         if let RoleState::Follower { leader: Some(leader) } = self.role {
             let term = self.term;
-            let number = self.waiting.reads.question;
+            let number = self.waiting.reads.read_id;
             self.waiting.reads.sent_at = cx.now();
             self.persist_ballot(cx);
             cx.send_after(leader, Message::ReadIndex { term, number }, self.ballot);
@@ -261,7 +261,7 @@ impl<T: Command> Raft<T> {
     ) {
         // A response to a request from before a restart carries an index that may be stale.
         let reads = &self.waiting.reads;
-        let is_own = number > reads.question_start && number <= reads.question;
+        let is_own = number > reads.read_id_base && number <= reads.read_id;
         if !is_own
             || term != self.term
             || self.leader() != Some(from)

@@ -141,10 +141,10 @@ impl<T: Command> Raft<T> {
 
         let forwards = matches!(request, Request::Read { .. }) && self.forwards_reads();
         if !forwards && !matches!(self.role, RoleState::Leader(_)) {
-            return self.refuse(request, self.why_leaderless().unwrap_or(Refusal::NotLeader), cx);
+            return self.reject(request, self.why_leaderless().unwrap_or(Refusal::NotLeader), cx);
         }
         if self.waiting.len() >= self.config.requests_max {
-            return self.refuse(request, Refusal::Overloaded, cx);
+            return self.reject(request, Refusal::Overloaded, cx);
         }
 
         match request {
@@ -160,13 +160,13 @@ impl<T: Command> Raft<T> {
     fn on_propose(&mut self, id: RequestId, command: T, cx: &mut Context<'_, Self>) {
         if !self.sizer.is_known() {
             let bytes = command.weight_bytes();
-            return self.gather(id, command, bytes, cx);
+            return self.buffer_proposal(id, command, bytes, cx);
         }
 
         match self.sizer.weigh_command(command, cx) {
-            Some((command, Ok(bytes))) => self.gather(id, command, bytes, cx),
+            Some((command, Ok(bytes))) => self.buffer_proposal(id, command, bytes, cx),
             Some((command, Err(refusal))) => {
-                self.refuse(Request::Propose { id, command }, refusal, cx);
+                self.reject(Request::Propose { id, command }, refusal, cx);
             }
             None => self.ignore(),
         }
@@ -174,9 +174,15 @@ impl<T: Command> Raft<T> {
 
     /// Buffers a command of this weight for the next batch, or rejects it.
     #[inline]
-    fn gather(&mut self, id: RequestId, command: T, bytes: usize, cx: &mut Context<'_, Self>) {
+    fn buffer_proposal(
+        &mut self,
+        id: RequestId,
+        command: T,
+        bytes: usize,
+        cx: &mut Context<'_, Self>,
+    ) {
         // An empty buffer takes any valid command, or one above `open_bytes_max` would be rejected
-        // as overload for ever.
+        // as overload forever.
         let bytes_max = self.config.command_bytes_max;
         let waiting = self.waiting.buffer_bytes;
         let refusal = if bytes > bytes_max {
@@ -189,7 +195,7 @@ impl<T: Command> Raft<T> {
             self.waiting.buffer_ids.push(id);
             return;
         };
-        self.refuse(Request::Propose { id, command }, refusal, cx);
+        self.reject(Request::Propose { id, command }, refusal, cx);
     }
 
     /// Completes the request when the outcome of the entry at `position` is known.
@@ -199,7 +205,7 @@ impl<T: Command> Raft<T> {
     }
 
     #[cold]
-    pub(super) fn refuse(&self, request: Request<T>, refusal: Refusal, cx: &mut Context<'_, Self>) {
+    pub(super) fn reject(&self, request: Request<T>, refusal: Refusal, cx: &mut Context<'_, Self>) {
         let leader = self.leader();
         cx.emit_early(Event::Refused { request, leader, refusal });
     }
@@ -225,8 +231,8 @@ impl<T: Command> Raft<T> {
         while commands.len() > 0 {
             let first = self.log.last().index.next();
             let count = count_within(commands.as_slice(), entries_max, bytes_max);
-            let is_room = first.0.checked_add(count as u64).is_some();
-            let batch = is_room
+            let has_room = first.0.checked_add(count as u64).is_some();
+            let batch = has_room
                 .then(|| Batch::commands(self.term, first, commands.by_ref().take(count)))
                 .flatten();
             let Some(batch) = batch else { break };
@@ -248,7 +254,7 @@ impl<T: Command> Raft<T> {
 
         // If the log indexes are exhausted, reject the remaining proposals.
         for (id, command) in next_ids.by_ref().zip(commands.by_ref()) {
-            self.refuse(Request::Propose { id, command }, Refusal::Overloaded, cx);
+            self.reject(Request::Propose { id, command }, Refusal::Overloaded, cx);
         }
 
         // Keep the memory for the next batch.
@@ -316,7 +322,7 @@ impl<T: Command> Raft<T> {
         if let RoleState::Leader(leadership) = &mut self.role
             && let Some(transfer) = leadership.transfer.take()
         {
-            self.refuse(transfer.request(), Refusal::Stopped, cx);
+            self.reject(transfer.request(), Refusal::Stopped, cx);
         }
 
         // Entries in the log may still commit on other nodes, so they cannot be reported as
@@ -326,7 +332,7 @@ impl<T: Command> Raft<T> {
             cx.emit_early(Event::Proposed { id, outcome: Outcome::Unknown { term: self.term } });
         }
 
-        queued.into_iter().for_each(|request| self.refuse(request, Refusal::Stopped, cx));
+        queued.into_iter().for_each(|request| self.reject(request, Refusal::Stopped, cx));
     }
 
     /// Handles the loss of leadership: rejects buffered proposals, and orphans those in the log.
@@ -336,7 +342,7 @@ impl<T: Command> Raft<T> {
         let commands = mem::take(&mut self.waiting.buffer);
         let ids = mem::take(&mut self.waiting.buffer_ids);
         for (id, command) in ids.into_iter().zip(commands) {
-            self.refuse(Request::Propose { id, command }, refusal, cx);
+            self.reject(Request::Propose { id, command }, refusal, cx);
         }
         self.waiting.uncommitted.clear();
         self.waiting.buffer_bytes = 0;

@@ -58,12 +58,12 @@ impl<T: Command> Sizer<T> {
         };
 
         // The loop continues after a failure, because a rejected request is returned whole.
-        let mut heaviest = 0;
+        let mut largest = 0;
         let mut undecodable = None;
         let commands = commands.into_iter().filter_map(|command| {
             let (command, weight) = self.weigh_command(command, cx)?;
             match weight {
-                Ok(bytes) => heaviest = heaviest.max(bytes),
+                Ok(bytes) => largest = largest.max(bytes),
                 Err(refusal) => undecodable = Some(refusal),
             }
             Some(command)
@@ -71,8 +71,8 @@ impl<T: Command> Sizer<T> {
         let commands = commands.collect();
 
         let bytes_max = limits.bytes_max().saturating_sub(OVERHEAD_BYTES);
-        let too_large = Refusal::TooLarge { bytes: heaviest, bytes_max };
-        (commands, undecodable.or((heaviest > bytes_max).then_some(too_large)))
+        let too_large = Refusal::TooLarge { bytes: largest, bytes_max };
+        (commands, undecodable.or((largest > bytes_max).then_some(too_large)))
     }
 
     /// Corrects the weight of a batch whose commands underestimate it.

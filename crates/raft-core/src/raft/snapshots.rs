@@ -29,7 +29,7 @@ use alloc::vec::Vec;
 
 use transport::{Context, NodeId, RequestId, Time, Token, Warning};
 
-use super::appends::{Next, empty_part, next_part};
+use super::appends::{Outgoing, empty_part, next_part};
 use super::progress::Mode;
 use super::{Raft, RoleState};
 use crate::batch::count_within;
@@ -51,15 +51,15 @@ pub(super) struct Snapshots<T> {
     abandoned: Index,
     pub(super) incoming: Option<(Source, Draft<T>)>,
     /// The oldest checkpoint that is not durable yet. A newer one does not replace it, or frequent
-    /// snapshots on a slow disk would postpone compaction for ever.
-    closing: Option<Closing>,
+    /// snapshots on a slow disk would postpone compaction forever.
+    checkpointing: Option<PendingCheckpoint>,
     /// The latest checkpoint after that one.
-    next_closing: Option<Closing>,
+    next_checkpointing: Option<PendingCheckpoint>,
 }
 
 /// A pending checkpoint: once `token` is durable, the log is compacted up to `index`.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-struct Closing {
+struct PendingCheckpoint {
     token: Token,
     index: Index,
 }
@@ -72,11 +72,11 @@ pub(super) struct Source {
     pub(super) term: Term,
     /// A former leader serves catch-up under its old term, and may have rewritten its snapshot
     /// since.
-    pub(super) is_loan: bool,
+    pub(super) is_catch_up: bool,
 }
 
 /// A received snapshot chunk.
-pub(super) struct Arriving<T> {
+pub(super) struct Chunk<T> {
     pub(super) source: Source,
     pub(super) head: SnapshotHead,
     pub(super) previous: Index,
@@ -87,7 +87,7 @@ pub(super) struct Arriving<T> {
 /// The state of an incoming snapshot after a chunk.
 pub(super) enum Received {
     /// Complete and installed.
-    Whole,
+    Complete,
     /// Incomplete, with this many commands.
     UpTo(Index),
 }
@@ -114,8 +114,8 @@ impl<T> Snapshots<T> {
             taking: None,
             abandoned: Index(0),
             incoming: None,
-            closing: None,
-            next_closing: None,
+            checkpointing: None,
+            next_checkpointing: None,
         }
     }
 
@@ -141,18 +141,18 @@ impl<T: Command> Raft<T> {
         // Recovery ignores the commands of an external snapshot, so they would be lost silently.
         if self.config.has_external_snapshots() && !(is_last && commands.is_empty()) {
             let request = Request::Snapshot { id, index, commands, is_last };
-            return self.refuse(request, Refusal::BadSnapshot, cx);
+            return self.reject(request, Refusal::BadSnapshot, cx);
         }
 
         // A snapshot that cannot be read back or sent must not replace the log.
         let sizer = self.sizer;
         let (mut commands, refusal) = sizer.weigh_all(commands, cx);
         if let Some(refusal) = refusal {
-            let why = format_args!("no snapshot was taken, so the log keeps growing: {refusal}");
-            cx.warn(Warning::new("snapshot-rejected", why));
+            let reason = format_args!("no snapshot was taken, so the log keeps growing: {refusal}");
+            cx.warn(Warning::new("snapshot-rejected", reason));
             self.abandon_snapshot(index, is_last);
             let request = Request::Snapshot { id, index, commands, is_last };
-            return self.refuse(request, refusal, cx);
+            return self.reject(request, refusal, cx);
         }
 
         // A snapshot is a state of the state machine, so it covers only applied entries. Those are
@@ -165,10 +165,11 @@ impl<T: Command> Raft<T> {
         let (Some(term), Some(members)) = (self.log.term_at(index), members) else {
             self.abandon_snapshot(index, is_last);
             let request = Request::Snapshot { id, index, commands, is_last };
-            return self.refuse(request, Refusal::BadSnapshot, cx);
+            return self.reject(request, Refusal::BadSnapshot, cx);
         };
 
-        // A late chunk of a displaced snapshot would otherwise pass for a whole one.
+        // A late chunk of a superseded snapshot would otherwise be mistaken for a complete
+        // snapshot.
         let position = Position { term, index };
         let snapshots = &mut self.snapshots;
         if let Some(displaced) = snapshots.taking.take_if(|it| it.snapshot.position != position) {
@@ -195,11 +196,11 @@ impl<T: Command> Raft<T> {
             let token = self.write_checkpoint(&draft, cx);
             self.snapshots.newest = Some(Arc::new(draft.snapshot));
 
-            let closing = Some(Closing { token, index });
-            if self.snapshots.closing.is_none() {
-                self.snapshots.closing = closing;
+            let checkpointing = Some(PendingCheckpoint { token, index });
+            if self.snapshots.checkpointing.is_none() {
+                self.snapshots.checkpointing = checkpointing;
             } else {
-                self.snapshots.next_closing = closing;
+                self.snapshots.next_checkpointing = checkpointing;
             }
         } else {
             self.snapshots.taking = Some(draft);
@@ -243,7 +244,7 @@ impl<T: Command> Raft<T> {
         let Snapshot { position, members, commands } = &draft.snapshot;
         let token = cx.last_token().next();
 
-        // The entries after the snapshot are not rewritten, so the checkpoint must spare the
+        // The entries after the snapshot are not rewritten, so the checkpoint must retain the
         // records that hold them. If there are none yet, they will follow it.
         if self.log.last().index == position.index {
             self.durability.expect(token, position.index.next());
@@ -275,9 +276,10 @@ impl<T: Command> Raft<T> {
 
     /// Compacts the log if a checkpoint is among the records up to `token`, which are durable.
     pub(super) fn close_snapshot(&mut self, token: Token, cx: &mut Context<'_, Self>) {
-        while let Some(closing) = self.snapshots.closing.take_if(|it| it.token <= token) {
-            self.snapshots.closing = self.snapshots.next_closing.take();
-            self.compact(closing.index, cx);
+        while let Some(checkpointing) = self.snapshots.checkpointing.take_if(|it| it.token <= token)
+        {
+            self.snapshots.checkpointing = self.snapshots.next_checkpointing.take();
+            self.compact(checkpointing.index, cx);
         }
     }
 
@@ -289,7 +291,7 @@ impl<T: Command> Raft<T> {
         // by then, it would need another snapshot, and might never catch up.
         let mut keep = self.log.start_of_last_bytes(to, self.config.kept_bytes_max);
         if self.config.has_external_snapshots() {
-            keep = keep.min(self.unneeded_to(to, cx));
+            keep = keep.min(self.compaction_limit(to, cx));
         } else if !self.is_sending(cx.now()) {
             // Release it: it may be as large as the whole state.
             self.snapshots.sending = None;
@@ -347,14 +349,14 @@ impl<T: Command> Raft<T> {
         let end = snapshot.commands.last().index;
         while install.may_send(end) {
             let previous = install.previous();
-            let Next { message, last, weight_bytes } =
+            let Outgoing { message, last, weight_bytes } =
                 next_part(snapshot, previous, &self.config, &self.sizer, self.term, round);
             install.sent(last, weight_bytes);
             cx.send_early(peer, message);
         }
     }
 
-    /// Asks for the peer's offset in a stalled transfer: see `install`.
+    /// Requests the peer's offset in a stalled transfer: see `install`.
     #[cold]
     pub(super) fn probe_snapshot(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
         if self.config.has_external_snapshots() {
@@ -369,7 +371,7 @@ impl<T: Command> Raft<T> {
             return;
         };
 
-        // A new round tells the response to this probe from those to earlier chunks.
+        // A new round distinguishes the probe's response from responses to earlier chunks.
         leadership.begin_round(cx.now());
         let round = leadership.round;
         if let Some(Mode::Installing(install)) =
@@ -390,7 +392,7 @@ impl<T: Command> Raft<T> {
         held: Index,
         cx: &mut Context<'_, Self>,
     ) {
-        if !self.hear_peer(slot, round, cx) {
+        if !self.record_response(slot, round, cx) {
             return;
         }
 
@@ -418,11 +420,11 @@ impl<T: Command> Raft<T> {
     pub(super) fn on_install_snapshot(
         &mut self,
         round: u64,
-        arriving: Arriving<T>,
+        chunk: Chunk<T>,
         cx: &mut Context<'_, Self>,
     ) {
-        let Source { node: from, term, .. } = arriving.source;
-        let position = arriving.head.position;
+        let Source { node: from, term, .. } = chunk.source;
+        let position = chunk.head.position;
         if term < self.term && round != CATCH_UP {
             let verdict = Verdict::Conflict { previous: position.index, hint: Position::default() };
             return self.reject_stale_leader(from, verdict, cx);
@@ -433,12 +435,12 @@ impl<T: Command> Raft<T> {
         if matches!(self.role, RoleState::Leader(_)) || is_forged {
             return self.ignore();
         }
-        if !self.is_own_kind(arriving.previous, cx) {
+        if !self.is_own_kind(chunk.previous, cx) {
             return self.ignore();
         }
 
         if round == CATCH_UP {
-            return self.catch_up_chunk(from, term, arriving, cx);
+            return self.catch_up_chunk(from, term, chunk, cx);
         }
         self.follow(from, cx);
 
@@ -450,16 +452,16 @@ impl<T: Command> Raft<T> {
                 self.commit_to(position.index, cx);
             }
             let index = position.index.min(self.durability.index());
-            return self.answer_at_once(from, round, Verdict::Matched { index }, cx);
+            return self.respond_now(from, round, Verdict::Matched { index }, cx);
         }
 
         if self.config.has_external_snapshots() {
-            return self.stage_part(round, arriving, cx);
+            return self.stage_part(round, chunk, cx);
         }
-        match self.receive(arriving, cx) {
-            Received::Whole => {
+        match self.receive(chunk, cx) {
+            Received::Complete => {
                 let index = position.index;
-                self.answer(from, round, Verdict::Matched { index }, cx);
+                self.respond(from, round, Verdict::Matched { index }, cx);
             }
             Received::UpTo(held) => {
                 let term = self.term;
@@ -476,12 +478,8 @@ impl<T: Command> Raft<T> {
     }
 
     /// Stores a chunk, and installs the snapshot if it was the last.
-    pub(super) fn receive(
-        &mut self,
-        arriving: Arriving<T>,
-        cx: &mut Context<'_, Self>,
-    ) -> Received {
-        let Arriving { source, head, previous, commands, is_last } = arriving;
+    pub(super) fn receive(&mut self, chunk: Chunk<T>, cx: &mut Context<'_, Self>) -> Received {
+        let Chunk { source, head, previous, commands, is_last } = chunk;
         let SnapshotHead { position, members } = head;
 
         // Two senders may encode one state differently, so their chunks are never combined.
@@ -490,8 +488,8 @@ impl<T: Command> Raft<T> {
             _ => Draft::new(position, members),
         };
 
-        // A duplicate, or a chunk after a gap, changes nothing. The response tells the sender where
-        // to continue.
+        // A duplicate, or a chunk after a gap, changes nothing. The response carries the offset at
+        // which the sender must resume.
         let held = draft.snapshot.commands.last().index;
         let follows = commands
             .start()
@@ -503,7 +501,7 @@ impl<T: Command> Raft<T> {
             }
             if is_last {
                 self.install(draft, cx);
-                return Received::Whole;
+                return Received::Complete;
             }
         }
 
@@ -536,8 +534,8 @@ impl<T: Command> Raft<T> {
 
         // A local snapshot in progress belongs to the log that was just discarded.
         self.snapshots.taking = None;
-        self.snapshots.closing = None;
-        self.snapshots.next_closing = None;
+        self.snapshots.checkpointing = None;
+        self.snapshots.next_checkpointing = None;
 
         self.commit = position.index;
         self.restoring = Some(Index(0));

@@ -7,12 +7,12 @@
 //! | receiving | the next part | receiving; the response waits for `Stored`, which paces the sender |
 //! | receiving | the snapshot's last entry commits in this log | idle; `Discard` |
 //! | receiving | the last part is stored | installing; `Install` |
-//! | installing | `Installed` | idle; a checkpoint replaces the log, unless that has the entry by now |
+//! | installing | `Installed` | idle; a checkpoint replaces the log, unless the log now contains the snapshot's last entry |
 //!
 //! # Invariants
 //!
 //! - The staging area holds a prefix of the parts of one view.
-//! - An installation never moves the state back.
+//! - An installation never rolls the state back.
 //! - The database changes before the log. After a crash between the two, the state is ahead of the
 //!   log, which is safe: see `Config::last_applied`.
 //! - While it installs, a node delivers no entries and does not campaign. It still votes and stores
@@ -23,7 +23,7 @@ use alloc::boxed::Box;
 use transport::{Context, Time};
 
 use super::external::{Offset, WINDOW_PARTS};
-use super::snapshots::{Arriving, Source};
+use super::snapshots::{Chunk, Source};
 use super::{Raft, RoleState};
 use crate::{Command, Message, Position, SnapshotHead, SnapshotTask, Verdict};
 
@@ -40,19 +40,14 @@ pub(super) struct Incoming {
     /// The latest round among the transfer's messages.
     round: u64,
     /// When the latest part arrived.
-    moved: Time,
+    advanced_at: Time,
 }
 
 impl<T: Command> Raft<T> {
     /// Handles a part or a probe of a snapshot that this log lacks.
     #[cold]
-    pub(super) fn stage_part(
-        &mut self,
-        round: u64,
-        arriving: Arriving<T>,
-        cx: &mut Context<'_, Self>,
-    ) {
-        let Arriving { source, head, previous, commands, is_last } = arriving;
+    pub(super) fn stage_part(&mut self, round: u64, chunk: Chunk<T>, cx: &mut Context<'_, Self>) {
+        let Chunk { source, head, previous, commands, is_last } = chunk;
         let position = head.position;
         let now = cx.now();
         let Some(offset) = Offset::decode(previous).filter(|_| !self.external.is_installing) else {
@@ -76,7 +71,7 @@ impl<T: Command> Raft<T> {
             if self.prefers_incoming(source, position, now) {
                 return;
             }
-            // A transfer can only begin with its first part, so the sender is told to go back.
+            // A transfer can only begin with its first part, so respond with offset 0.
             if offset.parts > 0 || !is_wanted {
                 self.note_catch_up_progress(source, cx);
                 let none = Offset { parts: 0, ..offset };
@@ -90,7 +85,7 @@ impl<T: Command> Raft<T> {
                 stored: 0,
                 has_last: false,
                 round,
-                moved: now,
+                advanced_at: now,
             };
             self.external.incoming = Some(Box::new(new));
         }
@@ -101,12 +96,12 @@ impl<T: Command> Raft<T> {
         };
         incoming.round = incoming.round.max(round);
 
-        // The next part is acknowledged when it is stored. Anything else gets a response only if no
-        // part is waiting, because the sender would take the waiting ones for lost.
+        // The next part is acknowledged when it is stored. Any other message gets a response only
+        // if no part is pending, because the sender would treat the pending parts as lost.
         if is_wanted && offset == incoming.received && !incoming.has_last {
             incoming.received.parts += 1;
             incoming.has_last = is_last;
-            incoming.moved = now;
+            incoming.advanced_at = now;
             self.external.storing += 1;
             let is_first = offset.parts == 0;
             self.external.tasks.push_back(SnapshotTask::Store { position, commands, is_first });
@@ -120,8 +115,10 @@ impl<T: Command> Raft<T> {
     /// arrive if each delayed message, or each offer of another peer, emptied the staging area.
     fn prefers_incoming(&self, source: Source, position: Position, now: Time) -> bool {
         self.external.incoming.as_ref().is_some_and(|it| {
-            if source.is_loan {
-                it.source.is_loan && it.source.node != source.node && self.is_recent(it.moved, now)
+            if source.is_catch_up {
+                it.source.is_catch_up
+                    && it.source.node != source.node
+                    && self.is_recent(it.advanced_at, now)
             } else {
                 it.source == source && it.head.position > position
             }
@@ -130,7 +127,7 @@ impl<T: Command> Raft<T> {
 
     /// Postpones the next election while catch-up from `source` advances.
     fn note_catch_up_progress(&mut self, source: Source, cx: &mut Context<'_, Self>) {
-        if source.is_loan && self.accepts_catch_up(source.node, source.term) {
+        if source.is_catch_up && self.accepts_catch_up(source.node, source.term) {
             self.wait_for(source.node, cx);
         }
     }
@@ -144,7 +141,7 @@ impl<T: Command> Raft<T> {
         cx: &mut Context<'_, Self>,
     ) {
         // A response confirms the sender's leadership, so it is for the current term only.
-        if source.is_loan || source.term == self.term {
+        if source.is_catch_up || source.term == self.term {
             let term = source.term;
             let held = held.encode();
             self.reply(source.node, Message::SnapshotReply { term, round, position, held }, cx);
@@ -157,7 +154,7 @@ impl<T: Command> Raft<T> {
         };
         self.external.storing = storing;
 
-        // The tasks of abandoned transfers are answered first.
+        // The tasks of abandoned transfers complete first.
         let incoming = self.external.incoming.as_mut();
         let Some(incoming) = incoming.filter(|it| storing < it.received.parts - it.stored) else {
             return;
@@ -169,7 +166,7 @@ impl<T: Command> Raft<T> {
         let is_idle = stored == received.parts;
 
         // With a probe's round, the response would report the waiting parts as lost.
-        let round = if is_idle || source.is_loan { round } else { 0 };
+        let round = if is_idle || source.is_catch_up { round } else { 0 };
         self.note_catch_up_progress(source, cx);
         self.acknowledge(source, round, position, Offset { parts: stored, ..received }, cx);
 
@@ -181,8 +178,8 @@ impl<T: Command> Raft<T> {
     fn begin_installation(&mut self, position: Position) {
         // A candidate or leader must keep the log for which it gets votes. And if the entries have
         // arrived meanwhile, the state may already be newer than the snapshot.
-        let is_running = matches!(self.role, RoleState::Candidate { .. } | RoleState::Leader(_));
-        if is_running || self.has_snapshot(position) {
+        let must_keep_log = matches!(self.role, RoleState::Candidate { .. } | RoleState::Leader(_));
+        if must_keep_log || self.has_snapshot(position) {
             return self.discard();
         }
 
@@ -217,10 +214,10 @@ impl<T: Command> Raft<T> {
             self.install_external(head, cx);
         }
 
-        // The installation may have outlasted the sender's term, and then nobody awaits a response.
-        if !source.is_loan && source.term == self.term {
-            self.answer(source.node, round, Verdict::Matched { index }, cx);
-        } else if source.is_loan && self.accepts_catch_up(source.node, source.term) {
+        // If the installation outlasted the sender's term, no response is needed.
+        if !source.is_catch_up && source.term == self.term {
+            self.respond(source.node, round, Verdict::Matched { index }, cx);
+        } else if source.is_catch_up && self.accepts_catch_up(source.node, source.term) {
             self.request_more(source.node, source.term, cx);
         }
     }

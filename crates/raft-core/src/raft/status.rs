@@ -57,7 +57,7 @@ impl<T> Raft<T> {
             is_voter: members.is_some_and(|members| members.is_voter(id)),
             matched: progress.matched,
             next: progress.next,
-            heard: progress.heard,
+            heard: progress.last_contact,
             state: match progress.mode {
                 Mode::Probing { .. } => PeerState::Probing,
                 Mode::Streaming => PeerState::Streaming,

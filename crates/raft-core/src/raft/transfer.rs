@@ -26,7 +26,7 @@ pub(super) struct Transfer {
     successor: NodeId,
     pub(super) due: Time,
     /// Whether `TimeoutNow` has been sent.
-    is_told: bool,
+    is_sent: bool,
 }
 
 impl Transfer {
@@ -48,13 +48,13 @@ impl<T: Command> Raft<T> {
         let successor = self.successor(to, cx.caught_up_to());
         let request = Request::Transfer { id, to };
         let RoleState::Leader(leadership) = &mut self.role else {
-            return self.refuse(request, Refusal::NotLeader, cx);
+            return self.reject(request, Refusal::NotLeader, cx);
         };
         let Some(successor) = successor.filter(|_| leadership.transfer.is_none()) else {
-            return self.refuse(request, Refusal::NoSuccessor, cx);
+            return self.reject(request, Refusal::NoSuccessor, cx);
         };
 
-        leadership.transfer = Some(Transfer { id, requested: to, successor, due, is_told: false });
+        leadership.transfer = Some(Transfer { id, requested: to, successor, due, is_sent: false });
         self.advance_transfer(cx);
     }
 
@@ -73,9 +73,9 @@ impl<T: Command> Raft<T> {
             is_eligible && to.is_none_or(|to| to == **id)
         });
 
-        // In an idle cluster all logs are equal, and the latest response is the best sign of life.
+        // In an idle cluster all logs are equal, so prefer the peer that responded most recently.
         let best = voters.max_by_key(|&(id, peer)| {
-            (self.is_alive(peer, now), peer.matched, peer.heard, Reverse(id))
+            (self.is_alive(peer, now), peer.matched, peer.last_contact, Reverse(id))
         });
         best.map(|(id, _)| *id)
     }
@@ -94,18 +94,18 @@ impl<T: Command> Raft<T> {
             return;
         };
 
-        // A successor that lacks entries could lose the election, after deposing this leader. One
-        // that is down would cost the lease for nothing.
+        // A successor that lacks entries could depose this leader and then lose the election. If
+        // the successor is down, the leader would give up its lease needlessly.
         let last = self.log.last().index;
         let peer = self.progress_of(transfer.successor);
         let peer = peer.filter(|peer| self.is_alive(peer, cx.caught_up_to()));
-        let is_due = !transfer.is_told && peer.is_some_and(|peer| peer.matched >= last);
+        let is_due = !transfer.is_sent && peer.is_some_and(|peer| peer.matched >= last);
 
         if is_due
             && let RoleState::Leader(leadership) = &mut self.role
             && let Some(transfer) = &mut leadership.transfer
         {
-            transfer.is_told = true;
+            transfer.is_sent = true;
             // The successor's election overrides the lease, whenever this message arrives.
             leadership.has_lease = false;
             let term = self.term;
@@ -133,7 +133,7 @@ impl<T: Command> Raft<T> {
         if is_done {
             cx.emit_early(Event::Transferred { id: transfer.id });
         } else {
-            self.refuse(transfer.request(), Refusal::NoSuccessor, cx);
+            self.reject(transfer.request(), Refusal::NoSuccessor, cx);
         }
     }
 

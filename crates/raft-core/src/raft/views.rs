@@ -5,8 +5,8 @@
 //! | condition | action of the sender |
 //! |---|---|
 //! | a responsive peer needs compacted entries | opens a view |
-//! | the window has room | asks the application for more, and sends it |
-//! | leader: a probe shows a loss, as in `install`; catch-up: the peer asks again | resends the unacknowledged parts |
+//! | the window has room | reads more parts from the application, and sends them |
+//! | leader: a probe shows a loss, as in `install`; catch-up: the peer repeats its request | resends the unacknowledged parts |
 //! | the peer has fewer parts than it acknowledged before the probe | opens a new view: the peer has restarted |
 //! | the peer has the state, is removed or stays silent; the leader steps down | closes the view |
 //! | the log since the view exceeds `transfer_log_bytes_max` | closes the view, and warns |
@@ -56,11 +56,11 @@ pub(super) struct View<T> {
     /// The oldest probe without a response.
     probe: Option<Probe>,
     /// When the transfer began or last advanced.
-    moved: Time,
+    advanced_at: Time,
 }
 
-/// The round of a probe, and the numbers of parts before it. In catch-up, the part that is resent
-/// when the peer asks again serves as the probe.
+/// The round of a probe, and the part counts when it was sent. In catch-up, the part that is resent
+/// for a repeated request serves as the probe.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Probe {
     round: u64,
@@ -119,8 +119,8 @@ impl<T: Command> Raft<T> {
     /// Whether something that last happened at `then` is within `transfer_patience`.
     pub(super) fn is_recent(&self, then: Time, now: Time) -> bool {
         // Catch-up retries after a randomized election timeout.
-        let least_ns = self.config.election_timeout_ns.saturating_mul(2);
-        now <= then.plus_nanos(self.config.transfer_patience_ns.max(least_ns))
+        let min_ns = self.config.election_timeout_ns.saturating_mul(2);
+        now <= then.plus_nanos(self.config.transfer_patience_ns.max(min_ns))
     }
 
     /// Starts or continues the leader's transfer to a peer.
@@ -146,14 +146,15 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Starts or resumes the transfer to a peer that asks for catch-up.
+    /// Starts or resumes the transfer to a peer that requests catch-up.
     #[cold]
     pub(super) fn serve_view(&mut self, peer: NodeId, cx: &mut Context<'_, Self>) {
         let Some(at) = self.view_of(peer, None) else {
             return self.open_view(peer, None, cx);
         };
 
-        // The peer asks again only if it has stalled, so the unacknowledged part counts as lost.
+        // The peer repeats its request only after a stall, so treat the unacknowledged part as
+        // lost.
         if let Some(view) = self.external.views.get_mut(at) {
             view.sent = view.acknowledged;
             // With fewer parts, any loss shows as a response without parts.
@@ -163,8 +164,8 @@ impl<T: Command> Raft<T> {
                 sent: view.sent,
             });
 
-            // A peer that asks after the last part has restarted during its installation. Its
-            // response to a probe tells whether it needs a new view.
+            // A request after the last part means that the peer restarted during the installation.
+            // Its response to a probe shows whether it needs a new view.
             let envelope = Envelope { term: self.log.last().term, round: CATCH_UP };
             if view.reading == Reading::Complete
                 && view.parts.is_empty()
@@ -202,7 +203,7 @@ impl<T: Command> Raft<T> {
             sent: 0,
             held: Index(0),
             probe: None,
-            moved: cx.now(),
+            advanced_at: cx.now(),
         });
         self.request_read(id, true);
     }
@@ -238,11 +239,12 @@ impl<T: Command> Raft<T> {
 
     fn is_used(&self, view: &View<T>, now: Time) -> bool {
         let Some(term) = view.term else {
-            return self.is_recent(view.moved, now);
+            return self.is_recent(view.advanced_at, now);
         };
         self.progress_of(view.peer).is_some_and(|progress| {
-            let is_heard = self.is_alive(progress, now) || self.is_recent(progress.heard, now);
-            term == self.term && matches!(progress.mode, Mode::Installing(_)) && is_heard
+            let is_responsive =
+                self.is_alive(progress, now) || self.is_recent(progress.last_contact, now);
+            term == self.term && matches!(progress.mode, Mode::Installing(_)) && is_responsive
         })
     }
 
@@ -272,8 +274,9 @@ impl<T: Command> Raft<T> {
         let is_steady = view.head.as_ref().is_none_or(|head| head.position == position);
         let Some(members) = self.members.at(index).filter(|_| is_applied && is_in_log && is_steady)
         else {
-            let why = format_args!("{position} is not an applied entry of the log, or has changed");
-            return self.reject_view(at, &why, cx);
+            let reason =
+                format_args!("{position} is not an applied entry of the log, or has changed");
+            return self.reject_view(at, &reason, cx);
         };
         let (mut commands, refusal) = self.sizer.weigh_all(commands, cx);
         if let Some(refusal) = refusal {
@@ -282,7 +285,7 @@ impl<T: Command> Raft<T> {
 
         view.head.get_or_insert_with(|| SnapshotHead { position, members: members.clone() });
         view.needs = index;
-        view.moved = cx.now();
+        view.advanced_at = cx.now();
         view.reading = if is_last { Reading::Complete } else { Reading::Idle };
 
         // Some part must carry `is_last`, even if no commands are left for it.
@@ -302,14 +305,15 @@ impl<T: Command> Raft<T> {
         self.transmit_view(at, cx);
     }
 
-    fn reject_view(&mut self, at: usize, why: &dyn Display, cx: &mut Context<'_, Self>) {
-        let why = format_args!("a peer needs a snapshot, but the state cannot be sent: {why}");
-        cx.warn(Warning::new("snapshot-view-rejected", why));
+    fn reject_view(&mut self, at: usize, reason: &dyn Display, cx: &mut Context<'_, Self>) {
+        let reason =
+            format_args!("a peer needs a snapshot, but the state cannot be sent: {reason}");
+        cx.warn(Warning::new("snapshot-view-rejected", reason));
         self.external.retry_at = cx.now().plus_nanos(self.config.election_timeout_ns);
         self.close_view(at);
     }
 
-    /// Sends the parts that the window allows, and asks the application for more.
+    /// Sends the parts that the window allows, and requests more from the application.
     fn transmit_view(&mut self, at: usize, cx: &mut Context<'_, Self>) {
         let Some(view) = self.external.views.get_mut(at) else {
             return;
@@ -330,7 +334,7 @@ impl<T: Command> Raft<T> {
             progress.install(position, cx.now());
             if let Mode::Installing(it) = &mut progress.mode {
                 it.held = view.held;
-                it.moved = it.moved.max(view.moved);
+                it.advanced_at = it.advanced_at.max(view.advanced_at);
                 install = Some(it);
             }
         }
@@ -342,7 +346,7 @@ impl<T: Command> Raft<T> {
             let is_last = view.reading == Reading::Complete && view.sent + 1 == end;
             match (view.message(envelope, view.sent, part.clone(), is_last), &mut install) {
                 (Some(message), Some(install)) => {
-                    install.weighed(part.weight_bytes());
+                    install.record_weight(part.weight_bytes());
                     cx.send_early(view.peer, message);
                 }
                 // Catch-up waits for the record that makes the view's ID unique.
@@ -371,14 +375,14 @@ impl<T: Command> Raft<T> {
             return;
         };
 
-        // A new round tells the response to this probe from those to earlier parts.
+        // A new round distinguishes the probe's response from responses to earlier parts.
         leadership.begin_round(cx.now());
         let Self { term, commit, .. } = *self;
         let round = leadership.round;
         if let Some(Mode::Installing(install)) =
             leadership.peers.get_mut(slot).map(|it| &mut it.mode)
         {
-            install.moved = cx.now();
+            install.advanced_at = cx.now();
         }
 
         let probe = at.and_then(|at| self.external.views.get_mut(at)).and_then(|view| {
@@ -435,7 +439,7 @@ impl<T: Command> Raft<T> {
         {
             view.acknowledged += 1;
             view.held = view.held.plus(part.len() as u64);
-            view.moved = cx.now();
+            view.advanced_at = cx.now();
         }
 
         // The probe was queued behind the parts, so those that its response lacks were lost.
@@ -446,11 +450,11 @@ impl<T: Command> Raft<T> {
         self.transmit_view(at, cx);
     }
 
-    /// The index up to which the log may be compacted, given a snapshot at `to`. It spares the
+    /// The index up to which the log may be compacted, given a snapshot at `to`. It retains the
     /// entries that transfers and responsive followers need, within `transfer_log_bytes_max`. The
     /// followers count because one that has just installed a snapshot is still far behind.
     #[cold]
-    pub(super) fn unneeded_to(&mut self, to: Index, cx: &mut Context<'_, Self>) -> Index {
+    pub(super) fn compaction_limit(&mut self, to: Index, cx: &mut Context<'_, Self>) -> Index {
         let Self { log, config, .. } = &*self;
         let bytes_max = config.transfer_log_bytes_max.max(config.kept_bytes_max);
         let oldest = log.start_of_last_bytes(to, bytes_max);
@@ -461,12 +465,12 @@ impl<T: Command> Raft<T> {
         while let Some((at, view)) =
             self.external.views.iter().enumerate().find(|(_, view)| view.needs < oldest)
         {
-            let why = format_args!(
+            let reason = format_args!(
                 "the snapshot transfer to {} starts again, because more than {bytes_max} bytes \
                  were written meanwhile: raise transfer_log_bytes_max, or write less",
                 view.peer
             );
-            cx.warn(Warning::new("snapshot-transfer-outrun", why));
+            cx.warn(Warning::new("snapshot-transfer-outrun", reason));
             self.close_view(at);
         }
 
@@ -474,7 +478,7 @@ impl<T: Command> Raft<T> {
         for &peer in self.members.roster().ids() {
             if let Some(progress) = self.progress_of(peer).filter(|_| peer != self.config.id())
                 && progress.matched >= oldest
-                && self.is_recent(progress.heard, cx.now())
+                && self.is_recent(progress.last_contact, cx.now())
             {
                 keep = keep.min(progress.matched);
             }

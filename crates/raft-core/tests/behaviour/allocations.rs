@@ -1,4 +1,4 @@
-//! Allocation counts: payloads are never copied, and the steady state barely allocates.
+//! Allocation counts: payloads are never copied, and the steady state rarely allocates.
 
 use std::collections::VecDeque;
 
@@ -10,8 +10,8 @@ use transport::{
 
 type Node = Raft<Bytes>;
 
-/// Three nodes in a loop: every record is durable at once, every message arrives.
-struct Loop {
+/// Three nodes with instant disks and a lossless in-memory network.
+struct Loopback {
     nodes: Vec<Node>,
     effects: Vec<Effects<Node>>,
     queue: VecDeque<(u32, u32, Message<Bytes>)>,
@@ -23,7 +23,7 @@ struct Loop {
     seen: Option<Vec<*const Bytes>>,
 }
 
-impl Loop {
+impl Loopback {
     fn led_by_node_1() -> Self {
         let voters = || [1, 2, 3].map(NodeId);
         let node = |id| {
@@ -40,6 +40,7 @@ impl Loop {
             messages: 0,
             seen: None,
         };
+
         for id in 1..=3 {
             net.step(id, Input::Start);
         }
@@ -103,21 +104,22 @@ impl Loop {
 }
 
 fn commands(count: usize) -> impl Iterator<Item = Bytes> {
-    let made: Vec<Bytes> = (0..count).map(|_| Bytes::from([7; 128].as_slice())).collect();
-    made.into_iter()
+    let payloads: Vec<Bytes> = (0..count).map(|_| Bytes::from([7; 128].as_slice())).collect();
+    payloads.into_iter()
 }
 
 #[test]
-fn a_batch_is_one_piece_of_memory_in_every_message_record_log_and_hand_over() {
-    let mut net = Loop::led_by_node_1();
+fn batch_memory_is_shared_not_copied() {
+    let mut net = Loopback::led_by_node_1();
     net.seen = Some(Vec::new());
     net.propose(&mut commands(64), 64);
     // The next append carries the commit index.
     net.propose(&mut commands(1), 1);
+
     let seen = net.seen.take().unwrap();
     let first = seen[0];
     // Two appends, three records, three deliveries.
-    assert_eq!(seen.iter().filter(|&&place| place == first).count(), 8);
+    assert_eq!(seen.iter().filter(|&&address| address == first).count(), 8);
     for node in &net.nodes {
         let batches = node.log().batches();
         assert!(batches.iter().any(|batch| batch.entries().as_ptr() == first));
@@ -126,19 +128,21 @@ fn a_batch_is_one_piece_of_memory_in_every_message_record_log_and_hand_over() {
     }
 }
 
-/// Allocations and messages per commit of three nodes together, the caller's payloads not counted.
+/// Allocations and messages per commit, summed over three nodes. Payload allocations are excluded.
 fn cost(batch: usize, rounds: usize) -> (f64, f64) {
-    let mut net = Loop::led_by_node_1();
-    let mut made = commands(batch * rounds * 2);
+    let mut net = Loopback::led_by_node_1();
+    let mut payloads = commands(batch * rounds * 2);
     for _ in 0..rounds {
-        net.propose(&mut made, batch);
+        net.propose(&mut payloads, batch);
     }
+
     let (committed, messages) = (net.committed, net.messages);
     let counted = measure(|| {
         for _ in 0..rounds {
-            net.propose(&mut made, batch);
+            net.propose(&mut payloads, batch);
         }
     });
+
     let commits = (net.committed - committed) as f64;
     assert_eq!(commits as usize, batch * rounds);
     let allocations = counted.count_total as f64 / commits;
@@ -146,7 +150,7 @@ fn cost(batch: usize, rounds: usize) -> (f64, f64) {
 }
 
 #[test]
-fn a_batch_of_64_costs_next_to_no_allocation_per_commit() {
+fn batching_amortizes_allocations_and_messages() {
     let (allocations, messages) = cost(64, 500);
     eprintln!("batch 64: {allocations:.4} allocations, {messages:.4} messages per commit");
     assert!(allocations < 0.05, "{allocations} allocations per commit");
@@ -154,7 +158,7 @@ fn a_batch_of_64_costs_next_to_no_allocation_per_commit() {
 }
 
 #[test]
-fn a_single_proposal_costs_one_allocation_and_four_messages() {
+fn proposal_costs_one_allocation_four_messages() {
     let (allocations, messages) = cost(1, 5_000);
     eprintln!("batch 1: {allocations:.4} allocations, {messages:.4} messages per commit");
     assert!(allocations < 1.1, "{allocations} allocations per commit");
@@ -162,19 +166,20 @@ fn a_single_proposal_costs_one_allocation_and_four_messages() {
 }
 
 #[test]
-fn heartbeats_allocate_nothing() {
-    let mut net = Loop::led_by_node_1();
-    let beat = |net: &mut Loop| {
+fn heartbeats_do_not_allocate() {
+    let mut net = Loopback::led_by_node_1();
+    let heartbeat = |net: &mut Loopback| {
         net.now = net.nodes[0].deadline().unwrap();
         net.step(1, Input::Wake);
         net.settle();
     };
     for _ in 0..10 {
-        beat(&mut net);
+        heartbeat(&mut net);
     }
+
     let counted = measure(|| {
         for _ in 0..100 {
-            beat(&mut net);
+            heartbeat(&mut net);
         }
     });
     assert_eq!(counted.count_total, 0);

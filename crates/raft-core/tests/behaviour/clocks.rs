@@ -1,4 +1,5 @@
-//! Leases under clock drift: no read is stale within the bound, and one is beyond it.
+//! Lease reads under clock drift: a read can be stale only if the drift exceeds the configured
+//! bound.
 
 use raft_core::{Config, Event, Message, Raft, Request, Role};
 use transport::{
@@ -7,27 +8,32 @@ use transport::{
 
 type Node = Raft<u64>;
 
-/// Three nodes whose clocks run at rates of their own. Disks are durable at once, and messages
-/// arrive at once, but for those from and to a node that is cut off.
-struct Skewed {
+/// Three nodes whose clocks run at different rates. Writes and messages complete instantly, except
+/// that messages from and to the isolated node are dropped.
+struct SkewedCluster {
     nodes: Vec<(Node, Effects<Node>)>,
     /// The speed of each clock in per cent of real time.
     rates: [u64; 3],
     real_ms: u64,
-    cut: Option<usize>,
+    isolated: Option<usize>,
     events: Vec<(usize, Event<u64>)>,
 }
 
-impl Skewed {
-    fn led_by_the_first(rates: [u64; 3], drift_per_mille: u32) -> Self {
+impl SkewedCluster {
+    fn led_by_node_0(rates: [u64; 3], drift_per_mille: u32) -> Self {
         let ids = [0, 1, 2].map(NodeId);
         let node = |id| {
             let config = Config::new(id, ids).unwrap();
             let config = config.lease_reads(drift_per_mille).unwrap();
             (Node::recover(&config, vec![]).unwrap(), Effects::new())
         };
-        let mut cluster =
-            Self { nodes: ids.map(node).into(), rates, real_ms: 0, cut: None, events: Vec::new() };
+        let mut cluster = Self {
+            nodes: ids.map(node).into(),
+            rates,
+            real_ms: 0,
+            isolated: None,
+            events: Vec::new(),
+        };
         (0..3).for_each(|id| cluster.step(id, Input::Start));
         cluster.real_ms = 1_000;
         cluster.step(0, Input::Wake);
@@ -40,6 +46,7 @@ impl Skewed {
         let (node, effects) = &mut self.nodes[id];
         let mut choices = Scripted::default();
         node.step(input, &mut Context::new(now, now, &mut choices, effects));
+
         let effects: Vec<_> = effects.drain().collect();
         let mut sent: Vec<(usize, Message<u64>)> = Vec::new();
         let mut durable = None;
@@ -52,18 +59,19 @@ impl Skewed {
                 }
             }
         }
+
         if let Some(token) = durable {
             self.step(id, Input::Durable(token));
         }
         for (to, message) in sent {
-            if self.cut != Some(id) && self.cut != Some(to) {
+            if self.isolated != Some(id) && self.isolated != Some(to) {
                 let from = NodeId(id as u32);
                 self.step(to, Input::Message { from, message });
             }
         }
     }
 
-    /// A millisecond passes, and each node wakes whose own clock says so.
+    /// Advances real time by 1 ms, and wakes each node whose deadline has passed on its own clock.
     fn tick(&mut self) {
         self.real_ms += 1;
         for id in 0..3 {
@@ -74,13 +82,14 @@ impl Skewed {
         }
     }
 
-    fn ask(&mut self, id: usize, request: Request<u64>) -> bool {
+    /// Submits a request, and returns whether it completed immediately.
+    fn submit(&mut self, id: usize, request: Request<u64>) -> bool {
         self.events.clear();
-        let name = request.id();
+        let request_id = request.id();
         self.step(id, Input::Request(request));
         self.step(id, Input::Wake);
         self.events.iter().any(|(_, event)| match event {
-            Event::Proposed { id, .. } | Event::Readable { id, .. } => *id == name,
+            Event::Proposed { id, .. } | Event::Readable { id, .. } => *id == request_id,
             _ => false,
         })
     }
@@ -88,27 +97,29 @@ impl Skewed {
 
 /// Whether the first node serves a read after another leader has committed a write that it lacks.
 fn reads_stale(rates: [u64; 3], drift_per_mille: u32) -> bool {
-    let mut cluster = Skewed::led_by_the_first(rates, drift_per_mille);
+    let mut cluster = SkewedCluster::led_by_node_0(rates, drift_per_mille);
     (0..200).for_each(|_| cluster.tick());
-    cluster.cut = Some(0);
+
+    cluster.isolated = Some(0);
     for number in 0..1_000 {
         cluster.tick();
         let leads = |id: &usize| cluster.nodes[*id].0.role() == Role::Leader;
         if let Some(successor) = [1, 2].iter().copied().find(leads) {
             let (id, command) = (RequestId(number), 7);
-            assert!(cluster.ask(successor, Request::Propose { id, command }));
-            return cluster.ask(0, Request::Read { id });
+            assert!(cluster.submit(successor, Request::Propose { id, command }));
+            return cluster.submit(0, Request::Read { id });
         }
     }
-    panic!("nobody took over")
+    panic!("no new leader was elected")
 }
 
 #[test]
-fn a_lease_reads_stale_values_only_when_clocks_break_its_bound() {
+fn lease_read_is_stale_only_beyond_drift_bound() {
     assert!(!reads_stale([100, 100, 100], 0));
-    // The leader's clock runs at half speed, and those of the others half too fast.
+
+    // The leader's clock runs at 0.5 times real time, and the others' at 1.5 times.
     let skewed = [50, 150, 150];
-    assert!(reads_stale(skewed, 0), "the bound matters");
-    assert!(reads_stale(skewed, 200), "a bound that is too small does not help");
+    assert!(reads_stale(skewed, 0), "drift exceeds a zero bound");
+    assert!(reads_stale(skewed, 200), "drift exceeds a small bound");
     assert!(!reads_stale(skewed, 500));
 }

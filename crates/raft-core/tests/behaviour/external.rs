@@ -11,14 +11,14 @@ use raft_core::{Config, Message, Request, Role};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId};
 
-use crate::common::database::{Ask, Node};
+use crate::common::database::{Action, Node};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
 const THREE: NodeId = NodeId(3);
 const ALL: [NodeId; 3] = [ONE, TWO, THREE];
 
-/// The rows that node 3 lacks at the start, two in each part.
+/// The number of rows that node 3 initially lacks. A snapshot part carries two rows.
 const ROWS: u64 = 20;
 
 /// Three nodes with databases.
@@ -46,14 +46,14 @@ fn config(id: NodeId) -> Config {
     config.kept_bytes_max(0).transfer_patience(Duration::from_secs(1))
 }
 
-/// Only node 3 campaigns by itself.
-fn patient(id: NodeId) -> Config {
+/// Delays the elections of nodes 1 and 2, so that only node 3 campaigns.
+fn delayed_config(id: NodeId) -> Config {
     let delay = if id == THREE { 0 } else { 60 };
     config(id).election_delay(Duration::from_secs(delay))
 }
 
 impl Net {
-    /// Node 1 leads, node 3 is cut off, and the others have compacted the entries that it lacks.
+    /// Node 1 leads, node 3 is isolated, and the others have compacted the entries that it lacks.
     fn lagging() -> Self {
         Self::lagging_with(ROWS, config)
     }
@@ -64,16 +64,16 @@ impl Net {
         net.wake(ONE).unwrap();
         net.settle().unwrap();
         net.write(rows);
-        net.pass_ms(1_100);
-        net.ask(ONE, Ask::Compact);
-        net.ask(TWO, Ask::Compact);
+        net.run_ms(1_100);
+        net.submit(ONE, Action::Compact);
+        net.submit(TWO, Action::Compact);
         assert_eq!(net.node(ONE).raft.log().base(), net.node(ONE).state.position);
         net
     }
 
     /// Heals the cluster, and runs it until the paused database of node 3 has a full window.
     fn begin_transfer(&mut self) {
-        self.ask(THREE, Ask::Pause(true));
+        self.submit(THREE, Action::Pause(true));
         self.heal();
         self.until(|net| net.node(THREE).tasks.len() == 4);
         self.settle().unwrap();
@@ -82,7 +82,7 @@ impl Net {
     /// Lets a paused database execute some tasks.
     fn work(&mut self, node: NodeId, tasks: usize) {
         for _ in 0..tasks {
-            self.ask(node, Ask::Work);
+            self.submit(node, Action::Work);
             self.settle().unwrap();
         }
     }
@@ -91,8 +91,8 @@ impl Net {
         self.process(id).unwrap()
     }
 
-    fn ask(&mut self, node: NodeId, ask: Ask) {
-        self.request(node, ask).unwrap();
+    fn submit(&mut self, node: NodeId, action: Action) {
+        self.request(node, action).unwrap();
     }
 
     fn write(&mut self, rows: u64) {
@@ -100,12 +100,12 @@ impl Net {
         for _ in 0..rows {
             self.rows += 1;
             let (id, command) = (RequestId(self.rows), self.rows);
-            self.ask(leader, Ask::Raft(Request::Propose { id, command }));
+            self.submit(leader, Action::Raft(Request::Propose { id, command }));
         }
         self.settle().unwrap();
     }
 
-    fn pass_ms(&mut self, milliseconds: u64) {
+    fn run_ms(&mut self, milliseconds: u64) {
         self.run(Duration::from_millis(milliseconds)).unwrap();
     }
 
@@ -114,28 +114,30 @@ impl Net {
         let end = self.now() + Duration::from_secs(5);
         while !holds(self) {
             assert!(self.now() < end, "the condition never held");
-            self.pass_ms(1);
+            self.run_ms(1);
         }
     }
 
-    /// The parts and probes in flight from node 1 to node 3, which are taken off the network.
+    /// Removes and returns the snapshot parts and probes in flight from node 1 to node 3.
     fn take_parts(&mut self) -> Vec<Message<u64>> {
         let mut messages = self.take(ONE, THREE);
         messages.retain(|message| matches!(message, Message::InstallSnapshot { .. }));
         messages
     }
 
-    /// Ends all faults, and checks that every database gets every row, and no transfer remains.
+    /// Clears all faults, and checks that every database gets every row, and no transfer remains.
     fn converge(&mut self) {
         self.heal();
         self.sync_at_once(true);
         for id in ALL {
             self.restart(id).unwrap();
-            self.ask(id, Ask::Pause(false));
+            self.submit(id, Action::Pause(false));
         }
-        self.pass_ms(2_000);
+
+        self.run_ms(2_000);
         self.write(1);
-        self.pass_ms(100);
+        self.run_ms(100);
+
         for id in ALL {
             let node = self.node(id);
             assert_eq!(node.state.rows, (1..=self.rows).collect::<Vec<_>>(), "at {id}");

@@ -1,4 +1,5 @@
-//! Frame limits in an environment that measures records, with commands that misjudge their size.
+//! Frame size limits hold for commands with inaccurate weights, if the environment measures
+//! records.
 
 use raft_core::{Command, Config, Event, Index, Raft, Request};
 use transport::codec::{Bincode, Codec};
@@ -8,7 +9,7 @@ use transport::{Effect, Limits, NodeId, RequestId, Time};
 
 const FRAME_BYTES: usize = 8_192;
 
-/// Its default weight is too high for a short text, and too low for a long one.
+/// A command whose default weight is too high for a short text, and too low for a long one.
 #[derive(Clone, Debug, Serialize)]
 struct Text(String);
 
@@ -24,14 +25,14 @@ fn encoded_bytes<T: Serialize>(value: &T) -> usize {
     bytes.len()
 }
 
-/// Three nodes, of which node 0 leads and node 2 is cut off at first.
-struct Measured {
+/// Three nodes. Node 0 is the leader, and node 2 is initially isolated.
+struct MeasuredCluster {
     nodes: [Driver<Raft<Text>>; 3],
     now: Time,
     is_cut: bool,
 }
 
-impl Measured {
+impl MeasuredCluster {
     fn new() -> Self {
         let ids = [0, 1, 2].map(NodeId);
         let nodes = ids.map(|id| {
@@ -100,7 +101,7 @@ impl Measured {
 
 #[test]
 fn append_with_cut_batch_fits_frame() {
-    let mut cluster = Measured::new();
+    let mut cluster = MeasuredCluster::new();
     for _ in 0..3 {
         cluster.commit(texts(1, 4_500));
         cluster.commit([texts(1, 4_500), texts(100, 0)].concat());
@@ -110,7 +111,7 @@ fn append_with_cut_batch_fits_frame() {
 
 #[test]
 fn append_with_compacted_batch_fits_frame() {
-    let mut cluster = Measured::new();
+    let mut cluster = MeasuredCluster::new();
     cluster.commit([texts(1, 0), texts(1, 4_500)].concat());
     cluster.commit(texts(1, 4_500));
     assert!(cluster.stores_chunk(2, Vec::new(), true));
@@ -119,7 +120,7 @@ fn append_with_compacted_batch_fits_frame() {
 
 #[test]
 fn snapshot_with_cut_batch_fits_frame() {
-    let mut cluster = Measured::new();
+    let mut cluster = MeasuredCluster::new();
     assert!(cluster.stores_chunk(1, texts(1, 4_500), false));
     assert!(cluster.stores_chunk(1, [texts(1, 4_500), texts(100, 0)].concat(), true));
     cluster.assert_catch_up();
@@ -127,10 +128,10 @@ fn snapshot_with_cut_batch_fits_frame() {
 
 #[test]
 fn rejected_chunk_abandons_its_snapshot() {
-    let mut cluster = Measured::new();
+    let mut cluster = MeasuredCluster::new();
     assert!(cluster.stores_chunk(1, texts(1, 1), false));
     assert!(!cluster.stores_chunk(1, texts(1, FRAME_BYTES), true));
-    assert!(!cluster.stores_chunk(1, texts(1, 1), false), "a new start");
+    assert!(!cluster.stores_chunk(1, texts(1, 1), false), "a restart from the first chunk");
     assert!(!cluster.stores_chunk(1, texts(2, 1), true), "a retry of the last chunk");
 
     cluster.commit(texts(1, 1));
@@ -140,14 +141,14 @@ fn rejected_chunk_abandons_its_snapshot() {
 
 #[test]
 fn snapshot_without_first_chunk_is_rejected() {
-    let mut cluster = Measured::new();
+    let mut cluster = MeasuredCluster::new();
     assert!(!cluster.stores_chunk(1, texts(1, FRAME_BYTES), false));
     assert!(!cluster.stores_chunk(1, texts(1, 1), true));
 }
 
 #[test]
 fn single_chunk_snapshot_can_be_retried() {
-    let mut cluster = Measured::new();
+    let mut cluster = MeasuredCluster::new();
     assert!(!cluster.stores_chunk(u64::MAX, texts(1, 1), false));
     assert!(!cluster.stores_chunk(1, texts(1, FRAME_BYTES), true));
     assert!(cluster.stores_chunk(1, texts(2, 1), true));
@@ -155,7 +156,7 @@ fn single_chunk_snapshot_can_be_retried() {
 
 #[test]
 fn late_chunk_of_displaced_snapshot_is_rejected() {
-    let mut cluster = Measured::new();
+    let mut cluster = MeasuredCluster::new();
     cluster.commit(texts(1, 1));
     assert!(cluster.stores_chunk(1, texts(1, 1), false));
     assert!(cluster.stores_chunk(2, texts(1, 1), false));

@@ -1,5 +1,5 @@
-//! Input that no correct peer, client or environment produces. Forged messages can break Raft's
-//! safety, but must never make a node panic, lose a request or exceed its limits.
+//! Fuzz tests with input that no correct peer, client or environment produces. Forged messages can
+//! break Raft's safety, but must never make a node panic, lose a request or exceed its limits.
 
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use transport::{
     Time, Token,
 };
 
-use crate::common::say::{matched, reply};
+use crate::common::messages::{matched, reply};
 
-const STEPS_PER_LIFE: usize = 100;
+const STEPS_PER_RUN: usize = 100;
 
 fn number(random: &mut Seeded, small: u64) -> u64 {
     match random.choose(16) {
@@ -25,7 +25,7 @@ fn number(random: &mut Seeded, small: u64) -> u64 {
 }
 
 fn term(random: &mut Seeded) -> Term {
-    // The greatest terms end a node's elections, so they come seldom.
+    // A node in the maximum term cannot campaign, so generate such terms rarely.
     if random.choose(64) == 0 { Term(u64::MAX - random.choose(2)) } else { Term(random.choose(4)) }
 }
 
@@ -39,19 +39,19 @@ fn position(random: &mut Seeded) -> Position {
 
 fn chain(random: &mut Seeded) -> Entries<u64> {
     let mut chain = Entries::none();
-    let (mut first, mut era) = (index(random), term(random));
+    let (mut first, mut batch_term) = (index(random), term(random));
     for _ in 0..random.choose(4) {
         let batch = if random.choose(4) == 0 {
-            Some(Batch::blank(era, first))
+            Some(Batch::blank(batch_term, first))
         } else {
             let count = 1 + random.choose(3);
-            Batch::commands(era, first, (0..count).map(|_| random.choose(4)))
+            Batch::commands(batch_term, first, (0..count).map(|_| random.choose(4)))
         };
         let Some(batch) = batch else { break };
         first = batch.last().next();
-        // What does not fit is rejected, and the chain stays as it was.
+        // An invalid batch is rejected and leaves the sequence unchanged.
         let _ = chain.push(batch);
-        era = era.max(term(random));
+        batch_term = batch_term.max(term(random));
     }
     chain
 }
@@ -66,7 +66,7 @@ fn message(random: &mut Seeded) -> Message<u64> {
         3 => Message::VoteReply { term, granted },
         4..=6 => {
             let entries = chain(random);
-            // Half of the appends begin where their entries do.
+            // In half of the appends, `previous` directly precedes the entries.
             let previous = match entries.start() {
                 Some(start) if random.choose(2) == 0 => {
                     Position { term: start.term.min(term), index: start.index.previous() }
@@ -96,8 +96,8 @@ fn members(random: &mut Seeded) -> Box<Members> {
     crate::common::members(&kinds[0], &kinds[1]).into()
 }
 
-/// Messages of changes, snapshots, transfers and reads at followers.
-fn message_of_a_feature(random: &mut Seeded) -> Message<u64> {
+/// A message for membership changes, snapshots, leadership transfer or follower reads.
+fn extension_message(random: &mut Seeded) -> Message<u64> {
     let (term, round, number) = (term(random), number(random, 3), number(random, 3));
     match random.choose(12) {
         0 => Message::TimeoutNow { term },
@@ -124,7 +124,7 @@ fn message_of_a_feature(random: &mut Seeded) -> Message<u64> {
                 snapshot: Box::new(SnapshotHead {
                     position: Position {
                         term: start.term,
-                        // After the greatest index there is no place for an entry.
+                        // Avoid the maximum index, which no entry can follow.
                         index: Index(random.choose(10)),
                     },
                     members: *members(random),
@@ -138,15 +138,15 @@ fn message_of_a_feature(random: &mut Seeded) -> Message<u64> {
 }
 
 /// One node in an environment that violates the contract.
-struct Victim {
+struct FuzzTarget {
     config: Config,
     raft: Raft<u64>,
     effects: Effects<Raft<u64>>,
     records: Vec<Stored<Record<u64>>>,
     now: Time,
-    asked: u64,
-    answered: u64,
-    refused: u64,
+    submitted: u64,
+    completed: u64,
+    rejected: u64,
 }
 
 const REQUESTS_MAX: u64 = 8;
@@ -165,7 +165,7 @@ fn config(n: u32) -> Config {
         .fate_patience(Duration::from_millis(50))
 }
 
-impl Victim {
+impl FuzzTarget {
     fn new(config: Config) -> Self {
         Self {
             raft: Raft::recover(&config, Vec::new()).unwrap(),
@@ -173,9 +173,9 @@ impl Victim {
             records: Vec::new(),
             config,
             now: Time::ZERO,
-            asked: 0,
-            answered: 0,
-            refused: 0,
+            submitted: 0,
+            completed: 0,
+            rejected: 0,
         }
     }
 
@@ -185,24 +185,26 @@ impl Victim {
         self.raft.step(input, &mut cx);
         assert!(self.raft.term() >= term && self.raft.commit() >= commit);
         assert!(self.effects.len() < 64, "a step does a bounded amount of work");
+
         for effect in self.effects.drain() {
             match effect {
                 Effect::Persist { token, record } | Effect::Checkpoint { token, record, .. } => {
                     self.records.push(Stored { token, record });
                 }
                 Effect::Emit { event, .. } => match event {
-                    Event::Refused { .. } => self.refused += 1,
+                    Event::Refused { .. } => self.rejected += 1,
                     Event::Proposed { .. }
                     | Event::Readable { .. }
                     | Event::Snapshotted { .. }
-                    | Event::Transferred { .. } => self.answered += 1,
+                    | Event::Transferred { .. } => self.completed += 1,
                     _ => {}
                 },
                 _ => {}
             }
         }
-        let open = self.asked - self.answered - self.refused;
-        assert!(open <= REQUESTS_MAX, "{open} requests wait");
+
+        let open = self.submitted - self.completed - self.rejected;
+        assert!(open <= REQUESTS_MAX, "{open} requests are pending");
     }
 
     fn input(&mut self, n: u32, random: &mut Seeded) -> Input<Raft<u64>> {
@@ -210,7 +212,7 @@ impl Victim {
             0 => Input::Start,
             1..=6 => Input::Wake,
             7..=14 => {
-                self.asked += 1;
+                self.submitted += 1;
                 let id = RequestId(random.choose(3));
                 if random.choose(3) == 0 {
                     Input::Request(Request::Read { id })
@@ -227,8 +229,8 @@ impl Victim {
     }
 }
 
-impl Victim {
-    /// Leads a single voter into joint consensus, which random inputs almost never do.
+impl FuzzTarget {
+    /// Drives a single voter into joint consensus, which random inputs almost never do.
     fn begin_promotion(&mut self, random: &mut Seeded) {
         self.now = self.raft.deadline().unwrap();
         self.step(Input::Wake, random);
@@ -239,29 +241,30 @@ impl Victim {
             let message = reply(1, 0, matched(self.raft.log().last().index.0));
             self.step(Input::Message { from: NodeId(2), message }, random);
 
-            self.asked += 1;
+            self.submitted += 1;
             let change = Request::Change { id: RequestId(0), members: members.into() };
             self.step(Input::Request(change), random);
         }
     }
 
-    /// An input that only a node with every feature takes.
-    fn input_of_a_feature(&mut self, random: &mut Seeded) -> Input<Raft<u64>> {
+    /// An input for a node with all extensions enabled.
+    fn extension_input(&mut self, random: &mut Seeded) -> Input<Raft<u64>> {
         let kind = random.choose(8);
         if kind > 1 {
-            // Without true answers, a leader would never find a learner that has caught up.
+            // Without valid responses, a leader would never find a learner that has caught up.
             let verdict = Verdict::Matched { index: self.raft.log().last().index };
-            let answer = Message::AppendReply { term: self.raft.term(), round: 0, verdict };
+            let response = Message::AppendReply { term: self.raft.term(), round: 0, verdict };
             let from = NodeId(random.choose(6) as u32);
             return Input::Message {
                 from,
                 message: match kind {
-                    2 | 3 => answer,
-                    _ => message_of_a_feature(random),
+                    2 | 3 => response,
+                    _ => extension_message(random),
                 },
             };
         }
-        self.asked += 1;
+
+        self.submitted += 1;
         let id = RequestId(random.choose(3));
         Input::Request(match random.choose(4) {
             0 => Request::Change { id, members: members(random) },
@@ -286,36 +289,39 @@ impl Victim {
 fn forged_snapshots_members_and_transfers_never_panic() {
     let mut random = Seeded::new(0xBAD);
     let (mut snapshots, mut joint) = (0, 0);
-    for life in 0..8_000_u32 {
-        let n = life % 5 + 1;
+    for run in 0..8_000_u32 {
+        let n = run % 5 + 1;
         let config = config(n).members_change().follower_reads();
-        let config = config.kept_bytes_max(life as usize % 2 * 200);
-        let mut victim = Victim::new(match life % 3 {
+        let config = config.kept_bytes_max(run as usize % 2 * 200);
+        let mut target = FuzzTarget::new(match run % 3 {
             0 => config.lease_reads(100).unwrap(),
             _ => config,
         });
-        victim.step(Input::Start, &mut random);
-        if life % 50 == 0 {
-            victim.begin_promotion(&mut random);
+        target.step(Input::Start, &mut random);
+        if run % 50 == 0 {
+            target.begin_promotion(&mut random);
         }
-        for _ in 0..STEPS_PER_LIFE {
+
+        for _ in 0..STEPS_PER_RUN {
             let input = match random.choose(3) {
-                0 => victim.input_of_a_feature(&mut random),
-                _ => victim.input(4, &mut random),
+                0 => target.extension_input(&mut random),
+                _ => target.input(4, &mut random),
             };
-            victim.step(input, &mut random);
+            target.step(input, &mut random);
             if random.choose(3) == 0 {
                 let jump = random.choose(200_000_000);
-                victim.now = victim.now.plus_nanos(jump);
+                target.now = target.now.plus_nanos(jump);
             }
-            joint += u32::from(victim.raft.members().is_some_and(Members::is_joint));
+            joint += u32::from(target.raft.members().is_some_and(Members::is_joint));
         }
-        snapshots += u32::from(victim.raft.snapshot().is_some());
-        let again: Raft<u64> = Raft::recover(&victim.config, victim.records).unwrap();
-        assert_eq!(again.log().last(), victim.raft.log().last());
-        assert_eq!(again.members(), victim.raft.members());
-        assert_eq!((again.term(), again.vote()), (victim.raft.term(), victim.raft.vote()));
+
+        snapshots += u32::from(target.raft.snapshot().is_some());
+        let recovered: Raft<u64> = Raft::recover(&target.config, target.records).unwrap();
+        assert_eq!(recovered.log().last(), target.raft.log().last());
+        assert_eq!(recovered.members(), target.raft.members());
+        assert_eq!((recovered.term(), recovered.vote()), (target.raft.term(), target.raft.vote()));
     }
+
     assert!(
         snapshots > 1_000 && joint > 1_000,
         "{snapshots} snapshots, {joint} steps with joint members"
@@ -326,57 +332,55 @@ fn forged_snapshots_members_and_transfers_never_panic() {
 #[test]
 fn forged_input_in_any_order_never_panics() {
     let mut random = Seeded::new(0xBAD);
-    let (mut steps, mut led, mut stored) = (0_u64, 0_u64, 0_u64);
-    for life in 0..11_000_u32 {
-        let n = life % 5 + 1;
-        let mut victim = Victim::new(config(n));
-        for step in 0..STEPS_PER_LIFE {
+    let (mut steps, mut leader_steps, mut stored) = (0_u64, 0_u64, 0_u64);
+    for run in 0..11_000_u32 {
+        let n = run % 5 + 1;
+        let mut target = FuzzTarget::new(config(n));
+        for step in 0..STEPS_PER_RUN {
             // Half of the runs start correctly.
-            let input = if step == 0 && life % 2 == 0 {
-                Input::Start
-            } else {
-                victim.input(n, &mut random)
-            };
-            victim.step(input, &mut random);
+            let input =
+                if step == 0 && run % 2 == 0 { Input::Start } else { target.input(n, &mut random) };
+            target.step(input, &mut random);
             if random.choose(3) == 0 {
                 let jump = random.choose(200_000_000);
-                victim.now = victim.now.plus_nanos(jump);
+                target.now = target.now.plus_nanos(jump);
             }
-            led += u64::from(victim.raft.role() == Role::Leader);
+            leader_steps += u64::from(target.raft.role() == Role::Leader);
             steps += 1;
         }
-        stored += victim.raft.log().last().index.0;
-        // Whatever it wrote, it can read.
-        let again: Raft<u64> = Raft::recover(&victim.config, victim.records).unwrap();
-        assert_eq!(again.log(), victim.raft.log());
-        assert_eq!((again.term(), again.vote()), (victim.raft.term(), victim.raft.vote()));
+
+        stored += target.raft.log().last().index.0;
+        // The node must recover from any records that it wrote.
+        let recovered: Raft<u64> = Raft::recover(&target.config, target.records).unwrap();
+        assert_eq!(recovered.log(), target.raft.log());
+        assert_eq!((recovered.term(), recovered.vote()), (target.raft.term(), target.raft.vote()));
     }
+
     assert!(steps >= 1_000_000);
-    assert!(led > steps / 50, "leaders were attacked too: {led} of {steps} steps");
-    assert!(stored > 5_000, "logs were built too: {stored} entries");
+    assert!(leader_steps > steps / 50, "too few steps as leader: {leader_steps} of {steps}");
+    assert!(stored > 5_000, "too few entries stored: {stored}");
 }
 
-/// A node of a lone cluster, or one of two, that did everything before it was started.
+/// A node in a cluster of one or two receives other inputs before `Start`.
 #[test]
-fn calls_in_a_wrong_order_are_harmless() {
+fn inputs_before_start_are_harmless() {
     for n in [1, 2] {
         let mut random = Seeded::new(1);
-        let mut victim = Victim::new(config(n));
-        victim.step(Input::Durable(Token(u64::MAX)), &mut random);
-        victim.step(Input::Wake, &mut random);
-        assert_eq!(victim.raft.role(), Role::Follower, "nothing is due before the start");
-        victim.now = Time::MAX;
-        victim.step(Input::Wake, &mut random);
-        victim.step(Input::Durable(Token::NONE), &mut random);
-        victim.step(Input::Start, &mut random);
-        victim.step(Input::Start, &mut random);
-        assert_eq!(victim.raft.deadline(), Some(Time::MAX), "the end of time never comes");
+        let mut target = FuzzTarget::new(config(n));
+        target.step(Input::Durable(Token(u64::MAX)), &mut random);
+        target.step(Input::Wake, &mut random);
+        assert_eq!(target.raft.role(), Role::Follower, "nothing is due before the start");
+        target.now = Time::MAX;
+        target.step(Input::Wake, &mut random);
+        target.step(Input::Durable(Token::NONE), &mut random);
+        target.step(Input::Start, &mut random);
+        target.step(Input::Start, &mut random);
+        assert_eq!(target.raft.deadline(), Some(Time::MAX), "the deadline saturates");
     }
 }
 
-/// The longest waits that can be configured do not overflow.
 #[test]
-fn the_longest_timeouts_do_not_overflow() {
+fn maximum_timeouts_do_not_overflow() {
     let config = Config::new(NodeId(1), [NodeId(1)])
         .unwrap()
         .election_timeout(Duration::MAX)
@@ -391,9 +395,9 @@ fn the_longest_timeouts_do_not_overflow() {
 
 /// Entries whose indexes do not follow `previous` are not stored.
 #[test]
-fn entries_that_do_not_follow_their_previous_position_are_ignored() {
+fn malformed_appends_are_ignored() {
     let mut random = Seeded::new(1);
-    for (term, previous, first, of) in [
+    for (term, previous, first, entry_term) in [
         (2, (1, 1), 3, 1),
         (2, (0, 0), 2, 1),
         (2, (0, 0), 1, 3),
@@ -401,26 +405,28 @@ fn entries_that_do_not_follow_their_previous_position_are_ignored() {
         (2, (1, u64::MAX), u64::MAX, 2),
         (1, (2, 0), 1, 1),
     ] {
-        let mut victim = Victim::new(config(3));
+        let mut target = FuzzTarget::new(config(3));
         let message = Message::Append {
             term: Term(term),
             previous: Position { term: Term(previous.0), index: Index(previous.1) },
-            entries: Entries::new([Batch::blank(Term(of), Index(first))]).unwrap(),
+            entries: Entries::new([Batch::blank(Term(entry_term), Index(first))]).unwrap(),
             commit: Index(u64::MAX),
             round: u64::MAX,
         };
+
         let from = NodeId(2);
-        victim.step(Input::Message { from, message }, &mut random);
-        assert_eq!(victim.raft.log().last(), Position::default());
-        assert_eq!(victim.raft.ignored(), 1);
+        target.step(Input::Message { from, message }, &mut random);
+        assert_eq!(target.raft.log().last(), Position::default());
+        assert_eq!(target.raft.ignored(), 1);
     }
 }
 
-/// An append from before a snapshot could claim an entry after it with an older term.
+/// An append that starts before a snapshot may contain later entries with a lower term than the
+/// snapshot's.
 #[test]
-fn terms_do_not_fall_behind_a_snapshot() {
+fn term_below_snapshot_term_is_rejected() {
     let mut random = Seeded::new(1);
-    let mut victim = Victim::new(config(3));
+    let mut target = FuzzTarget::new(config(3));
     let (term, round, from) = (Term(3), 0, NodeId(2));
     let position = Position { term, index: Index(1) };
     let snapshot = Message::InstallSnapshot {
@@ -439,9 +445,10 @@ fn terms_do_not_fall_behind_a_snapshot() {
         commit: Index(3),
         round,
     };
+
     for message in [snapshot, append] {
-        victim.step(Input::Message { from, message }, &mut random);
+        target.step(Input::Message { from, message }, &mut random);
     }
-    assert_eq!(victim.raft.log().last(), position);
-    assert_eq!(victim.raft.commit(), Index(1));
+    assert_eq!(target.raft.log().last(), position);
+    assert_eq!(target.raft.commit(), Index(1));
 }

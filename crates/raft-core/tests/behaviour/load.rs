@@ -1,4 +1,4 @@
-//! Progress under continuing load: no traffic postpones a periodic duty for ever.
+//! Liveness under sustained load: requests must not starve retransmission, compaction or leases.
 
 use std::time::Duration;
 
@@ -63,12 +63,12 @@ fn lease_starts_despite_many_open_rounds() {
 
     // Only the second round is acknowledged, which began 200 µs after the first.
     let request = net.take(1, 2).remove(1);
-    let response = net.hear(2, 1, request).remove(0);
-    net.hear(1, 2, response);
+    let response = net.inject(2, 1, request).remove(0);
+    net.inject(1, 2, response);
     let read = net.read(1);
-    assert!(net.ending(read).is_some(), "the lease is valid");
+    assert!(net.completion(read).is_some(), "the lease is valid");
 
     net.advance_to(began + Duration::from_micros(150_200));
     let read = net.read(1);
-    assert_eq!(net.ending(read), None, "the lease has expired");
+    assert_eq!(net.completion(read), None, "the lease has expired");
 }

@@ -1,4 +1,4 @@
-//! Long steps: a node's keepalives, and its failure detection for peers and disk afterwards.
+//! Long-running steps: keepalives during the step, and peer and disk failure detection after it.
 
 use std::time::Duration;
 
@@ -53,14 +53,14 @@ impl Node {
     fn leader() -> Self {
         let mut node = Self::follower();
         node.wake_after(Duration::from_secs(1));
-        node.hear(Message::PreVoteReply { term: Term(1), granted: true });
+        node.receive(Message::PreVoteReply { term: Term(1), granted: true });
         node.sync();
-        node.hear(Message::VoteReply { term: Term(1), granted: true });
+        node.receive(Message::VoteReply { term: Term(1), granted: true });
         assert_eq!(node.raft.role(), Role::Leader);
         node
     }
 
-    /// Whether entries were delivered.
+    /// Runs one step, and returns whether it delivered entries.
     fn step(&mut self, input: Input<Raft<u64>>) -> bool {
         let mut choices = Scripted::default();
         let cx = Context::new(self.now, self.now, &mut choices, &mut self.effects);
@@ -69,13 +69,13 @@ impl Node {
         self.effects.drain().any(|it| matches!(it, Effect::Emit { event: Event::Committed(_), .. }))
     }
 
-    fn hear(&mut self, message: Message<u64>) -> bool {
+    fn receive(&mut self, message: Message<u64>) -> bool {
         self.step(Input::Message { from: TWO, message })
     }
 
-    fn hear_ack(&mut self, index: u64) {
+    fn receive_ack(&mut self, index: u64) {
         let verdict = Verdict::Matched { index: Index(index) };
-        self.hear(Message::AppendReply { term: Term(1), round: 0, verdict });
+        self.receive(Message::AppendReply { term: Term(1), round: 0, verdict });
     }
 
     fn sync(&mut self) {
@@ -87,14 +87,14 @@ impl Node {
         self.step(Input::Wake)
     }
 
-    /// The last step turns out to have taken long.
+    /// Simulates that the last step took `STEP`.
     fn stall(&mut self) {
         self.now = self.now + STEP;
         self.monitor.busy += STEP;
     }
 
-    /// The receivers of its keepalives.
-    fn marked(&self) -> Vec<u32> {
+    /// The peers for which a keepalive is registered.
+    fn keepalive_targets(&self) -> Vec<u32> {
         let mut keepalives = self.keepalives.clone();
         let due = keepalives.take_due(Time::ZERO, Time::MAX, self.effects.last_token());
         due.map(|(to, _)| to.0).collect()
@@ -108,29 +108,33 @@ fn append(commit: u64) -> Message<u64> {
 }
 
 #[test]
-fn marks_follow_the_role_and_the_term() {
+fn keepalives_follow_role_and_term() {
     let mut node = Node::leader();
-    assert_eq!(node.marked(), [2, 3], "before the first heartbeat");
-    node.hear(append(0));
-    assert_eq!(node.marked(), [2]);
+    assert_eq!(node.keepalive_targets(), [2, 3], "before the first heartbeat");
+    node.receive(append(0));
+    assert_eq!(node.keepalive_targets(), [2]);
     node.wake_after(Duration::from_secs(1));
-    assert_eq!((node.raft.role(), node.marked()), (Role::PreCandidate, vec![]));
-    node.hear(Message::Vote { term: Term(3), last: node.raft.log().last() });
-    assert_eq!(node.marked(), [2], "the candidate may lead before this node is idle again");
+    assert_eq!((node.raft.role(), node.keepalive_targets()), (Role::PreCandidate, vec![]));
+    node.receive(Message::Vote { term: Term(3), last: node.raft.log().last() });
+    assert_eq!(
+        node.keepalive_targets(),
+        [2],
+        "the candidate may lead before this node is idle again"
+    );
 }
 
 #[test]
-fn a_follower_applies_nothing_in_the_step_that_marks_its_keepalive() {
+fn keepalive_registration_defers_delivery() {
     let mut node = Node::follower();
-    assert!(!node.hear(append(1)));
+    assert!(!node.receive(append(1)));
     assert!(node.raft.deadline().is_some_and(|due| due <= node.now));
     assert!(node.wake_after(Duration::ZERO));
 }
 
 #[test]
-fn silence_counts_only_when_the_messages_behind_a_long_step_were_taken() {
+fn timeouts_wait_for_input_backlog() {
     let mut follower = Node::follower();
-    follower.hear(append(0));
+    follower.receive(append(0));
     for mut node in [follower, Node::leader()] {
         node.sync();
         let leader = node.raft.leader();
@@ -140,33 +144,33 @@ fn silence_counts_only_when_the_messages_behind_a_long_step_were_taken() {
         assert_eq!(node.raft.leader(), leader);
         node.monitor.backlog_since = None;
         node.wake_after(Duration::from_millis(150));
-        assert_eq!((node.raft.leader(), node.marked()), (None, vec![]));
+        assert_eq!((node.raft.leader(), node.keepalive_targets()), (None, vec![]));
     }
 }
 
 #[test]
-fn a_deaf_leader_steps_down_before_it_applies_another_page() {
+fn isolated_leader_steps_down_before_applying() {
     let mut node = Node::leader();
     for id in 0..1_100 {
         node.step(Input::Request(Request::Propose { id: RequestId(id), command: id }));
     }
     node.wake_after(Duration::ZERO);
     node.sync();
-    node.hear_ack(1_101);
+    node.receive_ack(1_101);
     assert!(node.raft.applied() < node.raft.commit());
     node.stall();
     assert!(!node.wake_after(Duration::ZERO));
-    assert_eq!((node.raft.role(), node.marked()), (Role::Follower, vec![]));
+    assert_eq!((node.raft.role(), node.keepalive_targets()), (Role::Follower, vec![]));
 }
 
 #[test]
-fn a_disk_gets_time_for_the_records_of_a_long_step_and_no_more() {
-    // Its first entry is not durable.
+fn long_step_extends_disk_timeout() {
+    // The leader's first entry never becomes durable.
     let mut node = Node::leader();
     node.stall();
     let end = node.now;
     while node.raft.role() == Role::Leader && node.now < end + STEP {
-        node.hear_ack(1);
+        node.receive_ack(1);
         node.wake_after(Duration::from_millis(50));
     }
     assert!((1_250..1_500).contains(&node.now.since(end).as_millis()), "{}", node.now);

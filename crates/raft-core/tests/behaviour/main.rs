@@ -9,17 +9,17 @@ mod frames;
 mod hostile;
 mod load;
 mod long_steps;
+#[cfg(feature = "serde")]
+mod on_runtime;
 mod paper;
 mod quorums;
 mod recovery;
+mod regressions;
 mod requests;
 mod restored;
 mod serde;
-#[cfg(feature = "serde")]
-mod served;
 mod slow_links;
 mod snapshots;
 mod stored;
 mod transcripts;
-mod traps;
 mod udp;

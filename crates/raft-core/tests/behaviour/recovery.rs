@@ -7,7 +7,7 @@ use transport::{Choose, NodeId, Process, Recover, Seeded, Stored, Token};
 
 fn recover(records: Vec<Record<u64>>) -> Result<Raft<u64>, RecoverError> {
     let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId)).unwrap();
-    let stored = |(place, record)| Stored { token: Token(place as u64 + 1), record };
+    let stored = |(offset, record)| Stored { token: Token(offset as u64 + 1), record };
     Raft::recover(&config, records.into_iter().enumerate().map(stored).collect())
 }
 
@@ -20,14 +20,14 @@ fn batch(term: u64, first: u64, count: u64) -> Record<u64> {
 }
 
 #[test]
-fn no_records_are_a_new_node() {
+fn empty_log_recovers_new_node() {
     let raft = recover(Vec::new()).unwrap();
     assert_eq!((raft.term(), raft.vote(), raft.role()), (Term(0), None, Role::Follower));
     assert_eq!((raft.log(), raft.commit()), (&Log::new(), Index(0)));
 }
 
 #[test]
-fn a_recovered_node_has_its_ballot_and_its_whole_log_and_knows_no_commit() {
+fn recovery_restores_term_vote_and_log() {
     let raft = recover(records(4, Some(2), &[1, 1, 3])).unwrap();
     assert_eq!((raft.term(), raft.vote()), (Term(4), Some(NodeId(2))));
     assert_eq!(raft.log().term_at(Index(3)), Some(Term(3)));
@@ -35,7 +35,7 @@ fn a_recovered_node_has_its_ballot_and_its_whole_log_and_knows_no_commit() {
 }
 
 #[test]
-fn a_batch_replaces_the_log_from_its_first_index_on() {
+fn overlapping_batch_truncates_log() {
     let written = vec![ballot(1, None), batch(1, 1, 5), ballot(2, None), batch(2, 3, 1)];
     let raft = recover(written).unwrap();
     assert_eq!(raft.log().last().index, Index(3));
@@ -44,7 +44,7 @@ fn a_batch_replaces_the_log_from_its_first_index_on() {
 }
 
 #[test]
-fn a_torn_end_leaves_the_records_before_it() {
+fn torn_tail_keeps_earlier_records() {
     let mut net = Net::new(3);
     net.elect(1);
     net.sync_at_once(false);
@@ -60,7 +60,7 @@ fn a_torn_end_leaves_the_records_before_it() {
 }
 
 #[test]
-fn every_contradiction_in_the_records_is_named() {
+fn inconsistent_records_return_specific_errors() {
     let not_contiguous =
         |first, last| RecoverError::NotContiguous { first: Index(first), last: Index(last) };
     let back = |term| RecoverError::BallotWentBack { term: Term(term) };
@@ -76,6 +76,7 @@ fn every_contradiction_in_the_records_is_named() {
         (vec![batch(1, 1, 1)], future(1, 0)),
         (vec![ballot(1, None), batch(2, 1, 1)], future(2, 1)),
     ];
+
     for (written, error) in cases {
         assert_eq!(recover(written.clone()).unwrap_err(), error, "{written:?}");
         assert!(!error.to_string().is_empty());
@@ -83,29 +84,33 @@ fn every_contradiction_in_the_records_is_named() {
 }
 
 #[test]
-fn a_configuration_that_cannot_work_is_refused_with_its_reason() {
+fn invalid_config_is_rejected() {
     let three = || Config::new(NodeId(1), [1, 2, 3].map(NodeId)).unwrap();
     let ms = std::time::Duration::from_millis;
+
     let id = NodeId(4);
     assert_eq!(Config::new(id, [1, 2].map(NodeId)), Err(ConfigError::NotAVoter { id }));
     let id = NodeId(2);
     assert_eq!(Config::new(id, [2, 1, 2].map(NodeId)), Err(ConfigError::RepeatedVoter { id }));
     let many = Config::new(NodeId(1), (1..=65).map(NodeId));
     assert_eq!(many, Err(ConfigError::TooManyVoters { count: 65 }));
+
     let timing = three().heartbeat_interval(ms(150));
     assert!(matches!(timing, Err(ConfigError::Timing { .. })));
     assert!(three().heartbeat_interval(ms(0)).is_err());
     assert!(three().election_timeout(ms(30)).is_err());
+
     let field = "requests_max";
     assert_eq!(three().requests_max(0), Err(ConfigError::ZeroLimit { field }));
     assert!(three().append_entries_max(0).is_err());
     assert!(three().append_bytes_max(0).is_err());
     assert!(three().appends_in_flight_max(0).is_err());
+
     let wrapped = RecoverError::from(ConfigError::NotAVoter { id });
     assert!(wrapped.to_string().contains("n2"));
 }
 
-/// Records as a failing disk, or a stranger, might give them.
+/// An arbitrary record, as from a corrupt or foreign disk.
 #[derive(Clone, Debug)]
 struct AnyRecord(Record<u64>);
 
@@ -129,7 +134,7 @@ impl Arbitrary for AnyRecord {
 }
 
 #[test]
-fn random_records_are_a_node_or_an_error_and_never_a_panic() {
+fn random_records_never_panic() {
     fn property(written: Vec<AnyRecord>) -> bool {
         let written = written.into_iter().map(|any| any.0).collect();
         let Ok(raft) = recover(written) else {
@@ -140,16 +145,17 @@ fn random_records_are_a_node_or_an_error_and_never_a_panic() {
         let terms: Vec<_> = indexes.map(|index| log.term_at(Index(index))).collect();
         terms.is_sorted() && terms.iter().all(Option::is_some)
     }
+
     QuickCheck::new()
         .tests(20_000)
         .rng(Gen::from_size_and_seed(8, 1))
         .quickcheck(property as fn(Vec<AnyRecord>) -> bool);
 }
 
-/// `Net::restart` compares the recovered node with an independent reading of its disk; this crashes
-/// every node at every point of a run.
+/// Crashes each node at every step of a run. `Net::restart` compares the recovered node with an
+/// independent reading of its disk.
 #[test]
-fn what_is_written_so_far_is_the_durable_state_at_every_point_of_a_run() {
+fn recovery_matches_disk_at_every_step() {
     for crash_at in 0..120 {
         for victim in 1..=3 {
             let mut net = Net::seeded(3, 5, |config| config, |_| Vec::new());
@@ -174,14 +180,14 @@ fn what_is_written_so_far_is_the_durable_state_at_every_point_of_a_run() {
 }
 
 #[test]
-fn a_recovered_node_waits_to_be_started() {
+fn no_timer_runs_before_start() {
     let raft = recover(vec![ballot(1, None), Record::Append(entry(1, 1))]).unwrap();
     assert_eq!(raft.deadline(), Some(transport::Time::MAX));
     assert_eq!(raft.leader(), None);
 }
 
 #[test]
-fn a_stream_with_a_late_checkpoint_is_rejected_and_a_list_is_accepted() {
+fn only_streaming_recovery_rejects_late_checkpoint() {
     let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
     let position = raft_core::Position { term: Term(1), index: Index(5) };
     let checkpoint = raft_core::Checkpoint {

@@ -1,5 +1,5 @@
-//! An application whose database was restored beside an empty log. influxdata/influxdb#1947: the
-//! next writes were skipped.
+//! Startup with a restored database and an empty log. In influxdata/influxdb#1947, this caused
+//! later writes to be skipped.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn cluster(size: u32, restored: u32) -> Cluster<Raft<u64>> {
 }
 
 #[test]
-fn a_restored_database_beside_an_empty_log_founds_no_cluster() {
+fn restored_database_cannot_bootstrap_cluster() {
     for size in [1, 3] {
         let mut cluster = cluster(size, size);
         let request = Request::Propose { id: RequestId(1), command: 7 };
@@ -33,13 +33,13 @@ fn a_restored_database_beside_an_empty_log_founds_no_cluster() {
 }
 
 #[test]
-fn a_restored_node_elects_no_log_that_lacks_its_entries() {
+fn restored_node_rejects_outdated_candidate() {
     let cluster = cluster(3, 2);
     assert!(cluster.nodes().values().all(|node| node.process().unwrap().role() != Role::Leader));
 }
 
 #[test]
-fn a_node_that_is_ahead_of_its_log_follows_and_leads_once_it_has_caught_up() {
+fn restored_node_leads_after_catching_up() {
     let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
     let mut cluster =
         Cluster::<Raft<u64>>::new(ids, |id| Config::new(id, ids).unwrap()).start().unwrap();
@@ -50,16 +50,18 @@ fn a_node_that_is_ahead_of_its_log_follows_and_leads_once_it_has_caught_up() {
         cluster.request(one, Request::Propose { id: RequestId(command), command }).unwrap();
     }
     cluster.settle().unwrap();
+
     cluster.configure(three, Config::new(three, ids).unwrap().last_applied(APPLIED)).unwrap();
     cluster.restart(three).unwrap();
     cluster.run(Duration::from_secs(1)).unwrap();
+
     cluster.request(one, Request::Transfer { id: RequestId(99), to: Some(three) }).unwrap();
     cluster.settle().unwrap();
     assert_eq!(cluster.process(two).unwrap().leader(), Some(three));
 }
 
 #[test]
-fn a_restored_node_warns_once() {
+fn restored_node_warns_once() {
     let config = Config::new(NodeId(1), [NodeId(1)]).unwrap().last_applied(APPLIED);
     let mut raft = Raft::<u64>::recover(&config, vec![]).unwrap();
     let (mut effects, mut choices, mut warnings) = (Effects::new(), Scripted::default(), vec![]);
@@ -69,6 +71,7 @@ fn a_restored_node_warns_once() {
         raft.step(input, &mut cx.with_warnings(&mut warnings));
         now = raft.deadline().unwrap();
     }
+
     assert!(
         matches!(&warnings[..], [warning] if warning.kind == "state-ahead-of-log"),
         "{warnings:?}"

@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::{Bincode, Codec, NodeId, RequestId, Token};
 
-fn survives<V: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &V) -> bool {
+fn round_trips<V: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &V) -> bool {
     let mut bytes = Vec::new();
     Bincode.encode(value, &mut bytes, 1 << 20).unwrap();
     let text = serde_json::to_string(value).unwrap();
@@ -44,9 +44,9 @@ fn entries(g: &mut Gen) -> Entries<u64> {
     chain
 }
 
-/// Members, joint ones included, which only a leader makes.
+/// A membership that may be joint. Only a leader can create a joint one.
 fn members(g: &mut Gen) -> Members {
-    let mut net = Net::growing(3, 3, |config| config);
+    let mut net = Net::with_joiners(3, 3, |config| config);
     net.elect(1);
     if bool::arbitrary(g) {
         net.change(1, &[1, 2], &[3]);
@@ -62,6 +62,7 @@ impl Arbitrary for Any<Message<u64>> {
         let last = position(g);
         let (hint, previous) = (last, index);
         let position = last;
+
         Self(match u8::arbitrary(g) % 14 {
             0 => Message::PreVote { term, last },
             1 => Message::PreVoteReply { term, granted },
@@ -104,6 +105,7 @@ impl Arbitrary for Any<Record<u64>> {
         let (first, term) = (1 + u64::from(u32::arbitrary(g)), u64::arbitrary(g));
         let vote = Option::<u32>::arbitrary(g).map(NodeId);
         let position = position(g);
+
         Self(match u8::arbitrary(g) % 5 {
             0 => Record::Append(batch(g, first, term)),
             1 => Record::Members { position, members: members(g).into() },
@@ -125,21 +127,21 @@ impl Arbitrary for Any<Record<u64>> {
 }
 
 quickcheck! {
-    fn every_message_survives(message: Any<Message<u64>>) -> bool {
-        survives(&message.0)
+    fn message_round_trips(message: Any<Message<u64>>) -> bool {
+        round_trips(&message.0)
     }
 
-    fn every_record_survives(record: Any<Record<u64>>) -> bool {
-        survives(&record.0)
+    fn record_round_trips(record: Any<Record<u64>>) -> bool {
+        round_trips(&record.0)
     }
 }
 
 #[test]
-fn requests_and_events_survive() {
+fn requests_and_events_round_trip() {
     let id = RequestId(3);
     let (index, term) = (Index(4), Term(2));
-    assert!(survives(&Request::Propose { id, command: 9_u64 }));
-    assert!(survives(&Request::<u64>::Read { id }));
+    assert!(round_trips(&Request::Propose { id, command: 9_u64 }));
+    assert!(round_trips(&Request::<u64>::Read { id }));
     let events: [Event<u64>; 6] = [
         Event::Committed(Batch::commands(term, index, [1, 2]).unwrap()),
         Event::Committed(Batch::blank(term, index)),
@@ -152,15 +154,15 @@ fn requests_and_events_survive() {
         },
         Event::Leader { term, leader: None },
     ];
-    assert!(events.iter().all(survives));
+    assert!(events.iter().all(round_trips));
 }
 
-/// Invalid sequences of batches, as they might arrive.
 #[test]
-fn entries_that_are_no_chain_are_refused_while_decoding() {
+fn decoding_rejects_invalid_entries() {
     let decode = |text: &str| serde_json::from_str::<Entries<u64>>(text).map_err(|e| e.to_string());
     let good = r#"[{"term":1,"first":4,"commands":[7,8]},{"term":2,"first":6,"commands":null}]"#;
     assert_eq!(decode(good).unwrap().last(), Some(Index(6)));
+
     for (text, reason) in [
         (
             r#"[{"term":1,"first":4,"commands":[7]},{"term":1,"first":6,"commands":[8]}]"#,
@@ -184,10 +186,10 @@ fn entries_that_are_no_chain_are_refused_while_decoding() {
 }
 
 #[test]
-fn random_bytes_are_a_message_or_an_error() {
+fn decoding_random_bytes_never_panics() {
     fn property(bytes: Vec<u8>) -> bool {
         match Bincode.decode::<Message<u64>>(&bytes) {
-            Ok(message) => survives(&message),
+            Ok(message) => round_trips(&message),
             Err(_) => true,
         }
     }

@@ -1,5 +1,5 @@
-//! Catch-up over a simulated link with limited bandwidth. hashicorp/consul#9609: a follower never
-//! finished its snapshot.
+//! Follower catch-up over a simulated link with limited bandwidth. In hashicorp/consul#9609, a
+//! follower never finished receiving its snapshot.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,7 +15,7 @@ const IDS: [NodeId; 3] = [LEADER, OTHER, SLOW];
 const TICK: Duration = Duration::from_millis(10);
 /// 1 Mbit/s.
 const TICK_BYTES: usize = 1_250;
-/// A frame, and the headers of TCP and IP.
+/// The frame, TCP and IP headers.
 const HEADER_BYTES: usize = 100;
 const COMMAND_BYTES: usize = 32 << 10;
 const COMMANDS: u64 = 384;
@@ -29,7 +29,7 @@ type Nodes = Cluster<Raft<Bytes>>;
 struct Link {
     /// Other messages overtake queued parts of a snapshot, as in `Runtime::start_with_bulk`.
     has_bulk_queue: bool,
-    /// The number of the part with commands that is lost.
+    /// Which non-empty snapshot part to drop, counted from 1.
     lost_part: Option<usize>,
     parts: usize,
     queue: VecDeque<(NodeId, Message<Bytes>)>,
@@ -60,12 +60,13 @@ impl Link {
                 return;
             }
         }
+
         let overtakes = self.has_bulk_queue && !is_part(&message);
         let parts = self.queue.iter().skip(1).rev().take_while(|(_, it)| overtakes && is_part(it));
         self.queue.insert(self.queue.len() - parts.count(), (from, message));
     }
 
-    /// One tick passes, for the nodes and for the link. All other links take no time.
+    /// Advances the nodes and this link by one tick. All other links are instantaneous.
     fn tick(&mut self, nodes: &mut Nodes) {
         nodes.advance(TICK);
         self.arrived += TICK_BYTES;
@@ -79,11 +80,13 @@ impl Link {
         if self.queue.is_empty() {
             self.arrived = 0;
         }
+
         for id in IDS {
             if nodes.process(id).and_then(Process::deadline).is_some_and(|due| due <= nodes.now()) {
                 nodes.step(id, Input::Wake).unwrap();
             }
         }
+
         loop {
             for from in [LEADER, OTHER] {
                 nodes.take(from, SLOW).into_iter().for_each(|message| self.send(from, message));
@@ -125,12 +128,13 @@ fn take_snapshot(nodes: &mut Nodes) {
     nodes.request(LEADER, request).unwrap();
 }
 
-/// The slow node restarts after it has missed 12 MiB. Returns the last of these entries too.
-fn behind(is_compacted: bool) -> (Nodes, Index) {
+/// A cluster whose slow node restarts after missing 12 MiB of entries, and their last index.
+fn lagging_cluster(is_compacted: bool) -> (Nodes, Index) {
     let config = |id| Config::new(id, IDS).unwrap().kept_bytes_max(0);
     let mut nodes = Nodes::new(IDS, config).start().unwrap();
     nodes.wake(LEADER).unwrap();
     nodes.settle().unwrap();
+
     nodes.crash(SLOW, usize::MAX).unwrap();
     let command = command();
     for id in (0..COMMANDS).map(RequestId) {
@@ -140,6 +144,7 @@ fn behind(is_compacted: bool) -> (Nodes, Index) {
     if is_compacted {
         take_snapshot(&mut nodes);
     }
+
     nodes.run(Duration::from_secs(1)).unwrap();
     nodes.restart(SLOW).unwrap();
     let last = nodes.process(LEADER).unwrap().commit();
@@ -147,9 +152,9 @@ fn behind(is_compacted: bool) -> (Nodes, Index) {
 }
 
 #[test]
-fn a_snapshot_is_sent_once_over_a_slow_link() {
+fn snapshot_is_sent_once() {
     for has_bulk_queue in [false, true] {
-        let (mut nodes, last) = behind(true);
+        let (mut nodes, last) = lagging_cluster(true);
         let ratio =
             Link { has_bulk_queue, ..Link::default() }.catch_up(&mut nodes, last, |_, _| {});
         println!("snapshot: {ratio:.3}");
@@ -159,17 +164,17 @@ fn a_snapshot_is_sent_once_over_a_slow_link() {
 }
 
 #[test]
-fn a_long_log_is_sent_once_over_a_slow_link() {
-    let (mut nodes, last) = behind(false);
+fn long_log_is_sent_once() {
+    let (mut nodes, last) = lagging_cluster(false);
     let ratio = Link::default().catch_up(&mut nodes, last, |_, _| {});
     println!("log: {ratio:.3}");
     assert!(ratio < 1.08, "{ratio}");
 }
 
 #[test]
-fn a_lost_part_costs_one_window_on_a_slow_link() {
+fn lost_part_resends_one_window() {
     for lost_part in [1, 6, 13].map(Some) {
-        let (mut nodes, last) = behind(true);
+        let (mut nodes, last) = lagging_cluster(true);
         let link = Link { has_bulk_queue: true, lost_part, ..Link::default() };
         let ratio = link.catch_up(&mut nodes, last, |_, _| {});
         println!("snapshot with a lost part: {ratio:.3}");
@@ -178,9 +183,9 @@ fn a_lost_part_costs_one_window_on_a_slow_link() {
 }
 
 #[test]
-fn a_slow_follower_catches_up_while_the_quorum_needs_it() {
+fn follower_needed_for_quorum_catches_up() {
     for is_compacted in [true, false] {
-        let (mut nodes, last) = behind(is_compacted);
+        let (mut nodes, last) = lagging_cluster(is_compacted);
         let ratio = Link::default().catch_up(&mut nodes, last, |nodes, tick| {
             if tick == 100 {
                 nodes.crash(OTHER, usize::MAX).unwrap();
@@ -192,8 +197,8 @@ fn a_slow_follower_catches_up_while_the_quorum_needs_it() {
 }
 
 #[test]
-fn newer_snapshots_do_not_restart_a_transfer_on_a_slow_link() {
-    let (mut nodes, last) = behind(true);
+fn newer_snapshots_do_not_restart_transfer() {
+    let (mut nodes, last) = lagging_cluster(true);
     let ratio = Link::default().catch_up(&mut nodes, last, |nodes, tick| match tick % 1_000 {
         500 => nodes
             .request(LEADER, Request::Propose { id: RequestId(1), command: "new".into() })
@@ -205,7 +210,7 @@ fn newer_snapshots_do_not_restart_a_transfer_on_a_slow_link() {
 }
 
 #[test]
-fn a_short_log_is_not_repeated_by_each_heartbeat() {
+fn heartbeats_do_not_resend_entries() {
     let mut nodes = Nodes::new(IDS, |id| Config::new(id, IDS).unwrap()).start().unwrap();
     nodes.wake(LEADER).unwrap();
     nodes.settle().unwrap();
@@ -213,6 +218,7 @@ fn a_short_log_is_not_repeated_by_each_heartbeat() {
     nodes.request(LEADER, Request::Propose { id: RequestId(1), command: command() }).unwrap();
     nodes.settle().unwrap();
     nodes.heal();
+
     let mut link = Link::default();
     (0..100).for_each(|_| link.tick(&mut nodes));
     assert_eq!(nodes.process(SLOW).unwrap().applied(), Index(2));
@@ -220,8 +226,8 @@ fn a_short_log_is_not_repeated_by_each_heartbeat() {
 }
 
 #[test]
-fn a_probe_does_not_carry_a_full_append() {
-    let (mut nodes, _) = behind(false);
+fn probe_omits_large_payload() {
+    let (mut nodes, _) = lagging_cluster(false);
     nodes.wake(LEADER).unwrap();
     let heartbeat = nodes.take(LEADER, SLOW).pop().unwrap();
     let conflict = nodes.hear(SLOW, LEADER, heartbeat).unwrap().pop().unwrap();

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::common::clients::Ending;
-use crate::common::say::matched;
+use crate::common::clients::Completion;
+use crate::common::messages::matched;
 use crate::common::{Net, at, entry};
 use raft_core::{
     Batch, Config, Entries, Event, Index, Message, PeerState, Record, Refusal, Role, SnapshotHead,
@@ -11,7 +11,7 @@ use raft_core::{
 };
 use transport::NodeId;
 
-fn cut(config: Config) -> Config {
+fn no_retention(config: Config) -> Config {
     config.kept_bytes_max(0)
 }
 
@@ -23,16 +23,18 @@ fn write(net: &mut Net, leader: u32, count: usize) {
 }
 
 #[test]
-fn a_snapshot_replaces_the_log_in_memory_and_on_disk() {
-    let mut net = Net::with(3, cut);
+fn snapshot_compacts_memory_and_disk() {
+    let mut net = Net::with(3, no_retention);
     net.elect(1);
     write(&mut net, 1, 2_000);
+
     let records = net.disk(1).durable().len();
     let stored = net.snapshot(1);
-    assert_eq!(net.ending(stored), Some(Ending::Done));
+    assert_eq!(net.completion(stored), Some(Completion::Done));
     assert_eq!(net.node(1).log().base().index, Index(2_001));
-    // 667 parts take the place of 2,001 records; up to 1,024 records before them stay.
+    // 667 chunks replace 2,001 records. Up to 1,024 older records may remain.
     assert!(net.disk(1).durable().len() < records);
+
     write(&mut net, 1, 10);
     net.crash(1, 0);
     net.restart(1);
@@ -44,11 +46,11 @@ fn a_snapshot_replaces_the_log_in_memory_and_on_disk() {
 }
 
 #[test]
-fn an_empty_state_and_a_single_node_have_snapshots_too() {
-    let mut net = Net::with(1, cut);
+fn single_node_snapshots_empty_state() {
+    let mut net = Net::with(1, no_retention);
     net.elect(1);
     let stored = net.snapshot(1);
-    assert_eq!(net.ending(stored), Some(Ending::Done));
+    assert_eq!(net.completion(stored), Some(Completion::Done));
     net.crash(1, 0);
     net.restart(1);
     net.settle();
@@ -58,13 +60,14 @@ fn an_empty_state_and_a_single_node_have_snapshots_too() {
 }
 
 #[test]
-fn a_follower_that_lacks_compacted_entries_gets_a_snapshot_and_then_the_rest() {
-    let mut net = Net::with(3, cut);
+fn lagging_follower_gets_snapshot_then_entries() {
+    let mut net = Net::with(3, no_retention);
     net.elect(1);
     net.partition(&[3]);
     write(&mut net, 1, 100);
     net.snapshot(1);
     write(&mut net, 1, 5);
+
     net.heal();
     net.run_ms(300);
     assert_eq!(net.node(3).log().base().index, Index(101));
@@ -72,7 +75,8 @@ fn a_follower_that_lacks_compacted_entries_gets_a_snapshot_and_then_the_rest() {
     assert_eq!(net.monitor.states[&NodeId(3)], net.monitor.states[&NodeId(1)]);
     let peers = net.node(1).status().peers;
     assert!(peers.iter().all(|peer| peer.state == PeerState::Streaming));
-    // It survives a crash, and leads if it must.
+
+    // After a restart, node 3 can still form a quorum with node 2.
     net.crash(3, 0);
     net.restart(3);
     net.crash(1, 0);
@@ -82,8 +86,8 @@ fn a_follower_that_lacks_compacted_entries_gets_a_snapshot_and_then_the_rest() {
 }
 
 #[test]
-fn a_snapshot_that_has_arrived_leaves_the_memory_with_the_next_one() {
-    let mut net = Net::with(3, cut);
+fn next_snapshot_releases_sent_snapshot() {
+    let mut net = Net::with(3, no_retention);
     net.elect(1);
     net.partition(&[3]);
     write(&mut net, 1, 100);
@@ -93,6 +97,7 @@ fn a_snapshot_that_has_arrived_leaves_the_memory_with_the_next_one() {
     assert_eq!(net.commit(3), net.commit(1));
     let is_held = |net: &Net| !format!("{:?}", net.node(1)).contains("sending: None");
     assert!(is_held(&net), "another follower may need it");
+
     write(&mut net, 1, 10);
     net.snapshot(1);
     net.settle();
@@ -100,7 +105,7 @@ fn a_snapshot_that_has_arrived_leaves_the_memory_with_the_next_one() {
 }
 
 #[test]
-fn a_follower_that_is_a_little_behind_needs_no_snapshot() {
+fn retained_entries_avoid_snapshot_transfer() {
     let mut net = Net::new(3);
     net.elect(1);
     net.partition(&[3]);
@@ -111,11 +116,11 @@ fn a_follower_that_is_a_little_behind_needs_no_snapshot() {
     assert_eq!((net.commit(3), net.node(3).snapshot()), (101, None));
 }
 
-// hashicorp/raft#697, #704: what followed a snapshot's last index in the old log survived, and the
-// follower rejected every append and downloaded forever.
+// hashicorp/raft#697, #704: old entries after the snapshot's last index survived the installation,
+// so the follower rejected every append and downloaded snapshots forever.
 #[test]
-fn a_conflicting_entry_at_the_snapshots_last_index_does_not_survive() {
-    let mut net = Net::seeded(3, 1, cut, |id| {
+fn installation_discards_conflicting_entries() {
+    let mut net = Net::seeded(3, 1, no_retention, |id| {
         let terms: &[u64] = if id == 3 { &[1, 1, 1, 1, 1] } else { &[1] };
         crate::common::records(1, None, terms)
     });
@@ -126,19 +131,21 @@ fn a_conflicting_entry_at_the_snapshots_last_index_does_not_survive() {
     net.snapshot(leader);
     let base = net.node(leader).log().base();
     assert!(base.term > Term(1) && base.index <= Index(5));
+
     net.heal();
     net.run_ms(1_000);
     assert_eq!(net.node(3).log().base(), base);
     assert_eq!(net.log(3), net.log(leader));
+
     net.crash(3, 0);
     net.restart(3);
-    assert_eq!(net.log(3), net.log(leader), "the disk does not bring it back");
+    assert_eq!(net.log(3), net.log(leader), "recovery must not restore the discarded entries");
 }
 
 // camunda#6092, etcd raft#157: an old snapshot, or one that arrives twice.
 #[test]
-fn a_snapshot_of_entries_that_a_node_has_changes_nothing() {
-    let mut net = Net::with(3, cut);
+fn stale_or_duplicate_snapshot_is_ignored() {
+    let mut net = Net::with(3, no_retention);
     net.elect(1);
     write(&mut net, 1, 5);
     net.heartbeat(1);
@@ -153,33 +160,37 @@ fn a_snapshot_of_entries_that_a_node_has_changes_nothing() {
         commands: Entries::none(),
         is_last,
     };
+
     let log = net.log(2);
     for index in [1, 3, 6] {
-        let answers = net.hear(2, 1, install(index, 0, true));
-        assert!(matches!(answers[..], [Message::AppendReply { verdict, .. }]
+        let responses = net.inject(2, 1, install(index, 0, true));
+        assert!(matches!(responses[..], [Message::AppendReply { verdict, .. }]
             if verdict == matched(index)));
     }
     assert_eq!((net.log(2), net.node(2).snapshot()), (log, None));
-    // Nor when the entries themselves are gone.
+
+    // The snapshot is also ignored if the node has compacted those entries.
     net.snapshot(2);
     assert_eq!(net.node(2).log().base().index, Index(6));
-    let answers = net.hear(2, 1, install(3, 0, true));
-    assert!(matches!(answers[..], [Message::AppendReply { .. }]));
+    let responses = net.inject(2, 1, install(3, 0, true));
+    assert!(matches!(responses[..], [Message::AppendReply { .. }]));
     assert_eq!((net.node(2).log().base().index, net.commit(2)), (Index(6), 6));
-    // The middle of a snapshot whose beginning never came.
-    let answers = net.hear(2, 1, install(60, 7, false));
-    assert!(matches!(answers[..], [Message::SnapshotReply { held: Index(0), .. }]));
+
+    // A later chunk arrives without the first one.
+    let responses = net.inject(2, 1, install(60, 7, false));
+    assert!(matches!(responses[..], [Message::SnapshotReply { held: Index(0), .. }]));
 }
 
 #[test]
-fn a_lost_part_is_sent_again_and_a_crash_of_the_follower_begins_anew() {
-    let small = |config: Config| cut(config).append_entries_max(2).unwrap();
+fn transfer_survives_lost_chunks_and_crash() {
+    let small = |config: Config| no_retention(config).append_entries_max(2).unwrap();
     for crashes in [false, true] {
         let mut net = Net::with(3, small);
         net.elect(1);
         net.partition(&[3]);
         write(&mut net, 1, 40);
         net.snapshot(1);
+
         net.heal();
         net.time_out(1);
         let installs = |net: &Net| {
@@ -191,7 +202,8 @@ fn a_lost_part_is_sent_again_and_a_crash_of_the_follower_begins_anew() {
             net.deliver(0);
             steps += 1;
         }
-        assert_eq!(installs(&net), 4, "a few messages ahead");
+        assert_eq!(installs(&net), 4, "a full window is in flight");
+
         net.deliver_all_but_snapshots();
         if crashes {
             net.crash(3, 0);
@@ -202,11 +214,11 @@ fn a_lost_part_is_sent_again_and_a_crash_of_the_follower_begins_anew() {
     }
 }
 
-// hashicorp/raft#704: a snapshot on its way is given up for each newer one.
+// hashicorp/raft#704: each new snapshot aborted the transfer in progress.
 #[test]
-fn a_slow_transfer_outlasts_newer_snapshots() {
+fn newer_snapshots_do_not_abort_transfer() {
     let small = |config: Config| {
-        let config = cut(config).append_entries_max(1).unwrap();
+        let config = no_retention(config).append_entries_max(1).unwrap();
         config.election_timeout(Duration::from_secs(5)).unwrap()
     };
     let mut net = Net::with(3, small);
@@ -214,6 +226,7 @@ fn a_slow_transfer_outlasts_newer_snapshots() {
     net.partition(&[3]);
     write(&mut net, 1, 30);
     net.snapshot(1);
+
     net.heal();
     net.time_out(1);
     let (mut first, mut installed) = (None, None);
@@ -225,25 +238,26 @@ fn a_slow_transfer_outlasts_newer_snapshots() {
             net.deliver(0);
         }
         if step % 3 == 0 {
-            write_quietly(&mut net);
+            commit_and_snapshot(&mut net);
         }
         installed = net.node(3).snapshot().map(|it| it.position().index);
         if installed.is_some() {
             break;
         }
     }
+
     assert!(net.node(1).snapshot().unwrap().position().index > first.unwrap());
-    assert_eq!(installed, first, "the first one arrives whole");
+    assert_eq!(installed, first, "the first snapshot must be installed");
 }
 
-/// One more entry on a quorum, and a new snapshot of it.
-fn write_quietly(net: &mut Net) {
+/// Commits one more entry without node 3, and takes a new snapshot.
+fn commit_and_snapshot(net: &mut Net) {
     net.propose(1);
     net.flush();
     for _ in 0..8 {
-        let place = net.wire.iter().position(|it| it.source != NodeId(3) && it.target != NodeId(3));
-        if let Some(place) = place {
-            net.deliver(place);
+        let index = net.wire.iter().position(|it| it.source != NodeId(3) && it.target != NodeId(3));
+        if let Some(index) = index {
+            net.deliver(index);
         }
     }
     if net.node(1).applied() > net.node(1).snapshot().unwrap().position().index {
@@ -252,24 +266,25 @@ fn write_quietly(net: &mut Net) {
 }
 
 #[test]
-fn a_snapshot_is_refused_unless_it_is_new_and_applied() {
+fn snapshot_at_same_index_is_rejected() {
     let mut net = Net::new(1);
     net.elect(1);
     write(&mut net, 1, 3);
     net.snapshot(1);
     let again = net.snapshot(1);
-    let refused = Ending::Refused(Refusal::BadSnapshot, Some(NodeId(1)));
-    assert_eq!(net.ending(again), Some(refused));
+    let refused = Completion::Refused(Refusal::BadSnapshot, Some(NodeId(1)));
+    assert_eq!(net.completion(again), Some(refused));
 }
 
 #[test]
-fn a_crash_while_a_snapshot_is_written_loses_nothing() {
+fn crash_during_snapshot_loses_no_data() {
     for keep in 0..12 {
-        let mut net = Net::with(1, cut);
+        let mut net = Net::with(1, no_retention);
         net.elect(1);
         write(&mut net, 1, 20);
         net.snapshot(1);
         write(&mut net, 1, 5);
+
         net.sync_at_once(false);
         net.snapshot(1);
         net.crash(1, keep);
@@ -283,13 +298,14 @@ fn a_crash_while_a_snapshot_is_written_loses_nothing() {
 
 // redisraft#43: snapshot and log on disk with a gap between them.
 #[test]
-fn a_snapshot_without_all_its_parts_is_not_taken_for_one() {
+fn recovery_rejects_incomplete_snapshot() {
     use raft_core::{Raft, RecoverError};
     use transport::Recover;
-    let mut net = Net::with(1, cut);
+    let mut net = Net::with(1, no_retention);
     net.elect(1);
     write(&mut net, 1, 20);
     net.snapshot(1);
+
     let mut records = net.disk(1).durable().to_vec();
     let is_part = |record: &Record<u64>| matches!(record, Record::Snapshot { .. });
     let last = records.iter().rposition(|stored| is_part(&stored.record));
@@ -300,121 +316,130 @@ fn a_snapshot_without_all_its_parts_is_not_taken_for_one() {
 
 // A deposed leader's proposal may be inside the snapshot that it gets.
 #[test]
-fn the_fate_of_a_proposal_that_a_snapshot_may_contain_is_unknown() {
-    let mut net = Net::with(3, cut);
+fn installed_snapshot_completes_pending_proposal() {
+    let mut net = Net::with(3, no_retention);
     net.elect(1);
     net.partition(&[1]);
     let request = net.propose(1);
     net.settle();
+
     net.run_ms(1_000);
     let leader = net.leader().unwrap();
     write(&mut net, leader, 30);
     net.snapshot(leader);
+
     net.heal();
     net.run_ms(1_000);
     assert!(net.node(1).snapshot().is_some());
-    assert!(matches!(net.ending(request), Some(Ending::Unknown | Ending::Lost)));
+    assert!(matches!(net.completion(request), Some(Completion::Unknown | Completion::Lost)));
     net.check_end();
 }
 
 #[test]
-fn the_application_of_a_restarted_node_loads_the_snapshot_in_pages() {
-    let mut net = Net::with(1, cut);
+fn restore_is_delivered_in_pages() {
+    let mut net = Net::with(1, no_retention);
     net.elect(1);
     for _ in 0..3_000 {
         net.propose(1);
     }
     net.settle();
     net.snapshot(1);
+
     net.crash(1, 0);
     net.restart(1);
     net.wake(1);
-    let most = |event: &Event<u64>| match event {
+    let page_len = |event: &Event<u64>| match event {
         Event::Restore { commands, .. } => commands.len(),
         _ => 0,
     };
-    assert!(net.events(1).iter().all(|event| most(event) <= 1_024));
+    assert!(net.events(1).iter().all(|event| page_len(event) <= 1_024));
+
     net.run_ms(400);
-    let pages = net.events(1).iter().filter(|event| most(event) > 0);
+    let pages = net.events(1).iter().filter(|event| page_len(event) > 0);
     assert_eq!(pages.count(), 3);
     assert_eq!(net.monitor.states[&NodeId(1)].len(), 3_000);
 }
 
 #[test]
-fn an_append_from_before_the_snapshot_is_answered_as_known() {
-    let mut net = Net::with(3, cut);
+fn append_of_compacted_entries_is_acknowledged() {
+    let mut net = Net::with(3, no_retention);
     net.elect(1);
     write(&mut net, 1, 5);
     net.heartbeat(1);
     net.snapshot(2);
-    let old = crate::common::say::append(1, at(1, 1), &[entry(1, 2)], 2);
-    let answers = net.hear(2, 1, old);
+    let old = crate::common::messages::append(1, at(1, 1), &[entry(1, 2)], 2);
+    let responses = net.inject(2, 1, old);
     let verdict = Verdict::Matched { index: Index(2) };
-    assert_eq!(answers, [crate::common::say::reply(1, 0, verdict)]);
+    assert_eq!(responses, [crate::common::messages::reply(1, 0, verdict)]);
     assert_eq!(net.node(2).log().last().index, Index(6));
 }
 
-// The same, and the proposal was committed after all.
+// A deposed leader receives a snapshot that contains its own committed proposal.
 #[test]
-fn a_proposal_inside_a_snapshot_is_never_called_lost() {
-    let mut net = Net::with(3, cut);
+fn proposal_in_snapshot_reports_unknown() {
+    let mut net = Net::with(3, no_retention);
     net.elect(1);
     let request = net.propose(1);
     net.flush();
     net.cut_one_way(2, 1);
     net.cut_one_way(3, 1);
     net.deliver_all();
+
     net.partition(&[1]);
     net.run_ms(1_000);
     let leader = net.leader().filter(|&id| id != 1).unwrap();
     write(&mut net, leader, 30);
     net.snapshot(leader);
+
     net.heal();
     net.run_ms(1_000);
     assert!(net.node(1).snapshot().is_some());
-    assert_eq!(net.ending(request), Some(Ending::Unknown));
+    assert_eq!(net.completion(request), Some(Completion::Unknown));
     net.check_end();
 }
 
 #[test]
-fn no_read_is_served_while_a_snapshot_is_loaded() {
-    let reads = |config: Config| cut(config).follower_reads();
+fn reads_wait_for_restore() {
+    let reads = |config: Config| no_retention(config).follower_reads();
     let mut net = Net::with(3, reads);
     net.elect(1);
     write(&mut net, 1, 5);
     net.heartbeat(1);
     let read = net.read(3);
     net.flush();
-    let question = net.take(3, 1);
+    let requests = net.take(3, 1);
+
     net.partition(&[3]);
     for _ in 0..3_000 {
         net.propose(1);
     }
     net.settle();
     net.snapshot(1);
+
     net.heal();
     net.time_out(1);
     while net.node(3).snapshot().is_none() {
         net.deliver(0);
     }
     assert!(net.node(3).applied() < net.node(3).commit(), "the first page of three");
-    // An old answer: the state that it names was there, and is not any more.
-    let [Message::ReadIndex { term, number }] = question[..] else {
-        panic!("one question: {question:?}");
+
+    // A delayed response names an index that was applied, but the state is now being replaced.
+    let [Message::ReadIndex { term, number }] = requests[..] else {
+        panic!("expected one ReadIndex request: {requests:?}");
     };
-    let answer = Message::ReadIndexReply { term, number, index: Index(6) };
-    net.hear(3, 1, answer);
-    assert_eq!(net.ending(read), None);
+    let response = Message::ReadIndexReply { term, number, index: Index(6) };
+    net.inject(3, 1, response);
+    assert_eq!(net.completion(read), None);
     net.run_ms(100);
-    assert!(net.ending(read).is_some());
+    assert!(net.completion(read).is_some());
 }
 
-// The members are those of the first start, with a snapshot or without.
+// The membership of the first start applies, with or without a snapshot.
 #[test]
-fn an_edited_configuration_counts_neither_before_a_snapshot_nor_after_it() {
+fn stored_membership_overrides_edited_config() {
     use raft_core::Raft;
     use transport::Recover;
-    let mut net = Net::with(3, cut);
+    let mut net = Net::with(3, no_retention);
     net.elect(1);
     write(&mut net, 1, 3);
     let edited = Config::new(NodeId(1), [NodeId(1)]).unwrap();
@@ -427,15 +452,15 @@ fn an_edited_configuration_counts_neither_before_a_snapshot_nor_after_it() {
     assert_eq!(voters(&net), 3);
 }
 
-// Found by a campaign: the checkpoint of the node's own snapshot forgot the parts of the arriving
-// one.
+// Found by simulation: the checkpoint of a local snapshot deleted the chunks of an incoming one.
 #[test]
-fn a_snapshot_that_arrives_begins_again_after_the_node_has_taken_its_own() {
+fn local_snapshot_restarts_incoming_transfer() {
     let mut net = Net::new(3);
     net.elect(1);
     net.propose(1);
     net.settle();
     net.heartbeat(1);
+
     let part = |previous: u64, is_last| {
         let commands = Batch::commands(Term(1), Index(previous + 1), [7_u64, 8]).unwrap();
         let members = crate::common::members(&[1, 2, 3], &[]);
@@ -448,16 +473,17 @@ fn a_snapshot_that_arrives_begins_again_after_the_node_has_taken_its_own() {
             is_last,
         }
     };
-    let held = |answers: Vec<Message<u64>>| match answers[..] {
+    let held = |responses: Vec<Message<u64>>| match responses[..] {
         [Message::SnapshotReply { held, .. }] => held,
-        _ => panic!("{answers:?}"),
+        _ => panic!("{responses:?}"),
     };
-    assert_eq!(held(net.hear(3, 1, part(0, false))), Index(2));
+
+    assert_eq!(held(net.inject(3, 1, part(0, false))), Index(2));
     net.snapshot(3);
-    assert_eq!(held(net.hear(3, 1, part(2, true))), Index(0));
+    assert_eq!(held(net.inject(3, 1, part(2, true))), Index(0));
 }
 
-/// A part with two commands of the snapshot at entry 50, and whether it is the last of two.
+/// The first or last chunk of a two-chunk snapshot at index 50.
 fn part_of_two(term: u64, round: u64, is_last: bool, commands: [u64; 2]) -> Message<u64> {
     let previous = Index(if is_last { 2 } else { 0 });
     let commands = Batch::commands(Term(1), previous.next(), commands).unwrap();
@@ -469,17 +495,17 @@ fn part_of_two(term: u64, round: u64, is_last: bool, commands: [u64; 2]) -> Mess
 
 // Two nodes may list the same state in different orders, for example from a hash map.
 #[test]
-fn parts_of_two_senders_or_terms_never_form_one_snapshot() {
+fn chunks_of_different_sources_never_mix() {
     use transport::cluster::Cluster;
-    const LOAN: u64 = u64::MAX;
+    const CATCH_UP: u64 = u64::MAX;
     let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
-    // The second sender with its term and round, after the leader 1 of term 1; and whether the
-    // follower restarts between them.
+    // The first chunk comes from node 1 in term 1. Each case gives the second sender, its term and
+    // round, and whether the follower restarts in between.
     for (sender, term, round, restarts) in [
         (two, 2, 0, false),
         (one, 2, 0, false),
-        (two, 1, LOAN, false),
-        (one, 1, LOAN, false),
+        (two, 1, CATCH_UP, false),
+        (one, 1, CATCH_UP, false),
         (two, 2, 0, true),
     ] {
         let case = format!("{sender}, term {term}, round {round}, restarts: {restarts}");
@@ -491,17 +517,20 @@ fn parts_of_two_senders_or_terms_never_form_one_snapshot() {
             cluster.crash(three, usize::MAX).unwrap();
             cluster.restart(three).unwrap();
         }
-        if round == LOAN {
+        if round == CATCH_UP {
             // After two election timeouts it accepts catch-up messages.
             (0..2).for_each(|_| cluster.wake(three).unwrap());
         }
-        let answers = cluster.hear(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
+
+        let responses =
+            cluster.hear(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
         let is_empty =
             |it: &Message<u64>| matches!(it, Message::SnapshotReply { held: Index(0), .. });
-        assert!(answers.iter().any(is_empty), "{case}: {answers:?}");
+        assert!(responses.iter().any(is_empty), "{case}: {responses:?}");
 
         cluster.hear(three, sender, part_of_two(term, round, false, [4, 3])).unwrap();
         cluster.hear(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
+
         // An environment may keep the part of the first sender, although the checkpoint has made it
         // obsolete.
         let newest = records.last().unwrap().token;
@@ -516,21 +545,23 @@ fn parts_of_two_senders_or_terms_never_form_one_snapshot() {
 }
 
 #[test]
-fn an_empty_snapshot_does_not_inherit_the_parts_of_an_unfinished_one() {
+fn empty_snapshot_discards_earlier_chunks() {
     use transport::cluster::Cluster;
     let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
     let config = |id| Config::new(id, ids).unwrap();
     let mut cluster = Cluster::<raft_core::Raft<u64>>::new(ids, config).start().unwrap();
     cluster.hear(three, one, part_of_two(1, 0, false, [1, 2])).unwrap();
+
     // An environment may keep records that a checkpoint has made obsolete.
     let mut records = cluster.nodes()[&three].disk().durable().to_vec();
     let Message::InstallSnapshot { snapshot, .. } = part_of_two(2, 0, false, [1, 2]) else {
-        unreachable!("it builds a part");
+        unreachable!("`part_of_two` returns InstallSnapshot");
     };
     let (term, previous, commands) = (Term(2), Index(0), Entries::none());
     let empty =
         Message::InstallSnapshot { term, round: 0, snapshot, previous, commands, is_last: true };
     cluster.hear(three, two, empty).unwrap();
+
     let newest = records.last().unwrap().token;
     let later = cluster.nodes()[&three].disk().durable().iter().filter(|it| it.token > newest);
     records.extend(later.cloned());
@@ -540,8 +571,8 @@ fn an_empty_snapshot_does_not_inherit_the_parts_of_an_unfinished_one() {
 }
 
 #[test]
-fn an_empty_snapshot_that_was_lost_is_sent_again() {
-    let mut net = Net::with(3, cut);
+fn lost_empty_snapshot_is_resent() {
+    let mut net = Net::with(3, no_retention);
     net.partition(&[3]);
     net.elect(1);
     net.snapshot(1);

@@ -34,30 +34,30 @@ use raft_core::{Event, Message, Raft, Role};
 use transport::{Describe, Envelope, NodeId};
 
 /// A cluster that records a transcript.
-struct Teller {
+struct Recorder {
     net: Net,
     text: String,
-    told: Vec<Told>,
+    recorded: Vec<Recorded>,
 }
 
 /// The part of a node's state that the transcript already shows.
 #[derive(Clone, Copy, Default, PartialEq)]
-struct Told {
+struct Recorded {
     role: Option<(Role, u64)>,
     events: usize,
 }
 
-impl Teller {
-    fn over(net: Net) -> Self {
-        let told = net
+impl Recorder {
+    fn new(net: Net) -> Self {
+        let recorded = net
             .ids()
-            .map(|id| Told {
+            .map(|id| Recorded {
                 role: Some((net.role(id), net.term(id))),
                 events: net.events(id).len(),
             })
             .collect();
         let text = String::new();
-        Self { net, text, told }
+        Self { net, text, recorded }
     }
 
     fn line(&mut self, line: &str) {
@@ -65,19 +65,21 @@ impl Teller {
     }
 
     /// Records the state changes of a node.
-    fn news(&mut self, id: u32) {
+    fn record_changes(&mut self, id: u32) {
         let slot = id as usize - 1;
         if !self.net.is_up(id) {
-            self.told[slot] = Told::default();
+            self.recorded[slot] = Recorded::default();
             return;
         }
+
         let role = (self.net.role(id), self.net.term(id));
-        if self.told[slot].role.replace(role) != Some(role) {
+        if self.recorded[slot].role.replace(role) != Some(role) {
             let headline = self.net.node(id).summary().headline().unwrap();
             self.line(&format!("{id}        {headline}"));
         }
-        let fresh: Vec<Event<u64>> = self.net.events(id)[self.told[slot].events..].to_vec();
-        self.told[slot].events += fresh.len();
+
+        let fresh: Vec<Event<u64>> = self.net.events(id)[self.recorded[slot].events..].to_vec();
+        self.recorded[slot].events += fresh.len();
         for event in &fresh {
             if let Some(event) = Raft::event(event) {
                 self.line(&format!("{id}        {event}"));
@@ -85,13 +87,13 @@ impl Teller {
         }
     }
 
-    fn deliver(&mut self, place: usize) {
-        let Envelope { source, target, message } = &self.net.wire[place];
+    fn deliver(&mut self, index: usize) {
+        let Envelope { source, target, message } = &self.net.wire[index];
         let (from, to) = (source.0, target.0);
         let line = format!("{from} -> {to}   {}", Raft::message(message));
         self.line(&line);
-        self.net.deliver(place);
-        self.news(to);
+        self.net.deliver(index);
+        self.record_changes(to);
     }
 
     fn find(&self, from: u32, to: u32) -> Option<usize> {
@@ -100,17 +102,17 @@ impl Teller {
         wire.position(|envelope| (envelope.source, envelope.target) == link)
     }
 
-    fn asks(&self, id: u32) -> bool {
+    fn has_sent_pre_vote(&self, id: u32) -> bool {
         self.net
             .wire
             .iter()
             .any(|it| it.source.0 == id && matches!(it.message, Message::PreVote { .. }))
     }
 
-    fn play(&mut self, verb: &str) {
-        let words: Vec<&str> = verb.split_whitespace().collect();
-        let id = |place: usize| words[place].parse::<u32>().unwrap();
-        match words[..] {
+    fn execute(&mut self, command: &str) {
+        let args: Vec<&str> = command.split_whitespace().collect();
+        let id = |index: usize| args[index].parse::<u32>().unwrap();
+        match args[..] {
             ["timeout", _] => self.net.time_out(id(1)),
             ["propose", _, _] => {
                 for _ in 0..id(2) {
@@ -133,12 +135,12 @@ impl Teller {
                 }
             }
             ["deliver", _, _] => {
-                let place = self.find(id(1), id(2)).expect("a message on this link");
-                self.deliver(place);
+                let index = self.find(id(1), id(2)).expect("a message on this link");
+                self.deliver(index);
             }
             ["run", _] => self.net.run_ms(id(1).into()),
             ["run", "until", _, "asks"] => {
-                while !self.asks(id(2)) {
+                while !self.has_sent_pre_vote(id(2)) {
                     self.net.settle();
                     self.net.tick();
                 }
@@ -151,18 +153,19 @@ impl Teller {
             ["crash", _] => self.net.crash(id(1), 0),
             ["restart", _] => self.net.restart(id(1)),
             ["state"] => self.state(),
-            _ => self.arrange(verb),
+            _ => self.execute_admin(command),
         }
+
         for id in self.net.ids() {
-            self.news(id);
+            self.record_changes(id);
         }
     }
 
     /// Commands for membership changes, leadership transfer and snapshots.
-    fn arrange(&mut self, verb: &str) {
-        let words: Vec<&str> = verb.split_whitespace().collect();
-        let id = |word: &str| word.trim_end_matches(':').parse::<u32>().unwrap();
-        match words[..] {
+    fn execute_admin(&mut self, command: &str) {
+        let args: Vec<&str> = command.split_whitespace().collect();
+        let id = |arg: &str| arg.trim_end_matches(':').parse::<u32>().unwrap();
+        match args[..] {
             ["elect", node] => {
                 self.net.elect(id(node));
                 self.net.heartbeat(id(node));
@@ -171,12 +174,12 @@ impl Teller {
             ["transfer", node] => drop(self.net.transfer(id(node), None)),
             ["transfer", node, to] => drop(self.net.transfer(id(node), Some(id(to)))),
             ["change", node, ref members @ ..] => {
-                let mut kinds = members.split(|&word| word == "|");
+                let mut kinds = members.split(|&arg| arg == "|");
                 let mut next = || kinds.next().unwrap_or_default().iter().copied().map(id);
                 let (voters, learners): (Vec<u32>, Vec<u32>) = (next().collect(), next().collect());
                 self.net.change(id(node), &voters, &learners);
             }
-            _ => panic!("no such verb: {verb}"),
+            _ => panic!("unknown command: {command}"),
         }
     }
 
@@ -192,23 +195,25 @@ impl Teller {
     }
 }
 
-fn cluster(verb: &str) -> Option<Net> {
-    if let Some(count) = verb.strip_prefix("nodes ") {
+fn cluster(command: &str) -> Option<Net> {
+    if let Some(count) = command.strip_prefix("nodes ") {
         // The scenarios depend on which node times out first, and so on the seed.
         let (count, seed) = (count.parse().unwrap(), 2);
         return Some(Net::seeded(count, seed, |config| config, |_| Vec::new()));
     }
+
     if let Some((voters, count)) =
-        verb.strip_prefix("members ").and_then(|verb| verb.split_once(" of "))
+        command.strip_prefix("members ").and_then(|command| command.split_once(" of "))
     {
         let (count, voters) = (count.parse().unwrap(), voters.parse().unwrap());
-        return Some(Net::growing(count, voters, |config| {
+        return Some(Net::with_joiners(count, voters, |config| {
             config.kept_bytes_max(0).append_entries_max(3).unwrap()
         }));
     }
-    let (term, logs) = verb.strip_prefix("logs ")?.split_once(':')?;
+
+    let (term, logs) = command.strip_prefix("logs ")?.split_once(':')?;
     let term = term.parse().unwrap();
-    let number = |word: &str| word.parse::<u64>().unwrap();
+    let number = |arg: &str| arg.parse::<u64>().unwrap();
     let logs: Vec<Vec<u64>> =
         logs.split('|').map(|log| log.split_whitespace().map(number).collect()).collect();
     Some(Net::seeded(
@@ -220,51 +225,52 @@ fn cluster(verb: &str) -> Option<Net> {
 }
 
 /// The comments and commands of a transcript, each command followed by its output.
-fn retell(transcript: &str) -> String {
-    let mut told = String::new();
-    let mut teller: Option<Teller> = None;
+fn replay(transcript: &str) -> String {
+    let mut output = String::new();
+    let mut recorder: Option<Recorder> = None;
     for line in transcript.lines() {
         if line.is_empty() || line.starts_with('#') {
-            writeln!(told, "{line}").unwrap();
-        } else if let Some(verb) = line.strip_prefix("> ") {
-            writeln!(told, "{line}").unwrap();
-            if let Some(net) = cluster(verb) {
-                teller = Some(Teller::over(net));
+            writeln!(output, "{line}").unwrap();
+        } else if let Some(command) = line.strip_prefix("> ") {
+            writeln!(output, "{line}").unwrap();
+            if let Some(net) = cluster(command) {
+                recorder = Some(Recorder::new(net));
                 continue;
             }
-            let teller = teller.as_mut().expect("a cluster comes first");
-            teller.play(verb);
-            told.push_str(&std::mem::take(&mut teller.text));
+            let recorder = recorder.as_mut().expect("the first command creates the cluster");
+            recorder.execute(command);
+            output.push_str(&std::mem::take(&mut recorder.text));
         }
     }
-    teller.expect("a cluster").net.check_end();
-    told
+
+    recorder.expect("a cluster").net.check_end();
+    output
 }
 
 fn check(name: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name);
-    let written = std::fs::read_to_string(&path).unwrap();
-    let told = retell(&written);
+    let expected = std::fs::read_to_string(&path).unwrap();
+    let output = replay(&expected);
     if std::env::var("RAFT_TRANSCRIPTS").is_ok_and(|mode| mode == "write") {
-        std::fs::write(&path, told).unwrap();
+        std::fs::write(&path, output).unwrap();
     } else {
-        let different = written.lines().zip(told.lines()).find(|(a, b)| a != b);
-        assert!(written == told, "{name} tells another story, first at {different:?}");
+        let different = expected.lines().zip(output.lines()).find(|(a, b)| a != b);
+        assert!(expected == output, "transcript {name} differs, first at {different:?}");
     }
 }
 
 #[test]
-fn an_election() {
+fn election() {
     check("election.txt");
 }
 
 #[test]
-fn a_partitioned_node_asks_for_pre_votes_and_disturbs_nobody() {
+fn pre_vote_prevents_disruption() {
     check("pre_vote.txt");
 }
 
 #[test]
-fn replication_with_a_slow_follower() {
+fn replication_with_slow_follower() {
     check("replication.txt");
 }
 
@@ -274,36 +280,36 @@ fn conflicting_logs_are_repaired() {
 }
 
 #[test]
-fn figure_8_of_the_paper() {
+fn figure_8() {
     check("figure_8.txt");
 }
 
 #[test]
-fn a_read_is_confirmed_by_a_round() {
+fn read_index() {
     check("read_index.txt");
 }
 
 #[test]
-fn a_snapshot_takes_the_place_of_the_log_and_reaches_a_node_that_was_away() {
+fn snapshot_reaches_lagging_follower() {
     check("snapshot.txt");
 }
 
 #[test]
-fn the_leader_itself_is_removed_by_joint_consensus() {
+fn joint_consensus_removes_leader() {
     check("members.txt");
 }
 
 #[test]
-fn a_new_node_learns_before_it_votes() {
+fn learner_promotion() {
     check("learner.txt");
 }
 
 #[test]
-fn a_leader_hands_over() {
+fn leadership_transfer() {
     check("transfer.txt");
 }
 
 #[test]
-fn the_only_node_that_reaches_a_quorum_borrows_the_entries_that_it_lacks() {
+fn log_catch_up_from_peer() {
     check("loan.txt");
 }

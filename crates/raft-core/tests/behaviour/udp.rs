@@ -1,4 +1,4 @@
-//! The parts of the example `udp`: its log, its socket, and its loop with Raft and with Paxos.
+//! Tests of the `udp` example: its write-ahead log, socket and event loop, with Raft and Paxos.
 
 #![cfg(feature = "std")]
 
@@ -54,7 +54,7 @@ fn two_records(path: &Path) -> (Vec<u8>, usize) {
 }
 
 #[test]
-fn a_write_that_is_torn_at_any_byte_is_cut_off_and_the_log_continues() {
+fn torn_write_is_truncated() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("log");
     let (bytes, second) = two_records(&path);
@@ -71,7 +71,7 @@ fn a_write_that_is_torn_at_any_byte_is_cut_off_and_the_log_continues() {
 }
 
 #[test]
-fn damage_before_the_last_record_is_an_error_and_changes_nothing() {
+fn mid_log_corruption_is_rejected() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("log");
     let (bytes, second) = two_records(&path);
@@ -87,7 +87,7 @@ fn damage_before_the_last_record_is_an_error_and_changes_nothing() {
 }
 
 #[test]
-fn a_log_that_is_missing_in_use_or_of_another_protocol_is_rejected() {
+fn missing_locked_or_incompatible_log_is_rejected() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("log");
     let kind = |path| Log::open::<bool>(path, NODE).err().map(|error| error.kind());
@@ -135,7 +135,7 @@ fn checkpoint_deletes_only_obsolete_records() {
     assert_eq!(reopen_and_append(&path, 6), [2, 3, 4, 5].map(stored));
 }
 
-/// The socket of a cluster of one.
+/// The socket of a single-node cluster.
 fn lone_socket<M>() -> Socket<M> {
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let members = [(NODE, socket.local_addr().unwrap())].into();
@@ -247,14 +247,14 @@ where
 }
 
 #[test]
-fn the_same_loop_runs_paxos_which_keeps_the_size_limit_and_restarts_from_its_files() {
+fn paxos_enforces_size_limit_and_recovers() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     ["n0", "n1", "n2"].iter().for_each(|name| fs::write(directory.join(name), []).unwrap());
 
     let response = propose(directory, NodeId(0), "x".repeat(100_000));
     let Event::Refused { refusal: Refusal::TooLarge { bytes_max, .. }, .. } = response else {
-        panic!("a value beyond a datagram is rejected");
+        panic!("a value larger than a datagram must be rejected");
     };
 
     let largest = "x".repeat(bytes_max);
@@ -264,8 +264,8 @@ fn the_same_loop_runs_paxos_which_keeps_the_size_limit_and_restarts_from_its_fil
 }
 
 #[test]
-fn a_value_that_would_stop_the_node_or_its_restart_is_rejected() {
-    /// Its default weight ignores the text, and bincode cannot decode it without a text.
+fn oversized_or_undecodable_value_is_rejected() {
+    /// Its default weight ignores the text, and bincode cannot decode it if the text is empty.
     #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
     struct Note {
         #[serde(skip_serializing_if = "String::is_empty")]

@@ -8,7 +8,7 @@ use transport::{Envelope, NodeId, RequestId};
 
 type Cluster = Explorer<Raft<u64>, Requests<Request<u64>>>;
 
-/// Node 0 is asked to commit a command at any time.
+/// A cluster in which node 0 may receive the proposals at any time.
 fn cluster(nodes: u32, proposals: u64) -> Cluster {
     let ids: Vec<NodeId> = (0..nodes).map(NodeId).collect();
     let members = ids.clone();
@@ -19,7 +19,7 @@ fn cluster(nodes: u32, proposals: u64) -> Cluster {
     let config = |id| Config::new(id, members.clone()).unwrap();
     Explorer::new(ids, config, Requests::new(proposals))
         .with_network(Network::Fifo)
-        // `concord explore --protocol raft --pauses 1` has the states in which much time passes.
+        // `concord explore --protocol raft --pauses 1` covers long pauses.
         .with_pauses(0)
         .always("figure 3", |view| agreement(view.nodes().map(|(_, raft)| raft)) == Ok(()))
 }
@@ -30,7 +30,7 @@ fn states(explored: &Explored<Raft<u64>>) -> usize {
 }
 
 #[test]
-fn two_elections_and_a_command_on_three_nodes() {
+fn two_elections_are_safe() {
     let explored = cluster(3, 1)
         .with_wakes(2)
         .sometimes("two nodes lead, in two terms", |view| {
@@ -46,7 +46,7 @@ fn two_elections_and_a_command_on_three_nodes() {
 }
 
 #[test]
-fn crashes_with_slow_disks_on_three_nodes() {
+fn crash_with_slow_disks_is_safe() {
     let explored = cluster(3, 1)
         .with_wakes(1)
         .with_crashes(1)
@@ -61,15 +61,15 @@ fn crashes_with_slow_disks_on_three_nodes() {
 
 /// The node that had the command restarts as a follower, and the next candidate lacks the entry.
 #[test]
-fn two_elections_a_command_and_a_loan_on_three_nodes() {
+fn log_catch_up_is_safe() {
     let explored = cluster(3, 1)
         .with_wakes(2)
         .with_crashes(1)
-        .sometimes("the second leader had to borrow a command", |view| {
-            let borrows = |it: &Envelope<Message<u64>>| {
+        .sometimes("the second candidate fetches a command from a peer", |view| {
+            let is_catch_up = |it: &Envelope<Message<u64>>| {
                 it.message.is_loan() && matches!(it.message, Message::Append { .. })
             };
-            view.messages().any(borrows)
+            view.messages().any(is_catch_up)
         })
         .run()
         .unwrap();

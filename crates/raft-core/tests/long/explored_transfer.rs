@@ -18,7 +18,7 @@ fn receiver<'a>(view: &View<'a, Node, ()>) -> &'a Node {
     view.process(RECEIVER).unwrap()
 }
 
-/// Two of three voters run, so nothing commits before the empty one has the other's database.
+/// Only two of three voters run, so nothing commits until the receiver has the sender's database.
 fn pair() -> Explorer<Node, ()> {
     let voters = [0, 1, 2].map(NodeId);
     let checkpoint = Checkpoint {
@@ -57,7 +57,7 @@ fn states(explorer: Explorer<Node, ()>) -> usize {
 }
 
 #[test]
-fn a_transfer_with_a_crash_of_either_node() {
+fn transfer_is_safe_with_crash() {
     let explorer = pair()
         .with_network(Network::Fifo)
         .with_wakes(4)
@@ -76,13 +76,13 @@ fn a_transfer_with_a_crash_of_either_node() {
 }
 
 #[test]
-fn a_transfer_with_reordering_and_a_loss() {
+fn transfer_is_safe_with_reordering_and_loss() {
     let explorer = pair().with_wakes(4).with_wakes_only_at([SENDER]).with_losses(1);
     assert_eq!(states(explorer), 27_748);
 }
 
 #[test]
-fn a_transfer_in_catch_up_with_a_duplicate_and_a_crash_of_either_node() {
+fn catch_up_is_safe_with_duplicate_and_crash() {
     let explorer = pair()
         .with_network(Network::Fifo)
         .with_wakes(3)

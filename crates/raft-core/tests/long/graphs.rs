@@ -1,9 +1,9 @@
-//! Liveness under partial partitions: the cluster commits whenever one node is connected to a
-//! quorum, whatever the logs contain.
+//! Liveness under partial partitions: the cluster commits whenever some node (a *hub*) is connected
+//! to a quorum, regardless of the logs' contents.
 //!
-//! Before links fail, each node in turn leads, and writes two commands that some of the others
-//! miss. Every choice of these is tried. Then the leader stays up or crashes, and clients propose
-//! to every leader.
+//! Before the links fail, a leader writes two commands that some followers miss. All combinations
+//! of leader and lagging followers are tested. The leader then stays up or crashes, and clients
+//! send proposals to every node that is a leader.
 
 use std::time::Duration;
 
@@ -13,24 +13,24 @@ use transport::testing::{Links, graphs_with_a_hub};
 use transport::{NodeId, RequestId};
 
 /// Ten election timeouts.
-const PATIENCE_MS: u64 = 1_500;
+const TIMEOUT_MS: u64 = 1_500;
 
-struct History {
+struct Scenario {
     leader: u32,
     lagging: Vec<u32>,
     crashes: bool,
 }
 
-fn histories(nodes: u32, graph: Links) -> impl Iterator<Item = History> {
+fn scenarios(nodes: u32, graph: Links) -> impl Iterator<Item = Scenario> {
     (1..=nodes).flat_map(move |leader| {
         let others: Vec<u32> = (1..=nodes).filter(|&node| node != leader).collect();
         (0..1_u32 << others.len()).flat_map(move |choice| {
-            let lags = |place: &usize| choice >> place & 1 == 1;
-            let lagging = (0..others.len()).filter(lags).map(|place| others[place]);
+            let lags = |index: &usize| choice >> index & 1 == 1;
+            let lagging = (0..others.len()).filter(lags).map(|index| others[index]);
             let lagging: Vec<u32> = lagging.collect();
-            let ways = [false, true].into_iter();
-            let ways = ways.filter(move |&crashes| !crashes || graph.has_hub(Some(leader)));
-            ways.map(move |crashes| History { leader, lagging: lagging.clone(), crashes })
+            let cases = [false, true].into_iter();
+            let cases = cases.filter(move |&crashes| !crashes || graph.has_hub(Some(leader)));
+            cases.map(move |crashes| Scenario { leader, lagging: lagging.clone(), crashes })
         })
     })
 }
@@ -60,30 +60,33 @@ impl Run {
     }
 }
 
-/// The time until a command is committed that was proposed after the links had failed.
-fn goes_on_after_ms(nodes: u32, graph: Links, history: &History) -> Option<u64> {
+/// The time from the link failures to the first commit of a new proposal.
+fn time_to_commit_ms(nodes: u32, graph: Links, scenario: &Scenario) -> Option<u64> {
     let ids = || (1..=nodes).map(NodeId);
     let cluster = Cluster::new(ids(), |id| Config::new(id, ids()).unwrap()).start().unwrap();
     let mut run = Run { cluster, proposed: 0 };
-    let leader = NodeId(history.leader);
+    let leader = NodeId(scenario.leader);
     run.cluster.wake(leader).unwrap();
     run.cluster.settle().unwrap();
-    for &node in &history.lagging {
+
+    for &node in &scenario.lagging {
         run.cluster.cut(leader, NodeId(node));
     }
     for _ in 0..2 {
         run.propose(leader);
         run.cluster.settle().unwrap();
     }
+
     run.cluster.heal();
     for (from, to) in graph.broken() {
         run.cluster.cut_one_way(NodeId(from), NodeId(to));
     }
-    if history.crashes {
+    if scenario.crashes {
         run.cluster.crash(leader, 0).unwrap();
     }
+
     run.proposed = LATE;
-    for time_ms in (0..PATIENCE_MS).step_by(10) {
+    for time_ms in (0..TIMEOUT_MS).step_by(10) {
         for id in ids().filter(|&id| run.leads(id)).collect::<Vec<_>>() {
             run.propose(id);
         }
@@ -95,37 +98,40 @@ fn goes_on_after_ms(nodes: u32, graph: Links, history: &History) -> Option<u64> 
     None
 }
 
-/// How many graphs and histories there are, and the longest time until a commit.
-fn go_on(nodes: u32) -> (usize, usize, u64) {
+/// Returns the numbers of graphs and of runs, and the longest time until a commit.
+fn check_liveness(nodes: u32) -> (usize, usize, u64) {
     let graphs = graphs_with_a_hub(nodes);
     let (mut runs, mut longest_ms) = (0, 0);
     for &graph in &graphs {
-        for history in histories(nodes, graph) {
-            let time_ms = goes_on_after_ms(nodes, graph, &history);
-            let History { leader, lagging, crashes } = history;
+        for scenario in scenarios(nodes, graph) {
+            let time_ms = time_to_commit_ms(nodes, graph, &scenario);
+            let Scenario { leader, lagging, crashes } = scenario;
             let time_ms = time_ms.unwrap_or_else(|| {
-                panic!("{graph:?} stops: {leader} led, {lagging:?} lagged, it crashed: {crashes}")
+                panic!(
+                    "no commit in {graph:?}: leader {leader}, lagging {lagging:?}, crash {crashes}"
+                )
             });
             runs += 1;
             longest_ms = longest_ms.max(time_ms);
         }
     }
+
     eprintln!("{nodes} nodes: {} graphs, {runs} runs, at most {longest_ms} ms", graphs.len());
     (graphs.len(), runs, longest_ms)
 }
 
 #[test]
-fn every_partition_of_three_nodes_with_a_hub_goes_on() {
-    assert_eq!(go_on(3).0, 8);
+fn three_nodes_commit_with_any_hub() {
+    assert_eq!(check_liveness(3).0, 8);
 }
 
 #[test]
-fn every_partition_of_four_nodes_with_a_hub_goes_on() {
-    assert_eq!(go_on(4).0, 86);
+fn four_nodes_commit_with_any_hub() {
+    assert_eq!(check_liveness(4).0, 86);
 }
 
 #[test]
-#[ignore = "minutes: `cargo xtask integration` runs it"]
-fn every_partition_of_five_nodes_with_a_hub_goes_on() {
-    assert_eq!(go_on(5).0, 6_243);
+#[ignore = "takes minutes: `cargo xtask integration` runs it"]
+fn five_nodes_commit_with_any_hub() {
+    assert_eq!(check_liveness(5).0, 6_243);
 }

@@ -3,7 +3,7 @@
 #[path = "../behaviour/common/mod.rs"]
 mod common;
 
-mod eras;
+mod delayed_messages;
 mod explored;
 mod explored_transfer;
 mod graphs;

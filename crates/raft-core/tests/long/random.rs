@@ -1,7 +1,7 @@
 //! Random schedules with fault injection, followed by a fault-free phase in which the cluster must
 //! make progress. A failure prints the shrunk schedule.
 //!
-//! The schedules are the same on every run. `RAFT_SEED=17` asks for other ones.
+//! The schedules are deterministic. Set `RAFT_SEED=17`, for example, to generate different ones.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -14,22 +14,22 @@ use raft_core::{Config, Index, Message, Role};
 use transport::testing::times;
 use transport::{Choose, Envelope, NodeId, Seeded};
 
-/// One move of the adversary. Numbers are reduced to what there is.
+/// One step of a schedule. Node and message numbers are taken modulo the current counts.
 #[derive(Clone, Copy, Debug)]
-enum Verb {
+enum Action {
     Tick,
     Wake {
         node: u8,
     },
     Deliver,
     DeliverLate {
-        place: u8,
+        index: u8,
     },
     Drop {
-        place: u8,
+        index: u8,
     },
     Duplicate {
-        place: u8,
+        index: u8,
     },
     Crash {
         node: u8,
@@ -64,36 +64,36 @@ enum Verb {
     TimeOut {
         node: u8,
     },
-    /// The message at this place stays away until a `Release`, perhaps for several elections.
-    Keep {
-        place: u8,
+    /// Delays the message at this index until a `Release`, possibly for several elections.
+    Delay {
+        index: u8,
     },
     Release {
-        place: u8,
+        index: u8,
     },
-    /// So many messages arrive in order, between disks that sync at once.
+    /// Delivers `steps` messages in order, and syncs all disks before each one.
     Progress {
         steps: u8,
     },
 }
 
-impl Arbitrary for Verb {
+impl Arbitrary for Action {
     fn arbitrary(g: &mut Gen) -> Self {
         let node = u8::arbitrary(g);
-        let place = u8::arbitrary(g);
+        let index = u8::arbitrary(g);
         match u8::arbitrary(g) % 64 {
             0..=4 => Self::Tick,
             5 => Self::Wake { node },
             6..=9 => Self::TimeOut { node },
             10..=15 => Self::Deliver,
-            16..=18 => Self::DeliverLate { place },
-            19 => Self::Drop { place },
-            20 => Self::Duplicate { place },
-            21..=22 => Self::Crash { node, keep: place % 4 },
+            16..=18 => Self::DeliverLate { index },
+            19 => Self::Drop { index },
+            20 => Self::Duplicate { index },
+            21..=22 => Self::Crash { node, keep: index % 4 },
             23..=25 => Self::Restart { node },
             26 => Self::Propose { node },
             27 => Self::Read { node },
-            28 => Self::CutOneWay { from: node, to: place },
+            28 => Self::CutOneWay { from: node, to: index },
             29..=30 => Self::Isolate { node },
             31..=33 => Self::Heal,
             34..=37 => Self::Sync { node },
@@ -101,9 +101,9 @@ impl Arbitrary for Verb {
             39..=43 => Self::ProposeToLeader,
             44..=46 => Self::ReadFromLeader,
             47 => Self::DropAll,
-            48..=49 => Self::Keep { place },
-            50..=51 => Self::Release { place },
-            _ => Self::Progress { steps: place % 24 },
+            48..=49 => Self::Delay { index },
+            50..=51 => Self::Release { index },
+            _ => Self::Progress { steps: index % 24 },
         }
     }
 }
@@ -111,35 +111,38 @@ impl Arbitrary for Verb {
 #[derive(Clone, Debug)]
 struct Schedule {
     seed: u16,
-    verbs: Vec<Verb>,
+    actions: Vec<Action>,
 }
 
 impl Arbitrary for Schedule {
     fn arbitrary(g: &mut Gen) -> Self {
         let count = 40 + usize::arbitrary(g) % 360;
-        Self { seed: u16::arbitrary(g), verbs: (0..count).map(|_| Verb::arbitrary(g)).collect() }
+        Self {
+            seed: u16::arbitrary(g),
+            actions: (0..count).map(|_| Action::arbitrary(g)).collect(),
+        }
     }
 
     fn shrink(&self) -> Box<dyn Iterator<Item = Self>> {
         let seed = self.seed;
-        // A verb is as simple as it gets; only their number shrinks.
-        let verbs = self.verbs.clone();
+        // Shrink only by removing actions.
+        let actions = self.actions.clone();
         let halves = (0..8).rev().flat_map(move |level| {
-            let piece = (verbs.len() >> (8 - level)).max(1);
-            let verbs = verbs.clone();
-            let starts = (0..verbs.len()).step_by(piece);
+            let piece = (actions.len() >> (8 - level)).max(1);
+            let actions = actions.clone();
+            let starts = (0..actions.len()).step_by(piece);
             starts.map(move |start| {
-                let mut fewer = verbs.clone();
+                let mut fewer = actions.clone();
                 fewer.drain(start..(start + piece).min(fewer.len()));
                 fewer
             })
         });
-        Box::new(halves.map(move |verbs| Self { seed, verbs }))
+        Box::new(halves.map(move |actions| Self { seed, actions }))
     }
 }
 
 /// Short timeouts and tight limits. Single-entry appends expose interleavings that batches hide.
-fn quick(config: Config, seed: u16) -> Config {
+fn tight_config(config: Config, seed: u16) -> Config {
     config
         .fate_patience(Duration::from_millis(700))
         .append_entries_max(1 + usize::from(seed % 3))
@@ -150,16 +153,16 @@ fn quick(config: Config, seed: u16) -> Config {
         .unwrap()
 }
 
-/// The quorums of the schedule of this seed.
+/// Sets the quorum system for a schedule's seed.
 type Quorums = fn(Config, u16) -> Config;
 
 fn majority(config: Config, _: u16) -> Config {
     config
 }
 
-/// Voters that weigh 1 to 3, an election that needs more than half of them, and a commit that needs
-/// as little as such elections allow, or a little more.
-fn drawn(config: Config, seed: u16) -> Config {
+/// Random weights from 1 to 3. The read quorum is more than half of the total weight, and the write
+/// quorum is the smallest that intersects it, or slightly larger.
+fn random_weights(config: Config, seed: u16) -> Config {
     let mut random = Seeded::new(u64::from(seed));
     let voters = config.voters().to_vec();
     let voters: Vec<_> = voters.into_iter().map(|voter| (voter, 1 + random.choose(3))).collect();
@@ -170,51 +173,51 @@ fn drawn(config: Config, seed: u16) -> Config {
     config.quorums(system.unwrap()).unwrap()
 }
 
-fn play(net: &mut Net, kept: &mut Kept, verb: Verb) {
+fn apply(net: &mut Net, delayed: &mut Delayed, action: Action) {
     let size = net.size();
     let id = |node: u8| u32::from(node) % size + 1;
     let packets = net.wire.len();
-    let place = |place: u8| usize::from(place) % packets.max(1);
-    match verb {
-        Verb::Tick => net.tick(),
-        Verb::Wake { node } => net.wake(id(node)),
-        Verb::Restart { node } => net.restart(id(node)),
-        Verb::Crash { node, keep } => net.crash(id(node), usize::from(keep)),
-        Verb::Heal => net.heal(),
-        Verb::Sync { node } => net.sync(id(node)),
-        Verb::SyncPart { node } => net.sync_up_to(id(node), 1),
-        Verb::Isolate { node } => net.partition(&[id(node)]),
-        Verb::CutOneWay { from, to } => net.cut_one_way(id(from), id(to)),
-        Verb::Propose { node } => ask(net, id(node), Net::propose),
-        Verb::Read { node } => ask(net, id(node), Net::read),
-        Verb::ProposeToLeader => ask(net, net.leader().unwrap_or(1), Net::propose),
-        Verb::ReadFromLeader => ask(net, net.leader().unwrap_or(1), Net::read),
-        Verb::TimeOut { node } if net.is_up(id(node)) => net.time_out(id(node)),
-        Verb::TimeOut { .. } => {}
-        Verb::Progress { steps } => progress(net, steps),
-        Verb::DropAll => net.wire.clear(),
-        Verb::Release { .. } if kept.is_empty() => {}
-        Verb::Release { place } => {
-            let packet = kept.swap_remove(usize::from(place) % kept.len());
+    let index = |index: u8| usize::from(index) % packets.max(1);
+    match action {
+        Action::Tick => net.tick(),
+        Action::Wake { node } => net.wake(id(node)),
+        Action::Restart { node } => net.restart(id(node)),
+        Action::Crash { node, keep } => net.crash(id(node), usize::from(keep)),
+        Action::Heal => net.heal(),
+        Action::Sync { node } => net.sync(id(node)),
+        Action::SyncPart { node } => net.sync_up_to(id(node), 1),
+        Action::Isolate { node } => net.partition(&[id(node)]),
+        Action::CutOneWay { from, to } => net.cut_one_way(id(from), id(to)),
+        Action::Propose { node } => submit(net, id(node), Net::propose),
+        Action::Read { node } => submit(net, id(node), Net::read),
+        Action::ProposeToLeader => submit(net, net.leader().unwrap_or(1), Net::propose),
+        Action::ReadFromLeader => submit(net, net.leader().unwrap_or(1), Net::read),
+        Action::TimeOut { node } if net.is_up(id(node)) => net.time_out(id(node)),
+        Action::TimeOut { .. } => {}
+        Action::Progress { steps } => progress(net, steps),
+        Action::DropAll => net.wire.clear(),
+        Action::Release { .. } if delayed.is_empty() => {}
+        Action::Release { index } => {
+            let packet = delayed.swap_remove(usize::from(index) % delayed.len());
             net.wire.push_front(packet);
             net.deliver(0);
         }
         _ if packets == 0 => {}
-        Verb::Deliver => net.deliver(0),
-        Verb::DeliverLate { place: at } => net.deliver(place(at)),
-        Verb::Keep { place: at } => {
-            kept.extend(net.wire.remove(place(at)));
+        Action::Deliver => net.deliver(0),
+        Action::DeliverLate { index: at } => net.deliver(index(at)),
+        Action::Delay { index: at } => {
+            delayed.extend(net.wire.remove(index(at)));
         }
-        Verb::Drop { place: at } => drop(net.wire.remove(place(at))),
-        Verb::Duplicate { place: at } => {
-            let packet = net.wire[place(at)].clone();
+        Action::Drop { index: at } => drop(net.wire.remove(index(at))),
+        Action::Duplicate { index: at } => {
+            let packet = net.wire[index(at)].clone();
             net.wire.push_back(packet);
         }
     }
 }
 
 /// Messages that are held back.
-type Kept = Vec<Envelope<Message<u64>>>;
+type Delayed = Vec<Envelope<Message<u64>>>;
 
 fn progress(net: &mut Net, steps: u8) {
     net.flush();
@@ -228,32 +231,34 @@ fn progress(net: &mut Net, steps: u8) {
     }
 }
 
-fn ask(net: &mut Net, id: u32, verb: impl Fn(&mut Net, u32) -> transport::RequestId) {
+fn submit(net: &mut Net, id: u32, action: impl Fn(&mut Net, u32) -> transport::RequestId) {
     if net.is_up(id) {
-        verb(net, id);
+        action(net, id);
     }
 }
 
-/// Faults stop. Within bounded time somebody leads, a proposal commits everywhere, and nobody's
-/// request is left open.
-fn recovers(net: &mut Net) {
+/// Clears all faults, and checks that within a bounded time a leader is elected, a proposal commits
+/// on all nodes, and every request completes.
+fn assert_recovers(net: &mut Net) {
     net.heal();
     net.sync_at_once(true);
     for id in net.ids() {
         net.restart(id);
         net.sync(id);
     }
+
     // Twenty election timeouts.
     net.run_ms(3_000);
     let leader = net.leader().expect("a leader within twenty election timeouts");
     let (write, read) = (net.propose(leader), net.read(leader));
     net.run_ms(100);
-    let index = match net.ending(write) {
-        Some(crate::common::clients::Ending::Committed(index)) => index,
+    let index = match net.completion(write) {
+        Some(crate::common::clients::Completion::Committed(index)) => index,
         other => panic!("the proposal ended as {other:?}"),
     };
+
     let state = || format!("{:?}", net.node(leader));
-    assert!(net.ending(read).is_some(), "{}", state());
+    assert!(net.completion(read).is_some(), "{}", state());
     for id in net.ids() {
         assert!(net.node(id).commit() >= index, "node {id} lags");
         assert_eq!(net.node(id).leader().map(|node| node.0), Some(leader));
@@ -263,21 +268,21 @@ fn recovers(net: &mut Net) {
     assert_eq!(
         net.monitor.clients.open_count(),
         0,
-        "every request ended: {:?}",
+        "requests are still pending: {:?}",
         net.monitor.clients
     );
     net.check_end();
 }
 
-/// The progress of all schedules of a test before the healing.
+/// The terms and commits reached during the fault phase, summed over all schedules.
 #[derive(Clone, Copy, Default)]
-struct Reached {
+struct Coverage {
     terms: u64,
     commits: u64,
 }
 
 /// Occasionally takes a snapshot, changes the membership or transfers leadership.
-fn arrange(net: &mut Net, random: &mut Seeded) {
+fn random_admin_request(net: &mut Net, random: &mut Seeded) {
     let id = random.choose(net.size().into()) as u32 + 1;
     let leader = net.leader().unwrap_or(id);
     match random.choose(24) {
@@ -293,7 +298,7 @@ fn arrange(net: &mut Net, random: &mut Seeded) {
                     _ => voters.push(id),
                 }
             }
-            // Sometimes the leader itself has to go.
+            // Sometimes remove the leader itself.
             if voters.len() > 1 && random.choose(3) == 0 {
                 voters.remove(0);
             }
@@ -306,8 +311,8 @@ fn arrange(net: &mut Net, random: &mut Seeded) {
     }
 }
 
-/// Everybody becomes a voter again, after having caught up as a learner.
-fn reunite(net: &mut Net) {
+/// Makes every node a voter again, adding it as a learner first.
+fn restore_all_voters(net: &mut Net) {
     let all: Vec<u32> = net.ids().collect();
     let mut last = None;
     for _ in 0..20 {
@@ -319,45 +324,48 @@ fn reunite(net: &mut Net) {
         if others.is_empty() && !members.is_joint() {
             return;
         }
+
         let voters: Vec<u32> = voters.into_iter().copied().collect();
         let others: Vec<u32> = others.into_iter().copied().collect();
-        let asked = if members.learners().len() == others.len() {
+        let request = if members.learners().len() == others.len() {
             net.change(leader, &all, &[])
         } else {
             net.change(leader, &voters, &others)
         };
         net.run_ms(100);
-        last = Some((members, net.ending(asked), net.node(leader).status()));
+        last = Some((members, net.completion(request), net.node(leader).status()));
     }
-    panic!("the members never became all nodes: {last:?}");
+    panic!("not all nodes became voters: {last:?}");
 }
 
-/// The schedules of [`survives`], while snapshots are taken and members change.
+/// Like [`survives`], with snapshots and membership changes.
 fn survives_changes(n: u32) -> impl Fn(Schedule) -> TestResult {
     move |schedule| {
         let seed = schedule.seed;
         let config = |config: Config| {
             let kept = usize::from(seed % 2) * 400;
-            let config = quick(config, seed).members_change().kept_bytes_max(kept);
+            let config = tight_config(config, seed).members_change().kept_bytes_max(kept);
             let config = if seed % 3 == 0 { config.lease_reads(0).unwrap() } else { config };
             if seed % 5 > 1 { config.follower_reads() } else { config }
         };
         let mut net = Net::seeded(n, seed.into(), config, |_| Vec::new());
         net.sync_at_once(false);
+
         let mut random = Seeded::new(seed.into());
-        let mut kept = Kept::new();
-        for verb in &schedule.verbs {
-            play(&mut net, &mut kept, *verb);
-            arrange(&mut net, &mut random);
+        let mut delayed = Delayed::new();
+        for action in &schedule.actions {
+            apply(&mut net, &mut delayed, *action);
+            random_admin_request(&mut net, &mut random);
         }
+
         net.heal();
         net.sync_at_once(true);
         for id in net.ids() {
             net.restart(id);
             net.sync(id);
         }
-        reunite(&mut net);
-        recovers(&mut net);
+        restore_all_voters(&mut net);
+        assert_recovers(&mut net);
         TestResult::passed()
     }
 }
@@ -365,40 +373,46 @@ fn survives_changes(n: u32) -> impl Fn(Schedule) -> TestResult {
 fn survives(
     n: u32,
     quorums: Quorums,
-    reached: Rc<Cell<Reached>>,
+    coverage: Rc<Cell<Coverage>>,
 ) -> impl Fn(Schedule) -> TestResult {
     move |schedule| {
         let seed = schedule.seed;
-        let config = |config| quorums(quick(config, seed), seed);
+        let config = |config| quorums(tight_config(config, seed), seed);
         let mut net = Net::seeded(n, seed.into(), config, |_| Vec::new());
         net.sync_at_once(false);
-        let mut kept = Kept::new();
-        for verb in &schedule.verbs {
-            play(&mut net, &mut kept, *verb);
+        let mut delayed = Delayed::new();
+        for action in &schedule.actions {
+            apply(&mut net, &mut delayed, *action);
         }
-        let Reached { terms, commits } = reached.get();
+
+        let Coverage { terms, commits } = coverage.get();
         let term = net.ids().map(|id| net.durable(id).term.0).max();
-        reached.set(Reached {
+        coverage.set(Coverage {
             terms: terms + term.unwrap_or(0),
             commits: commits + net.monitor.checker.committed().last().index.0,
         });
-        recovers(&mut net);
+
+        assert_recovers(&mut net);
         TestResult::from_bool(net.monitor.checker.committed().last().index > Index(0))
     }
 }
 
 fn check(n: u32, tests: u64, quorums: Quorums) {
-    let reached = Rc::new(Cell::new(Reached::default()));
-    run(tests, survives(n, quorums, Rc::clone(&reached)));
-    let Reached { terms, commits } = reached.get();
-    assert!(terms > 2 * tests && commits > 3 * tests, "the schedules are too tame");
+    let coverage = Rc::new(Cell::new(Coverage::default()));
+    run(tests, survives(n, quorums, Rc::clone(&coverage)));
+    let Coverage { terms, commits } = coverage.get();
+    assert!(
+        terms > 2 * tests && commits > 3 * tests,
+        "the schedules reach too few terms or commits"
+    );
 }
 
 /// Runs the property on `tests` schedules; a panic is shown with the schedule that led to it.
 fn run(tests: u64, property: impl Fn(Schedule) -> TestResult + 'static) {
     let tests = times(tests);
     let seed = std::env::var("RAFT_SEED").map_or(1, |text| text.parse().unwrap());
-    // A plain function pointer cannot know `n`, so the property is a value of its own.
+
+    // QuickCheck accepts only function pointers, which cannot capture `n`, so wrap the closure.
     struct Property<F>(F);
     impl<F: Fn(Schedule) -> TestResult + 'static> quickcheck::Testable for Property<F> {
         fn result(&self, g: &mut Gen) -> TestResult {
@@ -410,15 +424,18 @@ fn run(tests: u64, property: impl Fn(Schedule) -> TestResult + 'static) {
             if !failed(&schedule) {
                 return TestResult::passed();
             }
+
             let mut smallest = schedule;
             while let Some(smaller) = smallest.shrink().find(|smaller| failed(smaller)) {
                 smallest = smaller;
             }
-            // Once more, uncaught: the last panic printed is the one of this schedule.
+            // Run it again without catching the panic, so that this schedule's message is printed
+            // last.
             eprintln!("{smallest:?}");
             (self.0)(smallest)
         }
     }
+
     QuickCheck::new()
         .tests(tests)
         .rng(Gen::from_size_and_seed(100, seed))
@@ -426,51 +443,51 @@ fn run(tests: u64, property: impl Fn(Schedule) -> TestResult + 'static) {
 }
 
 #[test]
-fn one_node_keeps_every_invariant_and_recovers() {
+fn one_node_survives_faults() {
     check(1, 1_000, majority);
 }
 
 #[test]
-fn two_nodes_keep_every_invariant_and_recover() {
+fn two_nodes_survive_faults() {
     check(2, 3_000, majority);
 }
 
 #[test]
-fn three_nodes_keep_every_invariant_and_recover() {
+fn three_nodes_survive_faults() {
     check(3, 8_000, majority);
 }
 
 #[test]
-fn four_nodes_keep_every_invariant_and_recover() {
+fn four_nodes_survive_faults() {
     check(4, 3_000, majority);
 }
 
 #[test]
-fn five_nodes_keep_every_invariant_and_recover() {
+fn five_nodes_survive_faults() {
     check(5, 5_000, majority);
 }
 
 #[test]
-fn three_nodes_of_any_weights_and_thresholds_keep_every_invariant_and_recover() {
-    check(3, 3_000, drawn);
+fn three_weighted_nodes_survive_faults() {
+    check(3, 3_000, random_weights);
 }
 
 #[test]
-fn four_nodes_of_any_weights_and_thresholds_keep_every_invariant_and_recover() {
-    check(4, 2_000, drawn);
+fn four_weighted_nodes_survive_faults() {
+    check(4, 2_000, random_weights);
 }
 
 #[test]
-fn five_nodes_of_any_weights_and_thresholds_keep_every_invariant_and_recover() {
-    check(5, 3_000, drawn);
+fn five_weighted_nodes_survive_faults() {
+    check(5, 3_000, random_weights);
 }
 
 #[test]
-fn three_nodes_whose_members_change_keep_every_invariant_and_recover() {
+fn three_nodes_survive_membership_changes() {
     run(2_000, survives_changes(3));
 }
 
 #[test]
-fn five_nodes_whose_members_change_keep_every_invariant_and_recover() {
+fn five_nodes_survive_membership_changes() {
     run(1_500, survives_changes(5));
 }

@@ -1,4 +1,4 @@
-//! Test clients: their requests, their responses, and the checks of these.
+//! Test clients: track requests and check their responses.
 
 use std::collections::BTreeMap;
 
@@ -6,9 +6,9 @@ use raft_core::invariants::InvariantChecker;
 use raft_core::{Event, Index, Outcome, Refusal, Request};
 use transport::{NodeId, RequestId};
 
-/// How a request ended.
+/// The result of a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Ending {
+pub(crate) enum Completion {
     Committed(Index),
     Lost,
     Unknown,
@@ -16,14 +16,14 @@ pub(crate) enum Ending {
     Refused(Refusal, Option<NodeId>),
     /// A snapshot chunk is stored, or leadership is transferred.
     Done,
-    /// The process that held it crashed.
+    /// The node crashed while the request was pending.
     Crashed,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Open {
+struct PendingRequest {
     node: u32,
-    /// The last entry that any client knew to be committed when this was asked.
+    /// The highest index acknowledged to any client when the request was submitted.
     floor: Index,
 }
 
@@ -32,22 +32,22 @@ struct Open {
 #[derive(Debug, Default)]
 pub(crate) struct Clients {
     newest: u64,
-    open: BTreeMap<RequestId, Open>,
-    ended: BTreeMap<RequestId, Ending>,
-    /// The last entry that any client knows to be committed.
+    open: BTreeMap<RequestId, PendingRequest>,
+    ended: BTreeMap<RequestId, Completion>,
+    /// The highest index acknowledged to any client.
     acknowledged: Index,
 }
 
 impl Clients {
-    pub(crate) fn ask(&mut self, node: u32) -> RequestId {
+    pub(crate) fn begin(&mut self, node: u32) -> RequestId {
         self.newest += 1;
         let id = RequestId(self.newest);
         let floor = self.acknowledged;
-        self.open.insert(id, Open { node, floor });
+        self.open.insert(id, PendingRequest { node, floor });
         id
     }
 
-    pub(crate) fn ending(&self, id: RequestId) -> Option<Ending> {
+    pub(crate) fn completion(&self, id: RequestId) -> Option<Completion> {
         self.ended.get(&id).copied()
     }
 
@@ -56,23 +56,23 @@ impl Clients {
     }
 
     pub(crate) fn crashed(&mut self, node: u32) {
-        let held: Vec<RequestId> =
+        let aborted: Vec<RequestId> =
             self.open.iter().filter(|(_, open)| open.node == node).map(|(id, _)| *id).collect();
-        for id in held {
-            self.end(node, id, Ending::Crashed);
+        for id in aborted {
+            self.end(node, id, Completion::Crashed);
         }
     }
 
-    fn end(&mut self, node: u32, id: RequestId, ending: Ending) -> Open {
-        let before = self.ended.insert(id, ending);
-        assert_eq!(before, None, "{id} ended twice, now {ending:?}");
-        let open = self.open.remove(&id).expect("an answer to a question");
-        assert_eq!(open.node, node, "{id} was answered by another node");
+    fn end(&mut self, node: u32, id: RequestId, completion: Completion) -> PendingRequest {
+        let before = self.ended.insert(id, completion);
+        assert_eq!(before, None, "{id} completed twice, now as {completion:?}");
+        let open = self.open.remove(&id).expect("response matches a pending request");
+        assert_eq!(open.node, node, "{id} completed on a different node");
         open
     }
 
     /// Checks one event of a node that has delivered the entries up to `applied`.
-    pub(crate) fn hear(
+    pub(crate) fn on_event(
         &mut self,
         node: u32,
         event: &Event<u64>,
@@ -81,39 +81,39 @@ impl Clients {
     ) {
         match event {
             Event::Proposed { id, outcome } => {
-                let ending = match outcome {
+                let completion = match outcome {
                     Outcome::Committed { index, term } => {
-                        assert!(*index <= applied, "the entry is handed over before the answer");
+                        assert!(*index <= applied, "response precedes delivery of the entry");
                         let log = checker.committed();
                         assert_eq!(log.term_at(*index), Some(*term), "{id} at {index}");
                         // A configuration entry has no command.
                         let command = log.command(*index).expect("a committed entry");
                         assert!(command.is_none_or(|&command| command == id.0), "{id}");
                         self.acknowledged = self.acknowledged.max(*index);
-                        Ending::Committed(*index)
+                        Completion::Committed(*index)
                     }
-                    Outcome::Lost { .. } => Ending::Lost,
-                    Outcome::Unknown { .. } => Ending::Unknown,
+                    Outcome::Lost { .. } => Completion::Lost,
+                    Outcome::Unknown { .. } => Completion::Unknown,
                 };
-                self.end(node, *id, ending);
+                self.end(node, *id, completion);
             }
             Event::Readable { id, index } => {
-                let open = self.end(node, *id, Ending::Readable(*index));
-                assert_eq!(*index, applied, "the state that is read has been handed over");
+                let open = self.end(node, *id, Completion::Readable(*index));
+                assert_eq!(*index, applied, "read index must equal the applied index");
                 assert!(
                     *index >= open.floor,
-                    "stale read: {id} saw {index}, but {} was acknowledged before it was asked",
+                    "stale read: {id} saw {index}, but {} was acknowledged before the request",
                     open.floor
                 );
             }
             Event::Refused { request, leader, refusal } => {
                 if let Request::Propose { id, command } = request {
-                    assert_eq!(*command, id.0, "the refused command is handed back");
+                    assert_eq!(*command, id.0, "rejected command must be returned");
                 }
-                self.end(node, request.id(), Ending::Refused(*refusal, *leader));
+                self.end(node, request.id(), Completion::Refused(*refusal, *leader));
             }
             Event::Snapshotted { id } | Event::Transferred { id } => {
-                self.end(node, *id, Ending::Done);
+                self.end(node, *id, Completion::Done);
             }
             Event::Committed(_)
             | Event::Leader { .. }
@@ -126,9 +126,10 @@ impl Clients {
     pub(crate) fn check_never_executed(&self, checker: &InvariantChecker<u64>) {
         for batch in checker.committed().batches() {
             for command in batch.entries() {
-                let ending = self.ending(RequestId(*command));
-                let never = matches!(ending, Some(Ending::Lost | Ending::Refused(..)));
-                assert!(!never, "r{command} was {ending:?}, yet it is committed");
+                let completion = self.completion(RequestId(*command));
+                let has_failed =
+                    matches!(completion, Some(Completion::Lost | Completion::Refused(..)));
+                assert!(!has_failed, "r{command} is committed, but was reported as {completion:?}");
             }
         }
     }

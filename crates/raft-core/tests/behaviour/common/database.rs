@@ -1,7 +1,8 @@
 //! A node with external snapshots, whose database is a sorted list of the applied commands.
 //!
-//! The durable database is a record beside Raft's, so that the test cluster and the model checker
-//! can crash both. Views alternate between ascending and descending order.
+//! The durable database is stored as a record in the same log as Raft's records, so that a crash in
+//! the test cluster or the model checker affects both. Views alternate between ascending and
+//! descending order.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,11 +22,11 @@ pub(crate) struct State {
     pub(crate) rows: Vec<u64>,
 }
 
-/// A record of Raft, a commit of the database, or a checkpoint with both.
-pub(crate) type Written = (Option<Record<u64>>, Option<State>);
+/// A Raft record, a database commit, or a checkpoint with both.
+pub(crate) type NodeRecord = (Option<Record<u64>>, Option<State>);
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub(crate) enum Ask {
+pub(crate) enum Action {
     Raft(Request<u64>),
     /// Makes the database durable, and compacts the log.
     Compact,
@@ -63,18 +64,19 @@ impl Choose for Choices<'_, '_> {
 }
 
 impl Node {
-    /// Calls Raft in a context of its own, which collects the warnings.
+    /// Calls Raft in a nested context, and collects its warnings.
     fn call(&mut self, cx: &mut Cx<'_>, call: impl FnOnce(&mut Raft, &mut Context<'_, Raft>)) {
         let (now, mut warnings) = (cx.now(), Vec::new());
         let (mut effects, mut choices) = (Effects::resume(cx.last_token()), Choices(cx));
         let inner = Context::new(now, now, &mut choices, &mut effects);
         call(&mut self.raft, &mut inner.with_warnings(&mut warnings));
         self.warnings.extend(warnings.iter().map(|warning| warning.kind));
+
         for effect in effects.drain() {
             cx.forward(match effect {
                 Effect::Send { to, message, after } => Effect::Send { to, message, after },
                 Effect::Emit { event, after } => {
-                    self.hear(&event);
+                    self.on_event(&event);
                     Effect::Emit { event, after }
                 }
                 Effect::Persist { token, record } => {
@@ -86,15 +88,23 @@ impl Node {
                 }
             });
         }
+
         while let Some(task) = self.raft.next_snapshot_task(now) {
             self.tasks.push_back(task);
         }
     }
 
-    fn hear(&mut self, event: &Event<u64>) {
-        assert!(!matches!(event, Event::Restore { .. }), "the database is the snapshot");
+    fn on_event(&mut self, event: &Event<u64>) {
+        assert!(
+            !matches!(event, Event::Restore { .. }),
+            "unexpected Restore with external snapshots"
+        );
         if let Event::Committed(batch) = event {
-            assert_eq!(batch.first(), self.state.position.index.next(), "no gap, no repetition");
+            assert_eq!(
+                batch.first(),
+                self.state.position.index.next(),
+                "entries must be contiguous"
+            );
             self.state.rows.extend(batch.entries());
             self.state.rows.sort_unstable();
             self.state.position = Position { term: batch.term(), index: batch.last() };
@@ -121,6 +131,7 @@ impl Node {
                     }
                     assert_eq!(self.views.insert(view, copy), None);
                 }
+
                 let State { position, rows } = self.views.get_mut(&view).unwrap();
                 let commands = rows.drain(..commands_max.min(rows.len())).collect();
                 let (position, is_last) = (*position, rows.is_empty());
@@ -135,7 +146,10 @@ impl Node {
                 self.report(SnapshotReport::Stored, cx);
             }
             Some(SnapshotTask::Install { position }) => {
-                assert!(position.index > self.state.position.index, "the state never moves back");
+                assert!(
+                    position.index > self.state.position.index,
+                    "installation rolls the state back"
+                );
                 self.state = State { position, rows: std::mem::take(&mut self.staged) };
                 self.state.rows.sort_unstable();
                 self.installed += 1;
@@ -149,9 +163,9 @@ impl Node {
 
 impl Process for Node {
     type Message = Message<u64>;
-    type Request = Ask;
+    type Request = Action;
     type Event = Event<u64>;
-    type Record = Written;
+    type Record = NodeRecord;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Cx<'_>) {
         let input = match input {
@@ -164,26 +178,27 @@ impl Process for Node {
                 }
                 Some(Input::Durable(token))
             }
-            Input::Request(Ask::Raft(request)) => Some(Input::Request(request)),
-            Input::Request(Ask::Compact) => {
+            Input::Request(Action::Raft(request)) => Some(Input::Request(request)),
+            Input::Request(Action::Compact) => {
                 self.commit(cx);
                 let (id, index) = (RequestId(0), self.state.position.index);
                 let commands = Vec::new();
                 Some(Input::Request(Request::Snapshot { id, index, commands, is_last: true }))
             }
-            Input::Request(Ask::Pause(is_paused)) => {
+            Input::Request(Action::Pause(is_paused)) => {
                 self.is_paused = is_paused;
                 None
             }
-            Input::Request(Ask::Work) => {
+            Input::Request(Action::Work) => {
                 self.work(cx);
                 None
             }
-            Input::Request(Ask::Report(report)) => {
+            Input::Request(Action::Report(report)) => {
                 self.report(report, cx);
                 None
             }
         };
+
         if let Some(input) = input {
             self.call(cx, |raft, cx| raft.step(input, cx));
         }
@@ -201,10 +216,11 @@ impl Recover for Node {
     type Config = Config;
     type Error = RecoverError;
 
-    fn recover(config: &Config, records: Vec<Stored<Written>>) -> Result<Self, RecoverError> {
+    fn recover(config: &Config, records: Vec<Stored<NodeRecord>>) -> Result<Self, RecoverError> {
         let commits = records.iter().filter(|stored| stored.record.1.is_some());
         let newest = commits.max_by_key(|stored| stored.token);
         let state = newest.and_then(|stored| stored.record.1.clone()).unwrap_or_default();
+
         let records = records.into_iter().filter_map(|Stored { token, record: (record, _) }| {
             Some(Stored { token, record: record? })
         });

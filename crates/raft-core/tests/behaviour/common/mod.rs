@@ -1,11 +1,11 @@
-//! The test cluster: `transport`'s [`Cluster`] with nodes 1 to n and helpers for Raft. [`Judge`]
+//! The test cluster: `transport`'s [`Cluster`] with nodes 1 to n and helpers for Raft. [`SafetyMonitor`]
 //! checks every step.
-#![allow(dead_code, reason = "each test file uses its own part")]
+#![allow(dead_code, reason = "each test binary uses a subset of the helpers")]
 
 pub(crate) mod clients;
 pub(crate) mod database;
+pub(crate) mod messages;
 pub(crate) mod monitor;
-pub(crate) mod say;
 
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
@@ -17,15 +17,15 @@ use raft_core::{
 use transport::cluster::{Cluster, Node};
 use transport::{Disk, Input, NodeId, RequestId, Time};
 
-use clients::Ending;
-use monitor::{Durable, Judge};
+use clients::Completion;
+use monitor::{Durable, SafetyMonitor};
 
 pub(crate) type Raft = raft_core::Raft<u64>;
 
-pub(crate) struct Net(Cluster<Raft, Judge>);
+pub(crate) struct Net(Cluster<Raft, SafetyMonitor>);
 
 impl Deref for Net {
-    type Target = Cluster<Raft, Judge>;
+    type Target = Cluster<Raft, SafetyMonitor>;
 
     fn deref(&self) -> &Self::Target {
         &self.0
@@ -47,13 +47,13 @@ pub(crate) fn members(voters: &[u32], learners: &[u32]) -> Members {
     members.with_learners(learners.iter().copied().map(NodeId)).unwrap()
 }
 
-/// The records of a node in `term` whose log has entries of these terms. The command of an entry
-/// follows from its place, so that logs made by this function match.
+/// The records of a node in `term` whose log has entries of these terms. Each command is derived
+/// from its term and index, so the logs satisfy Log Matching.
 pub(crate) fn records(term: u64, vote: Option<u32>, terms: &[u64]) -> Vec<Record<u64>> {
     let vote = vote.map(NodeId);
     let mut records = vec![Record::Ballot { term: Term(term), vote }];
-    for (place, &term) in terms.iter().enumerate() {
-        records.push(Record::Append(entry(term, place as u64 + 1)));
+    for (offset, &term) in terms.iter().enumerate() {
+        records.push(Record::Append(entry(term, offset as u64 + 1)));
     }
     records
 }
@@ -64,9 +64,9 @@ pub(crate) fn entry(term: u64, index: u64) -> Batch<u64> {
     Batch::commands(Term(term), Index(index), [command]).unwrap()
 }
 
-// Making a cluster.
+// Constructors.
 impl Net {
-    /// `n` new nodes, named 1 to `n`.
+    /// `n` new nodes with IDs 1 to `n`.
     pub(crate) fn new(n: u32) -> Self {
         Self::with(n, |config| config)
     }
@@ -75,9 +75,9 @@ impl Net {
         Self::seeded(n, 1, change, |_| Vec::new())
     }
 
-    /// `n` nodes of which the first `voters` are the members; the others wait to join. Members may
-    /// change.
-    pub(crate) fn growing(n: u32, voters: u32, change: impl Fn(Config) -> Config) -> Self {
+    /// `n` nodes with membership changes enabled. The first `voters` are the initial members, and
+    /// the others are joining nodes.
+    pub(crate) fn with_joiners(n: u32, voters: u32, change: impl Fn(Config) -> Config) -> Self {
         let config = |config: Config| {
             let id = config.id();
             let config = if id.0 <= voters {
@@ -90,7 +90,7 @@ impl Net {
         Self::seeded(n, 1, config, |_| Vec::new())
     }
 
-    /// A cluster whose nodes wake up with these logs, in this term.
+    /// A cluster whose nodes recover with these logs, in this term.
     pub(crate) fn with_logs(term: u64, logs: &[&[u64]]) -> Self {
         Self::seeded(
             logs.len() as u32,
@@ -109,7 +109,7 @@ impl Net {
         let ids = || (1..=n).map(NodeId);
         let config = |id| change(Config::new(id, ids()).unwrap());
         let cluster = Cluster::new(ids(), config).with_seed(seed);
-        let mut net = Self(cluster.with_monitor(Judge::default()));
+        let mut net = Self(cluster.with_monitor(SafetyMonitor::default()));
         net.advance(Duration::from_secs(1));
         for id in 1..=n {
             net.replace_disk(id, disk(id));
@@ -118,7 +118,7 @@ impl Net {
     }
 }
 
-// Looking at it.
+// Accessors.
 impl Net {
     pub(crate) fn size(&self) -> u32 {
         self.nodes().len() as u32
@@ -157,7 +157,7 @@ impl Net {
         self.node(id).commit().0
     }
 
-    /// The terms of a node's entries, as far as it still has them.
+    /// The terms of a node's uncompacted entries.
     pub(crate) fn log(&self, id: u32) -> Vec<u64> {
         let log = self.node(id).log();
         (log.base().index.0 + 1..=log.last().index.0)
@@ -177,15 +177,15 @@ impl Net {
             .max_by_key(|&id| self.term(id))
     }
 
-    pub(crate) fn ending(&self, id: RequestId) -> Option<Ending> {
-        self.monitor.clients.ending(id)
+    pub(crate) fn completion(&self, id: RequestId) -> Option<Completion> {
+        self.monitor.clients.completion(id)
     }
 
-    /// The checks at the end of a test.
+    /// Final checks: Log Matching holds, and no rejected or lost proposal was committed.
     pub(crate) fn check_end(&self) {
         let live: Vec<&Raft> = self.nodes().values().filter_map(Node::process).collect();
-        for (place, a) in live.iter().enumerate() {
-            for b in &live[place + 1..] {
+        for (offset, a) in live.iter().enumerate() {
+            for b in &live[offset + 1..] {
                 log_matching(a.log(), b.log()).unwrap();
             }
         }
@@ -195,35 +195,35 @@ impl Net {
 
 // Time.
 impl Net {
-    /// The node wakes up now, whether its time has come or not.
+    /// Wakes the node now, regardless of its deadline.
     pub(crate) fn wake(&mut self, id: u32) {
         if self.is_up(id) {
             self.0.step(NodeId(id), Input::Wake).unwrap();
         }
     }
 
-    /// Time passes until `time`. Nobody wakes up.
+    /// Advances the clock to `time` without firing timers.
     pub(crate) fn advance_to(&mut self, time: Time) {
         let duration = time.since(self.now());
         self.advance(duration);
     }
 
-    /// Time moves to this node's deadline, and only this node wakes up.
+    /// Advances the clock to this node's deadline, and wakes only this node.
     pub(crate) fn time_out(&mut self, id: u32) {
         self.0.wake(NodeId(id)).unwrap();
     }
 
-    /// Time moves to the next deadline; every node that is due wakes up.
+    /// Advances the clock to the next deadline, and wakes every node that is due.
     pub(crate) fn tick(&mut self) {
         self.0.tick().unwrap();
     }
 
-    /// Nodes append their buffered proposals. Time does not advance.
+    /// Makes all nodes append their buffered proposals. Time does not advance.
     pub(crate) fn flush(&mut self) {
         self.0.flush().unwrap();
     }
 
-    /// Timers run and messages arrive at once, for this long.
+    /// Runs the cluster for `millis`, firing timers and delivering messages instantly.
     pub(crate) fn run_ms(&mut self, millis: u64) {
         self.0.run(Duration::from_millis(millis)).unwrap();
     }
@@ -232,16 +232,17 @@ impl Net {
 // The network.
 impl Net {
     /// Delivers the in-flight message with this index, unless its link is cut.
-    pub(crate) fn deliver(&mut self, place: usize) {
-        self.0.deliver(place).unwrap();
+    pub(crate) fn deliver(&mut self, index: usize) {
+        self.0.deliver(index).unwrap();
     }
 
-    /// Delivers, in order, until nothing is in flight. Nobody wakes up.
+    /// Delivers messages in order until none is in flight. No timers fire.
     pub(crate) fn deliver_all(&mut self) {
         self.0.deliver_all().unwrap();
     }
 
-    /// The next message arrives, or a batch is written if there is none; `false`: all is quiet.
+    /// Delivers the next message, or flushes proposals if there is none. Returns `false` if the
+    /// cluster is idle.
     pub(crate) fn flush_or_deliver(&mut self) -> bool {
         if self.wire.is_empty() {
             return self.0.flush().unwrap();
@@ -250,35 +251,40 @@ impl Net {
         true
     }
 
-    /// Loses the parts of snapshots in flight, and delivers the rest.
+    /// Drops the snapshot chunks in flight, and delivers all other messages.
     pub(crate) fn deliver_all_but_snapshots(&mut self) {
         let is_part = |message: &Message<u64>| matches!(message, Message::InstallSnapshot { .. });
         self.wire.retain(|envelope| !is_part(&envelope.message));
         self.deliver_all();
     }
 
-    /// Like `settle`, with one node cut off.
-    pub(crate) fn settle_but(&mut self, id: u32) {
+    /// Isolates one node, then calls `settle`.
+    pub(crate) fn settle_without(&mut self, id: u32) {
         self.partition(&[id]);
         self.settle();
     }
 
-    /// Like `deliver_all`, and batches are written.
+    /// Like `deliver_all`, but also flushes buffered proposals.
     pub(crate) fn settle(&mut self) {
         self.0.settle().unwrap();
     }
 
-    /// Takes what one node has sent another off the wire.
+    /// Removes and returns the messages in flight on one link.
     pub(crate) fn take(&mut self, from: u32, to: u32) -> Vec<Message<u64>> {
         self.0.take(NodeId(from), NodeId(to))
     }
 
     /// Injects a message, and returns the responses to its sender.
-    pub(crate) fn hear(&mut self, to: u32, from: u32, message: Message<u64>) -> Vec<Message<u64>> {
+    pub(crate) fn inject(
+        &mut self,
+        to: u32,
+        from: u32,
+        message: Message<u64>,
+    ) -> Vec<Message<u64>> {
         self.0.hear(NodeId(to), NodeId(from), message).unwrap()
     }
 
-    /// Cuts one direction of a link: what arrives is lost.
+    /// Cuts one direction of a link. Its messages are dropped on delivery.
     pub(crate) fn cut_one_way(&mut self, from: u32, to: u32) {
         self.0.cut_one_way(NodeId(from), NodeId(to));
     }
@@ -304,18 +310,18 @@ impl Net {
         self.0.sync_first(NodeId(id), count).unwrap();
     }
 
-    /// The node stops. Of what was not synced, the first `keep` records survive.
+    /// Crashes the node. The first `keep` unsynced records survive.
     pub(crate) fn crash(&mut self, id: u32, keep: usize) {
         self.0.crash(NodeId(id), keep).unwrap();
         self.take_events(NodeId(id));
     }
 
-    /// The node comes back with what its disk holds.
+    /// Restarts the node from its disk.
     pub(crate) fn restart(&mut self, id: u32) {
         self.0.restart(NodeId(id)).unwrap();
     }
 
-    /// The node comes back with an empty disk: what no operator should do.
+    /// Restarts the node with an empty disk, which is an operator error.
     pub(crate) fn wipe(&mut self, id: u32) {
         self.crash(id, 0);
         self.replace_disk(id, Vec::new());
@@ -332,14 +338,14 @@ impl Net {
 // Requests.
 impl Net {
     pub(crate) fn propose(&mut self, id: u32) -> RequestId {
-        let request = self.monitor.clients.ask(id);
+        let request = self.monitor.clients.begin(id);
         let command = request.0;
         self.request(id, Request::Propose { id: request, command });
         request
     }
 
     pub(crate) fn read(&mut self, id: u32) -> RequestId {
-        let request = self.monitor.clients.ask(id);
+        let request = self.monitor.clients.begin(id);
         self.request(id, Request::Read { id: request });
         request
     }
@@ -348,15 +354,14 @@ impl Net {
         self.0.request(NodeId(id), request).unwrap();
     }
 
-    /// The application of a node stores a snapshot of all that it has applied, in parts of three
-    /// commands.
+    /// Snapshots a node's applied state, in chunks of three commands.
     pub(crate) fn snapshot(&mut self, id: u32) -> RequestId {
         let state = self.monitor.states.get(&NodeId(id)).cloned();
         let mut rest = state.unwrap_or_default();
         let index = self.node(id).applied();
         loop {
             let later = rest.split_off(rest.len().min(3));
-            let (request, is_last) = (self.monitor.clients.ask(id), later.is_empty());
+            let (request, is_last) = (self.monitor.clients.begin(id), later.is_empty());
             self.request(id, Request::Snapshot { id: request, index, commands: rest, is_last });
             if is_last {
                 return request;
@@ -365,26 +370,26 @@ impl Net {
         }
     }
 
-    /// Asks for these voters, and for the other nodes given as learners.
+    /// Requests a membership change to these voters and learners.
     pub(crate) fn change(&mut self, id: u32, voters: &[u32], learners: &[u32]) -> RequestId {
-        let request = self.monitor.clients.ask(id);
+        let request = self.monitor.clients.begin(id);
         let members = members(voters, learners).into();
         self.request(id, Request::Change { id: request, members });
         request
     }
 
     pub(crate) fn transfer(&mut self, id: u32, to: Option<u32>) -> RequestId {
-        let request = self.monitor.clients.ask(id);
+        let request = self.monitor.clients.begin(id);
         let to = to.map(NodeId);
         self.request(id, Request::Transfer { id: request, to });
         request
     }
 
-    /// This node times out and wins; its no-op entry commits where the network allows.
+    /// Elects this node by expiring its timer. Its no-op entry commits if the network allows.
     pub(crate) fn elect(&mut self, id: u32) {
         self.time_out(id);
         self.deliver_all();
-        assert_eq!(self.role(id), Role::Leader, "node {id} wins");
+        assert_eq!(self.role(id), Role::Leader, "node {id} must win the election");
     }
 
     /// The leader sends heartbeats, and every node responds.

@@ -10,8 +10,7 @@ use transport::{Envelope, NodeId, Stored};
 use super::Raft;
 use super::clients::Clients;
 
-/// The durable state of a node, read from its records on a second path: the same facts as
-/// `Raft::recover`.
+/// The durable state of a node, computed from its records independently of `Raft::recover`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Durable {
     pub(crate) term: Term,
@@ -36,14 +35,14 @@ impl Durable {
         match record {
             Record::Ballot { term, vote } => (self.term, self.vote) = (*term, *vote),
             Record::Append(batch) => {
-                self.end_before(batch.first());
+                self.truncate_from(batch.first());
                 for index in batch.first().0..=batch.last().0 {
                     let command = batch.command(Index(index)).copied();
                     self.log.push((batch.term(), command));
                 }
             }
             Record::Members { position, .. } => {
-                self.end_before(position.index);
+                self.truncate_from(position.index);
                 self.log.push((position.term, None));
             }
             Record::Snapshot { .. } => {}
@@ -62,11 +61,11 @@ impl Durable {
         }
     }
 
-    /// Forgets the entries from `first` on. After a checkpoint the disk may begin anywhere.
-    fn end_before(&mut self, first: Index) {
-        let place = (first.0 - 1).checked_sub(self.base);
-        match place.filter(|&place| place <= self.log.len() as u64) {
-            Some(place) => self.log.truncate(place as usize),
+    /// Deletes the entries from `first` on. After a checkpoint, the records may start at any index.
+    fn truncate_from(&mut self, first: Index) {
+        let offset = (first.0 - 1).checked_sub(self.base);
+        match offset.filter(|&offset| offset <= self.log.len() as u64) {
+            Some(offset) => self.log.truncate(offset as usize),
             None => {
                 self.base = first.0 - 1;
                 self.log.clear();
@@ -79,8 +78,8 @@ impl Durable {
     }
 
     fn term_at(&self, index: Index) -> Option<Term> {
-        let place = index.0.checked_sub(self.base)?.checked_sub(1)?;
-        self.log.get(place as usize).map(|entry| entry.0)
+        let offset = index.0.checked_sub(self.base)?.checked_sub(1)?;
+        self.log.get(offset as usize).map(|entry| entry.0)
     }
 
     fn holds(&self, entry: Position) -> bool {
@@ -91,7 +90,7 @@ impl Durable {
 /// Checks the exported invariants, and that messages report only durable state, entries are
 /// delivered in order, every request completes once, and no read is stale.
 #[derive(Debug, Default)]
-pub(crate) struct Judge {
+pub(crate) struct SafetyMonitor {
     pub(crate) checker: InvariantChecker<u64>,
     pub(crate) clients: Clients,
     pub(crate) durable: BTreeMap<NodeId, Durable>,
@@ -105,11 +104,12 @@ fn process(nodes: &Nodes<Raft>, node: NodeId) -> &Raft {
     nodes[&node].process().expect("a live node")
 }
 
-impl Monitor<Raft> for Judge {
+impl Monitor<Raft> for SafetyMonitor {
     fn stepped(&mut self, node: NodeId, nodes: &Nodes<Raft>) {
         let raft = process(nodes, node);
         self.checker.observe(raft).unwrap();
         election_safety(nodes.values().filter_map(Node::process)).unwrap();
+
         let last = self.checker.committed().last();
         if raft.commit() == last.index && last.index > Index(0) {
             let holds = |id: &NodeId| self.durable.get(id).is_some_and(|it| it.holds(last));
@@ -120,20 +120,23 @@ impl Monitor<Raft> for Judge {
                 "the committed entry {last} is not durable on a quorum"
             );
         }
+
         let applied = self.applied.get(&node).copied().unwrap_or_default();
-        assert_eq!(applied, raft.applied(), "everything that was handed over");
+        assert_eq!(applied, raft.applied(), "applied index must match the delivered entries");
     }
 
-    /// The disk of a node holds everything that its messages claim. Figure 2: "updated on stable
-    /// storage before responding".
+    /// Checks that a message reports only durable state. Figure 2: "updated on stable storage
+    /// before responding".
     fn sent(&mut self, envelope: &Envelope<Message<u64>>, _: &Nodes<Raft>) {
         let Envelope { source, target, message } = envelope;
-        assert_ne!(source, target, "nobody writes to itself");
+        assert_ne!(source, target, "node sent a message to itself");
+
         let none = Durable::default();
         let durable = self.durable.get(source).unwrap_or(&none);
         let term = message.term();
-        let voted =
-            |whom| durable.term > term || (durable.term, durable.vote) == (term, Some(whom));
+        let voted = |candidate| {
+            durable.term > term || (durable.term, durable.vote) == (term, Some(candidate))
+        };
         match message {
             Message::PreVote { .. } | Message::PreVoteReply { granted: true, .. } => return,
             Message::Vote { .. } | Message::TransferVote { .. } => {
@@ -157,7 +160,7 @@ impl Monitor<Raft> for Judge {
         let state = self.states.entry(node).or_default();
         match event {
             Event::Committed(batch) => {
-                assert_eq!(batch.first(), applied.next(), "handed over in order");
+                assert_eq!(batch.first(), applied.next(), "entries must be delivered in order");
                 *applied = batch.last();
                 state.extend(batch.entries());
             }
@@ -172,12 +175,13 @@ impl Monitor<Raft> for Judge {
                     let before = log.take_while(|batch| batch.first() <= position.index);
                     let before = before.filter_map(|it| it.slice(Index(1), position.index));
                     let all: Vec<u64> = before.flat_map(|it| it.entries().to_vec()).collect();
-                    assert_eq!(*state, all, "the snapshot is the log up to {position}");
+                    assert_eq!(*state, all, "snapshot must equal the log up to {position}");
                 }
             }
             _ => {}
         }
-        self.clients.hear(node.0, event, *applied, &self.checker);
+
+        self.clients.on_event(node.0, event, *applied, &self.checker);
     }
 
     fn synced(&mut self, node: NodeId, stored: &Stored<Record<u64>>) {
@@ -196,13 +200,14 @@ impl Monitor<Raft> for Judge {
         let mut records = nodes[&node].disk().durable().to_vec();
         records.sort_by_key(|stored| stored.token);
         let durable = Durable::read(records.iter().map(|stored| &stored.record));
-        // The disk has forgotten nothing that matters.
+
+        // Compaction must not delete records that are still needed.
         assert_eq!(&durable, self.durable.entry(node).or_default());
         assert_eq!((raft.term(), raft.vote()), (durable.term, durable.vote));
         assert_eq!(raft.log().base().index.0, durable.base);
         assert_eq!(raft.log().last().index.0, durable.last());
-        for (place, &(term, command)) in durable.log.iter().enumerate() {
-            let index = Index(durable.base + place as u64 + 1);
+        for (offset, &(term, command)) in durable.log.iter().enumerate() {
+            let index = Index(durable.base + offset as u64 + 1);
             assert_eq!(raft.log().term_at(index), Some(term));
             assert_eq!(raft.log().command(index), Some(command.as_ref()));
         }

@@ -1,4 +1,4 @@
-//! Receiving: the installation is atomic, and what happens while it runs.
+//! Installation of external snapshots: atomicity, and the receiver's behaviour while it installs.
 
 use raft_core::{
     Batch, Entries, Index, Members, Position, SnapshotHead, SnapshotReport, SnapshotTask, Term,
@@ -7,7 +7,7 @@ use raft_core::{
 use super::*;
 use crate::common::database::State;
 
-/// Node 3 has stored all parts, and its paused database is asked to install them.
+/// Node 3 has stored all parts, and its paused database has a pending `Install` task.
 fn installing() -> Net {
     let mut net = Net::lagging();
     net.begin_transfer();
@@ -25,40 +25,43 @@ fn append(net: &mut Net, last: u64, commit: u64) {
 }
 
 #[test]
-fn a_crash_at_any_moment_leaves_the_old_state_or_the_new_one() {
+fn installation_is_atomic_across_crashes() {
     let mut seen = Vec::new();
     // Ten parts, the installation, and the fsyncs of the database and of the checkpoint.
-    for moment in 0..=13 {
+    for crash_point in 0..=13 {
         let mut net = Net::lagging();
         let new = net.node(ONE).state.clone();
         net.begin_transfer();
-        net.work(THREE, moment.min(10));
+        net.work(THREE, crash_point.min(10));
         net.sync_at_once(false);
-        if moment > 10 {
-            net.ask(THREE, Ask::Work);
-            (11..moment).for_each(|_| net.sync_first(THREE, 1).unwrap());
+        if crash_point > 10 {
+            net.submit(THREE, Action::Work);
+            (11..crash_point).for_each(|_| net.sync_first(THREE, 1).unwrap());
         }
+
         net.crash(THREE, 0).unwrap();
         net.restart(THREE).unwrap();
         let three = net.node(THREE);
         assert!(three.state == new || three.state == State::default(), "{:?}", three.state);
         let is_new = three.state == new;
         seen.push((is_new, three.raft.log().base() == new.position));
+
         net.converge();
         assert_eq!(net.node(THREE).installed, u64::from(!is_new), "no state is installed twice");
     }
+
     seen.dedup();
     assert_eq!(seen, [(false, false), (true, false), (true, true)]);
 }
 
 #[test]
-fn the_leader_counts_a_snapshot_only_when_the_database_and_the_checkpoint_are_durable() {
+fn ack_waits_for_durable_database_and_checkpoint() {
     let mut net = installing();
     let matched = |net: &Net| net.node(ONE).raft.status().peers[1].matched;
     net.sync_at_once(false);
     net.work(THREE, 1);
     for _ in 0..2 {
-        net.pass_ms(400);
+        net.run_ms(400);
         assert_eq!(matched(&net), Index(0));
         net.sync_first(THREE, 1).unwrap();
     }
@@ -67,7 +70,7 @@ fn the_leader_counts_a_snapshot_only_when_the_database_and_the_checkpoint_are_du
 }
 
 #[test]
-fn entries_that_arrive_during_an_installation_are_kept_and_delivered_after_it() {
+fn entries_are_delivered_after_installation() {
     let mut net = installing();
     net.partition(&[THREE]);
     append(&mut net, ROWS + 2, ROWS + 2);
@@ -80,26 +83,26 @@ fn entries_that_arrive_during_an_installation_are_kept_and_delivered_after_it() 
 }
 
 #[test]
-fn a_node_does_not_campaign_during_an_installation() {
+fn installing_node_does_not_campaign() {
     let mut net = installing();
     net.partition(&[THREE]);
     append(&mut net, ROWS, 0);
-    net.pass_ms(1_000);
+    net.run_ms(1_000);
     assert_eq!(net.node(THREE).raft.role(), Role::Follower);
     net.work(THREE, 1);
-    net.pass_ms(1_000);
+    net.run_ms(1_000);
     assert_eq!(net.node(THREE).raft.role(), Role::PreCandidate);
 }
 
 #[test]
-fn a_transfer_is_discarded_when_its_entries_arrive_through_the_log() {
+fn replicated_entries_cancel_transfer() {
     for (stored, commit) in [(2, ROWS + 1), (9, 0)] {
         let mut net = Net::lagging();
         net.begin_transfer();
         net.work(THREE, stored);
         net.partition(&[THREE]);
         append(&mut net, ROWS, commit);
-        net.ask(THREE, Ask::Pause(false));
+        net.submit(THREE, Action::Pause(false));
         let three = net.node(THREE);
         assert_eq!((three.installed, three.staged.len()), (0, 0));
         assert!(!three.raft.is_receiving_snapshot());
@@ -107,11 +110,11 @@ fn a_transfer_is_discarded_when_its_entries_arrive_through_the_log() {
 }
 
 #[test]
-fn a_stored_part_does_not_confirm_a_leader_of_an_older_term() {
+fn stale_leader_gets_no_ack() {
     let mut net = Net::lagging();
     net.begin_transfer();
     append(&mut net, 1, 0);
-    net.ask(THREE, Ask::Work);
+    net.submit(THREE, Action::Work);
     assert_eq!(net.take(THREE, ONE), []);
 }
 
@@ -124,32 +127,33 @@ fn part(term: u64, index: u64, offset: u64, round: u64) -> Message<u64> {
     Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last: false }
 }
 
+/// The encoded offset of the first part of an external snapshot.
 const FIRST: u64 = 1 << 63;
 
 #[test]
-fn a_delayed_first_part_of_an_older_view_does_not_empty_the_staging_area() {
+fn delayed_first_part_keeps_staging_area() {
     let mut net = Net::lagging();
     net.begin_transfer();
     net.work(THREE, 1);
-    net.ask(THREE, Ask::Work);
+    net.submit(THREE, Action::Work);
     net.hear(THREE, ONE, part(1, 5, FIRST, 0)).unwrap();
     net.converge();
     assert_eq!(net.node(ONE).opened, 1);
 }
 
 #[test]
-fn catch_up_stays_with_one_peer_until_that_falls_silent() {
+fn catch_up_switches_source_only_after_timeout() {
     let mut net = Net::lagging();
     net.hear(THREE, ONE, part(1, 5, FIRST, u64::MAX)).unwrap();
     for (pause_ms, staged) in [(400, 5), (800, 6)] {
-        net.pass_ms(pause_ms);
+        net.run_ms(pause_ms);
         net.hear(THREE, TWO, part(1, 6, FIRST, u64::MAX)).unwrap();
         assert_eq!(net.node(THREE).staged, [staged]);
     }
 }
 
 #[test]
-fn an_ordinary_snapshot_is_rejected_with_a_warning_and_so_is_the_reverse() {
+fn snapshot_kind_mismatch_is_rejected() {
     let mut net = Net::lagging();
     net.hear(THREE, ONE, part(1, 5, 0, 0)).unwrap();
     assert_eq!(net.node(THREE).warnings, ["snapshot-kind-mismatch"]);
@@ -160,13 +164,14 @@ fn an_ordinary_snapshot_is_rejected_with_a_warning_and_so_is_the_reverse() {
 }
 
 #[test]
-fn reports_without_a_task_and_impossible_offsets_change_nothing() {
+fn unexpected_reports_and_offsets_are_ignored() {
     let mut net = Net::lagging();
-    net.ask(THREE, Ask::Report(SnapshotReport::Stored));
+    net.submit(THREE, Action::Report(SnapshotReport::Stored));
     net.begin_transfer();
-    net.ask(THREE, Ask::Report(SnapshotReport::Installed));
+    net.submit(THREE, Action::Report(SnapshotReport::Installed));
     assert_eq!((net.node(THREE).raft.ignored(), net.node(THREE).raft.commit()), (2, Index(0)));
-    net.ask(THREE, Ask::Work);
+
+    net.submit(THREE, Action::Work);
     let [mut reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
     let Message::SnapshotReply { held, .. } = &mut reply else { panic!() };
     *held = held.plus(1 << 30);

@@ -1,5 +1,5 @@
-//! Compaction requests, and starts: with the wrong database, after ordinary snapshots, and from an
-//! imported database.
+//! External snapshots: validation of compaction requests, and startup with a mismatched database,
+//! an ordinary snapshot or an imported database.
 
 use raft_core::{Event, Index, Members, Position, Record, RecoverError, Refusal, Rescue, Term};
 use transport::{Recover, Stored};
@@ -18,7 +18,7 @@ fn records(net: &Net, id: NodeId) -> Vec<Stored<Record<u64>>> {
 }
 
 #[test]
-fn a_compaction_request_has_no_commands_and_an_applied_index() {
+fn invalid_compaction_request_is_rejected() {
     let mut net = Net::lagging();
     net.write(1);
     for (index, commands, is_last) in
@@ -26,13 +26,13 @@ fn a_compaction_request_has_no_commands_and_an_applied_index() {
     {
         let (id, index) = (RequestId(0), Index(index));
         net.take_events(ONE);
-        net.ask(ONE, Ask::Raft(Request::Snapshot { id, index, commands, is_last }));
+        net.submit(ONE, Action::Raft(Request::Snapshot { id, index, commands, is_last }));
         assert!(matches!(net.events(ONE), [Event::Refused { refusal: Refusal::BadSnapshot, .. }]));
     }
 }
 
 #[test]
-fn a_node_does_not_start_without_the_database_of_its_log() {
+fn recovery_rejects_mismatched_database() {
     let net = Net::lagging();
     let compacted = at(1, ROWS + 1);
     let recover = |config: Config| Raft::recover(&config, records(&net, ONE)).map(drop);
@@ -45,7 +45,7 @@ fn a_node_does_not_start_without_the_database_of_its_log() {
 }
 
 #[test]
-fn a_database_commits_no_entry_of_another_term() {
+fn recovered_commit_index_requires_matching_term() {
     let mut net = Net::lagging();
     net.write(1);
     let recover = |state| Raft::recover(&config(ONE).external_snapshots(state), records(&net, ONE));
@@ -54,7 +54,7 @@ fn a_database_commits_no_entry_of_another_term() {
 }
 
 #[test]
-fn forced_recovery_keeps_the_log_and_the_database_consistent() {
+fn forced_recovery_checks_database_position() {
     let mut net = Net::lagging();
     net.write(2);
     let plan = |state| {
@@ -70,12 +70,13 @@ fn forced_recovery_keeps_the_log_and_the_database_consistent() {
 }
 
 #[test]
-fn an_ordinary_snapshot_from_before_the_option_fills_the_database() {
+fn earlier_ordinary_snapshot_is_restored() {
     let alone = Config::new(ONE, [ONE]).unwrap();
     let mut cluster = Cluster::<Raft>::new([ONE], |_| alone.clone()).start().unwrap();
     cluster.wake(ONE).unwrap();
     let (id, index, commands) = (RequestId(0), Index(1), vec![7]);
     cluster.request(ONE, Request::Snapshot { id, index, commands, is_last: true }).unwrap();
+
     cluster.crash(ONE, 0).unwrap();
     cluster.configure(ONE, alone.external_snapshots(Position::default())).unwrap();
     cluster.restart(ONE).unwrap();
@@ -84,7 +85,7 @@ fn an_ordinary_snapshot_from_before_the_option_fills_the_database() {
 }
 
 #[test]
-fn a_cluster_starts_from_an_imported_database_and_a_new_member_receives_it() {
+fn imported_database_reaches_new_members() {
     let config = |id| match id {
         ONE => Config::new(ONE, [ONE]).unwrap().members_change().import_state(),
         _ => Config::joining(id).unwrap(),
@@ -93,18 +94,20 @@ fn a_cluster_starts_from_an_imported_database_and_a_new_member_receives_it() {
     let state = State { position: at(1, 1), rows: (1..=ROWS).collect() };
     cluster.replace_disk(ONE, [(None, Some(state))]).unwrap();
     let mut net = Net { cluster: cluster.start().unwrap(), rows: ROWS };
-    net.pass_ms(500);
+
+    net.run_ms(500);
     net.crash(ONE, 0).unwrap();
     net.restart(ONE).unwrap();
-    net.pass_ms(500);
+    net.run_ms(500);
+
     let members = Members::majority([ONE]).unwrap().with_learners([TWO, THREE]).unwrap().into();
-    net.ask(ONE, Ask::Raft(Request::Change { id: RequestId(0), members }));
+    net.submit(ONE, Action::Raft(Request::Change { id: RequestId(0), members }));
     net.converge();
     assert_eq!(net.node(THREE).installed, 1);
 }
 
 #[test]
-fn an_import_needs_one_voter_and_a_position() {
+fn import_requires_single_voter_and_position() {
     let alone = Config::new(ONE, [ONE]).unwrap();
     for config in [
         config(ONE).external_snapshots(at(1, 1)),

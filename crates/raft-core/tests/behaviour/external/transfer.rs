@@ -1,4 +1,4 @@
-//! Sending: views, flow control, retransmission, and the log that a transfer needs.
+//! Sending external snapshots: views, flow control, retransmission and log retention.
 
 use raft_core::{Index, PeerState, Position, Record, SnapshotReport, SnapshotTask, Term};
 use transport::Input;
@@ -6,10 +6,10 @@ use transport::Input;
 use super::*;
 
 #[test]
-fn a_lagging_follower_gets_the_database_and_no_log_holds_a_copy() {
+fn transfer_stores_no_copy_in_log() {
     for rows in [0, 1, ROWS, 10 * ROWS] {
         let mut net = Net::lagging_with(rows, config);
-        assert_eq!(net.node(ONE).opened, 0, "no view is opened for a silent peer");
+        assert_eq!(net.node(ONE).opened, 0, "no view is opened for an unresponsive peer");
         net.converge();
         assert_eq!((net.node(ONE).opened, net.node(THREE).installed), (1, 1));
         for id in ALL {
@@ -24,18 +24,18 @@ fn a_lagging_follower_gets_the_database_and_no_log_holds_a_copy() {
 }
 
 #[test]
-fn a_slow_database_paces_the_sender_and_causes_no_retransmission_or_election() {
+fn slow_receiver_throttles_sender() {
     let mut net = Net::lagging();
     net.begin_transfer();
     let term = net.node(ONE).raft.term();
     let unread = |net: &Net| net.node(ONE).views.values().next().unwrap().rows.len();
-    net.pass_ms(3_000);
+    net.run_ms(3_000);
     assert_eq!((net.node(THREE).tasks.len(), unread(&net)), (4, 12));
 
-    net.ask(THREE, Ask::Work);
+    net.submit(THREE, Action::Work);
     let [reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
     let parts = net.hear(ONE, THREE, reply).unwrap();
-    assert_eq!((parts.len(), unread(&net)), (1, 10), "one part for each stored one");
+    assert_eq!((parts.len(), unread(&net)), (1, 10), "each acknowledgement releases one part");
     let peer = net.node(ONE).raft.status().peers[1].state;
     assert!(matches!(peer, PeerState::Installing { held: Index(2), .. }), "{peer:?}");
     net.converge();
@@ -43,29 +43,30 @@ fn a_slow_database_paces_the_sender_and_causes_no_retransmission_or_election() {
 }
 
 #[test]
-fn a_slow_view_does_not_interrupt_the_heartbeats() {
+fn slow_view_does_not_block_heartbeats() {
     let mut net = Net::lagging();
-    net.ask(ONE, Ask::Pause(true));
+    net.submit(ONE, Action::Pause(true));
     net.heal();
     net.until(|net| net.node(THREE).raft.leader() == Some(ONE));
     net.take_events(THREE);
-    net.pass_ms(2_000);
+    net.run_ms(2_000);
     assert_eq!((net.events(THREE), net.node(ONE).tasks.len()), (&[][..], 1));
     net.converge();
 }
 
 #[test]
-fn lost_and_repeated_parts_need_no_second_view() {
+fn lost_and_duplicate_parts_reuse_view() {
     let mut net = Net::lagging();
     net.begin_transfer();
-    net.ask(THREE, Ask::Pause(false));
+    net.submit(THREE, Action::Pause(false));
     for reply in net.take(THREE, ONE) {
         net.step(ONE, Input::Message { from: THREE, message: reply }).unwrap();
     }
+
     let parts = net.take_parts();
     assert_eq!(parts.len(), 4);
-    for place in [0, 0, 2, 3] {
-        net.hear(THREE, ONE, parts[place].clone()).unwrap();
+    for index in [0, 0, 2, 3] {
+        net.hear(THREE, ONE, parts[index].clone()).unwrap();
     }
     assert_eq!(net.node(THREE).staged, (1..=10).collect::<Vec<_>>());
     net.converge();
@@ -73,10 +74,10 @@ fn lost_and_repeated_parts_need_no_second_view() {
 }
 
 #[test]
-fn a_delayed_response_without_parts_does_not_restart_the_transfer() {
+fn delayed_response_does_not_restart_transfer() {
     let mut net = Net::lagging();
     net.begin_transfer();
-    net.ask(THREE, Ask::Work);
+    net.submit(THREE, Action::Work);
     let [mut reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
     net.hear(ONE, THREE, reply.clone()).unwrap();
     let Message::SnapshotReply { held, .. } = &mut reply else { panic!() };
@@ -87,10 +88,10 @@ fn a_delayed_response_without_parts_does_not_restart_the_transfer() {
 }
 
 #[test]
-fn parts_of_two_views_of_one_state_are_never_mixed() {
+fn parts_of_different_views_never_mix() {
     let mut net = Net::lagging();
     net.begin_transfer();
-    net.ask(THREE, Ask::Work);
+    net.submit(THREE, Action::Work);
     let [reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
     let [fifth] = <[_; 1]>::try_from(net.hear(ONE, THREE, reply).unwrap()).unwrap();
 
@@ -98,13 +99,13 @@ fn parts_of_two_views_of_one_state_are_never_mixed() {
     net.restart(THREE).unwrap();
     net.begin_transfer();
     assert_eq!(net.node(ONE).opened, 2, "a restart of the receiver needs a new view");
-    net.ask(THREE, Ask::Work);
+    net.submit(THREE, Action::Work);
     net.hear(THREE, ONE, fifth).unwrap();
     net.converge();
 }
 
 #[test]
-fn a_transfer_starts_over_if_its_restarted_receiver_gets_delayed_first_parts() {
+fn transfer_restarts_despite_delayed_parts() {
     for delayed in 1..=4 {
         let mut net = Net::lagging();
         let parts = intercept_first_parts(&mut net, 4);
@@ -117,17 +118,18 @@ fn a_transfer_starts_over_if_its_restarted_receiver_gets_delayed_first_parts() {
 }
 
 #[test]
-fn catch_up_starts_over_if_its_restarted_receiver_gets_a_delayed_first_part() {
-    let mut net = Net::lagging_with(ROWS, patient);
+fn catch_up_restarts_despite_delayed_part() {
+    let mut net = Net::lagging_with(ROWS, delayed_config);
     net.crash(TWO, 0).unwrap();
     net.crash(ONE, 0).unwrap();
     // The view never expires, so only the response of the receiver can replace it.
-    net.configure(ONE, patient(ONE).transfer_patience(Duration::MAX)).unwrap();
+    net.configure(ONE, delayed_config(ONE).transfer_patience(Duration::MAX)).unwrap();
     net.restart(ONE).unwrap();
     let [first] = <[_; 1]>::try_from(intercept_first_parts(&mut net, 1)).unwrap();
     net.work(THREE, 4);
 
-    // The copy arrives when the restarted node asks for catch-up, in place of the fifth part.
+    // When the restarted node requests catch-up, it receives the duplicate instead of the fifth
+    // part.
     restart_receiver(&mut net, &[]);
     wait_for_parts(&mut net, 1);
     net.hear(THREE, ONE, first).unwrap();
@@ -139,7 +141,7 @@ fn catch_up_starts_over_if_its_restarted_receiver_gets_a_delayed_first_part() {
 
 /// Heals the cluster, and returns copies of the first parts that the paused node 3 gets.
 fn intercept_first_parts(net: &mut Net, count: usize) -> Vec<Message<u64>> {
-    net.ask(THREE, Ask::Pause(true));
+    net.submit(THREE, Action::Pause(true));
     net.heal();
     let parts = wait_for_parts(net, count);
     for part in &parts {
@@ -148,7 +150,7 @@ fn intercept_first_parts(net: &mut Net, count: usize) -> Vec<Message<u64>> {
     parts
 }
 
-/// Runs the cluster until so many parts are in flight, and takes them off the network.
+/// Runs the cluster until `count` parts are in flight, then removes and returns them.
 fn wait_for_parts(net: &mut Net, count: usize) -> Vec<Message<u64>> {
     let is_part = |message: &_| matches!(message, Message::InstallSnapshot { .. });
     net.run_until(|net| net.wire.iter().filter(|it| is_part(&it.message)).count() >= count)
@@ -159,7 +161,7 @@ fn wait_for_parts(net: &mut Net, count: usize) -> Vec<Message<u64>> {
 fn restart_receiver(net: &mut Net, delayed: &[Message<u64>]) {
     net.crash(THREE, usize::MAX).unwrap();
     net.restart(THREE).unwrap();
-    net.ask(THREE, Ask::Pause(false));
+    net.submit(THREE, Action::Pause(false));
     for part in delayed {
         net.hear(THREE, ONE, part.clone()).unwrap();
     }
@@ -167,11 +169,11 @@ fn restart_receiver(net: &mut Net, delayed: &[Message<u64>]) {
 }
 
 #[test]
-fn the_late_response_of_an_older_view_acknowledges_nothing() {
+fn response_for_old_view_is_ignored() {
     let mut net = Net::lagging();
     net.begin_transfer();
     net.work(THREE, 1);
-    net.ask(THREE, Ask::Work);
+    net.submit(THREE, Action::Work);
     let [late] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
     net.crash(THREE, 0).unwrap();
     net.restart(THREE).unwrap();
@@ -181,12 +183,12 @@ fn the_late_response_of_an_older_view_acknowledges_nothing() {
 }
 
 #[test]
-fn a_new_leader_starts_the_transfer_over_and_the_old_one_closes_its_view() {
+fn leader_change_restarts_transfer() {
     let mut net = Net::lagging();
     net.begin_transfer();
     net.work(THREE, 2);
-    net.ask(ONE, Ask::Raft(Request::Transfer { id: RequestId(0), to: Some(TWO) }));
-    net.pass_ms(100);
+    net.submit(ONE, Action::Raft(Request::Transfer { id: RequestId(0), to: Some(TWO) }));
+    net.run_ms(100);
     assert_eq!((net.node(ONE).views.len(), net.node(TWO).views.len()), (0, 1));
     assert_eq!(net.node(THREE).tasks.len(), 4, "the bound includes the abandoned transfer");
     net.converge();
@@ -194,51 +196,53 @@ fn a_new_leader_starts_the_transfer_over_and_the_old_one_closes_its_view() {
 }
 
 #[test]
-fn a_view_outlasts_a_short_outage_of_its_receiver_but_not_a_long_one() {
+fn view_closes_only_after_long_outage() {
     let mut net = Net::lagging();
     net.begin_transfer();
     net.partition(&[THREE]);
-    net.pass_ms(800);
+    net.run_ms(800);
     assert_eq!(net.node(ONE).views.len(), 1);
-    net.pass_ms(400);
+    net.run_ms(400);
     assert_eq!(net.node(ONE).views.len(), 0);
     net.converge();
 }
 
 #[test]
-fn the_log_is_not_compacted_past_a_transfer_or_its_receiver() {
+fn compaction_retains_entries_for_receiver() {
     let mut net = Net::lagging();
     let sent = net.node(ONE).state.position;
     net.begin_transfer();
     net.write(ROWS);
-    net.ask(ONE, Ask::Compact);
+    net.submit(ONE, Action::Compact);
     assert_eq!(net.node(ONE).raft.log().base(), sent);
 
-    // The receiver has installed the snapshot, and the entries after it are lost on their way.
+    // The receiver has installed the snapshot, and the entries after it are lost in transit.
     net.work(THREE, 10);
-    net.ask(THREE, Ask::Work);
+    net.submit(THREE, Action::Work);
     for reply in net.take(THREE, ONE) {
         net.hear(ONE, THREE, reply).unwrap();
     }
     net.partition(&[THREE]);
     net.write(1);
-    net.ask(ONE, Ask::Compact);
+    net.submit(ONE, Action::Compact);
     assert_eq!((net.node(ONE).raft.log().base(), net.node(ONE).views.len()), (sent, 0));
+
     net.converge();
     assert_eq!(net.node(THREE).installed, 1);
-    net.ask(ONE, Ask::Compact);
+    net.submit(ONE, Action::Compact);
     assert!(net.node(ONE).raft.log().batches().is_empty());
 }
 
 #[test]
-fn a_transfer_that_needs_more_log_than_the_bound_starts_over_with_a_warning() {
+fn exceeding_log_limit_restarts_transfer() {
     let mut net = Net::lagging_with(ROWS, |id| config(id).transfer_log_bytes_max(1_000));
     net.begin_transfer();
     net.write(2);
-    net.ask(ONE, Ask::Compact);
+    net.submit(ONE, Action::Compact);
     assert_eq!(net.node(ONE).warnings.len(), 0);
+
     net.write(200);
-    net.ask(ONE, Ask::Compact);
+    net.submit(ONE, Action::Compact);
     assert_eq!(net.node(ONE).warnings, ["snapshot-transfer-outrun"]);
     assert!(net.node(ONE).raft.log().batches().is_empty() && net.node(ONE).views.is_empty());
     net.converge();
@@ -246,13 +250,14 @@ fn a_transfer_that_needs_more_log_than_the_bound_starts_over_with_a_warning() {
 }
 
 #[test]
-fn a_restarted_peer_serves_catch_up_from_a_database_that_is_ahead_of_its_snapshot() {
-    let mut net = Net::lagging_with(ROWS, patient);
+fn database_ahead_of_checkpoint_serves_catch_up() {
+    let mut net = Net::lagging_with(ROWS, delayed_config);
     net.write(3);
-    net.pass_ms(100);
+    net.run_ms(100);
+
     // The database commits, and the checkpoint is lost.
     net.sync_at_once(false);
-    net.ask(TWO, Ask::Compact);
+    net.submit(TWO, Action::Compact);
     net.crash(TWO, 1).unwrap();
     net.sync_at_once(true);
     net.crash(ONE, 0).unwrap();
@@ -268,22 +273,24 @@ fn a_restarted_peer_serves_catch_up_from_a_database_that_is_ahead_of_its_snapsho
 }
 
 #[test]
-fn catch_up_continues_after_a_crash_during_the_installation() {
+fn catch_up_survives_crash_during_installation() {
     for kept in [0, 1] {
-        let mut net = Net::lagging_with(ROWS, patient);
+        let mut net = Net::lagging_with(ROWS, delayed_config);
         net.crash(ONE, 0).unwrap();
         net.crash(TWO, 0).unwrap();
-        net.configure(TWO, patient(TWO).transfer_patience(Duration::MAX)).unwrap();
+        net.configure(TWO, delayed_config(TWO).transfer_patience(Duration::MAX)).unwrap();
         net.restart(TWO).unwrap();
-        net.ask(THREE, Ask::Pause(true));
+
+        net.submit(THREE, Action::Pause(true));
         net.heal();
         for _ in 0..10 {
             net.until(|net| net.node(THREE).tasks.len() == 1);
             net.work(THREE, 1);
         }
         assert!(matches!(net.node(THREE).tasks[0], SnapshotTask::Install { .. }));
+
         net.sync_at_once(false);
-        net.ask(THREE, Ask::Work);
+        net.submit(THREE, Action::Work);
         net.crash(THREE, kept).unwrap();
         net.sync_at_once(true);
         net.restart(THREE).unwrap();
@@ -293,19 +300,20 @@ fn catch_up_continues_after_a_crash_during_the_installation() {
 }
 
 #[test]
-fn a_view_at_a_wrong_position_is_not_sent() {
+fn view_at_invalid_position_is_rejected() {
     // Compacted, of another term, and not committed.
     for (term, index) in [(1, ROWS), (2, ROWS + 1), (1, ROWS + 2)] {
         let mut net = Net::lagging();
-        net.ask(ONE, Ask::Pause(true));
+        net.submit(ONE, Action::Pause(true));
         net.heal();
         net.until(|net| net.node(ONE).tasks.len() == 1);
         net.partition(&[TWO]);
         net.write(1);
+
         let SnapshotTask::Read { view, .. } = net.node(ONE).tasks[0] else { panic!() };
         let position = Position { term: Term(term), index: Index(index) };
         let report = SnapshotReport::Read { view, position, commands: vec![7], is_last: true };
-        net.ask(ONE, Ask::Report(report));
+        net.submit(ONE, Action::Report(report));
         assert_eq!(net.take_parts(), []);
         assert_eq!(net.node(ONE).warnings, ["snapshot-view-rejected"]);
         net.converge();
@@ -313,15 +321,19 @@ fn a_view_at_a_wrong_position_is_not_sent() {
 }
 
 #[test]
-fn a_long_answer_is_split_into_parts() {
+fn large_read_is_split_into_parts() {
     let mut net = Net::lagging();
-    net.ask(ONE, Ask::Pause(true));
+    net.submit(ONE, Action::Pause(true));
     net.heal();
     net.until(|net| net.node(ONE).tasks.len() == 1);
+
     let SnapshotTask::Read { view, .. } = net.node(ONE).tasks[0] else { panic!() };
     let (position, commands) = (net.node(ONE).state.position, (1..=ROWS).collect());
-    net.ask(THREE, Ask::Pause(true));
-    net.ask(ONE, Ask::Report(SnapshotReport::Read { view, position, commands, is_last: true }));
+    net.submit(THREE, Action::Pause(true));
+    net.submit(
+        ONE,
+        Action::Report(SnapshotReport::Read { view, position, commands, is_last: true }),
+    );
     net.settle().unwrap();
     net.work(THREE, 1);
     assert_eq!((net.node(THREE).tasks.len(), &net.node(THREE).staged[..]), (4, &[1, 2][..]));

@@ -1,6 +1,6 @@
-//! Problems reported by users who embedded a Raft library in a service.
+//! Regression tests for problems reported by users who embedded a Raft library in a service.
 
-use crate::common::say::vote;
+use crate::common::messages::vote;
 use crate::common::{Net, at};
 use raft_core::{Config, Event, Index, Message, Raft, Record, Refusal, Request, Role, Term};
 use std::time::Duration;
@@ -10,9 +10,9 @@ use transport::{
     Time, Token,
 };
 
-// etcd#9982, camunda#8283: after a restart everything committed was applied in one go.
+// etcd#9982, camunda#8283: after a restart everything committed was applied in a single step.
 #[test]
-fn a_step_hands_over_one_page() {
+fn each_step_delivers_one_page() {
     let terms = vec![1_u64; 5_000];
     let mut net = Net::with_logs(1, &[&terms, &terms, &terms]);
     net.time_out(1);
@@ -24,13 +24,14 @@ fn a_step_hands_over_one_page() {
     }
     assert_eq!(net.node(1).commit(), Index(5_001));
     assert!(net.node(1).applied() < Index(5_001));
+
     let read = net.read(1);
     net.settle();
     assert_eq!(net.node(1).applied(), Index(5_001));
-    assert!(net.ending(read).is_some(), "it waits for the last page");
+    assert!(net.completion(read).is_some(), "the read completes after the last page");
 }
 
-/// A command that may take long.
+/// A command that reports itself as slow if the flag is set.
 #[derive(Clone, Debug)]
 struct Slow(bool);
 
@@ -41,8 +42,8 @@ impl raft_core::Command for Slow {
 }
 
 #[test]
-fn a_page_ends_with_a_slow_command() {
-    let mut raft = Raft::<Slow>::recover(&alone(), vec![]).unwrap();
+fn slow_command_ends_page() {
+    let mut raft = Raft::<Slow>::recover(&single_voter(), vec![]).unwrap();
     let (mut effects, mut choices) = (Effects::<Raft<Slow>>::new(), Scripted::default());
     let mut step = |now: Time, input| {
         raft.step(input, &mut Context::new(now, now, &mut choices, &mut effects));
@@ -55,6 +56,7 @@ fn a_page_ends_with_a_slow_command() {
         effects.drain();
         (committed, token, raft.deadline())
     };
+
     let now = step(Time::ZERO, Input::Start).2.unwrap();
     let (_, token, _) = step(now, Input::Wake);
     step(now, Input::Durable(token));
@@ -62,6 +64,7 @@ fn a_page_ends_with_a_slow_command() {
         let request = Request::Propose { id: RequestId(id), command: Slow(is_slow) };
         step(now, Input::Request(request));
     }
+
     let (_, token, _) = step(now, Input::Wake);
     let (first, ..) = step(now, Input::Durable(token));
     let rest: Vec<usize> = (0..3).map(|_| step(now, Input::Wake).0).collect();
@@ -70,57 +73,61 @@ fn a_page_ends_with_a_slow_command() {
 
 // etcd#7617, #7970: stalled disks, not the network, made a healthy leader step down.
 #[test]
-fn a_stall_of_the_followers_disks_deposes_no_leader_and_stops_no_read() {
+fn disk_stall_preserves_leader_and_reads() {
     let mut net = Net::new(3);
     net.elect(1);
     net.run_ms(1_000);
+
     net.sync_at_once(false);
     let write = net.propose(1);
     net.run_ms(400);
     let read = net.read(1);
     net.run_ms(10);
     assert_eq!((net.role(1), net.term(1)), (Role::Leader, 1));
-    assert_eq!(net.ending(write), None, "no disk has it");
-    assert!(net.ending(read).is_some());
+    assert_eq!(net.completion(write), None, "the entry is not durable anywhere");
+    assert!(net.completion(read).is_some());
+
     for id in net.ids() {
         net.sync(id);
     }
     net.run_ms(10);
-    assert!(net.ending(write).is_some());
+    assert!(net.completion(write).is_some());
 }
 
 // hashicorp/raft#503, tarantool#9399: a leader with a hung disk never stepped down.
 #[test]
-fn a_leader_with_a_hanging_disk_piles_up_little_and_then_steps_down() {
-    let patience = Duration::from_secs(1);
-    let mut net = Net::with(3, |config| config.disk_patience(patience));
+fn hung_leader_bounds_writes_then_steps_down() {
+    let timeout = Duration::from_secs(1);
+    let mut net = Net::with(3, |config| config.disk_patience(timeout));
     net.elect(1);
     net.sync_at_once(false);
-    let others = |net: &mut Net| {
+    let sync_followers = |net: &mut Net| {
         for id in [2, 3] {
             net.sync(id);
         }
         net.deliver_all();
     };
+
     for _ in 0..2_000 {
         net.propose(1);
         net.flush();
         net.deliver_all();
-        others(&mut net);
+        sync_followers(&mut net);
     }
-    assert!(net.commit(1) > 1_000, "the others' disks commit");
+    assert!(net.commit(1) > 1_000, "the followers form a quorum");
     assert!(net.disk(1).unsynced() <= 1_024);
+
     for _ in 0..40 {
         net.run_ms(50);
-        others(&mut net);
+        sync_followers(&mut net);
     }
     assert_ne!(net.role(1), Role::Leader);
     assert!(net.leader().is_some());
 }
 
-// A leader's crash: its successor does not know its log, and many clients read.
+// After a leader crashes, its successor keeps probing it while serving many reads.
 #[test]
-fn reads_do_not_send_entries_to_a_silent_peer_again() {
+fn read_rounds_do_not_resend_probes() {
     let mut net = Net::new(3);
     net.elect(1);
     net.run_ms(100);
@@ -132,6 +139,7 @@ fn reads_do_not_send_entries_to_a_silent_peer_again() {
         net.flush();
         net.deliver_all();
     }
+
     let mut entries = 0;
     for _ in 0..100 {
         net.read(leader);
@@ -148,27 +156,27 @@ fn reads_do_not_send_entries_to_a_silent_peer_again() {
 
 type Node = Raft<Bytes>;
 
-struct Lone {
+struct SingleNode {
     raft: Node,
     effects: Effects<Node>,
     choices: Scripted,
 }
 
-impl Lone {
+impl SingleNode {
     fn leading(config: &Config) -> Self {
-        let mut lone = Self {
+        let mut node = Self {
             raft: Node::recover(config, vec![]).unwrap(),
             effects: Effects::new(),
             choices: Scripted::default(),
         };
-        lone.step(Time::ZERO, Input::Start);
-        let due = lone.raft.deadline().unwrap();
-        lone.step(due, Input::Wake);
-        let token = lone.effects.last_token();
-        lone.step(due, Input::Durable(token));
-        assert_eq!(lone.raft.role(), Role::Leader);
-        lone.effects.drain();
-        lone
+        node.step(Time::ZERO, Input::Start);
+        let due = node.raft.deadline().unwrap();
+        node.step(due, Input::Wake);
+        let token = node.effects.last_token();
+        node.step(due, Input::Durable(token));
+        assert_eq!(node.raft.role(), Role::Leader);
+        node.effects.drain();
+        node
     }
 
     fn step(&mut self, now: Time, input: Input<Node>) {
@@ -186,16 +194,16 @@ impl Lone {
     }
 }
 
-fn alone() -> Config {
+fn single_voter() -> Config {
     Config::new(NodeId(1), [NodeId(1)]).unwrap()
 }
 
-// A log whose frames have a limit must be able to hold every record.
+// Every record must fit into the frame size limit of the write-ahead log.
 #[test]
-fn a_record_is_bounded_in_bytes() {
-    let mut lone = Lone::leading(&alone());
-    lone.propose(40, 1 << 20);
-    let effects = lone.effects.as_slice().iter();
+fn record_size_is_bounded() {
+    let mut node = SingleNode::leading(&single_voter());
+    node.propose(40, 1 << 20);
+    let effects = node.effects.as_slice().iter();
     let weights = effects.filter_map(|effect| match effect {
         Effect::Persist { record: Record::Append(batch), .. } => Some(batch.weight_bytes()),
         _ => None,
@@ -204,18 +212,19 @@ fn a_record_is_bounded_in_bytes() {
     assert_eq!(weights, vec![1 << 20; 40]);
 }
 
-// tikv#9714: an append larger than a message may be stops the replication to that peer for good.
+// tikv#9714: an append above the message size limit stopped replication to that peer permanently.
 #[cfg(feature = "serde")]
 #[test]
-fn every_append_fits_a_frame_of_its_own_limit() {
+fn encoded_append_respects_size_limit() {
     use transport::{Bincode, Framing};
 
     let sizes = [(1_024, 1 << 20), (1, 4_096), (100, 1_000), (70_000, 700_070)];
     for (bytes, bytes_max) in sizes {
-        let config = alone().append_bytes_max(bytes_max).unwrap();
-        let mut lone = Lone::leading(&config);
-        lone.propose(100, bytes);
-        let log = lone.raft.log();
+        let config = single_voter().append_bytes_max(bytes_max).unwrap();
+        let mut node = SingleNode::leading(&config);
+        node.propose(100, bytes);
+
+        let log = node.raft.log();
         let mut next = Index(1);
         while next <= log.last().index {
             let entries = log.chain_from(next, 1_024, bytes_max);
@@ -235,21 +244,22 @@ fn every_append_fits_a_frame_of_its_own_limit() {
 }
 
 #[test]
-fn a_command_above_the_limit_is_refused_with_both_sizes() {
-    let config = alone().command_bytes_max(100).unwrap();
-    let mut lone = Lone::leading(&config);
-    lone.propose(1, 101);
-    let refused = lone.effects.as_slice().iter().any(|effect| {
+fn oversized_command_reports_size_and_limit() {
+    let config = single_voter().command_bytes_max(100).unwrap();
+    let mut node = SingleNode::leading(&config);
+    node.propose(1, 101);
+    let refused = node.effects.as_slice().iter().any(|effect| {
         let refusal = Refusal::TooLarge { bytes: 101, bytes_max: 100 };
-        matches!(effect, Effect::Emit { event: Event::Refused { refusal: why, .. }, .. }
-            if *why == refusal)
+        matches!(effect, Effect::Emit { event: Event::Refused { refusal: reason, .. }, .. }
+            if *reason == refusal)
     });
     assert!(refused);
 }
 
-// With a fresh outbox, a vote would wait for a record that the disk has had for long.
+// The embedder recovers with a fresh `Effects`. If tokens restarted from 1, the vote would wait for
+// an old record that is already durable.
 #[test]
-fn a_vote_waits_for_its_record_after_a_careless_recovery() {
+fn vote_waits_for_new_record_after_recovery() {
     let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId)).unwrap();
     let ballot = |term| Record::Ballot { term: Term(term), vote: None };
     let records = (1..=9).map(|number| Stored { token: Token(number), record: ballot(number) });
@@ -289,17 +299,17 @@ impl Databases {
         self.0.settle().unwrap();
     }
 
-    /// The third node loses what is not synced, and its database has everything up to `held`.
-    fn restart(&mut self, held: u64) {
+    /// Restarts node 3 without its unsynced records. Its database has applied up to `applied`.
+    fn restart(&mut self, applied: u64) {
         let config = self.0.process(THREE).unwrap().config().clone();
         self.0.crash(THREE, 0).unwrap();
         self.0.take_events(THREE);
-        self.0.configure(THREE, config.last_applied(Index(held))).unwrap();
+        self.0.configure(THREE, config.last_applied(Index(applied))).unwrap();
         self.0.restart(THREE).unwrap();
     }
 
-    /// The commands that the third node has delivered, and those that it has restored.
-    fn handed(&self) -> (usize, usize) {
+    /// The numbers of commands that node 3 has delivered and restored.
+    fn delivered(&self) -> (usize, usize) {
         let commands = self.0.events(THREE).iter().map(|event| match event {
             Event::Committed(batch) => (batch.entries().len(), 0),
             Event::Restore { commands, .. } => (0, commands.len()),
@@ -312,8 +322,8 @@ impl Databases {
 // openraft#617, openraft#620, hashicorp/raft#523, dragonboat#45: an application with a database got
 // old commands again.
 #[test]
-fn an_application_with_a_database_gets_no_command_twice() {
-    for (has_snapshot, held, expected) in [
+fn last_applied_prevents_redelivery() {
+    for (has_snapshot, applied, expected) in [
         (false, 0, (11, 0)),
         (false, 5, (7, 0)),
         (false, 11, (1, 0)),
@@ -329,18 +339,18 @@ fn an_application_with_a_database_gets_no_command_twice() {
             let snapshot = Request::Snapshot { id, index, commands, is_last: true };
             net.0.request(THREE, snapshot).unwrap();
         }
-        net.restart(held);
+
+        net.restart(applied);
         net.propose(11..12);
         net.run_ms(100);
-        assert_eq!(net.handed(), expected, "a database at {held}, snapshot: {has_snapshot}");
+        assert_eq!(net.delivered(), expected, "a database at {applied}, snapshot: {has_snapshot}");
         assert_eq!(net.0.process(THREE).unwrap().applied(), Index(12));
     }
 }
 
-// The others had committed entries that this node had applied, and not stored, when the power
-// failed.
+// Node 3 loses power after it has applied committed entries that were not yet durable in its log.
 #[test]
-fn the_database_of_an_application_may_be_ahead_of_the_log() {
+fn database_ahead_of_log_recovers() {
     let mut net = Databases::new();
     net.0.sync_at_once(false);
     net.propose(1..4);
@@ -349,10 +359,11 @@ fn the_database_of_an_application_may_be_ahead_of_the_log() {
     net.0.settle().unwrap();
     net.run_ms(50);
     assert_eq!(net.0.process(THREE).unwrap().applied(), Index(4));
+
     net.restart(4);
     assert_eq!(net.0.process(THREE).unwrap().log().last().index, Index(1));
     net.0.sync_at_once(true);
     net.propose(4..5);
     net.run_ms(100);
-    assert_eq!(net.handed(), (1, 0), "the new command alone");
+    assert_eq!(net.delivered(), (1, 0), "only the new command is delivered");
 }

@@ -1,56 +1,61 @@
-//! Membership changes.
+//! Regression tests for membership changes: learners, joint consensus and leader removal.
 
-use crate::common::clients::Ending;
+use crate::common::clients::Completion;
 use crate::common::{Net, members};
 use raft_core::{Config, Event, Index, Message, Refusal, Role};
 use transport::NodeId;
 
-fn refused(refusal: Refusal, leader: u32) -> Option<Ending> {
-    Some(Ending::Refused(refusal, Some(NodeId(leader))))
+fn rejected(refusal: Refusal, leader: u32) -> Option<Completion> {
+    Some(Completion::Refused(refusal, Some(NodeId(leader))))
 }
 
-fn settled(net: &Net, id: u32, voters: &[u32], learners: &[u32]) -> bool {
+fn has_members(net: &Net, id: u32, voters: &[u32], learners: &[u32]) -> bool {
     net.node(id).members() == Some(&members(voters, learners))
 }
 
 #[test]
-fn a_node_joins_as_a_learner_and_becomes_a_voter_when_it_has_the_log() {
-    let mut net = Net::growing(4, 3, |config| config);
+fn learner_is_promoted_after_catching_up() {
+    let mut net = Net::with_joiners(4, 3, |config| config);
     net.elect(1);
     for _ in 0..3_000 {
         net.propose(1);
     }
     net.settle();
+
     let early = net.change(1, &[1, 2, 3, 4], &[]);
     let node = NodeId(4);
-    assert_eq!(net.ending(early), refused(Refusal::NotCaughtUp { node }, 1));
+    assert_eq!(net.completion(early), rejected(Refusal::NotCaughtUp { node }, 1));
+
     let joined = net.change(1, &[1, 2, 3], &[4]);
     net.run_ms(200);
-    assert!(matches!(net.ending(joined), Some(Ending::Committed(_))));
+    assert!(matches!(net.completion(joined), Some(Completion::Committed(_))));
     assert_eq!(net.commit(4), net.commit(1));
+
     let promoted = net.change(1, &[1, 2, 3, 4], &[]);
     net.run_ms(200);
-    assert!(matches!(net.ending(promoted), Some(Ending::Committed(_))));
-    assert!(net.ids().all(|id| settled(&net, id, &[1, 2, 3, 4], &[])));
-    // It counts now: with two nodes down, three of four are missing one.
+    assert!(matches!(net.completion(promoted), Some(Completion::Committed(_))));
+    assert!(net.ids().all(|id| has_members(&net, id, &[1, 2, 3, 4], &[])));
+
+    // The quorum is now three of four, so nothing commits with two nodes down.
     net.crash(2, 0);
     net.crash(3, 0);
     let stuck = net.propose(1);
     net.run_ms(100);
-    assert_eq!(net.ending(stuck), None);
+    assert_eq!(net.completion(stuck), None);
 }
 
 // async-raft d882e743, a10d9906: learners were counted, and a leader without a vote counted itself.
 #[test]
-fn a_learner_neither_commits_nor_elects() {
-    let mut net = Net::growing(5, 2, |config| config);
+fn learners_do_not_count_towards_quorums() {
+    let mut net = Net::with_joiners(5, 2, |config| config);
     net.elect(1);
     net.change(1, &[1, 2], &[3, 4, 5]);
     net.run_ms(200);
     net.partition(&[2]);
     let request = net.propose(1);
     net.run_ms(100);
-    assert_eq!(net.ending(request), None, "four of five have it, and one of two voters");
+    assert_eq!(net.completion(request), None, "only one of two voters has the entry");
+
     net.run_ms(3_000);
     assert_eq!(net.leader(), None);
     net.heal();
@@ -58,61 +63,70 @@ fn a_learner_neither_commits_nor_elects() {
     assert!(net.leader().is_some_and(|id| id <= 2));
 }
 
-// Ongaro on raft-dev, 2015; hydro#3192: two leaders, each with a change of its own, commit apart.
+// Ongaro on raft-dev, 2015; hydro#3192: two leaders with different changes commit with disjoint
+// quorums.
 #[test]
-fn no_change_begins_before_the_leader_has_committed_an_entry_of_its_term() {
-    let mut net = Net::growing(4, 4, |config| config);
+fn change_waits_for_first_commit_of_term() {
+    let mut net = Net::with_joiners(4, 4, |config| config);
     net.time_out(1);
     while net.role(1) != Role::Leader {
         net.deliver(0);
     }
+
     let early = net.change(1, &[1, 2, 3], &[]);
-    net.settle_but(1);
+    net.settle_without(1);
     assert_eq!(
-        (net.ending(early), net.node(1).members()),
+        (net.completion(early), net.node(1).members()),
         (None, Some(&members(&[1, 2, 3, 4], &[])))
     );
+
     net.heal();
     net.run_ms(200);
-    assert!(matches!(net.ending(early), Some(Ending::Committed(_))), "it has waited");
-    assert!(settled(&net, 1, &[1, 2, 3], &[]));
+    assert!(
+        matches!(net.completion(early), Some(Completion::Committed(_))),
+        "the deferred change commits"
+    );
+    assert!(has_members(&net, 1, &[1, 2, 3], &[]));
 }
 
 #[test]
-fn a_change_that_waited_for_a_deposed_leader_is_refused() {
-    let mut net = Net::growing(3, 3, |config| config);
+fn leadership_loss_rejects_deferred_change() {
+    let mut net = Net::with_joiners(3, 3, |config| config);
     net.time_out(1);
     while net.role(1) != Role::Leader {
         net.deliver(0);
     }
     let early = net.change(1, &[1, 2], &[]);
-    net.settle_but(1);
+    net.settle_without(1);
     net.run_ms(1_000);
-    assert_eq!(net.ending(early), Some(Ending::Refused(Refusal::LostLeadership, None)));
+    assert_eq!(net.completion(early), Some(Completion::Refused(Refusal::LostLeadership, None)));
 }
 
-// etcd#2397, #5004, #7625: a change in force only when applied; a second one began before.
+// etcd#2397, #5004, #7625: a change took effect only when applied, so a second one could start
+// first.
 #[test]
-fn a_change_is_in_force_when_appended_and_no_second_one_begins_meanwhile() {
-    let mut net = Net::growing(5, 5, |config| config);
+fn appended_change_blocks_second_change() {
+    let mut net = Net::with_joiners(5, 5, |config| config);
     net.elect(1);
     net.change(1, &[1, 2, 3], &[]);
     assert!(net.node(1).members().unwrap().is_joint());
     let second = net.change(1, &[1, 4, 5], &[]);
-    assert_eq!(net.ending(second), refused(Refusal::ChangeUnderWay, 1));
+    assert_eq!(net.completion(second), rejected(Refusal::ChangeUnderWay, 1));
+
     // A quorum of the old members alone does not commit it.
     net.partition(&[1, 4, 5]);
     net.run_ms(50);
     assert_eq!(net.commit(1), 1);
+
     net.heal();
     net.run_ms(1_000);
     let leader = net.leader().unwrap();
-    assert!(settled(&net, leader, &[1, 2, 3], &[]));
+    assert!(has_members(&net, leader, &[1, 2, 3], &[]));
 }
 
 #[test]
-fn a_quorum_of_the_new_members_alone_commits_nothing() {
-    let mut net = Net::growing(5, 5, |config| config);
+fn joint_commit_needs_old_quorum() {
+    let mut net = Net::with_joiners(5, 5, |config| config);
     net.elect(1);
     net.partition(&[1, 2]);
     net.change(1, &[1, 2], &[]);
@@ -121,8 +135,8 @@ fn a_quorum_of_the_new_members_alone_commits_nothing() {
 }
 
 #[test]
-fn a_quorum_of_the_new_members_alone_elects_nobody() {
-    let mut net = Net::growing(5, 5, |config| config);
+fn joint_election_needs_old_quorum() {
+    let mut net = Net::with_joiners(5, 5, |config| config);
     net.elect(1);
     net.partition(&[1, 2]);
     net.change(1, &[1, 2], &[]);
@@ -131,83 +145,91 @@ fn a_quorum_of_the_new_members_alone_elects_nobody() {
     net.restart(1);
     net.run_ms(2_000);
     assert!(net.ids().all(|id| id > 2 || net.role(id) != Role::Leader));
-    assert!(net.leader().is_some_and(|id| id > 2), "the old members elect");
+    assert!(net.leader().is_some_and(|id| id > 2), "the old members elect a leader");
 }
 
 // etcd confchange_v2 files, camunda#57386: the leader is lost between the two steps of a change.
 #[test]
-fn a_new_leader_finishes_the_change_that_it_finds() {
-    let mut net = Net::growing(4, 3, |config| config);
+fn new_leader_completes_change() {
+    let mut net = Net::with_joiners(4, 3, |config| config);
     net.elect(1);
     net.change(1, &[1, 2, 3], &[4]);
     net.run_ms(100);
+
     net.change(1, &[2, 3, 4], &[]);
     net.deliver_all();
     // Stop as soon as the joint configuration is committed, while `C_new` is on no other disk.
     net.crash(1, 0);
     net.run_ms(2_000);
     let leader = net.leader().unwrap();
-    assert!(settled(&net, leader, &[2, 3, 4], &[]));
+    assert!(has_members(&net, leader, &[2, 3, 4], &[]));
     let request = net.propose(leader);
     net.run_ms(100);
-    assert!(matches!(net.ending(request), Some(Ending::Committed(_))));
+    assert!(matches!(net.completion(request), Some(Completion::Committed(_))));
 }
 
-// openraft#1808, canonical/raft#250: members that were never committed outlived their entry.
+// openraft#1808, canonical/raft#250: an uncommitted configuration stayed in effect after its entry
+// was truncated.
 #[test]
-fn a_change_that_is_overwritten_is_undone() {
-    let mut net = Net::growing(3, 3, |config| config);
+fn overwritten_change_is_reverted() {
+    let mut net = Net::with_joiners(3, 3, |config| config);
     net.elect(1);
     net.partition(&[1]);
     let lost = net.change(1, &[1], &[]);
     net.settle();
     assert!(net.node(1).members().unwrap().is_joint());
     net.run_ms(1_000);
-    assert_eq!(net.commit(1), 1, "alone it is no quorum of the old members");
+    assert_eq!(net.commit(1), 1, "node 1 is not a quorum of the old members");
+
     net.heal();
     net.run_ms(1_000);
-    assert_eq!(net.ending(lost), Some(Ending::Unknown));
-    assert!(net.ids().all(|id| settled(&net, id, &[1, 2, 3], &[])));
+    assert_eq!(net.completion(lost), Some(Completion::Unknown));
+    assert!(net.ids().all(|id| has_members(&net, id, &[1, 2, 3], &[])));
     net.crash(1, 0);
     net.restart(1);
-    assert!(settled(&net, 1, &[1, 2, 3], &[]));
+    assert!(has_members(&net, 1, &[1, 2, 3], &[]));
 }
 
 // etcd `confchange_v1_remove_leader`, nebula#4472: the leader removes itself, in a cluster of two.
 #[test]
-fn a_removed_leader_steps_down_once_that_is_committed_and_another_leads_at_once() {
+fn removed_leader_transfers_leadership() {
     for n in [2, 3, 5] {
-        let mut net = Net::growing(n, n, |config| config);
+        let mut net = Net::with_joiners(n, n, |config| config);
         net.elect(1);
         let rest: Vec<u32> = (2..=n).collect();
         net.change(1, &rest, &[]);
         net.settle();
         assert_eq!(net.role(1), Role::Follower);
-        let leader = net.leader().expect("no election timeout passes");
-        assert!(settled(&net, leader, &rest, &[]));
+        let leader = net.leader().expect("a successor is elected without a timeout");
+        assert!(has_members(&net, leader, &rest, &[]));
+
         let request = net.propose(leader);
         net.run_ms(100);
-        assert!(matches!(net.ending(request), Some(Ending::Committed(_))));
-        // The removed node disturbs nobody.
+        assert!(matches!(net.completion(request), Some(Completion::Committed(_))));
+
+        // The removed node does not disrupt the cluster.
         let term = net.term(leader);
         net.run_ms(3_000);
         assert_eq!((net.leader(), net.term(leader)), (Some(leader), term));
     }
 }
 
-// openraft#2098, camunda#57386: the only node with the last change is one that it removes.
+// openraft#2098, camunda#57386: the latest configuration is stored only on the node that it
+// removes.
 #[test]
-fn a_node_whose_removal_is_not_committed_may_still_campaign() {
-    let mut net = Net::growing(2, 2, |config| config);
+fn node_campaigns_until_removal_commits() {
+    let mut net = Net::with_joiners(2, 2, |config| config);
     net.elect(1);
     net.change(1, &[2], &[]);
-    // The joint configuration is committed; `C_new` reaches nobody.
+
+    // The joint configuration is committed; `C_new` is not replicated.
     while net.node(1).members().unwrap().is_joint() {
         if !net.flush_or_deliver() {
             break;
         }
     }
-    assert!(settled(&net, 1, &[2], &[]));
+    assert!(has_members(&net, 1, &[2], &[]));
+
     net.wire.clear();
     net.crash(1, 9);
     net.restart(1);
@@ -216,12 +238,12 @@ fn a_node_whose_removal_is_not_committed_may_still_campaign() {
     assert_eq!(net.role(1), Role::PreCandidate);
     net.run_ms(3_000);
     assert_eq!(net.leader(), Some(2));
-    assert!(settled(&net, 2, &[2], &[]));
+    assert!(has_members(&net, 2, &[2], &[]));
 }
 
 #[test]
-fn a_node_that_stops_when_its_removal_is_reported_does_not_stop_the_cluster() {
-    let mut net = Net::growing(2, 2, |config| config);
+fn node_can_stop_after_reported_removal() {
+    let mut net = Net::with_joiners(2, 2, |config| config);
     net.elect(1);
     net.change(1, &[2], &[]);
     let is_removed = |net: &Net| {
@@ -230,6 +252,7 @@ fn a_node_that_stops_when_its_removal_is_reported_does_not_stop_the_cluster() {
             matches!(event, Event::Members { members, .. } if removals.observe(members) == [NodeId(1)])
         })
     };
+
     while !is_removed(&net) {
         assert!(net.flush_or_deliver(), "the removal is never reported");
     }
@@ -241,28 +264,29 @@ fn a_node_that_stops_when_its_removal_is_reported_does_not_stop_the_cluster() {
 
 // etcd#12359, tikv#9349: a voter that does not know the candidate denied its vote.
 #[test]
-fn a_node_that_missed_the_change_follows_and_elects_the_new_members() {
-    let mut net = Net::growing(5, 3, |config| config);
+fn node_that_missed_change_elects_new_voter() {
+    let mut net = Net::with_joiners(5, 3, |config| config);
     net.elect(1);
     net.change(1, &[1, 2, 3], &[4, 5]);
     net.run_ms(200);
+
     net.partition(&[3]);
     net.change(1, &[1, 2, 3, 4, 5], &[]);
     net.run_ms(200);
     net.crash(1, 0);
     net.heal();
     net.crash(2, 0);
-    // Three of five are left, and one of them knows nothing of the other two.
+    // Three of five remain, and node 3 has missed the promotion of the other two.
     net.run_ms(2_000);
-    let leader = net.leader().expect("a leader of three");
+    let leader = net.leader().expect("the remaining three elect a leader");
     assert!(leader >= 4);
-    assert!(settled(&net, 3, &[1, 2, 3, 4, 5], &[]));
+    assert!(has_members(&net, 3, &[1, 2, 3, 4, 5], &[]));
 }
 
 // openraft#808: a peer that is down and needs a snapshot blocked the change that removes it.
 #[test]
-fn a_dead_node_can_be_replaced_while_it_needs_a_snapshot() {
-    let mut net = Net::growing(4, 3, |config| config.kept_bytes_max(0));
+fn dead_node_needing_snapshot_is_replaceable() {
+    let mut net = Net::with_joiners(4, 3, |config| config.kept_bytes_max(0));
     net.elect(1);
     net.crash(3, 0);
     for _ in 0..20 {
@@ -270,52 +294,55 @@ fn a_dead_node_can_be_replaced_while_it_needs_a_snapshot() {
         net.settle();
     }
     net.snapshot(1);
+
     net.change(1, &[1, 2, 3], &[4]);
     net.run_ms(300);
-    assert!(net.node(4).snapshot().is_some(), "the newcomer got it");
+    assert!(net.node(4).snapshot().is_some(), "the learner received the snapshot");
     net.change(1, &[1, 2, 4], &[]);
     net.run_ms(300);
-    assert!(settled(&net, 4, &[1, 2, 4], &[]));
+    assert!(has_members(&net, 4, &[1, 2, 4], &[]));
+
     net.crash(2, 0);
     let request = net.propose(1);
     net.run_ms(100);
-    assert!(matches!(net.ending(request), Some(Ending::Committed(_))));
+    assert!(matches!(net.completion(request), Some(Completion::Committed(_))));
 }
 
 #[test]
-fn members_of_a_snapshot_are_those_of_its_position() {
-    let mut net = Net::growing(4, 3, |config| config.kept_bytes_max(0));
+fn snapshot_preserves_membership() {
+    let mut net = Net::with_joiners(4, 3, |config| config.kept_bytes_max(0));
     net.elect(1);
     net.change(1, &[1, 2, 3], &[4]);
     net.run_ms(100);
     net.snapshot(1);
     net.crash(1, 0);
     net.restart(1);
-    assert!(settled(&net, 1, &[1, 2, 3], &[4]));
+    assert!(has_members(&net, 1, &[1, 2, 3], &[4]));
 }
 
 #[test]
-fn changes_need_the_configuration_and_sound_members() {
+fn invalid_changes_are_rejected() {
     let mut fixed = Net::new(3);
     fixed.elect(1);
     let change = fixed.change(1, &[1, 2], &[]);
-    assert_eq!(fixed.ending(change), refused(Refusal::FixedMembers, 1));
-    let mut net = Net::growing(3, 3, |config| config);
+    assert_eq!(fixed.completion(change), rejected(Refusal::FixedMembers, 1));
+
+    let mut net = Net::with_joiners(3, 3, |config| config);
     net.elect(1);
     let change = net.change(2, &[1, 2], &[]);
-    assert_eq!(net.ending(change), refused(Refusal::NotLeader, 1));
+    assert_eq!(net.completion(change), rejected(Refusal::NotLeader, 1));
     let learners: Vec<u32> = (100..163).collect();
     let change = net.change(1, &[1], &learners);
     assert_eq!(
-        net.ending(change),
-        refused(Refusal::BadMembers, 1),
-        "66 take part in the first step"
+        net.completion(change),
+        rejected(Refusal::BadMembers, 1),
+        "the joint configuration would have 66 members"
     );
 }
 
 // openraft#586, etcd#10563: an operator shuts nodes down as soon as their removal is reported.
 #[test]
-fn removed_nodes_can_be_switched_off_once_the_change_is_answered() {
+fn removed_nodes_can_stop_after_response() {
     let cases: [(u32, &[u32], &[u32]); 4] = [
         (2, &[1, 2], &[2]),
         (2, &[1, 2], &[1]),
@@ -323,31 +350,33 @@ fn removed_nodes_can_be_switched_off_once_the_change_is_answered() {
         (5, &[1, 2, 3], &[1, 4, 5]),
     ];
     for (n, old, new) in cases {
-        let mut net = Net::growing(n, old.len() as u32, |config| config);
+        let mut net = Net::with_joiners(n, old.len() as u32, |config| config);
         net.elect(1);
         let joining: Vec<u32> = (1..=n).filter(|id| !old.contains(id)).collect();
         net.change(1, old, &joining);
         net.run_ms(200);
+
         let change = net.change(1, new, &[]);
-        while net.ending(change).is_none() {
+        while net.completion(change).is_none() {
             if !net.flush_or_deliver() {
                 net.tick();
             }
         }
-        assert!(matches!(net.ending(change), Some(Ending::Committed(_))));
+        assert!(matches!(net.completion(change), Some(Completion::Committed(_))));
+
         for &id in old.iter().filter(|id| !new.contains(id)) {
             net.crash(id, 0);
         }
         net.wire.clear();
         net.run_ms(2_000);
         let leader = net.leader().expect("all members are up");
-        assert!(settled(&net, leader, new, &[]), "{old:?} to {new:?}");
+        assert!(has_members(&net, leader, new, &[]), "{old:?} to {new:?}");
     }
 }
 
 #[test]
-fn a_change_that_is_asked_again_is_answered_again() {
-    let mut net = Net::growing(3, 3, |config| config);
+fn repeated_change_is_idempotent() {
+    let mut net = Net::with_joiners(3, 3, |config| config);
     net.elect(1);
     let first = net.change(1, &[1, 2], &[]);
     let joined = net.change(1, &[1, 2], &[]);
@@ -355,26 +384,25 @@ fn a_change_that_is_asked_again_is_answered_again() {
     let again = net.change(1, &[1, 2], &[]);
     net.settle();
     for request in [first, joined, again] {
-        assert!(matches!(net.ending(request), Some(Ending::Committed(_))));
+        assert!(matches!(net.completion(request), Some(Completion::Committed(_))));
     }
 
-    // The leader is lost between the two steps: nobody knows who finishes the change.
+    // Leadership is lost during the change, so its outcome is unknown.
     let first = net.change(1, &[2], &[]);
     net.partition(&[1]);
     net.run_ms(1_000);
-    assert_eq!(net.ending(first), Some(Ending::Unknown));
+    assert_eq!(net.completion(first), Some(Completion::Unknown));
     net.heal();
     net.run_ms(1_000);
     let leader = net.leader().unwrap();
     let again = net.change(leader, &[2], &[]);
     net.run_ms(1_000);
-    assert!(matches!(net.ending(again), Some(Ending::Committed(_))));
+    assert!(matches!(net.completion(again), Some(Completion::Committed(_))));
 }
 
-// d-engine#431, MicroRaft#43: an operator makes the list of voters longer, and restarts node by
-// node.
+// d-engine#431, MicroRaft#43: an operator extends the configured voter list in a rolling restart.
 #[test]
-fn a_longer_list_of_voters_elects_no_second_leader() {
+fn edited_voter_list_causes_no_split_brain() {
     for (is_open, has_snapshot) in [(true, false), (true, true), (false, false), (false, true)] {
         let config = move |id: NodeId, voters: u32| {
             let config = Config::new(id, (1..=voters).map(NodeId)).unwrap().kept_bytes_max(0);
@@ -389,43 +417,46 @@ fn a_longer_list_of_voters_elects_no_second_leader() {
         if has_snapshot {
             net.snapshot(3);
         }
+
         net.crash(3, 0);
         net.configure(NodeId(3), config(NodeId(3), 5)).unwrap();
         (3..=5).for_each(|id| net.restart(id));
-        assert!(settled(&net, 3, &[1, 2, 3], &[]), "as its disk says");
+        assert!(has_members(&net, 3, &[1, 2, 3], &[]), "the stored membership applies");
+
         net.partition(&[1, 2]);
         net.run_ms(3_000);
         assert!((3..=5).all(|id| net.role(id) != Role::Leader));
         let request = net.propose(1);
         net.run_ms(100);
-        assert!(matches!(net.ending(request), Some(Ending::Committed(_))));
+        assert!(matches!(net.completion(request), Some(Completion::Committed(_))));
     }
 }
 
 #[test]
-fn the_next_leader_of_an_old_cluster_names_its_founders() {
+fn leader_records_missing_initial_members() {
     let mut net = Net::with_logs(1, &[&[1, 1], &[1, 1], &[1, 1]]);
     net.elect(2);
     net.heartbeat(2);
     assert_eq!(net.log(3), [1, 1, 2]);
     for id in net.ids() {
-        let named = net.events(id).iter().filter_map(|event| match event {
+        let recorded = net.events(id).iter().filter_map(|event| match event {
             Event::Members { index, members } => Some((*index, members.ids())),
             _ => None,
         });
-        assert!(named.eq([(Index(3), [1, 2, 3].map(NodeId).to_vec())]), "node {id}");
+        assert!(recorded.eq([(Index(3), [1, 2, 3].map(NodeId).to_vec())]), "node {id}");
     }
-    // The log names them: later leaders do not.
+
+    // The log now has a configuration entry, so later leaders do not append another.
     net.elect(1);
     net.heartbeat(1);
     assert_eq!(net.node(1).members_at(Index(4)), net.node(1).members_at(Index(3)));
     assert!(net.events(1).iter().all(|it| !matches!(it, Event::Members { index: Index(4), .. })));
 }
 
-// A follower is never told twice, and an entry that names members is compared like any other.
+// Each configuration entry is sent once, in its own message, and is checked like any other entry.
 #[test]
-fn members_travel_alone_and_in_order() {
-    let mut net = Net::growing(3, 3, |config| config);
+fn configuration_entries_are_sent_in_order() {
+    let mut net = Net::with_joiners(3, 3, |config| config);
     net.elect(1);
     net.partition(&[3]);
     net.propose(1);
@@ -434,6 +465,7 @@ fn members_travel_alone_and_in_order() {
     net.settle();
     net.propose(1);
     net.settle();
+
     net.heal();
     net.time_out(1);
     let mut kinds = Vec::new();
@@ -452,22 +484,24 @@ fn members_travel_alone_and_in_order() {
     assert_eq!(net.node(3).log().last().index, Index(5));
 }
 
-// etcd#11486, camunda#30290: a quorum is lost for good.
+// etcd#11486, camunda#30290: a quorum is lost permanently.
 #[test]
-fn a_survivor_is_rescued_with_new_members_and_says_what_is_lost() {
+fn forced_recovery_restores_quorum() {
     use raft_core::{Rescue, Term};
-    let mut net = Net::growing(5, 5, |config| config);
+    let mut net = Net::with_joiners(5, 5, |config| config);
     net.elect(1);
     for _ in 0..3 {
         net.propose(1);
         net.settle();
     }
     net.run_ms(100);
+
     for id in [1, 2, 3] {
         net.crash(id, 0);
     }
     net.run_ms(2_000);
     assert_eq!(net.leader(), None);
+
     net.crash(4, 0);
     let records = net.disk(4).durable().to_vec();
     let newest = records.last().unwrap().token;
@@ -476,34 +510,36 @@ fn a_survivor_is_rescued_with_new_members_and_says_what_is_lost() {
     let loss = rescue.loss().clone();
     assert_eq!(loss.lost_voters, [1, 2, 3].map(NodeId));
     assert_eq!((loss.last.term, loss.last.index), (Term(1), Index(4)));
+
     let mut rescued = records;
     rescued.extend(rescue.accept_loss(newest));
     net.replace_disk(4, rescued.into_iter().map(|stored| stored.record).collect());
     net.restart(4);
     net.run_ms(2_000);
-    let leader = net.leader().expect("two of two");
+
+    let leader = net.leader().expect("the two survivors elect a leader");
     let request = net.propose(leader);
     net.run_ms(100);
-    assert!(matches!(net.ending(request), Some(Ending::Committed(_))));
+    assert!(matches!(net.completion(request), Some(Completion::Committed(_))));
     assert_eq!(net.monitor.states[&NodeId(5)][..3], [1, 2, 3]);
 }
 
 #[test]
 fn crashed_learner_is_not_promoted() {
-    let mut net = Net::growing(2, 1, |config| config);
+    let mut net = Net::with_joiners(2, 1, |config| config);
     net.elect(1);
     net.change(1, &[1], &[2]);
     net.run_ms(100);
     net.crash(2, 0);
     net.run_ms(200);
     let change = net.change(1, &[1, 2], &[]);
-    assert_eq!(net.ending(change), refused(Refusal::NotCaughtUp { node: NodeId(2) }, 1));
+    assert_eq!(net.completion(change), rejected(Refusal::NotCaughtUp { node: NodeId(2) }, 1));
 
     net.restart(2);
     net.run_ms(100);
     let change = net.change(1, &[1, 2], &[]);
     net.settle();
-    assert!(matches!(net.ending(change), Some(Ending::Committed(_))));
+    assert!(matches!(net.completion(change), Some(Completion::Committed(_))));
 }
 
 #[test]
@@ -520,8 +556,11 @@ fn removed_leader_completes_every_proposal() {
     }
 
     for proposal in proposals {
-        let ending = net.ending(proposal);
-        assert!(matches!(ending, Some(Ending::Committed(_) | Ending::Refused(..))), "{ending:?}");
+        let completion = net.completion(proposal);
+        assert!(
+            matches!(completion, Some(Completion::Committed(_) | Completion::Refused(..))),
+            "{completion:?}"
+        );
     }
     net.settle();
     assert!(net.leader().is_some());

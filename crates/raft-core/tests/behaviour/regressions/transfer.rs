@@ -1,33 +1,36 @@
-//! Leadership transfer, leases and follower reads.
+//! Regression tests for leadership transfer, lease reads and follower reads.
 
 use std::time::Duration;
 
-use crate::common::clients::Ending;
-use crate::common::say::{append, vote};
+use crate::common::clients::Completion;
+use crate::common::messages::{append, vote};
 use crate::common::{Net, at, records};
 use raft_core::{Config, ConfigError, Index, Message, Refusal, Role};
 use transport::NodeId;
 
 // canonical/raft#203, dragonboat#223: pre-votes and check-quorum made a transfer impossible.
 #[test]
-fn leadership_is_handed_over_without_waiting_for_a_timeout() {
+fn transfer_needs_no_election_timeout() {
     for to in [None, Some(3)] {
         let mut net = Net::new(3);
         net.elect(1);
         net.run_ms(100);
         let transfer = net.transfer(1, to);
-        let waits = net.propose(1);
+        let buffered = net.propose(1);
         net.deliver_all();
-        assert_eq!(net.ending(transfer), Some(Ending::Done));
+        assert_eq!(net.completion(transfer), Some(Completion::Done));
         let leader = net.leader().unwrap();
         assert!(leader != 1 && to.is_none_or(|to| to == leader));
-        assert!(matches!(net.ending(waits), Some(Ending::Refused(Refusal::LostLeadership, _))));
+        assert!(matches!(
+            net.completion(buffered),
+            Some(Completion::Refused(Refusal::LostLeadership, _))
+        ));
     }
 }
 
 // openraft#1805: the target lacked entries and lost the election, which left no leader.
 #[test]
-fn the_heir_gets_the_whole_log_first() {
+fn successor_catches_up_before_transfer() {
     let mut net = Net::new(3);
     net.elect(1);
     net.partition(&[3]);
@@ -38,13 +41,13 @@ fn the_heir_gets_the_whole_log_first() {
     net.heal();
     let transfer = net.transfer(1, Some(3));
     net.run_ms(100);
-    assert_eq!((net.ending(transfer), net.leader()), (Some(Ending::Done), Some(3)));
+    assert_eq!((net.completion(transfer), net.leader()), (Some(Completion::Done), Some(3)));
     assert_eq!(net.log(3).len(), 52);
 }
 
 // Once node 2 is removed, node 4 has the successor's former position among the members.
 #[test]
-fn a_transfer_waits_for_its_own_successor_across_a_membership_change() {
+fn transfer_keeps_target_across_membership_change() {
     let mut net = Net::with(4, Config::members_change);
     net.elect(1);
     net.partition(&[3]);
@@ -54,32 +57,34 @@ fn a_transfer_waits_for_its_own_successor_across_a_membership_change() {
     let transfer = net.transfer(1, Some(3));
     let change = net.change(1, &[1, 3, 4], &[]);
     net.settle();
-    assert!(matches!(net.ending(change), Some(Ending::Committed(_))));
+    assert!(matches!(net.completion(change), Some(Completion::Committed(_))));
 
     net.heal();
     net.run_ms(100);
-    assert_eq!((net.ending(transfer), net.leader()), (Some(Ending::Done), Some(3)));
+    assert_eq!((net.completion(transfer), net.leader()), (Some(Completion::Done), Some(3)));
 }
 
-// hashicorp/raft#696, redpanda#24404: the mark of a transfer was never cleared.
+// hashicorp/raft#696, redpanda#24404: the transfer-in-progress flag was never cleared.
 #[test]
-fn a_transfer_that_fails_leaves_the_leader_as_it_was() {
+fn failed_transfer_resumes_proposals() {
     let mut net = Net::new(3);
     net.elect(1);
     net.crash(3, 0);
     let transfer = net.transfer(1, Some(3));
-    let waits = net.propose(1);
+    let buffered = net.propose(1);
     net.run_ms(100);
-    assert_eq!(net.ending(waits), None, "no new entry keeps the heir behind");
+    assert_eq!(net.completion(buffered), None, "proposals are buffered during a transfer");
+
     net.run_ms(100);
-    let refused = Ending::Refused(Refusal::NoSuccessor, Some(NodeId(1)));
-    assert_eq!(net.ending(transfer), Some(refused));
-    assert!(matches!(net.ending(waits), Some(Ending::Committed(_))));
+    let refused = Completion::Refused(Refusal::NoSuccessor, Some(NodeId(1)));
+    assert_eq!(net.completion(transfer), Some(refused));
+    assert!(matches!(net.completion(buffered), Some(Completion::Committed(_))));
     assert_eq!((net.role(1), net.term(1)), (Role::Leader, 1));
+
     let mut alone = Net::new(1);
     alone.elect(1);
     let transfer = alone.transfer(1, None);
-    assert_eq!(alone.ending(transfer), Some(refused));
+    assert_eq!(alone.completion(transfer), Some(refused));
 }
 
 fn leased(config: Config) -> Config {
@@ -87,53 +92,56 @@ fn leased(config: Config) -> Config {
 }
 
 #[test]
-fn a_lease_serves_reads_without_a_message() {
+fn lease_read_sends_no_messages() {
     let mut net = Net::with(3, leased);
     net.elect(1);
     net.run_ms(100);
     net.wire.clear();
     let read = net.read(1);
-    assert!(matches!(net.ending(read), Some(Ending::Readable(_))));
+    assert!(matches!(net.completion(read), Some(Completion::Readable(_))));
     assert!(net.wire.is_empty());
 }
 
 // tikv#9728, jraft#25: the old leader still had its lease when the new one wrote.
 #[test]
-fn nobody_is_elected_while_a_lease_holds_and_no_read_is_served_after_it() {
+fn lease_expires_before_next_election() {
     let mut net = Net::with(3, leased);
     net.elect(1);
     net.run_ms(100);
     net.partition(&[1]);
+
     // Voters ignore even an unprompted RequestVote until the lease expires.
     let term = net.term(2);
-    net.hear(2, 3, vote(term + 1, at(9, 9)));
+    net.inject(2, 3, vote(term + 1, at(9, 9)));
     assert_eq!((net.term(2), net.node(2).vote()), (term, Some(NodeId(1))));
-    let mut is_over = false;
+
+    let mut has_expired = false;
     for _ in 0..400 {
         net.run_ms(1);
         let leads = net.leader().is_some_and(|id| id != 1);
         let read = net.read(1);
-        let is_served = matches!(net.ending(read), Some(Ending::Readable(_)));
+        let is_served = matches!(net.completion(read), Some(Completion::Readable(_)));
         assert!(!(leads && is_served), "two leaders serve reads");
-        assert!(!(is_over && is_served), "a lease that has ended holds again");
-        is_over |= !is_served;
+        assert!(!(has_expired && is_served), "an expired lease became valid again");
+        has_expired |= !is_served;
     }
-    assert!(is_over && net.leader().is_some_and(|id| id != 1));
+    assert!(has_expired && net.leader().is_some_and(|id| id != 1));
 }
 
-// jraft#34, etcd raft#166: clocks of different speeds. The voter's may run a tenth too fast, the
-// leader's a tenth too slow.
+// jraft#34, etcd raft#166: clock drift. A voter's clock may run 10% fast, and the leader's 10%
+// slow.
 #[test]
-fn a_lease_is_shorter_than_the_patience_of_the_fastest_clock() {
+fn lease_allows_for_clock_drift() {
     let mut net = Net::with(3, leased);
     net.elect(1);
     net.run_ms(100);
     net.partition(&[1]);
     let served = |net: &mut Net| {
         let read = net.read(1);
-        matches!(net.ending(read), Some(Ending::Readable(_)))
+        matches!(net.completion(read), Some(Completion::Readable(_)))
     };
-    // The last round began 10 ms ago; 150 ms of the voters are 122 of the leader.
+
+    // The last round began 10 ms ago. 150 ms on a voter's clock may be 122 ms on the leader's.
     let mut millis = 0;
     while served(&mut net) {
         net.advance(Duration::from_millis(1));
@@ -144,23 +152,23 @@ fn a_lease_is_shorter_than_the_patience_of_the_fastest_clock() {
 
 // A voter that crashed may have granted a lease before the crash.
 #[test]
-fn a_restarted_voter_waits_for_the_lease_it_may_have_granted() {
+fn restarted_voter_honours_earlier_lease() {
     let mut net = Net::with(3, leased);
     net.elect(1);
     net.run_ms(100);
     net.crash(2, 0);
     net.restart(2);
     let term = net.term(2);
-    net.hear(2, 3, vote(term + 1, at(9, 9)));
+    net.inject(2, 3, vote(term + 1, at(9, 9)));
     assert_eq!(net.term(2), term);
     net.advance(Duration::from_millis(150));
-    net.hear(2, 3, vote(term + 1, at(9, 9)));
+    net.inject(2, 3, vote(term + 1, at(9, 9)));
     assert_eq!((net.term(2), net.node(2).vote()), (term + 1, Some(NodeId(3))));
 }
 
-// raft-rs#234: a late call to campaign elects a leader although the old one has its lease.
+// raft-rs#234: a delayed `TimeoutNow` elects a new leader while the old one still has its lease.
 #[test]
-fn a_leader_that_tried_to_hand_over_serves_no_read_by_lease() {
+fn aborted_transfer_disables_lease() {
     let mut net = Net::with(3, leased);
     net.elect(1);
     net.run_ms(100);
@@ -168,57 +176,64 @@ fn a_leader_that_tried_to_hand_over_serves_no_read_by_lease() {
     let late = net.take(1, 2);
     assert_eq!(late.len(), 1);
     net.run_ms(200);
-    assert!(matches!(net.ending(transfer), Some(Ending::Refused(..))));
+    assert!(matches!(net.completion(transfer), Some(Completion::Refused(..))));
+
     let read = net.read(1);
-    assert_eq!(net.ending(read), None, "it asks for a round again");
+    assert_eq!(net.completion(read), None, "the read falls back to ReadIndex");
     net.settle();
-    assert!(net.ending(read).is_some());
-    // The late message does its work, and no read is stale.
-    net.hear(2, 1, late[0].clone());
+    assert!(net.completion(read).is_some());
+
+    // The delayed `TimeoutNow` still elects node 2, and no read is stale.
+    net.inject(2, 1, late[0].clone());
     net.deliver_all();
     assert_eq!(net.leader(), Some(2));
 }
 
 #[test]
-fn followers_serve_reads_that_see_everything_acknowledged() {
+fn follower_reads_see_acknowledged_writes() {
     let mut net = Net::with(3, Config::follower_reads);
     net.elect(1);
     net.run_ms(100);
     let write = net.propose(1);
     net.settle();
-    assert!(net.ending(write).is_some());
+    assert!(net.completion(write).is_some());
     assert!(net.commit(2) < net.commit(1));
+
     let reads = [net.read(2), net.read(2), net.read(3)];
     net.settle();
     for read in reads {
-        assert!(matches!(net.ending(read), Some(Ending::Readable(_))));
+        assert!(matches!(net.completion(read), Some(Completion::Readable(_))));
     }
+
     // A lost `ReadIndex` request is resent, and a read without a leader is rejected.
     let read = net.read(2);
     net.flush();
     net.wire.clear();
     net.run_ms(100);
-    assert!(matches!(net.ending(read), Some(Ending::Readable(_))));
+    assert!(matches!(net.completion(read), Some(Completion::Readable(_))));
+
     net.partition(&[2]);
     let read = net.read(2);
     net.run_ms(1_000);
-    assert!(matches!(net.ending(read), Some(Ending::Refused(Refusal::LostLeadership, _))));
+    assert!(matches!(net.completion(read), Some(Completion::Refused(Refusal::LostLeadership, _))));
 }
 
 // Found by the simulator: seven nodes, seed 6688.
 #[test]
-fn an_answer_to_a_question_of_a_former_life_serves_no_read() {
+fn read_index_from_before_restart_is_ignored() {
     for seed in 0..8 {
         let mut net = Net::seeded(3, seed, Config::follower_reads, |_| Vec::new());
         net.elect(1);
         net.run_ms(100);
         net.read(2);
-        let is_answer = |message: &Message<u64>| matches!(message, Message::ReadIndexReply { .. });
-        while !net.wire.iter().any(|it| is_answer(&it.message)) {
-            assert!(net.flush_or_deliver(), "the leader answers");
+        let is_response =
+            |message: &Message<u64>| matches!(message, Message::ReadIndexReply { .. });
+        while !net.wire.iter().any(|it| is_response(&it.message)) {
+            assert!(net.flush_or_deliver(), "the leader must respond");
         }
         let mut late = net.take(1, 2);
-        late.retain(is_answer);
+        late.retain(is_response);
+
         net.crash(2, usize::MAX);
         net.restart(2);
         net.run_ms(60);
@@ -226,31 +241,33 @@ fn an_answer_to_a_question_of_a_former_life_serves_no_read() {
         net.cut(1, 2);
         let write = net.propose(1);
         net.settle();
-        assert!(net.ending(write).is_some());
+        assert!(net.completion(write).is_some());
+
         let read = net.read(2);
         net.flush();
-        net.hear(2, 1, late[0].clone());
+        net.inject(2, 1, late[0].clone());
         net.flush();
-        assert_eq!(net.ending(read), None, "nothing of the write is known here");
+        assert_eq!(net.completion(read), None, "node 2 has not received the write");
+
         net.heal();
         net.run_ms(200);
-        assert!(matches!(net.ending(read), Some(Ending::Readable(_))));
+        assert!(matches!(net.completion(read), Some(Completion::Readable(_))));
     }
 }
 
 #[test]
-fn a_node_with_a_delay_leads_only_if_no_other_can() {
+fn election_delay_lowers_priority() {
     for seed in 0..20 {
-        let lazy = |config: Config| {
+        let delayed = |config: Config| {
             let millis = if config.id() == NodeId(1) { 0 } else { 300 };
             config.election_delay(Duration::from_millis(millis))
         };
-        let mut net = Net::seeded(3, seed, lazy, |_| Vec::new());
+        let mut net = Net::seeded(3, seed, delayed, |_| Vec::new());
         net.run_ms(1_000);
         assert_eq!(net.leader(), Some(1));
         net.crash(1, 0);
         net.run_ms(2_000);
-        assert!(net.leader().is_some(), "a delay is no veto");
+        assert!(net.leader().is_some(), "a delayed node can still be elected");
     }
 }
 
@@ -266,13 +283,13 @@ fn short_lease_tolerates_unequal_timeouts() {
         net.elect(1);
         net.run_ms(100);
         let read = net.read(1);
-        assert_eq!(net.ending(read).is_some(), lease_ms > 0);
+        assert_eq!(net.completion(read).is_some(), lease_ms > 0);
 
         net.partition(&[1]);
         net.run_ms(600);
         assert_ne!(net.leader(), Some(1));
         let read = net.read(1);
-        assert_eq!(net.ending(read), None);
+        assert_eq!(net.completion(read), None);
     }
 }
 
@@ -299,21 +316,21 @@ fn leased_follower_read_needs_no_heartbeat() {
 
     let read = net.read(2);
     net.settle();
-    assert!(matches!(net.ending(read), Some(Ending::Readable(_))));
+    assert!(matches!(net.completion(read), Some(Completion::Readable(_))));
 }
 
 #[test]
 fn read_index_commits_no_stale_entry() {
     let mut net = Net::seeded(3, 1, Config::follower_reads, |_| records(1, None, &[1, 1]));
-    net.hear(2, 1, append(2, at(1, 1), &[], 0));
+    net.inject(2, 1, append(2, at(1, 1), &[], 0));
     let read = net.read(2);
     net.flush();
     let [Message::ReadIndex { term, number }] = net.take(2, 1)[..] else {
         panic!("the follower requests the read index");
     };
 
-    net.hear(2, 1, Message::ReadIndexReply { term, number, index: Index(2) });
-    assert_eq!((net.commit(2), net.ending(read)), (0, None));
+    net.inject(2, 1, Message::ReadIndexReply { term, number, index: Index(2) });
+    assert_eq!((net.commit(2), net.completion(read)), (0, None));
 }
 
 #[test]
@@ -360,5 +377,5 @@ fn transfer_to_crashed_voter_keeps_lease() {
     net.run_ms(1_000);
 
     let read = net.read(1);
-    assert!(matches!(net.ending(read), Some(Ending::Readable(_))));
+    assert!(matches!(net.completion(read), Some(Completion::Readable(_))));
 }

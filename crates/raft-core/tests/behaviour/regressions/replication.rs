@@ -1,30 +1,31 @@
-//! Replication: appends, conflicts, commits, slow and lost disks.
+//! Regression tests for log replication: appends, conflicts, commits, and slow or lost disks.
 
-use crate::common::clients::Ending;
-use crate::common::say::{append, conflict, matched, reply, vote};
+use crate::common::clients::Completion;
+use crate::common::messages::{append, conflict, matched, reply, vote};
 use crate::common::{Net, at, entry};
 use raft_core::{Index, Message, Role};
 use transport::{Choose, NodeId, Seeded};
 
-// RedLabs/raft#49, willemt/raft#118: an append from the very beginning, repeated.
+// RedLabs/raft#49, willemt/raft#118: a duplicate append with `prevLogIndex` 0.
 #[test]
-fn an_append_from_index_zero_is_not_stored_twice_and_never_undoes_a_commit() {
+fn append_at_index_zero_keeps_committed_entries() {
     let mut net = Net::with_logs(1, &[&[], &[1, 1], &[1, 1]]);
     let both = append(1, at(0, 0), &[entry(1, 1), entry(1, 2)], 2);
-    net.hear(1, 2, both.clone());
-    net.hear(1, 2, both);
+    net.inject(1, 2, both.clone());
+    net.inject(1, 2, both);
     assert_eq!((net.log(1), net.commit(1)), (vec![1, 1], 2));
-    // What no correct leader sends is rejected.
+
+    // Appends that conflict with committed entries are ignored.
     let ignored = net.node(1).ignored();
-    assert_eq!(net.hear(1, 2, append(2, at(0, 0), &[entry(2, 1)], 2)), []);
-    assert_eq!(net.hear(1, 2, append(2, at(2, 1), &[entry(2, 2)], 2)), []);
+    assert_eq!(net.inject(1, 2, append(2, at(0, 0), &[entry(2, 1)], 2)), []);
+    assert_eq!(net.inject(1, 2, append(2, at(2, 1), &[entry(2, 2)], 2)), []);
     assert_eq!(net.node(1).ignored(), ignored + 2);
     assert_eq!(net.log(1), [1, 1]);
 }
 
-// async-raft 9540c904: a follower deleted what followed `previous`, committed or not.
+// async-raft 9540c904: a follower deleted all entries after `previous`, committed or not.
 #[test]
-fn a_late_append_does_not_delete_what_came_after_it() {
+fn delayed_append_does_not_truncate() {
     let mut net = Net::new(3);
     net.elect(1);
     for _ in 0..3 {
@@ -33,19 +34,20 @@ fn a_late_append_does_not_delete_what_came_after_it() {
     }
     net.heartbeat(1);
     let late = append(1, at(1, 1), &[], 0);
-    net.hear(2, 1, late);
+    net.inject(2, 1, late);
     assert_eq!((net.log(2).len(), net.commit(2)), (4, 4));
 }
 
 // etcd `async_storage_writes_append_aba_race`: the acknowledgement of an overwritten entry must
-// not count for the one that took its place.
+// not count for its replacement.
 #[test]
-fn a_late_disk_acknowledgement_does_not_count_for_what_replaced_the_entry() {
+fn fsync_of_overwritten_entry_does_not_count() {
     let mut net = Net::with_logs(3, &[&[1], &[1, 2, 2], &[1, 3]]);
     net.sync_at_once(false);
-    net.hear(1, 2, append(3, at(1, 1), &[entry(2, 2), entry(2, 3)], 0));
-    net.hear(1, 3, append(4, at(1, 1), &[entry(3, 2)], 0));
+    net.inject(1, 2, append(3, at(1, 1), &[entry(2, 2), entry(2, 3)], 0));
+    net.inject(1, 3, append(4, at(1, 1), &[entry(3, 2)], 0));
     assert_eq!(net.log(1), [1, 3]);
+
     // The first two records are those of the first append.
     net.sync_up_to(1, 2);
     assert_eq!(net.node(1).durable_index(), Index(1));
@@ -55,9 +57,9 @@ fn a_late_disk_acknowledgement_does_not_count_for_what_replaced_the_entry() {
     assert_eq!(net.take(1, 3), [reply(4, 0, matched(2))]);
 }
 
-// etcd raft#8, raft-rs#489: the leader's own copy is one of the quorum only once durable.
+// etcd raft#8, raft-rs#489: the leader's own copy counts towards the quorum only once durable.
 #[test]
-fn a_leader_counts_its_own_entries_only_when_durable() {
+fn leader_counts_itself_only_when_durable() {
     let mut net = Net::new(2);
     net.elect(1);
     net.sync_at_once(false);
@@ -67,13 +69,13 @@ fn a_leader_counts_its_own_entries_only_when_durable() {
     net.sync(2);
     net.deliver_all();
     assert_eq!(net.node(2).durable_index(), Index(2), "the peer has it");
-    assert_eq!((net.commit(1), net.ending(request)), (1, None));
+    assert_eq!((net.commit(1), net.completion(request)), (1, None));
     net.sync(1);
-    assert_eq!(net.ending(request), Some(Ending::Committed(Index(2))));
+    assert_eq!(net.completion(request), Some(Completion::Committed(Index(2))));
 }
 
 #[test]
-fn a_quorum_of_followers_commits_while_the_leaders_disk_is_slow() {
+fn followers_commit_despite_slow_leader_disk() {
     let mut net = Net::new(3);
     net.elect(1);
     net.sync_at_once(false);
@@ -84,39 +86,39 @@ fn a_quorum_of_followers_commits_while_the_leaders_disk_is_slow() {
     net.sync(3);
     net.deliver_all();
     assert_eq!(net.node(1).durable_index(), Index(1));
-    assert_eq!(net.ending(request), Some(Ending::Committed(Index(2))));
+    assert_eq!(net.completion(request), Some(Completion::Committed(Index(2))));
 }
 
-// logcabin#44, CCF#4472: a copy on every node is not a commit while its term is over.
+// logcabin#44, CCF#4472: an entry of an older term is not committed just because all nodes have it.
 #[test]
-fn entries_of_older_terms_wait_for_one_of_the_current_term() {
+fn older_entries_wait_for_current_term() {
     let mut net = Net::with_logs(1, &[&[1, 1], &[1, 1], &[1, 1]]);
     net.time_out(1);
     while net.role(1) != Role::Leader {
         net.deliver(0);
     }
     net.wire.clear();
-    net.hear(1, 2, reply(2, 0, matched(2)));
-    net.hear(1, 3, reply(2, 0, matched(2)));
+    net.inject(1, 2, reply(2, 0, matched(2)));
+    net.inject(1, 3, reply(2, 0, matched(2)));
     assert_eq!(net.commit(1), 0);
     net.heartbeat(1);
     assert_eq!(net.commit(1), 3);
 }
 
-// CCF#5674: what is committed stays so at a leader that becomes a follower.
+// CCF#5674: committed entries must stay committed when a leader becomes a follower.
 #[test]
-fn stepping_down_does_not_roll_back_the_commit_index() {
+fn step_down_keeps_commit_index() {
     let mut net = Net::new(3);
     net.elect(1);
     net.propose(1);
     net.settle();
-    net.hear(1, 2, vote(7, at(0, 0)));
+    net.inject(1, 2, vote(7, at(0, 0)));
     assert_eq!((net.role(1), net.commit(1), net.log(1)), (Role::Follower, 2, vec![1, 1]));
 }
 
 // CCF#5927, raft-rs#557, etcd raft#149: late rejections pushed `next` to or below `match`.
 #[test]
-fn a_late_conflict_does_not_take_the_leader_below_what_matches() {
+fn next_index_stays_above_match_index() {
     let mut net = Net::new(3);
     net.elect(1);
     for _ in 0..4 {
@@ -124,23 +126,26 @@ fn a_late_conflict_does_not_take_the_leader_below_what_matches() {
         net.settle();
     }
     net.heartbeat(1);
+
     for (previous, hint) in [(0, at(0, 0)), (3, at(0, 0)), (5, at(0, 0)), (5, at(1, 2))] {
-        let sent = net.hear(1, 2, reply(1, 0, conflict(previous, hint)));
+        let sent = net.inject(1, 2, reply(1, 0, conflict(previous, hint)));
         assert_eq!(sent, [], "previous {previous}");
     }
+
     net.propose(1);
     net.flush();
     assert!(matches!(net.take(1, 2)[..],
         [Message::Append { previous, .. }] if previous == at(1, 5)));
-    // A conflict beyond what matches counts, and its hint does not lead below it either.
-    let sent = net.hear(1, 3, reply(1, 0, conflict(6, at(0, 0))));
+
+    // A conflict above the match index is processed, but its hint is clamped to the match index.
+    let sent = net.inject(1, 3, reply(1, 0, conflict(6, at(0, 0))));
     assert!(matches!(sent[..],
         [Message::Append { previous, .. }] if previous == at(1, 5)));
 }
 
 // yugabyte#32876, async-raft 6d53aa12: a hint that never reaches the true conflict.
 #[test]
-fn conflict_hints_reach_agreement_in_at_most_one_append_per_term_whatever_the_logs() {
+fn backtracking_takes_one_append_per_term() {
     let mut random = Seeded::new(32_876);
     for _ in 0..2_000 {
         let mut shared: Vec<u64> = Vec::new();
@@ -156,6 +161,7 @@ fn conflict_hints_reach_agreement_in_at_most_one_append_per_term_whatever_the_lo
         let (mut own, mut other) = (shared.clone(), shared.clone());
         grow(&mut own, &mut random, 0);
         grow(&mut other, &mut random, 1);
+
         let mut net = Net::with_logs(40, &[&own, &other, &[]]);
         net.partition(&[2]);
         net.time_out(1);
@@ -167,6 +173,7 @@ fn conflict_hints_reach_agreement_in_at_most_one_append_per_term_whatever_the_lo
             appends += usize::from((net.wire[0].source.0, net.wire[0].target.0) == (1, 2));
             net.deliver(0);
         }
+
         assert_eq!(net.log(2), net.log(1), "{own:?} {other:?}");
         let mut terms = [own.clone(), other.clone()].concat();
         terms.sort_unstable();
@@ -177,19 +184,19 @@ fn conflict_hints_reach_agreement_in_at_most_one_append_per_term_whatever_the_lo
 
 // tikv#528, etcd#10166: a commit index beyond the follower's log.
 #[test]
-fn a_commit_index_beyond_the_log_is_taken_as_far_as_the_log_matches() {
+fn commit_index_is_capped_at_match() {
     let mut net = Net::with_logs(1, &[&[1], &[1, 1], &[1, 1]]);
-    net.hear(1, 2, append(1, at(0, 0), &[], u64::MAX));
+    net.inject(1, 2, append(1, at(0, 0), &[], u64::MAX));
     assert_eq!(net.commit(1), 0);
-    net.hear(1, 2, append(1, at(1, 1), &[], u64::MAX));
+    net.inject(1, 2, append(1, at(1, 1), &[], u64::MAX));
     assert_eq!(net.commit(1), 1);
 }
 
-// openraft#898: a node whose disk was wiped came back under its name, and its leader panicked.
-// Raft does not tolerate this: the node may vote twice in a term. The guarantee is only that its
-// leader neither panics nor floods it, and leaves it behind until the next election.
+// openraft#898: a node with a wiped disk rejoined under the same ID, and its leader panicked. Raft
+// does not tolerate this, because the node may vote twice in a term. The only guarantee is that the
+// leader neither panics nor floods the node, which does not catch up until the next election.
 #[test]
-fn a_wiped_node_is_neither_flooded_nor_trusted_by_its_leader() {
+fn leader_does_not_flood_wiped_node() {
     let mut net = Net::new(3);
     net.elect(1);
     for _ in 0..3 {
@@ -197,10 +204,12 @@ fn a_wiped_node_is_neither_flooded_nor_trusted_by_its_leader() {
         net.settle();
     }
     net.heartbeat(1);
+
     net.wipe(3);
     let request = net.propose(1);
     net.settle();
-    assert!(matches!(net.ending(request), Some(Ending::Committed(_))));
+    assert!(matches!(net.completion(request), Some(Completion::Committed(_))));
+
     for _ in 0..20 {
         net.time_out(1);
         let mut to_wiped = 0;
@@ -211,6 +220,7 @@ fn a_wiped_node_is_neither_flooded_nor_trusted_by_its_leader() {
         assert!(to_wiped <= 2, "{to_wiped} messages in a heartbeat");
     }
     assert!(net.log(3).is_empty());
+
     net.cut(1, 2);
     net.cut(1, 3);
     net.run_ms(2_000);
@@ -220,7 +230,7 @@ fn a_wiped_node_is_neither_flooded_nor_trusted_by_its_leader() {
 
 // redpanda#31642: a commit index that came before the entries were flushed was forgotten.
 #[test]
-fn a_follower_that_flushes_late_still_learns_what_is_committed() {
+fn follower_learns_commit_before_fsync() {
     let mut net = Net::new(3);
     net.elect(1);
     net.sync_at_once(false);
@@ -230,10 +240,12 @@ fn a_follower_that_flushes_late_still_learns_what_is_committed() {
     net.sync(1);
     net.sync(2);
     net.deliver_all();
-    assert!(matches!(net.ending(request), Some(Ending::Committed(_))));
+    assert!(matches!(net.completion(request), Some(Completion::Committed(_))));
+
     net.heartbeat(1);
     assert_eq!((net.node(3).durable_index(), net.commit(3)), (Index(1), 2));
-    // Its copy is lost with the power; the leader's memory of it must not be.
+
+    // Node 3 loses its unsynced copy in a crash, so the leader must resend the entry.
     net.crash(3, 0);
     net.restart(3);
     assert_eq!((net.log(3).len(), net.commit(3)), (1, 0));
@@ -245,7 +257,7 @@ fn a_follower_that_flushes_late_still_learns_what_is_committed() {
 
 // etcd `heartbeat_resp_recovers_from_probing`, `replicate_pause`: a lost append, in either mode.
 #[test]
-fn a_lost_probe_is_sent_again_with_the_next_heartbeat() {
+fn heartbeat_resends_lost_probe() {
     let mut net = Net::new(3);
     net.time_out(1);
     while net.role(1) != Role::Leader {
@@ -257,7 +269,7 @@ fn a_lost_probe_is_sent_again_with_the_next_heartbeat() {
 }
 
 #[test]
-fn lost_appends_of_a_full_window_are_sent_again_after_the_next_heartbeat() {
+fn heartbeat_recovers_lost_window() {
     let mut net = Net::with(3, |config| config.appends_in_flight_max(2).unwrap());
     net.elect(1);
     for _ in 0..5 {
@@ -270,7 +282,7 @@ fn lost_appends_of_a_full_window_are_sent_again_after_the_next_heartbeat() {
 }
 
 #[test]
-fn no_more_appends_are_under_way_to_a_peer_than_the_window_allows() {
+fn window_limits_appends_in_flight() {
     let mut net = Net::with(2, |config| config.appends_in_flight_max(3).unwrap());
     net.elect(1);
     for _ in 0..10 {
@@ -282,17 +294,18 @@ fn no_more_appends_are_under_way_to_a_peer_than_the_window_allows() {
     assert_eq!(net.commit(1), 11);
 }
 
-// logcabin#160, etcd's flow-control tests: an entry heavier than the limit travels alone.
+// logcabin#160, etcd's flow-control tests: an entry above the size limit is sent alone.
 #[test]
-fn an_entry_heavier_than_an_append_still_travels() {
+fn oversized_entry_is_sent_alone() {
     let mut net = Net::with(3, |config| config.append_bytes_max(1).unwrap());
     net.elect(1);
     net.partition(&[3]);
     let requests: Vec<_> = (0..5).map(|_| net.propose(1)).collect();
     net.settle();
     for request in requests {
-        assert!(matches!(net.ending(request), Some(Ending::Committed(_))));
+        assert!(matches!(net.completion(request), Some(Completion::Committed(_))));
     }
+
     net.heal();
     net.time_out(1);
     while !net.wire.is_empty() {
@@ -305,46 +318,48 @@ fn an_entry_heavier_than_an_append_still_travels() {
 }
 
 #[test]
-fn a_leader_that_crashes_before_its_disk_has_an_entry_does_not_lead_the_term_again() {
+fn leader_crash_before_fsync_forces_new_term() {
     let mut net = Net::new(3);
     net.elect(1);
     net.sync_at_once(false);
     net.propose(1);
     net.flush();
     net.deliver_all();
+
     net.crash(1, 0);
     net.restart(1);
     assert_eq!((net.log(1), net.durable(1).vote), (vec![1], Some(NodeId(1))));
+
     net.sync_at_once(true);
     net.sync(2);
     net.sync(3);
     net.run_ms(2_000);
     let leader = net.leader().unwrap();
     assert!(net.term(leader) >= 2);
-    // The entry reached a quorum early: whoever leads has it.
+    // The entry reached a quorum before the crash, so any new leader has it.
     assert_eq!(net.log(leader)[..2], [1, 1]);
     net.check_end();
 }
 
-// CCF `rollback_safety`: what a follower stored in an older term, it may
-// have overwritten since.
+// CCF `rollback_safety`: entries that a follower acknowledged in an older term may have been
+// overwritten since.
 #[test]
-fn an_answer_of_an_older_term_counts_for_nothing() {
+fn stale_append_response_is_ignored() {
     let mut net = Net::with_logs(1, &[&[1], &[1], &[1]]);
     net.time_out(1);
     while net.role(1) != Role::Leader {
         net.deliver(0);
     }
     net.wire.clear();
-    net.hear(1, 2, reply(1, 0, matched(2)));
+    net.inject(1, 2, reply(1, 0, matched(2)));
     assert_eq!((net.term(1), net.commit(1)), (2, 0));
     net.heartbeat(1);
     assert_eq!(net.commit(1), 2);
 }
 
-// Ours: an append that overtakes another conflicts, as if the other were lost.
+// Specific to this crate: an append that overtakes another causes a conflict, like a lost append.
 #[test]
-fn reordering_neither_stops_replication_nor_multiplies_its_messages() {
+fn reordering_does_not_amplify_traffic() {
     for seed in 0..50 {
         let mut net = Net::seeded(3, seed, |config| config, |_| Vec::new());
         net.elect(1);
@@ -352,9 +367,10 @@ fn reordering_neither_stops_replication_nor_multiplies_its_messages() {
         let mut messages = 0;
         let mut deliver_any = |net: &mut Net| {
             messages += 1;
-            let place = random.choose(net.wire.len() as u64) as usize;
-            net.deliver(place);
+            let index = random.choose(net.wire.len() as u64) as usize;
+            net.deliver(index);
         };
+
         for _ in 0..200 {
             net.propose(1);
             net.flush();
@@ -365,17 +381,18 @@ fn reordering_neither_stops_replication_nor_multiplies_its_messages() {
         while !net.wire.is_empty() {
             deliver_any(&mut net);
         }
+
         net.heartbeat(1);
         net.heartbeat(1);
         assert!(net.ids().all(|id| net.commit(id) == 201), "seed {seed}");
-        // In order it takes four messages per proposal.
+        // In-order delivery takes four messages per proposal.
         assert!(messages <= 200 * 4, "{messages} messages, seed {seed}");
     }
 }
 
-// An answer that claims more than the leader ever sent must not count for what it appends later.
+// A match index beyond the leader's log must not count for entries that are appended later.
 #[test]
-fn an_answer_beyond_the_log_does_not_count_for_later_entries() {
+fn ack_beyond_log_is_ignored() {
     use raft_core::{Config, Index, Message, Raft, Request, Term, Verdict};
     use transport::{
         Context, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Time, Token,
@@ -393,6 +410,7 @@ fn an_answer_beyond_the_log_does_not_count_for_later_entries() {
         raft.step(durable, &mut Context::new(now, now, &mut choices, &mut effects));
         effects.drain().for_each(drop);
     };
+
     let (term, granted, from) = (Term(1), true, voters[1]);
     step(&mut raft, start, Input::Start);
     step(&mut raft, later, Input::Wake);
@@ -400,12 +418,14 @@ fn an_answer_beyond_the_log_does_not_count_for_later_entries() {
     step(&mut raft, later, Input::Message { from, message });
     let message = Message::VoteReply { term, granted };
     step(&mut raft, later, Input::Message { from, message });
+
     let verdict = Verdict::Matched { index: Index(9) };
     let message = Message::AppendReply { term, round: 0, verdict };
     step(&mut raft, later, Input::Message { from, message });
+
     let (id, command) = (RequestId(1), 7);
     step(&mut raft, later, Input::Request(Request::Propose { id, command }));
     step(&mut raft, later, Input::Wake);
-    assert_eq!(raft.log().last().index, Index(2), "it leads, and has appended");
-    assert_eq!(raft.commit(), Index(0), "nobody has stored the entry");
+    assert_eq!(raft.log().last().index, Index(2), "the leader has appended the proposal");
+    assert_eq!(raft.commit(), Index(0), "no follower has stored the entry");
 }

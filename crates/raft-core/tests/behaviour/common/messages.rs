@@ -18,16 +18,16 @@ pub(crate) fn append(
 }
 
 /// The round number of catch-up messages.
-pub(crate) const LOAN: u64 = u64::MAX;
+pub(crate) const CATCH_UP: u64 = u64::MAX;
 
 /// A catch-up response with entries.
-pub(crate) fn loan(term: u64, previous: Position, entries: &[Batch<u64>]) -> Message<u64> {
+pub(crate) fn log_response(term: u64, previous: Position, entries: &[Batch<u64>]) -> Message<u64> {
     Message::Append {
         term: Term(term),
         previous,
         entries: Entries::new(entries.iter().cloned()).unwrap(),
         commit: Index(0),
-        round: LOAN,
+        round: CATCH_UP,
     }
 }
 
@@ -66,18 +66,18 @@ pub(crate) fn vote_reply(term: u64, granted: bool) -> Message<u64> {
     Message::VoteReply { term, granted }
 }
 
-/// Whether the one answer grants what was asked.
-pub(crate) fn granted(answers: &[Message<u64>]) -> bool {
-    match answers {
+/// Whether the single response grants the vote or pre-vote.
+pub(crate) fn granted(responses: &[Message<u64>]) -> bool {
+    match responses {
         [Message::PreVoteReply { granted, .. } | Message::VoteReply { granted, .. }] => *granted,
-        other => panic!("one answer, not {other:?}"),
+        other => panic!("expected one vote response, got {other:?}"),
     }
 }
 
-/// The verdict of the one answer.
-pub(crate) fn verdict(answers: &[Message<u64>]) -> Verdict {
-    match answers {
+/// The verdict of the single `AppendReply`.
+pub(crate) fn verdict(responses: &[Message<u64>]) -> Verdict {
+    match responses {
         [Message::AppendReply { verdict, .. }] => *verdict,
-        other => panic!("one answer, not {other:?}"),
+        other => panic!("expected one AppendReply, got {other:?}"),
     }
 }

@@ -4,9 +4,9 @@
 //! lives in memory; a disk that reports its writes out of order (openraft#1960), because a token
 //! covers all earlier records.
 
+mod catch_up;
 mod elections;
 mod embedding;
-mod loans;
 mod members;
 mod reads;
 mod replication;
