@@ -9,7 +9,8 @@ use std::error::Error;
 
 use paxos_core::{Config, Event, Paxos, QuorumSystem, Request};
 use simulator::{SimulationReport, SimulatorError, Specification};
-use transport::{Choose, Ended, NodeId, RequestId};
+use transport::environment::Choose;
+use transport::{Ended, NodeId, RequestId};
 
 fn campaign(configs: &[Config]) -> Result<SimulationReport, SimulatorError> {
     // The specification: the first proposal wins, and every proposal returns the winner.
@@ -28,12 +29,12 @@ fn campaign(configs: &[Config]) -> Result<SimulationReport, SimulatorError> {
 fn main() -> Result<(), Box<dyn Error>> {
     let nodes = [0, 1, 2].map(NodeId);
     let majority = QuorumSystem::majority(nodes)?;
-    let mut configs = nodes.map(|node| Config::new(node, majority.clone()).expect("a member"));
+    let mut configs = nodes.map(|node| Config::new(node, majority.clone()).expect("valid node"));
     let correct = campaign(&configs)?;
     println!("majority quorums: {correct}\n");
     assert!(correct.holds());
 
-    // The last node does not know of its peers, so its quorum does not intersect theirs.
+    // The last node is configured without its peers, so its quorum does not intersect theirs.
     configs[2] = Config::new(nodes[2], QuorumSystem::majority([nodes[2]])?)?;
     let broken = campaign(&configs)?;
     println!("disjoint quorums: {broken}");

@@ -12,16 +12,16 @@ use simulator::{
 };
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
-/// Node 0 answers. Every other node has slots, each with one ping on its way; a ping that has not
-/// come back in time is sent again.
+/// Node 0 echoes pings. Every other node keeps one ping in flight per slot, and resends it after a
+/// timeout.
 struct Ping {
     /// Round and time of the last ping, per slot.
     slots: Vec<(u64, Time)>,
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
     check_at: Option<Time>,
 }
 
-/// Slots a node, and the bits of a message that name one.
+/// The maximum number of slots per node. A message encodes `round * SLOTS + slot`.
 const SLOTS: u64 = 64;
 
 impl Ping {
@@ -50,16 +50,16 @@ impl Process for Ping {
             }
             Input::Start => {
                 (0..self.slots.len()).for_each(|slot| self.send(slot, cx));
-                self.check_at = self.patience.map(|patience| cx.now() + patience);
+                self.check_at = self.timeout.map(|timeout| cx.now() + timeout);
             }
             _ => {
-                let patience = self.patience.unwrap_or_default();
+                let timeout = self.timeout.unwrap_or_default();
                 for slot in 0..self.slots.len() {
-                    if cx.now() >= self.slots[slot].1 + patience {
+                    if cx.now() >= self.slots[slot].1 + timeout {
                         self.send(slot, cx);
                     }
                 }
-                self.check_at = Some(cx.now() + patience);
+                self.check_at = Some(cx.now() + timeout);
             }
         }
     }
@@ -70,12 +70,12 @@ impl Process for Ping {
 }
 
 impl Recover for Ping {
-    /// How many slots there are, and how long to wait for an answer.
+    /// The number of slots, and the response timeout.
     type Config = (usize, Option<Duration>);
     type Error = Infallible;
 
     fn recover(config: &Self::Config, _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { slots: vec![(0, Time::ZERO); config.0], patience: config.1, check_at: None })
+        Ok(Self { slots: vec![(0, Time::ZERO); config.0], timeout: config.1, check_at: None })
     }
 }
 
@@ -98,8 +98,8 @@ impl<P: Simulated> Workload<P> for Until {
     }
 }
 
-/// Processor time of this thread so far, in nanoseconds; 0 where the system does not tell.
-fn processor_ns() -> u64 {
+/// The CPU time of this thread in nanoseconds, or 0 if the system does not report it.
+fn cpu_time_ns() -> u64 {
     let text = fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     text.split(' ').next().and_then(|word| word.parse().ok()).unwrap_or(0)
 }
@@ -111,23 +111,25 @@ fn measure(
     span: Duration,
 ) -> Result<(), SimulatorError> {
     let has_faults = !settings.plan.enabled().is_empty();
-    let patience = has_faults.then_some(Duration::from_millis(50));
+    let timeout = has_faults.then_some(Duration::from_millis(50));
     let config = |node| {
-        if node == 0 { (0, None) } else { (in_flight, patience) }
+        if node == 0 { (0, None) } else { (in_flight, timeout) }
     };
     let configs: Vec<_> = (0..settings.nodes).map(config).collect();
+
     let mut rates = Vec::new();
     let mut last: Option<Outcome> = None;
     for seed in 0..7 {
         let mut tape = Tape::seeded(seed);
         tape.reserve(64 << 20);
-        let before_ns = processor_ns();
+        let before_ns = cpu_time_ns();
         let outcome = run::<Ping, _, _>(settings, &configs, &mut Until(span), &mut (), tape)?;
-        let took_ns = processor_ns().saturating_sub(before_ns).max(1);
+        let took_ns = cpu_time_ns().saturating_sub(before_ns).max(1);
         rates.push(outcome.messages as f64 * 1e3 / took_ns as f64);
         assert!(outcome.holds(), "{:?}", outcome.violation);
         last = Some(outcome);
     }
+
     rates.sort_by(f64::total_cmp);
     if let Some(outcome) = last {
         println!(
@@ -147,7 +149,7 @@ fn measure(
 }
 
 fn main() -> Result<(), SimulatorError> {
-    let quiet = |nodes| Settings {
+    let fault_free = |nodes| Settings {
         links: Links::Reordering,
         delay: Delay::Uniform { min_ns: 1_000_000, max_ns: 10_000_000 },
         progress_ns: u64::MAX,
@@ -155,18 +157,19 @@ fn main() -> Result<(), SimulatorError> {
         ..Settings::new(nodes)
     };
     let minutes = |count: u64| Duration::from_secs(60 * count);
-    measure("1 in flight", &quiet(2), 1, minutes(300))?;
-    measure("4 clients x 64 in flight", &quiet(5), 64, minutes(2))?;
-    let fifo = Settings { links: Links::Fifo, ..quiet(5) };
+
+    measure("1 in flight", &fault_free(2), 1, minutes(300))?;
+    measure("4 clients x 64 in flight", &fault_free(5), 64, minutes(2))?;
+    let fifo = Settings { links: Links::Fifo, ..fault_free(5) };
     measure("4 clients x 64, links in order", &fifo, 64, minutes(2))?;
 
     let chaos_ns = 120_000_000_000;
-    let stormy = Settings { plan: storm(), chaos_ns, ..quiet(5) };
-    measure("4 clients x 64, faults on", &stormy, 64, minutes(2))
+    let faulty = Settings { plan: fault_plan(), chaos_ns, ..fault_free(5) };
+    measure("4 clients x 64, faults on", &faulty, 64, minutes(2))
 }
 
-/// Every fault that does not stop a process without a log.
-fn storm() -> FaultPlan {
+/// Enables every kind of fault that a process without a log can tolerate.
+fn fault_plan() -> FaultPlan {
     let every_second = Some(Episodes { gap_ns: 1_000_000_000, length_ns: 100_000_000 });
     FaultPlan {
         loss_ppm: 10_000,

@@ -45,6 +45,7 @@ impl Choices {
             self.push_plain(value);
             return;
         }
+
         let length = bits.div_ceil(7);
         let word = (value << length) | (1 << (length - 1));
         let end = self.bytes.len() + length as usize;
@@ -121,6 +122,7 @@ fn read(bytes: &[u8], position: &mut usize) -> Option<u64> {
         *position += 9;
         return Some(u64::from_le_bytes(rest.try_into().ok()?));
     }
+
     let length = first.trailing_zeros() as usize + 1;
     let entry = bytes.get(*position..*position + length)?;
     *position += length;
@@ -166,6 +168,8 @@ impl FromStr for Choices {
                 _ => return Err(malformed(index * 2)),
             }
         }
+
+        // Count the entries. Leftover bytes mean that the last entry is truncated.
         let (mut entries, mut position) = (0, 0);
         while read(&bytes, &mut position).is_some() {
             entries += 1;
@@ -196,7 +200,7 @@ mod tests {
     use quickcheck::quickcheck;
 
     quickcheck! {
-        fn entries_of_every_size_come_back(values: Vec<(u64, u8)>) -> bool {
+        fn values_of_every_size_round_trip(values: Vec<(u64, u8)>) -> bool {
             let values: Vec<u64> = values.iter().map(|(value, shift)| value >> (shift % 64)).collect();
             let choices: Choices = values.iter().copied().collect();
             let text = choices.to_string();
@@ -208,13 +212,13 @@ mod tests {
                 && values[values.len() - zeros..].iter().all(|&value| value == 0)
         }
 
-        fn any_text_is_read_or_refused(text: String) -> bool {
+        fn parsing_arbitrary_text_does_not_panic(text: String) -> bool {
             text.parse::<Choices>().is_ok() || text.parse::<Choices>().is_err()
         }
     }
 
     #[test]
-    fn cut_off_text_is_refused() {
+    fn malformed_text_is_rejected() {
         let choices: Choices = [u64::MAX, 1 << 40].into_iter().collect();
         let text = choices.to_string();
         assert_eq!(

@@ -49,13 +49,14 @@ impl Clock {
         if self.drift_ppm == 0 {
             return elapsed;
         }
+
         // The smallest t with floor(t * rate) >= elapsed is ceil(elapsed / rate).
         let rate = (MILLION + self.drift_ppm) as u128;
         let reached = (u128::from(elapsed) * MILLION as u128).div_ceil(rate);
         u64::try_from(reached).unwrap_or(u64::MAX)
     }
 
-    /// `floor(now * rate)`, without leaving 64 bits.
+    /// Computes `floor(now * rate)` in 64-bit arithmetic.
     #[inline]
     const fn elapsed(&self, now_ns: u64) -> u64 {
         if self.drift_ppm == 0 {
@@ -74,7 +75,7 @@ mod tests {
     use quickcheck::quickcheck;
 
     quickcheck! {
-        fn a_wake_is_never_early_and_never_needlessly_late(start: u32, ppm: i32, deadline: u64) -> bool {
+        fn reached_at_is_earliest_time_past_deadline(start: u32, ppm: i32, deadline: u64) -> bool {
             let clock = Clock::new(u64::from(start), i64::from(ppm % 500_000), 0);
             let deadline = Time::from_nanos(deadline >> 8);
             let reached = clock.reached_at(deadline);
@@ -82,7 +83,7 @@ mod tests {
                 && (reached == 0 || clock.monotonic(reached - 1) < deadline)
         }
 
-        fn the_monotonic_clock_never_goes_back(ppm: i32, earlier: u32, later: u32) -> bool {
+        fn monotonic_clock_never_decreases(ppm: i32, earlier: u32, later: u32) -> bool {
             let clock = Clock::new(0, i64::from(ppm % 500_000), 0);
             let (earlier, later) = (earlier.min(later), earlier.max(later));
             clock.monotonic(earlier.into()) <= clock.monotonic(later.into())
@@ -90,7 +91,7 @@ mod tests {
     }
 
     quickcheck! {
-        fn drift_is_the_floor_of_the_exact_product(now: u64, ppm: i32) -> bool {
+        fn drift_matches_exact_arithmetic(now: u64, ppm: i32) -> bool {
             let ppm = i64::from(ppm % 500_000);
             let exact = u128::from(now) * (1_000_000 + ppm) as u128 / 1_000_000;
             u128::from(Clock::new(0, ppm, 0).elapsed(now)) == exact.min(u128::from(u64::MAX))
@@ -106,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_jump_moves_the_wall_and_nothing_else() {
+    fn jump_affects_only_wall_clock() {
         let mut clock = Clock::new(5, 0, 0);
         let (monotonic, wall) = (clock.monotonic(10), clock.wall(10));
         clock.jump(-7);
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deadline_beyond_time_never_comes() {
+    fn maximum_deadline_is_never_reached() {
         assert_eq!(Clock::new(0, -100, 0).reached_at(Time::MAX), u64::MAX);
     }
 }

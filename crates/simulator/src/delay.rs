@@ -74,7 +74,7 @@ impl Delay {
     /// [`LONGEST_NS`](Self::LONGEST_NS), a Pareto minimum is zero, a weight exceeds one million, or
     /// an exponent is outside 2 to 64.
     pub const fn check(&self) -> Result<(), SimulatorError> {
-        let (least, most) = match *self {
+        let (shortest, longest) = match *self {
             Self::Constant { ns } => (ns, ns),
             Self::Uniform { min_ns, max_ns } => (min_ns, max_ns),
             Self::Exponential { min_ns, mean_ns } => (min_ns, min_ns.saturating_add(mean_ns)),
@@ -93,12 +93,13 @@ impl Delay {
                 if mean_ns > max_ns { (mean_ns, max_ns) } else { (min_ns, max_ns) }
             }
         };
-        if least > most {
+
+        if shortest > longest {
             return Err(SimulatorError::BadDelay {
                 reason: "must not have a minimum above its maximum",
             });
         }
-        if most > Self::LONGEST_NS {
+        if longest > Self::LONGEST_NS {
             return Err(SimulatorError::BadDelay { reason: "must not exceed a day" });
         }
         Ok(())
@@ -116,8 +117,8 @@ impl Delay {
             }
             Self::LongTail { min_ns, max_ns } => {
                 // x = min / sqrt(1 - u): the inverse of the tail's probability.
-                let left = u128::from(UNIT - tape.draw(UNIT)) << 32;
-                let drawn = (u128::from(min_ns) << 32) / left.isqrt();
+                let complement = u128::from(UNIT - tape.draw(UNIT)) << 32;
+                let drawn = (u128::from(min_ns) << 32) / complement.isqrt();
                 (drawn as u64).min(max_ns)
             }
             Self::Mixture { exponential_ppm, mean_ns, min_ns, exponent, max_ns } => {
@@ -173,11 +174,12 @@ const UNIT: u64 = 1 << 32;
 
 const MILLION: u32 = 1_000_000;
 
-/// `e^(x / 2^32)`, times 2^32, for x up to 33 ln 2: what [`minus_ln`] gives.
+/// `e^(x / 2^32)`, times 2^32, for arguments up to 33 ln 2, which covers the range of [`minus_ln`].
 fn exp(x: u64) -> u128 {
     const LOG2_E: u128 = 6_196_328_018; // 1 / ln 2 times 2^32
     let log2 = (u128::from(x) * LOG2_E) >> 32;
-    // A root of two for each bit of the fraction.
+
+    // Multiply by the corresponding root of two for each set bit of the fraction.
     let mut power: u128 = 1 << 62;
     for (bit, root) in (0..32).zip(ROOTS) {
         if log2 >> (31 - bit) & 1 == 1 {
@@ -191,11 +193,11 @@ fn exp(x: u64) -> u128 {
 static ROOTS: [u64; 32] = {
     let mut roots = [0; 32];
     let mut root: u128 = 2 << 62;
-    let mut place = 0;
-    while place < 32 {
+    let mut index = 0;
+    while index < 32 {
         root = (root << 62).isqrt();
-        roots[place] = root as u64;
-        place += 1;
+        roots[index] = root as u64;
+        index += 1;
     }
     roots
 };
@@ -204,10 +206,11 @@ static ROOTS: [u64; 32] = {
 #[inline]
 fn minus_ln(u: u64) -> u64 {
     const LN_2: u128 = 2_977_044_472; // ln 2 times 2^32
-    let left = UNIT - u;
-    let bits = 32 - (63 - left.leading_zeros());
+    let complement = UNIT - u;
+    let bits = 32 - (63 - complement.leading_zeros());
+
     // The fraction of the mantissa as 32 bits: eight select a table row, and the rest interpolate.
-    let mantissa = (left << bits) - UNIT;
+    let mantissa = (complement << bits) - UNIT;
     let row = (mantissa >> 24) as usize;
     let low = u64::from(LOG2[row]);
     let high = LOG2.get(row + 1).map_or(UNIT, |&next| u64::from(next));
@@ -255,6 +258,7 @@ mod tests {
         let average = drawn.iter().sum::<f64>() / DRAWS as f64;
         assert!((average / mean - 1.0).abs() < tolerance, "{delay:?}: {average} {mean}");
         assert!((delay.mean_ns() as f64 / mean - 1.0).abs() < 1e-3);
+
         for probability in [0.01, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 0.999] {
             let (got, want) = (drawn[(probability * DRAWS as f64) as usize], quantile(probability));
             assert!(
@@ -266,31 +270,31 @@ mod tests {
     }
 
     #[test]
-    fn a_constant_delay_is_constant() {
+    fn constant_delay_matches_closed_form() {
         assert_closed_form(Delay::Constant { ns: 5_000 }, 5_000.0, |_| 5_000.0, 1e-9);
     }
 
     #[test]
-    fn uniform_delays_have_their_mean_and_quantiles() {
+    fn uniform_delay_matches_closed_form() {
         let delay = Delay::Uniform { min_ns: 1_000_000, max_ns: 3_000_000 };
         assert_closed_form(delay, 2e6, |p| 1e6 + 2e6 * p, 0.01);
     }
 
     #[test]
-    fn exponential_delays_have_their_mean_and_quantiles() {
+    fn exponential_delay_matches_closed_form() {
         let delay = Delay::Exponential { min_ns: 100_000, mean_ns: 1_000_000 };
         assert_closed_form(delay, 1.1e6, |p| 1e5 - 1e6 * (1.0 - p).ln(), 0.02);
     }
 
     #[test]
-    fn long_tailed_delays_have_their_mean_and_quantiles() {
+    fn long_tail_delay_matches_closed_form() {
         let delay = Delay::LongTail { min_ns: 1_000_000, max_ns: 1_000_000_000 };
         assert_closed_form(delay, 2e6 - 1e3, |p| (1e6 / (1.0 - p).sqrt()).min(1e9), 0.03);
     }
 
-    /// LinkedIn on solid-state disks, as published.
+    /// The published fit for LinkedIn on solid-state disks (Bailis et al., 2012).
     #[test]
-    fn a_published_mixture_has_its_mean_and_quantiles() {
+    fn mixture_delay_matches_published_distribution() {
         let delay = Delay::Mixture {
             exponential_ppm: 87_800,
             mean_ns: 602_410,
@@ -298,6 +302,7 @@ mod tests {
             exponent: 10,
             max_ns: 1_000_000_000,
         };
+
         let survival = |x: f64| {
             let pareto = if x < 235e3 { 1.0 } else { (235e3 / x).powi(10) };
             0.0878 * (-x / 602_410.0).exp() + 0.9122 * pareto
@@ -314,12 +319,13 @@ mod tests {
             }
             low
         };
+
         let mean = 0.0878 * 602_410.0 + 0.9122 * 235e3 * 10.0 / 9.0;
         assert_closed_form(delay, mean, quantile, 0.03);
     }
 
     #[test]
-    fn the_integer_exponential_is_within_a_millionth() {
+    fn integer_exp_matches_floating_point() {
         for step in 0..=1_000 {
             let x = 22.87 * f64::from(step) / 1_000.0;
             let ours = exp((x * UNIT as f64) as u64) as f64 / UNIT as f64;
@@ -328,15 +334,16 @@ mod tests {
     }
 
     #[test]
-    fn zero_is_the_shortest_delay_and_more_is_never_shorter() {
+    fn delay_is_monotonic_in_choice() {
         let delays = [
             Delay::Uniform { min_ns: 3, max_ns: 9 },
             Delay::Exponential { min_ns: 3, mean_ns: 1_000_000 },
             Delay::LongTail { min_ns: 3_000, max_ns: 1 << 40 },
         ];
         for delay in delays {
-            let least = delay.draw(&mut Tape::replay([0].into_iter().collect()));
-            assert_eq!(least, [3, 3_000][usize::from(least > 3)]);
+            let shortest = delay.draw(&mut Tape::replay([0].into_iter().collect()));
+            assert_eq!(shortest, [3, 3_000][usize::from(shortest > 3)]);
+
             let mut last = 0;
             for step in 0..=1_000 {
                 let choice = (UNIT - 1) / 1_000 * step;
@@ -350,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn the_integer_logarithm_is_within_a_millionth() {
+    fn integer_ln_matches_floating_point() {
         for step in 1..10_000_u64 {
             let u = step * (UNIT / 10_000);
             let exact = -(1.0 - u as f64 / UNIT as f64).ln();
@@ -361,8 +368,8 @@ mod tests {
     }
 
     #[test]
-    fn impossible_delays_are_refused() {
-        let refused = [
+    fn invalid_delays_are_rejected() {
+        let invalid = [
             Delay::Uniform { min_ns: 2, max_ns: 1 },
             Delay::LongTail { min_ns: 0, max_ns: 1 },
             Delay::LongTail { min_ns: 2, max_ns: 1 },
@@ -378,7 +385,8 @@ mod tests {
             Delay::Constant { ns: u64::MAX },
             Delay::Exponential { min_ns: u64::MAX, mean_ns: 1 },
         ];
-        for delay in refused {
+
+        for delay in invalid {
             assert!(delay.check().is_err(), "{delay:?}");
         }
     }

@@ -45,10 +45,10 @@ pub struct Environment<P: Process> {
     pub(crate) slow: SlowSteps,
     pub(crate) bandwidth: Option<Bandwidth<P::Message>>,
     pub(crate) codec: Option<RoundTrips<P>>,
-    /// Whether every step is told to yield, so that it applies at most one log entry.
+    /// Whether every step must yield, so that it applies at most one log entry.
     pub(crate) always_yields: bool,
     pub(crate) frame_bytes_max: usize,
-    /// The longest delay of a late duplicate. Zero: there are none.
+    /// The longest delay of a late duplicate, or zero for none.
     pub(crate) late_duplicate_ns: u64,
     pub(crate) resumes_unordered: bool,
     pub(crate) stored_logs: Option<StoredLogs<P::Record>>,
@@ -66,7 +66,7 @@ pub(crate) struct Bandwidth<M> {
 pub(crate) struct RoundTrips<P: Process> {
     pub(crate) message: fn(&P::Message, usize) -> Result<P::Message, FrameError>,
     pub(crate) record: fn(&P::Record, usize) -> Result<P::Record, FrameError>,
-    /// Tells a process the limits of the codec, as the runtime does.
+    /// Passes the limits of the codec to a process, as the runtime does.
     pub(crate) fit: fn(&mut P, usize) -> Result<(), String>,
 }
 
@@ -104,7 +104,7 @@ impl<P: Process> Environment<P> {
         self
     }
 
-    /// Asks observers to run even their expensive checks after every step: see
+    /// Makes observers run even their expensive checks after every step: see
     /// [`Cluster::is_thorough`](crate::Cluster::is_thorough). Use it while shrinking, so that a run
     /// ends at the step that broke an invariant.
     #[must_use]
@@ -113,9 +113,9 @@ impl<P: Process> Environment<P> {
         self
     }
 
-    /// Lets a node that resumes after a pause or a slow step read its sources (each peer, the
-    /// clients, the disk) in a random order, as a process does that polls several sockets. The
-    /// inputs of one source keep their order. By default all inputs keep their order of arrival.
+    /// Makes a node that resumes after a pause or a slow step read its sources (each peer, the
+    /// clients, the disk) in a random order, like a process that polls several sockets. The inputs
+    /// of one source keep their order. By default all inputs keep their order of arrival.
     #[must_use]
     pub const fn unordered_resume(mut self) -> Self {
         self.resumes_unordered = true;
@@ -153,7 +153,7 @@ impl<P: Process> Environment<P> {
     /// Passes each message and record through [`Bincode`], the codec of the crate `runtime`, and
     /// continues with the decoded value. A value that fails to decode or exceeds the [frame
     /// limit](Self::frame_bytes_max) is a `codec` violation. As in the runtime, each process is
-    /// told these limits through [`Process::fit`] and [`Process::fit_messages`].
+    /// given these limits through [`Process::fit`] and [`Process::fit_messages`].
     #[must_use]
     pub fn codec(mut self) -> Self
     where

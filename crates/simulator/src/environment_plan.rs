@@ -55,7 +55,7 @@ impl EnvironmentPlan {
             plan.slow_step_ns = if one_in(6) { chaos_ns / 5 } else { 0 };
         }
 
-        // These two encode every message, which is slow.
+        // The codec and the bandwidth limit encode every message, which is slow, so they are rare.
         plan.codec = one_in(10);
         if enabled.contains(Fault::Delay) && enabled.contains(Fault::Loss) && one_in(8) {
             plan.bytes_per_s = Some([100_000, 30_000, 10_000][choices.choose(3) as usize]);
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn each_option_is_on_in_some_seeds_and_off_in_others() {
+    fn swarm_varies_each_option() {
         for simplify in EnvironmentPlan::SIMPLIFICATIONS {
             let is_on = |plan: &EnvironmentPlan| {
                 let mut simpler = plan.clone();
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn all_simplifications_together_turn_everything_off() {
+    fn simplifications_cover_every_option() {
         for mut plan in plans(FaultSet::all()) {
             EnvironmentPlan::SIMPLIFICATIONS.iter().for_each(|simplify| simplify(&mut plan));
             assert_eq!(plan, EnvironmentPlan::default());
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn without_faults_only_the_codec_is_drawn() {
+    fn swarm_without_faults_enables_only_codec() {
         for plan in plans(FaultSet::none()) {
             assert_eq!(EnvironmentPlan { codec: false, ..plan }, EnvironmentPlan::default());
         }

@@ -12,48 +12,53 @@
 
 use transport::{Disk, Effects, Gate, Input, NodeId};
 
+use crate::state::{DiskFaults, Event, Mark, NEVER};
 use crate::stored_log::NodeLog;
 use crate::trace::{Condition, Loss, TraceEvent};
 use crate::triggers::RESTARTS;
-use crate::world::{DiskFaults, Event, Mark, NEVER};
 use crate::{Cluster, Fault, Simulated, WorkloadContext, run::Run};
 
 /// The time until a node that has failed to start tries again.
 const RETRY_NS: u64 = 1_000_000;
 
 impl<P: Simulated> Run<'_, P> {
-    /// Crashes a running node, and schedules its restart after `away_ns`.
-    pub(crate) fn crash(&mut self, node: u32, fault: Fault, away_ns: u64) {
-        let state = &mut self.world.nodes[node as usize];
-        let wire = &mut self.world.wire;
+    /// Crashes a running node, and schedules its restart after `downtime_ns`.
+    pub(crate) fn crash(&mut self, node: u32, fault: Fault, downtime_ns: u64) {
+        let state = &mut self.sim.nodes[node as usize];
+        let engine = &mut self.sim.engine;
+
+        // Discard the volatile state.
         state.process = None;
         state.effects = Effects::new();
         for event in state.held.drain(..) {
             if let Event::Deliver { from, message, .. } = event {
-                wire.lose(from, node, &message, Loss::Crash);
+                engine.lose(from, node, &message, Loss::Crash);
             }
         }
         state.paused_by = None;
-        state.pace.crash();
+        state.timing.crash();
         state.wake_at_ns = NEVER;
-        state.life += 1;
+        state.incarnation += 1;
+
+        // Decide how many records the crash loses.
         let unsynced = state.disk.unsynced();
         let lost = if fault == Fault::LostDisk {
             let disk = core::mem::replace(&mut state.disk, Disk::new());
             state.stored_log = NodeLog::default();
             disk.durable().len() + unsynced
         } else {
-            let least = usize::from(fault == Fault::Torn && unsynced > 0);
-            let lost = match state.stored_log.crash(wire, node) {
+            let lost_min = usize::from(fault == Fault::Torn && unsynced > 0);
+            let lost = match state.stored_log.crash(engine, node) {
                 Some(lost) => lost,
-                None => least + wire.tape.draw((unsynced - least) as u64 + 1) as usize,
+                None => lost_min + engine.tape.draw((unsynced - lost_min) as u64 + 1) as usize,
             };
             state.disk.crash(lost);
             lost
         };
-        wire.counts.add(fault, 1);
-        wire.mark(Mark::Crash, node, fault as u32);
-        wire.hasher.word(lost as u64);
+
+        engine.counts.add(fault, 1);
+        engine.mark(Mark::Crash, node, fault as u32);
+        engine.hasher.word(lost as u64);
         let text = match fault {
             Fault::Torn if lost > 0 => format!(
                 "n{node} crashes while writing: {lost} of {unsynced} unsynced records lost, the first of them torn"
@@ -64,123 +69,133 @@ impl<P: Simulated> Run<'_, P> {
             Fault::LostDisk => format!("n{node} stops and loses its disk with {lost} records"),
             _ => format!("n{node} crashes: {lost} of {unsynced} unsynced records lost"),
         };
-        wire.note_change(node, Condition::Down, text);
-        let life = state.life;
-        let at_ns = wire.now_ns.saturating_add(away_ns);
-        wire.queue.push(at_ns, Event::Restart { node, life });
-        let world = &mut self.world;
-        self.workload.on_crash(NodeId(node), &mut WorkloadContext { world });
-        let (world, configs) = (&self.world, &self.configs);
-        let checked = self.observer.after_crash(NodeId(node), &Cluster { world, configs });
+        engine.note_change(node, Condition::Down, text);
+
+        let incarnation = state.incarnation;
+        let at_ns = engine.now_ns.saturating_add(downtime_ns);
+        engine.queue.push(at_ns, Event::Restart { node, incarnation });
+
+        let sim = &mut self.sim;
+        self.workload.on_crash(NodeId(node), &mut WorkloadContext { sim });
+        let (sim, configs) = (&self.sim, &self.configs);
+        let checked = self.observer.after_crash(NodeId(node), &Cluster { sim, configs });
         if let Err(violation) = checked {
-            self.world.wire.violate(&violation.rule, violation.detail);
+            self.sim.engine.violate(&violation.rule, violation.detail);
         }
     }
 
     /// Executes a crash that waited for this fsync, unless the node has crashed since.
-    pub(crate) fn crash_in_sync(&mut self, node: u32, life: u32, fault: Fault) {
-        if self.world.nodes[node as usize].life != life || self.world.wire.is_healed {
+    pub(crate) fn crash_in_sync(&mut self, node: u32, incarnation: u32, fault: Fault) {
+        if self.sim.nodes[node as usize].incarnation != incarnation || self.sim.engine.is_healed {
             return;
         }
         if fault == Fault::LostDisk {
             self.lose_disk(node);
             return;
         }
-        let away_ns = self.draw_absence(fault);
-        self.crash(node, fault, away_ns);
+        let downtime_ns = self.draw_downtime(fault);
+        self.crash(node, fault, downtime_ns);
     }
 
     /// Crashes a node at the workload's request, unless it has crashed since.
-    pub(crate) fn stop(&mut self, node: u32, life: u32, away_ns: u64) {
-        if self.world.nodes[node as usize].life == life {
-            self.crash(node, Fault::Crash, away_ns);
+    pub(crate) fn stop(&mut self, node: u32, incarnation: u32, downtime_ns: u64) {
+        if self.sim.nodes[node as usize].incarnation == incarnation {
+            self.crash(node, Fault::Crash, downtime_ns);
         }
     }
 
     /// Destroys the disk of a running node, if the workload can replace it now.
     pub(crate) fn lose_disk(&mut self, node: u32) -> bool {
-        let (world, configs) = (&self.world, &self.configs);
-        let config = self.workload.replace_disk(NodeId(node), &Cluster { world, configs });
+        let (sim, configs) = (&self.sim, &self.configs);
+        let config = self.workload.replace_disk(NodeId(node), &Cluster { sim, configs });
         let Some(config) = config else {
             return false;
         };
+
         self.configs.replace(node as usize, config);
-        let away_ns = self.draw_absence(Fault::LostDisk);
-        self.crash(node, Fault::LostDisk, away_ns);
+        let downtime_ns = self.draw_downtime(Fault::LostDisk);
+        self.crash(node, Fault::LostDisk, downtime_ns);
         true
     }
 
     /// Handles the failure of the fsync that just ended.
     pub(crate) fn fail_disk(&mut self, node: u32) {
-        self.world.nodes[node as usize].disk_faults.fails_next = false;
-        let away_ns = self.draw_absence(Fault::DiskFailure);
-        self.crash(node, Fault::DiskFailure, away_ns);
+        self.sim.nodes[node as usize].disk_faults.fails_next = false;
+        let downtime_ns = self.draw_downtime(Fault::DiskFailure);
+        self.crash(node, Fault::DiskFailure, downtime_ns);
     }
 
-    pub(crate) fn restart(&mut self, node: u32, life: u32) {
-        let state = &mut self.world.nodes[node as usize];
-        if state.life != life || state.is_up() || state.is_halted {
+    pub(crate) fn restart(&mut self, node: u32, incarnation: u32) {
+        let state = &mut self.sim.nodes[node as usize];
+        if state.incarnation != incarnation || state.is_up() || state.is_halted {
             return;
         }
-        let wire = &mut self.world.wire;
+
+        let engine = &mut self.sim.engine;
         if let Some(upgraded) = self.workload.reconfigure(NodeId(node)) {
             self.configs.replace(node as usize, upgraded);
         }
+
         let records = state.disk.durable().to_vec();
-        wire.mark(Mark::Restart, node, 0);
-        wire.hasher.word(records.len() as u64);
+        engine.mark(Mark::Restart, node, 0);
+        engine.hasher.word(records.len() as u64);
         let text = format!("n{node} restarts with {} records", records.len());
-        wire.note_change(node, Condition::Up, text);
+        engine.note_change(node, Condition::Up, text);
+
+        // Recovery runs the process's code, so a panic in it is a violation.
         self.is_stepping = true;
         let config = self.configs.get(node as usize);
-        let recovered = config.map(|config| wire.environment.start(config, records));
+        let recovered = config.map(|config| engine.environment.start(config, records));
         self.is_stepping = false;
         match recovered {
             None => return,
             Some(Ok(process)) => state.process = Some(process),
-            Some(Err(error)) => return self.fail_start(node, life, &error),
+            Some(Err(error)) => return self.fail_start(node, incarnation, &error),
         }
+
         state.gate =
             Gate::resume(state.disk.durable_to()).with_waiting_max(self.settings.gated_max);
         state.effects = Effects::resume(state.disk.durable_to());
-        state.detector = wire.environment.detector();
-        let (world, configs) = (&self.world, &self.configs);
-        let checked = self.observer.after_restart(NodeId(node), &Cluster { world, configs });
+        state.detector = engine.environment.detector();
+
+        let (sim, configs) = (&self.sim, &self.configs);
+        let checked = self.observer.after_restart(NodeId(node), &Cluster { sim, configs });
         if let Err(violation) = checked {
-            self.world.wire.violate(&violation.rule, violation.detail);
+            self.sim.engine.violate(&violation.rule, violation.detail);
             return;
         }
-        let world = &mut self.world;
-        self.workload.on_restart(NodeId(node), &mut WorkloadContext { world });
+
+        let sim = &mut self.sim;
+        self.workload.on_restart(NodeId(node), &mut WorkloadContext { sim });
         self.step(node, Input::Start);
         self.on_trigger(node, RESTARTS);
     }
 
     /// Reports a failed recovery, unless the workload has caused it.
-    fn fail_start(&mut self, node: u32, life: u32, error: &str) {
-        let world = &mut self.world;
+    fn fail_start(&mut self, node: u32, incarnation: u32, error: &str) {
+        let sim = &mut self.sim;
         let is_expected =
-            self.workload.on_failed_start(NodeId(node), error, &mut WorkloadContext { world });
+            self.workload.on_failed_start(NodeId(node), error, &mut WorkloadContext { sim });
 
-        let wire = &mut self.world.wire;
+        let engine = &mut self.sim.engine;
         if is_expected {
-            wire.note_change(node, Condition::Down, format!("n{node} does not start: {error}"));
-            wire.queue.push(wire.now_ns + RETRY_NS, Event::Restart { node, life });
+            engine.note_change(node, Condition::Down, format!("n{node} does not start: {error}"));
+            engine.queue.push(engine.now_ns + RETRY_NS, Event::Restart { node, incarnation });
         } else {
-            wire.violate("recovery", format!("n{node} cannot recover from its own log: {error}"));
+            engine.violate("recovery", format!("n{node} cannot recover from its own log: {error}"));
         }
     }
 
     /// Ends every fault of one node.
     pub(crate) fn recover_from_faults(&mut self, node: u32) {
-        let state = &mut self.world.nodes[node as usize];
+        let state = &mut self.sim.nodes[node as usize];
         state.disk_faults = DiskFaults::default();
         if !state.is_up() {
-            let life = state.life;
-            self.restart(node, life);
+            let incarnation = state.incarnation;
+            self.restart(node, incarnation);
         } else if state.paused_by.is_some() {
             let (to, text) = (Condition::Up, &format!("n{node} goes on"));
-            self.world.wire.trace(TraceEvent::Changes { node, to, text });
+            self.sim.engine.trace(TraceEvent::ConditionChanged { node, to, text });
             self.resume(node);
         }
     }

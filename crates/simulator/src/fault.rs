@@ -73,10 +73,10 @@ impl Fault {
     /// [`ALL`](Self::ALL), followed by `LostDisk`.
     pub(crate) const EVERY: [Self; 16] = {
         let mut every = [Self::LostDisk; 16];
-        let mut place = 0;
-        while place < Self::ALL.len() {
-            every[place] = Self::ALL[place];
-            place += 1;
+        let mut index = 0;
+        while index < Self::ALL.len() {
+            every[index] = Self::ALL[index];
+            index += 1;
         }
         every
     };
@@ -293,10 +293,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_name_is_read_back() {
-        for (place, fault) in Fault::EVERY.into_iter().enumerate() {
+    fn fault_names_round_trip() {
+        for (index, fault) in Fault::EVERY.into_iter().enumerate() {
             assert_eq!(fault.name().parse(), Ok(fault));
-            assert_eq!(fault as usize, place, "its place in sets and counts");
+            assert_eq!(fault as usize, index, "the discriminant is the index in sets and counts");
         }
         assert_eq!("all".parse(), Ok(FaultSet::all()));
         assert_eq!("none".parse(), Ok(FaultSet::none()));
@@ -304,9 +304,9 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_fault_is_refused_with_every_valid_name() {
+    fn unknown_fault_error_lists_valid_names() {
         let Err(error) = "loss,quake".parse::<FaultSet>() else {
-            panic!("accepted");
+            panic!("an unknown fault was accepted");
         };
         let text = error.to_string();
         assert!(text.contains("\"quake\""));
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_workload_that_replaces_disks_asks_for_lost_ones() {
+    fn all_excludes_lost_disk() {
         assert!(!FaultSet::all().contains(Fault::LostDisk));
         assert_eq!("all".parse(), Ok(FaultSet::all()));
         let text = "crash,lost-disk";
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn silent_faults_are_those_enabled_and_never_delivered() {
+    fn silent_lists_enabled_faults_never_injected() {
         let mut counts = FaultCounts::default();
         counts.add(Fault::Loss, 1);
         let enabled = [Fault::Loss, Fault::Pause].into_iter().collect();

@@ -137,14 +137,14 @@ mod tests {
     }
 
     #[test]
-    fn the_hash_is_pinned() {
+    fn hash_matches_test_vectors() {
         // Computed independently of this code, from the definition.
         assert_eq!(hash(0_u64), 0xe216_6f5a_d8b5_db1d);
         assert_eq!(hash("simulator"), 0xe437_b85e_f760_3641);
     }
 
     #[test]
-    fn widths_do_not_matter_and_values_do() {
+    fn hash_depends_on_value_not_width() {
         assert_eq!(hash(7_usize), hash(7_u64));
         assert_eq!(hash(-7_isize), hash(-7_i64));
         assert_ne!(hash(7_u64), hash(8_u64));
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn each_single_bit_changes_the_hash() {
+    fn each_bit_changes_hash() {
         let seen: std::collections::BTreeSet<u64> = (0..64).map(|bit| hash(1_u64 << bit)).collect();
         assert_eq!(seen.len(), 64);
     }

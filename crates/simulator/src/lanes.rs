@@ -24,7 +24,7 @@ impl Lanes {
         lanes
     }
 
-    /// The ranges that have nonzero choices, those with the most first.
+    /// The ranges of the lanes that have nonzero choices, in descending order of their count.
     pub(crate) fn busiest(&self) -> Vec<u64> {
         let mut counted: Vec<(usize, u64)> = self
             .0
@@ -41,13 +41,13 @@ impl Lanes {
     }
 
     /// A copy with these choices of a lane set to zero, or `None` if they are all zero already.
-    pub(crate) fn without(&self, range: u64, places: core::ops::Range<usize>) -> Option<Self> {
-        let chunk = self.0.get(&range)?.get(places.clone())?;
+    pub(crate) fn without(&self, range: u64, indexes: core::ops::Range<usize>) -> Option<Self> {
+        let chunk = self.0.get(&range)?.get(indexes.clone())?;
         if chunk.iter().all(|&value| value == 0) {
             return None;
         }
         let mut lanes = self.clone();
-        lanes.0.get_mut(&range)?.get_mut(places)?.fill(0);
+        lanes.0.get_mut(&range)?.get_mut(indexes)?.fill(0);
         Some(lanes)
     }
 }

@@ -89,6 +89,9 @@ pub use shrink::{Shrunk, shrink};
 mod slow_steps;
 pub use slow_steps::SlowSteps;
 
+mod state;
+pub use state::Simulated;
+
 mod step;
 
 mod stored_log;
@@ -100,10 +103,7 @@ pub use tape::Tape;
 mod timeline;
 pub use timeline::{Timeline, TimelineEntry};
 
-#[cfg_attr(
-    not(feature = "checker"),
-    allow(dead_code, reason = "`record` reads what the timeline does not show")
-)]
+#[cfg_attr(not(feature = "checker"), allow(dead_code, reason = "only `record` reads some fields"))]
 mod trace;
 
 mod triggers;
@@ -111,6 +111,3 @@ pub use triggers::TriggeredFaults;
 
 mod workload;
 pub use workload::{Workload, WorkloadContext};
-
-mod world;
-pub use world::Simulated;

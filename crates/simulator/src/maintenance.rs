@@ -10,14 +10,14 @@ use core::time::Duration;
 
 use transport::{NodeId, Stored};
 
-use crate::world::Event;
+use crate::state::Event;
 use crate::{Simulated, WorkloadContext};
 
 impl<P: Simulated> WorkloadContext<'_, P> {
     /// Crashes a node after the current event, unless it is down already, and keeps it down until
     /// [`release`](Self::release). The end of the chaos phase does not restart it.
     pub fn halt(&mut self, node: NodeId) {
-        if let Some(state) = self.world.nodes.get_mut(node.0 as usize) {
+        if let Some(state) = self.sim.nodes.get_mut(node.0 as usize) {
             state.is_halted = true;
             self.restart(node, Duration::ZERO);
         }
@@ -25,11 +25,14 @@ impl<P: Simulated> WorkloadContext<'_, P> {
 
     /// Restarts a [halted](Self::halt) node.
     pub fn release(&mut self, node: NodeId) {
-        let state = self.world.nodes.get_mut(node.0 as usize);
+        let state = self.sim.nodes.get_mut(node.0 as usize);
         if let Some(state) = state.filter(|state| state.is_halted) {
             state.is_halted = false;
-            let wire = &mut self.world.wire;
-            wire.queue.push(wire.now_ns, Event::Restart { node: node.0, life: state.life });
+            let engine = &mut self.sim.engine;
+            engine.queue.push(
+                engine.now_ns,
+                Event::Restart { node: node.0, incarnation: state.incarnation },
+            );
         }
     }
 
@@ -40,7 +43,7 @@ impl<P: Simulated> WorkloadContext<'_, P> {
     #[must_use]
     pub fn append_offline(&mut self, node: NodeId, stored: Stored<P::Record>) -> bool {
         let Stored { token, record } = stored;
-        let state = self.world.nodes.get_mut(node.0 as usize);
+        let state = self.sim.nodes.get_mut(node.0 as usize);
         let Some(state) = state.filter(|state| !state.is_up()) else {
             return false;
         };
@@ -48,9 +51,9 @@ impl<P: Simulated> WorkloadContext<'_, P> {
             return false;
         }
 
-        let wire = &mut self.world.wire;
-        state.stored_log.append(wire, token, None, &record);
-        state.stored_log.sync(wire, node.0, token);
+        let engine = &mut self.sim.engine;
+        state.stored_log.append(engine, token, None, &record);
+        state.stored_log.sync(engine, node.0, token);
         state.disk.sync_next();
         true
     }
@@ -58,6 +61,6 @@ impl<P: Simulated> WorkloadContext<'_, P> {
     /// Returns `true` if any message has yet to arrive. O(pending events).
     #[must_use]
     pub fn has_messages_in_flight(&self) -> bool {
-        self.world.wire.queue.iter().any(|event| matches!(event, Event::Deliver { .. }))
+        self.sim.engine.queue.iter().any(|event| matches!(event, Event::Deliver { .. }))
     }
 }

@@ -11,8 +11,8 @@ const FREQUENT: u32 = 4;
 /// The relative frequencies of the kinds of a command or action, which are numbered from zero. The
 /// default is uniform.
 ///
-/// If every seed draws uniformly from many kinds, two particular ones rarely meet. A mix per seed
-/// makes a few of them frequent.
+/// If every seed draws uniformly from many kinds, two particular kinds rarely interact. A mix per
+/// seed makes a few kinds frequent.
 ///
 /// ```
 /// use simulator::{Mix, Tape};
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn three_to_six_favoured_kinds_make_up_half_of_the_draws() {
+    fn favoured_kinds_get_half_of_draws() {
         for seed in 0..20 {
             let counts = histogram(&Mix::favoured(&mut Tape::seeded(seed), 100), 100);
             let favoured: Vec<u32> = counts.iter().copied().filter(|&count| count > 300).collect();
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_swarm_leaves_each_kind_out_of_some_seeds() {
+    fn swarm_sometimes_omits_each_kind() {
         let mixes = (0..30).map(|seed| histogram(&Mix::swarm(&mut Tape::seeded(seed), 3), 3));
         let histograms: Vec<Vec<u32>> = mixes.collect();
         for kind in 0..3 {
@@ -144,10 +144,10 @@ mod tests {
     }
 
     #[test]
-    fn a_mix_draws_only_kinds_that_exist() {
+    fn draw_ignores_out_of_range_kinds() {
         let mut tape = Tape::seeded(3);
-        let of_more_kinds = Mix::favoured(&mut tape, 50);
-        assert!(!histogram(&of_more_kinds, 2).contains(&0));
+        let larger_mix = Mix::favoured(&mut tape, 50);
+        assert!(!histogram(&larger_mix, 2).contains(&0));
         assert!(!histogram(&Mix::default(), 4).contains(&0));
         assert_eq!(Mix::favoured(&mut tape, 0).draw(&mut tape, 0), 0);
     }

@@ -11,14 +11,14 @@
 //!    postponed.
 
 use crate::network::Block;
+use crate::state::{ArmedCrash, Event, Mark, signed};
 use crate::trace::Condition;
-use crate::world::{ArmedCrash, Event, Mark, signed};
 use crate::{Episodes, Fault, Simulated, Tape, run::Run};
 
 /// The ratio of a long downtime to a short one.
-const SHORTER: u64 = 64;
+const DOWNTIME_RATIO: u64 = 64;
 /// The ratio of a star partition's duration to the preceding isolation of its centre.
-const LONGER: u64 = 4;
+const STAR_RATIO: u64 = 4;
 
 type Pairs = Vec<(usize, usize)>;
 
@@ -32,12 +32,13 @@ impl<P: Simulated> Run<'_, P> {
             let Some(Episodes { gap_ns, .. }) = self.settings.plan.episodes(fault) else {
                 continue;
             };
+
             let window_ns = (self.settings.chaos_ns / 4 * 3).min(gap_ns.saturating_mul(2)).max(1);
-            let wire = &mut self.world.wire;
-            let choice = wire.tape.draw(window_ns + 1);
+            let engine = &mut self.sim.engine;
+            let choice = engine.tape.draw(window_ns + 1);
             if choice > 0 {
-                let at_ns = wire.now_ns + choice - 1;
-                wire.queue.push(at_ns, Event::EpisodeStart { fault });
+                let at_ns = engine.now_ns + choice - 1;
+                engine.queue.push(at_ns, Event::EpisodeStart { fault });
             }
         }
     }
@@ -46,48 +47,53 @@ impl<P: Simulated> Run<'_, P> {
     pub(crate) fn draw_length(&mut self, fault: Fault) -> u64 {
         let episodes = self.settings.plan.episodes(fault);
         let mean_ns = episodes.map_or(0, |episodes| episodes.length_ns);
-        1 + self.world.wire.tape.draw(2 * mean_ns)
+        1 + self.sim.engine.tape.draw(2 * mean_ns)
     }
 
     /// Draws a node's downtime. Half of them are so short that peers hardly notice, and messages
     /// sent before the crash reach the restarted node.
-    pub(crate) fn draw_absence(&mut self, fault: Fault) -> u64 {
+    pub(crate) fn draw_downtime(&mut self, fault: Fault) -> u64 {
         let length_ns = self.draw_length(fault);
-        self.absence(length_ns)
+        self.downtime_for(length_ns)
     }
 
     /// Draws the downtime for a fault of this length.
-    pub(crate) fn absence(&mut self, length_ns: u64) -> u64 {
-        if self.world.wire.tape.draw(2) == 0 { 1 + length_ns / SHORTER } else { length_ns }
+    pub(crate) fn downtime_for(&mut self, length_ns: u64) -> u64 {
+        if self.sim.engine.tape.draw(2) == 0 { 1 + length_ns / DOWNTIME_RATIO } else { length_ns }
     }
 
     pub(crate) fn start_episode(&mut self, fault: Fault) {
         let Some(Episodes { gap_ns, .. }) = self.settings.plan.episodes(fault) else {
             return;
         };
-        if self.world.wire.is_healed {
+        if self.sim.engine.is_healed {
             return;
         }
+
+        // If there is no victim now, try again later.
         let Some(length_ns) = self.begin(fault) else {
-            let at_ns = self.world.wire.now_ns + gap_ns / 4 + 1;
-            self.world.wire.queue.push(at_ns, Event::EpisodeStart { fault });
+            let at_ns = self.sim.engine.now_ns + gap_ns / 4 + 1;
+            self.sim.engine.queue.push(at_ns, Event::EpisodeStart { fault });
             return;
         };
-        let wire = &mut self.world.wire;
-        let choice = wire.tape.draw(2 * gap_ns + 1);
+
+        // Schedule the next episode. The choice zero ends the chain.
+        let engine = &mut self.sim.engine;
+        let choice = engine.tape.draw(2 * gap_ns + 1);
         if choice > 0 {
-            let at_ns = wire.now_ns + length_ns + choice;
-            wire.queue.push(at_ns, Event::EpisodeStart { fault });
+            let at_ns = engine.now_ns + length_ns + choice;
+            engine.queue.push(at_ns, Event::EpisodeStart { fault });
         }
     }
 
     pub(crate) fn end_episode(&mut self, fault: Fault, node: u32, episode: u64) {
-        let state = &mut self.world.nodes[node as usize];
-        let wire = &mut self.world.wire;
+        let state = &mut self.sim.nodes[node as usize];
+        let engine = &mut self.sim.engine;
+
         match fault {
             Fault::Pause if state.paused_by == Some(episode) => {
                 let text = format!("n{node} goes on, {} inputs waiting", state.held.len());
-                wire.note_change(node, Condition::Up, text);
+                engine.note_change(node, Condition::Up, text);
                 self.resume(node);
             }
             Fault::Crash
@@ -98,26 +104,26 @@ impl<P: Simulated> Run<'_, P> {
             {
                 // The node never wrote anything, so crash it without waiting for an fsync.
                 state.disk_faults.crashes_next = None;
-                if state.is_up() && !wire.is_healed {
-                    let away_ns = self.draw_absence(Fault::Crash);
-                    self.crash(node, Fault::Crash, away_ns);
+                if state.is_up() && !engine.is_healed {
+                    let downtime_ns = self.draw_downtime(Fault::Crash);
+                    self.crash(node, Fault::Crash, downtime_ns);
                 }
             }
             Fault::LostDisk if state.disk_faults.crashes_next == Some(ArmedCrash::Lost) => {
                 state.disk_faults.crashes_next = None;
-                if state.is_up() && !wire.is_healed {
+                if state.is_up() && !engine.is_healed {
                     self.lose_disk(node);
                 }
             }
             Fault::Partition | Fault::OneWay | Fault::Partial => {
-                match wire.network.unblock(episode).map(|block| block.next) {
+                match engine.network.unblock(episode).map(|block| block.next) {
                     Some(Some((pairs, length_ns))) => {
-                        wire.network.block(Block { episode, fault, pairs, next: None });
-                        wire.note_links(format!("{fault} {episode}: the other links fail"));
+                        engine.network.block(Block { episode, fault, pairs, next: None });
+                        engine.note_links(format!("{fault} {episode}: the other links fail"));
                         let end = Event::EpisodeEnd { fault, node, episode };
-                        wire.queue.push(wire.now_ns + length_ns, end);
+                        engine.queue.push(engine.now_ns + length_ns, end);
                     }
-                    Some(None) => wire.note_links(format!("{fault} {episode} ends")),
+                    Some(None) => engine.note_links(format!("{fault} {episode} ends")),
                     None => {}
                 }
             }
@@ -131,83 +137,86 @@ impl<P: Simulated> Run<'_, P> {
             Fault::Partition | Fault::OneWay | Fault::Partial => 0,
             _ => self.draw_victim(fault)?,
         };
+
         self.episodes += 1;
         let episode = self.episodes;
         let length_ns = self.draw_length(fault);
-        let wire = &mut self.world.wire;
-        let state = &mut self.world.nodes[node as usize];
-        let end_ns = wire.now_ns + length_ns;
+        let engine = &mut self.sim.engine;
+        let state = &mut self.sim.nodes[node as usize];
+        let end_ns = engine.now_ns + length_ns;
         let end = Event::EpisodeEnd { fault, node, episode };
-        wire.mark(Mark::Episode, node, fault as u32);
+        engine.mark(Mark::Episode, node, fault as u32);
+
         match fault {
-            Fault::Crash => match wire.tape.draw(3) {
+            Fault::Crash => match engine.tape.draw(3) {
                 0 => {
-                    let away_ns = self.draw_absence(fault);
-                    self.crash(node, fault, away_ns);
+                    let downtime_ns = self.draw_downtime(fault);
+                    self.crash(node, fault, downtime_ns);
                 }
                 when => {
                     let armed = if when == 1 { ArmedCrash::Writing } else { ArmedCrash::Written };
                     state.disk_faults.crashes_next = Some(armed);
-                    wire.queue.push(end_ns, end);
+                    engine.queue.push(end_ns, end);
                 }
             },
             Fault::LostDisk => {
-                if wire.tape.draw(2) == 0 {
+                if engine.tape.draw(2) == 0 {
                     return self.lose_disk(node).then_some(length_ns);
                 }
                 state.disk_faults.crashes_next = Some(ArmedCrash::Lost);
-                wire.queue.push(end_ns, end);
+                engine.queue.push(end_ns, end);
             }
             Fault::Torn => state.disk_faults.crashes_next = Some(ArmedCrash::Torn),
             Fault::DiskFailure => state.disk_faults.fails_next = true,
             Fault::SlowDisk => {
                 state.disk_faults.slow_until_ns = end_ns;
                 state.disk_faults.is_slow_once = true;
-                wire.note(format!("the disk of n{node} is slow for {length_ns} ns"));
+                engine.note(format!("the disk of n{node} is slow for {length_ns} ns"));
             }
             Fault::Pause => self.pause(node, length_ns),
             Fault::ClockJump => {
-                let by_ns = signed(&mut wire.tape, self.settings.plan.clock_jump_ns);
+                let by_ns = signed(&mut engine.tape, self.settings.plan.clock_jump_ns);
                 state.clock.jump(by_ns);
-                wire.counts.add(fault, u64::from(by_ns != 0));
-                wire.hasher.word(by_ns as u64);
-                wire.note(format!("the wall clock of n{node} jumps by {by_ns} ns"));
+                engine.counts.add(fault, u64::from(by_ns != 0));
+                engine.hasher.word(by_ns as u64);
+                engine.note(format!("the wall clock of n{node} jumps by {by_ns} ns"));
             }
             _ => {
                 let shape = self.draw_block(fault);
                 self.block_links(fault, shape, length_ns);
             }
         }
+
         Some(length_ns)
     }
 
-    /// Pauses a running node, as the latest episode.
+    /// Pauses a running node, under the current episode number.
     pub(crate) fn pause(&mut self, node: u32, length_ns: u64) {
         let (fault, episode) = (Fault::Pause, self.episodes);
-        self.world.nodes[node as usize].paused_by = Some(episode);
+        self.sim.nodes[node as usize].paused_by = Some(episode);
 
-        let wire = &mut self.world.wire;
-        wire.counts.add(fault, 1);
-        wire.note_change(node, Condition::Paused, format!("n{node} pauses for {length_ns} ns"));
-        wire.queue.push(wire.now_ns + length_ns, Event::EpisodeEnd { fault, node, episode });
+        let engine = &mut self.sim.engine;
+        engine.counts.add(fault, 1);
+        engine.note_change(node, Condition::Paused, format!("n{node} pauses for {length_ns} ns"));
+        engine.queue.push(engine.now_ns + length_ns, Event::EpisodeEnd { fault, node, episode });
     }
 
-    /// Blocks links, as the latest episode.
+    /// Blocks links, under the current episode number.
     pub(crate) fn block_links(&mut self, fault: Fault, shape: Shape, length_ns: u64) {
         let (pairs, next, description) = shape;
-        let next = next.map(|next| (next, length_ns * LONGER));
+        let next = next.map(|next| (next, length_ns * STAR_RATIO));
         let episode = self.episodes;
 
-        let wire = &mut self.world.wire;
-        wire.network.block(Block { episode, fault, pairs, next });
-        wire.note_links(format!("{fault} {episode} begins: {description}"));
-        wire.queue.push(wire.now_ns + length_ns, Event::EpisodeEnd { fault, node: 0, episode });
+        let engine = &mut self.sim.engine;
+        engine.network.block(Block { episode, fault, pairs, next });
+        engine.note_links(format!("{fault} {episode} begins: {description}"));
+        engine.queue.push(engine.now_ns + length_ns, Event::EpisodeEnd { fault, node: 0, episode });
     }
 
     /// Draws a node that this fault can affect now.
     fn draw_victim(&mut self, fault: Fault) -> Option<u32> {
-        let nodes = self.world.nodes.iter().enumerate();
-        let can_meet = nodes.filter(|(_, state)| match fault {
+        let nodes = self.sim.nodes.iter().enumerate();
+        let eligible = nodes.filter(|(_, state)| match fault {
             Fault::ClockJump => true,
             Fault::Pause => state.is_up() && state.paused_by.is_none(),
             Fault::Crash | Fault::Torn | Fault::LostDisk => {
@@ -215,11 +224,12 @@ impl<P: Simulated> Run<'_, P> {
             }
             _ => state.is_up(),
         });
-        let candidates: Vec<u32> = can_meet.map(|(index, _)| index as u32).collect();
+        let candidates: Vec<u32> = eligible.map(|(index, _)| index as u32).collect();
         if candidates.is_empty() {
             return None;
         }
-        let choice = self.world.wire.tape.draw(candidates.len() as u64);
+
+        let choice = self.sim.engine.tape.draw(candidates.len() as u64);
         Some(candidates[choice as usize])
     }
 
@@ -227,16 +237,18 @@ impl<P: Simulated> Run<'_, P> {
     fn draw_block(&mut self, fault: Fault) -> Shape {
         let order = self.shuffled();
         let count = order.len();
-        let tape = &mut self.world.wire.tape;
+        let tape = &mut self.sim.engine.tape;
+
         if fault == Fault::Partial {
             return match tape.draw(4) {
-                3 if count >= 3 => star_that_lags(&order),
+                3 if count >= 3 => lagging_star(&order),
                 shape => {
                     let (pairs, text) = partial(&order, shape);
                     (pairs, None, text)
                 }
             };
         }
+
         // One node, a minority of random size, or half of the cluster.
         let size = match tape.draw(3) {
             0 => 1,
@@ -249,10 +261,10 @@ impl<P: Simulated> Run<'_, P> {
 
     /// The nodes in random order. Choices of zero keep the original order.
     pub(crate) fn shuffled(&mut self) -> Vec<usize> {
-        let mut order: Vec<usize> = (0..self.world.nodes.len()).collect();
+        let mut order: Vec<usize> = (0..self.sim.nodes.len()).collect();
         for index in 0..order.len() {
             let left = order.len() - index;
-            let choice = self.world.wire.tape.draw(left as u64) as usize;
+            let choice = self.sim.engine.tape.draw(left as u64) as usize;
             order.swap(index, index + choice);
         }
         order
@@ -266,20 +278,21 @@ pub(crate) fn separate(cut: &[usize], rest: &[usize], fault: Fault, tape: &mut T
         block_both(cut, rest, &mut pairs);
         return (pairs, None, format!("{} | {}", names(cut), names(rest)));
     }
-    let is_deaf = tape.draw(2) == 0;
-    let (from, to) = if is_deaf { (rest, cut) } else { (cut, rest) };
+
+    let blocks_inbound = tape.draw(2) == 0;
+    let (from, to) = if blocks_inbound { (rest, cut) } else { (cut, rest) };
     block(from, to, &mut pairs);
     (pairs, None, format!("{} -x-> {}", names(from), names(to)))
 }
 
-/// Isolates one node, and then makes it the only node that reaches the others: no other node can
-/// lead, and this one lags behind.
-fn star_that_lags(order: &[usize]) -> Shape {
+/// Isolates one node, and then makes it the hub of a star. Only the hub can then become the leader,
+/// but it lags behind.
+fn lagging_star(order: &[usize]) -> Shape {
     let (hub, others) = order.split_at(1);
     let (mut first, mut then) = (Vec::new(), Vec::new());
     block_both(hub, others, &mut first);
-    for (place, other) in others.iter().enumerate() {
-        block_both(&[*other], &others[place + 1..], &mut then);
+    for (index, other) in others.iter().enumerate() {
+        block_both(&[*other], &others[index + 1..], &mut then);
     }
     (first, Some(then), format!("{} is cut off, then a star around it", names(hub)))
 }
@@ -290,6 +303,7 @@ fn star_that_lags(order: &[usize]) -> Shape {
 fn partial(order: &[usize], shape: u64) -> (Pairs, String) {
     let count = order.len();
     let mut pairs = Vec::new();
+
     match shape {
         1 if count >= 3 => {
             let (bridge, others) = (order[0], &order[1..]);
@@ -303,8 +317,8 @@ fn partial(order: &[usize], shape: u64) -> (Pairs, String) {
             let reach = (count / 2).div_ceil(2);
             for (index, &from) in order.iter().enumerate() {
                 for (other, &to) in order.iter().enumerate() {
-                    let apart = index.abs_diff(other);
-                    if apart.min(count - apart) > reach {
+                    let distance = index.abs_diff(other);
+                    if distance.min(count - distance) > reach {
                         pairs.push((from, to));
                     }
                 }
@@ -347,43 +361,43 @@ mod tests {
     fn reach(order: &[usize], shape: u64) -> Vec<Vec<usize>> {
         let (pairs, _) = partial(order, shape);
         let all = 0..order.len();
-        let sees = |from| {
+        let reachable = |from| {
             let open = |&to: &usize| from == to || !pairs.contains(&(from, to));
             all.clone().filter(open).collect()
         };
-        all.clone().map(sees).collect()
+        all.clone().map(reachable).collect()
     }
 
     #[test]
-    fn a_bridge_joins_two_halves_that_cannot_talk() {
-        let sees = reach(&[2, 0, 1, 3, 4], 1);
-        assert_eq!(sees[2], [0, 1, 2, 3, 4]);
-        assert_eq!((&sees[0], &sees[1]), (&vec![0, 1, 2], &vec![0, 1, 2]));
-        assert_eq!((&sees[3], &sees[4]), (&vec![2, 3, 4], &vec![2, 3, 4]));
+    fn bridge_connects_two_separated_halves() {
+        let reachable = reach(&[2, 0, 1, 3, 4], 1);
+        assert_eq!(reachable[2], [0, 1, 2, 3, 4]);
+        assert_eq!((&reachable[0], &reachable[1]), (&vec![0, 1, 2], &vec![0, 1, 2]));
+        assert_eq!((&reachable[3], &reachable[4]), (&vec![2, 3, 4], &vec![2, 3, 4]));
     }
 
     #[test]
-    fn in_a_ring_each_node_sees_a_majority_and_no_two_see_the_same() {
+    fn ring_gives_each_node_distinct_majority() {
         for count in 4..10 {
             let order: Vec<usize> = (0..count).collect();
-            let mut sees = reach(&order, 2);
-            assert!(sees.iter().all(|seen| seen.len() > count / 2 && seen.len() < count));
-            sees.sort();
-            sees.dedup();
-            assert!(sees.len() == count || count == 4 || count == 6, "{count}: {sees:?}");
+            let mut reachable = reach(&order, 2);
+            assert!(reachable.iter().all(|seen| seen.len() > count / 2 && seen.len() < count));
+            reachable.sort();
+            reachable.dedup();
+            assert!(reachable.len() == count || count == 4 || count == 6, "{count}: {reachable:?}");
         }
     }
 
     #[test]
-    fn a_star_follows_the_isolation_of_its_centre() {
-        let (first, then, _) = star_that_lags(&[2, 0, 1, 3]);
+    fn star_first_isolates_its_centre() {
+        let (first, then, _) = lagging_star(&[2, 0, 1, 3]);
         assert!(first.len() == 6 && first.iter().all(|&(from, to)| from == 2 || to == 2));
         let then = then.unwrap_or_default();
         assert!(then.len() == 6 && then.iter().all(|&(from, to)| from != 2 && to != 2));
     }
 
     #[test]
-    fn a_single_link_leaves_everything_else() {
+    fn single_link_shape_blocks_one_pair() {
         let (pairs, _) = partial(&[3, 1, 0, 2], 0);
         assert_eq!(pairs, [(3, 1), (1, 3)]);
         assert_eq!(partial(&[0], 2).0, []);

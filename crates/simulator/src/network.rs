@@ -15,7 +15,7 @@ use crate::{Delay, Fault, FaultCounts, FaultPlan, Links, Settings, Tape};
 
 const LATE_DUPLICATE_PPM: u32 = 250_000;
 
-/// When the copies of a message arrive.
+/// The fate of a message: lost, or the arrival times of its copies.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Route {
     Lost(Fault),
@@ -30,7 +30,7 @@ pub(crate) struct Network {
     delay: Delay,
     loss_ppm: u32,
     duplicate_ppm: u32,
-    /// The longest delay of a late duplicate. Zero: there are none.
+    /// The longest delay of a late duplicate, or zero for none.
     late_duplicate_ns: u64,
     reorder_ppm: u32,
     reorder_hold_ns: u64,
@@ -47,10 +47,11 @@ pub(crate) struct Network {
 #[derive(Clone, Debug, Default)]
 struct Link {
     latest_arrival_ns: u64,
-    /// The time at which it finishes transmitting earlier messages, if its bandwidth is limited.
+    /// The time at which the link finishes transmitting earlier messages, if its bandwidth is
+    /// limited.
     busy_until_ns: u64,
     blocked: [u16; 3],
-    /// Whether the workload has cut it for the rest of the chaos phase.
+    /// Whether the workload has cut the link for the rest of the chaos phase.
     is_cut: bool,
 }
 
@@ -114,6 +115,7 @@ impl Network {
         if from == to {
             return Route::Once(now_ns);
         }
+
         if let Some(fault) = self.blocked_by(from, to) {
             counts.add(fault, 1);
             return Route::Lost(fault);
@@ -122,6 +124,7 @@ impl Network {
             counts.add(Fault::Loss, 1);
             return Route::Lost(Fault::Loss);
         }
+
         let first_ns = self.arrival(now_ns, from, to, tape, counts);
         if tape.happens(self.duplicate_ppm) {
             counts.add(Fault::Duplicate, 1);
@@ -142,6 +145,7 @@ impl Network {
         if self.blocks.is_empty() && !self.is_cut {
             return None;
         }
+
         let link = &self.links[from * self.nodes + to];
         if link.is_cut {
             return Some(Fault::Partial);
@@ -154,7 +158,8 @@ impl Network {
         }
     }
 
-    /// Queues a message that takes `time_ns` to transmit, and returns when it has left. `None`: the queue is full.
+    /// Queues a message that takes `time_ns` to transmit. Returns the time at which its
+    /// transmission ends, or `None` if the queue is full.
     pub(crate) fn occupy(
         &mut self,
         now_ns: u64,
@@ -170,9 +175,9 @@ impl Network {
         Some(*busy_until_ns)
     }
 
-    /// Every link that loses its messages now.
+    /// The links that are currently blocked.
     pub(crate) fn cut_links(&self) -> Vec<(usize, usize)> {
-        let links = (0..self.links.len()).map(|place| (place / self.nodes, place % self.nodes));
+        let links = (0..self.links.len()).map(|index| (index / self.nodes, index % self.nodes));
         links.filter(|&(from, to)| self.blocked_by(from, to).is_some()).collect()
     }
 
@@ -189,7 +194,7 @@ impl Network {
         self.blocks.push(block);
     }
 
-    /// Ends a block; `None` when it has ended before.
+    /// Removes the block of an episode. Returns `None` if it was already removed.
     pub(crate) fn unblock(&mut self, episode: u64) -> Option<Block> {
         let position = self.blocks.iter().position(|block| block.episode == episode)?;
         let block = self.blocks.remove(position);
@@ -215,12 +220,14 @@ impl Network {
         if tape.happens(self.reorder_ppm) {
             delay_ns += 1 + tape.draw(2 * self.reorder_hold_ns);
         }
+
         let link = &mut self.links[from * self.nodes + to];
         let arrival_ns = now_ns.saturating_add(delay_ns);
         if self.keeps_order {
             link.latest_arrival_ns = link.latest_arrival_ns.max(arrival_ns);
             return link.latest_arrival_ns;
         }
+
         if self.is_disordered && arrival_ns < link.latest_arrival_ns {
             counts.add(Fault::Reorder, 1);
         }

@@ -5,7 +5,7 @@ use core::fmt;
 use transport::{NodeId, Process, Recover, Stored, Time};
 
 use crate::configs::Configs;
-use crate::world::World;
+use crate::state::SimState;
 use crate::{Simulated, Violation};
 
 /// Checks invariants of the whole cluster. An error ends the run with that violation.
@@ -16,7 +16,7 @@ use crate::{Simulated, Violation};
 /// use simulator::{Cluster, Observer, Simulated, Violation};
 /// use transport::NodeId;
 ///
-/// /// No log may grow beyond a bound: somebody must write checkpoints.
+/// /// Bounds the length of every log, so the process must write checkpoints.
 /// struct LogsStayShort(usize);
 ///
 /// impl<P: Simulated> Observer<P> for LogsStayShort {
@@ -139,34 +139,34 @@ impl<P: Simulated, A: Observer<P>, B: Observer<P>> Observer<P> for (A, B) {
 
 /// A read-only view of the cluster for an [`Observer`].
 pub struct Cluster<'a, P: Recover> {
-    pub(crate) world: &'a World<P>,
+    pub(crate) sim: &'a SimState<P>,
     pub(crate) configs: &'a Configs<'a, P::Config>,
 }
 
 impl<'a, P: Simulated> Cluster<'a, P> {
     /// Iterates over the IDs of all nodes.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + use<P> {
-        (0..self.world.wire.node_count).map(NodeId)
+        (0..self.sim.engine.node_count).map(NodeId)
     }
 
     /// Returns the process of a node, or `None` while the node is down.
     #[must_use]
     pub fn process(&self, node: NodeId) -> Option<&'a P> {
-        self.world.nodes.get(node.0 as usize)?.process.as_ref()
+        self.sim.nodes.get(node.0 as usize)?.process.as_ref()
     }
 
     /// Returns the records that survive any crash of the node: the newest durable checkpoint, if
     /// any, and then the durable records from its `keep_from` on.
     #[must_use]
     pub fn durable(&self, node: NodeId) -> &'a [Stored<P::Record>] {
-        let state = self.world.nodes.get(node.0 as usize);
+        let state = self.sim.nodes.get(node.0 as usize);
         state.map_or(&[], |state| state.disk.durable())
     }
 
     /// Returns the number of the node's records that wait for an fsync.
     #[must_use]
     pub fn unsynced(&self, node: NodeId) -> usize {
-        self.world.nodes.get(node.0 as usize).map_or(0, |state| state.disk.unsynced())
+        self.sim.nodes.get(node.0 as usize).map_or(0, |state| state.disk.unsynced())
     }
 
     /// Returns the current configuration of a node. The workload may replace it [after a lost
@@ -179,16 +179,16 @@ impl<'a, P: Simulated> Cluster<'a, P> {
     /// Returns `true` if a node is up, and neither paused nor in a slow step.
     #[must_use]
     pub fn is_idle(&self, node: NodeId) -> bool {
-        self.world.nodes.get(node.0 as usize).is_some_and(|state| state.is_up() && !state.is_held())
+        self.sim.nodes.get(node.0 as usize).is_some_and(|state| state.is_up() && !state.is_held())
     }
 
     /// Returns the total length of the node's completed slow steps since its last start, by its own
     /// clock. An observer is called only at the end of such a step.
     #[must_use]
     pub fn busy_time(&self, node: NodeId) -> core::time::Duration {
-        let state = self.world.nodes.get(node.0 as usize);
+        let state = self.sim.nodes.get(node.0 as usize);
         state
-            .map(|state| transport::StepMonitor::busy_time(&state.pace.monitor))
+            .map(|state| transport::StepMonitor::busy_time(&state.timing.monitor))
             .unwrap_or_default()
     }
 
@@ -196,19 +196,19 @@ impl<'a, P: Simulated> Cluster<'a, P> {
     /// anyway. [`Environment::thorough`](crate::Environment::thorough) requests this.
     #[must_use]
     pub fn is_thorough(&self) -> bool {
-        self.world.wire.environment.is_thorough
+        self.sim.engine.environment.is_thorough
     }
 
     /// Returns the virtual time.
     #[must_use]
     pub fn now(&self) -> Time {
-        Time::from_nanos(self.world.wire.now_ns)
+        Time::from_nanos(self.sim.engine.now_ns)
     }
 
     /// Returns `true` if the chaos phase is over.
     #[must_use]
     pub fn is_healed(&self) -> bool {
-        self.world.wire.is_healed
+        self.sim.engine.is_healed
     }
 }
 
@@ -218,8 +218,8 @@ where
 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Cluster")
-            .field("nodes", &self.world.nodes.len())
-            .field("now_ns", &self.world.wire.now_ns)
+            .field("nodes", &self.sim.nodes.len())
+            .field("now_ns", &self.sim.engine.now_ns)
             .finish_non_exhaustive()
     }
 }

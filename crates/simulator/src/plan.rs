@@ -200,16 +200,18 @@ impl FaultPlan {
     /// [`SimulatorError::BadPlan`] or [`SimulatorError::BadDelay`], with the reason.
     pub fn check(&self) -> Result<(), SimulatorError> {
         let bad = |field, reason| Err(SimulatorError::BadPlan { field, reason });
-        let shares = [
+
+        let probabilities = [
             ("loss_ppm", self.loss_ppm),
             ("duplicate_ppm", self.duplicate_ppm),
             ("reorder_ppm", self.reorder_ppm),
         ];
-        for (field, ppm) in shares {
+        for (field, ppm) in probabilities {
             if ppm > 1_000_000 {
                 return bad(field, "must not exceed a million");
             }
         }
+
         let spans = [
             ("reorder_hold_ns", self.reorder_hold_ns),
             ("slow_sync_ns", self.slow_sync_ns),
@@ -221,6 +223,7 @@ impl FaultPlan {
                 return bad(field, "must not exceed a day");
             }
         }
+
         if self.reorder_ppm > 0 && !self.reorder {
             return bad("reorder_ppm", "needs reorder");
         }
@@ -233,6 +236,7 @@ impl FaultPlan {
         if self.clock_jump.is_some() && self.clock_jump_ns == 0 {
             return bad("clock_jump_ns", "must be above zero when clocks jump");
         }
+
         for fault in Fault::EVERY {
             match self.episodes(fault) {
                 Some(Episodes { gap_ns: 0, .. }) => {
@@ -246,6 +250,7 @@ impl FaultPlan {
                 _ => {}
             }
         }
+
         self.delay.as_ref().map_or(Ok(()), Delay::check)
     }
 
@@ -257,6 +262,7 @@ impl FaultPlan {
             let length_ns = share(pick(&[200, 50, 20, 10]));
             Some(Episodes { gap_ns, length_ns })
         };
+
         match fault {
             Fault::Partition => self.partition = episodes(),
             Fault::OneWay => self.one_way = episodes(),
@@ -310,7 +316,7 @@ mod tests {
     use crate::Tape;
 
     #[test]
-    fn a_swarm_turns_each_fault_on_about_half_the_time() {
+    fn swarm_enables_each_fault_half_the_time() {
         let mut on = [0_u32; Fault::ALL.len()];
         for seed in 0..1_000 {
             let mut tape = Tape::seeded_stream(seed, 1);
@@ -322,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn a_swarm_stays_within_what_is_enabled() {
+    fn swarm_draws_only_enabled_faults() {
         let enabled: FaultSet = [Fault::Crash, Fault::Loss].into_iter().collect();
         for seed in 0..100 {
             let plan = FaultPlan::swarm(&mut Tape::seeded(seed), enabled, 1_000_000_000);
@@ -340,9 +346,9 @@ mod tests {
     }
 
     #[test]
-    fn impossible_plans_are_refused() {
+    fn invalid_plans_are_rejected() {
         let episodes = Some(Episodes { gap_ns: 1, length_ns: 1 });
-        let refused = [
+        let invalid = [
             FaultPlan { loss_ppm: 1_000_001, ..FaultPlan::none() },
             FaultPlan { reorder_ppm: 1, ..FaultPlan::none() },
             FaultPlan { clock_drift_ppm: 500_000, ..FaultPlan::none() },
@@ -351,7 +357,8 @@ mod tests {
             FaultPlan { pause: Some(Episodes { gap_ns: 0, length_ns: 1 }), ..FaultPlan::none() },
             FaultPlan { delay: Some(Delay::Uniform { min_ns: 1, max_ns: 0 }), ..FaultPlan::none() },
         ];
-        for plan in refused {
+
+        for plan in invalid {
             assert!(plan.check().is_err(), "{plan:?}");
         }
     }

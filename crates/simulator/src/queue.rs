@@ -71,6 +71,7 @@ impl<T> Queue<T> {
             entry.event = Some(event);
             index
         };
+
         self.len += 1;
         self.link(index, time);
     }
@@ -81,11 +82,12 @@ impl<T> Queue<T> {
         if self.levels == 0 {
             return None;
         }
+
         let level = self.levels.trailing_zeros() as usize;
         let slot = self.slots[level].trailing_zeros() as usize;
         let list = self.lists[level][slot];
         if level > 0 && list.head != list.tail {
-            return self.spread(level, slot, list);
+            return self.cascade(level, slot, list);
         }
         Some(self.take(level, slot, list))
     }
@@ -110,6 +112,7 @@ impl<T> Queue<T> {
         self.now = entry.time;
         let event = entry.event.take().expect("a listed entry holds an event");
         self.len -= 1;
+
         if list.head == list.tail {
             self.clear(level, slot);
         } else {
@@ -127,8 +130,10 @@ impl<T> Queue<T> {
     }
 
     /// Moves the events of a slot to lower levels and takes the first.
-    fn spread(&mut self, level: usize, slot: usize, list: List) -> Option<(u64, T)> {
+    fn cascade(&mut self, level: usize, slot: usize, list: List) -> Option<(u64, T)> {
         self.clear(level, slot);
+
+        // Advance to the earliest time in the slot.
         let mut earliest = u64::MAX;
         let mut index = list.head;
         loop {
@@ -140,6 +145,8 @@ impl<T> Queue<T> {
             index = entry.next;
         }
         self.now = earliest;
+
+        // Relink each event relative to the new time. The earliest events land on level 0.
         let mut index = list.head;
         loop {
             let Entry { time, next, .. } = self.entries[index as usize];
@@ -149,6 +156,7 @@ impl<T> Queue<T> {
             }
             index = next;
         }
+
         let slot = (earliest & (SLOTS as u64 - 1)) as usize;
         let list = self.lists[0][slot];
         Some(self.take(0, slot, list))
@@ -159,6 +167,7 @@ impl<T> Queue<T> {
         let level = (63 - ((time ^ self.now) | 1).leading_zeros()) / DIGIT_BITS;
         let slot = ((time >> (level * DIGIT_BITS)) & (SLOTS as u64 - 1)) as usize;
         let level = level as usize;
+
         let list = &mut self.lists[level][slot];
         if self.slots[level] & (1 << slot) == 0 {
             *list = List { head: index, tail: index };
@@ -179,10 +188,11 @@ mod tests {
     use std::collections::BTreeMap;
 
     quickcheck! {
-        fn events_leave_by_time_and_then_by_arrival(steps: Vec<(u64, u8, bool)>) -> bool {
+        fn pop_orders_by_time_then_insertion(steps: Vec<(u64, u8, bool)>) -> bool {
             let mut queue = Queue::new();
             let mut model = BTreeMap::new();
             let (mut now, mut arrival) = (0_u64, 0_u64);
+
             for (delay, shift, pop) in steps {
                 // Every magnitude of delay, and many equal times.
                 let time = now.saturating_add(delay >> (shift % 64));
@@ -197,6 +207,7 @@ mod tests {
                     now = time;
                 }
             }
+
             while let Some(((time, event), ())) = model.pop_first() {
                 if queue.pop() != Some((time, event)) {
                     return false;
@@ -207,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_time_of_all_is_reachable() {
+    fn maximum_time_is_supported() {
         let mut queue = Queue::new();
         queue.push(u64::MAX, 'z');
         queue.push(u64::MAX - 1, 'y');
@@ -219,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_already_past_counts_as_now() {
+    fn past_time_is_clamped_to_now() {
         let mut queue = Queue::new();
         queue.push(100, 'a');
         assert_eq!(queue.pop(), Some((100, 'a')));
@@ -228,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_are_used_again() {
+    fn freed_entries_are_reused() {
         let mut queue = Queue::new();
         for time in 0..10_000 {
             queue.push(time, ());

@@ -143,7 +143,7 @@ struct Shared(Arc<Mutex<Recorder>>);
 
 impl Shared {
     fn new(diagram: SpaceTime) -> Self {
-        Self(Arc::new(Mutex::new(Recorder { diagram, under_way: BTreeMap::new() })))
+        Self(Arc::new(Mutex::new(Recorder { diagram, in_flight: BTreeMap::new() })))
     }
 
     fn lock(&self) -> MutexGuard<'_, Recorder> {
@@ -166,28 +166,28 @@ struct Recorder {
     diagram: SpaceTime,
     /// The messages in flight on each link, ordered by arrival: the time of arrival, and the point
     /// at which each was sent.
-    under_way: BTreeMap<(u32, u32), VecDeque<(u64, Point)>>,
+    in_flight: BTreeMap<(u32, u32), VecDeque<(u64, Point)>>,
 }
 
 impl Recorder {
     fn send(&mut self, link: (u32, u32), arrival_ns: u64, sent: Point) {
-        let waiting = self.under_way.entry(link).or_default();
-        let place = waiting.partition_point(|(earlier_ns, _)| *earlier_ns <= arrival_ns);
-        waiting.insert(place, (arrival_ns, sent));
+        let waiting = self.in_flight.entry(link).or_default();
+        let index = waiting.partition_point(|(earlier_ns, _)| *earlier_ns <= arrival_ns);
+        waiting.insert(index, (arrival_ns, sent));
     }
 
-    /// The point at which the arriving message was sent. A message that a paused node had queued
-    /// arrived earlier.
+    /// The point at which the arriving message was sent. `is_held` means that the message may have
+    /// arrived earlier and been queued by a paused node.
     fn arrive(&mut self, link: (u32, u32), at_ns: u64, is_held: bool) -> Point {
-        let waiting = self.under_way.entry(link).or_default();
-        let place = waiting.partition_point(|(arrival_ns, _)| !is_held && *arrival_ns < at_ns);
-        let message = waiting.remove(place).or_else(|| waiting.pop_front());
+        let waiting = self.in_flight.entry(link).or_default();
+        let index = waiting.partition_point(|(arrival_ns, _)| !is_held && *arrival_ns < at_ns);
+        let message = waiting.remove(index).or_else(|| waiting.pop_front());
         message.map_or_else(|| self.diagram.point(at_ns), |(_, sent)| sent)
     }
 }
 
 /// The reason that the trace gives for a message that this fault dropped.
-const fn met(fault: Fault) -> &'static str {
+const fn drop_reason(fault: Fault) -> &'static str {
     match fault {
         Fault::Partition | Fault::OneWay | Fault::Partial => "the link is cut",
         _ => fault.name(),
@@ -197,21 +197,22 @@ const fn met(fault: Fault) -> &'static str {
 impl<P: Simulated + Describe> Listener<P> for Shared {
     fn on_trace(&mut self, at_ns: u64, traced: TraceEvent<'_, P>) {
         let recorder = &mut *self.lock();
-        let places = |(from, to): (u32, u32)| (from as usize, to as usize);
+        let indexes = |(from, to): (u32, u32)| (from as usize, to as usize);
+
         match traced {
-            TraceEvent::Takes { node, input: Input::Message { from, message } } => {
+            TraceEvent::Received { node, input: Input::Message { from, message } } => {
                 let link = (from.0, node);
                 let sent = recorder.arrive(link, at_ns, true);
-                recorder.diagram.received(at_ns, places(link), sent, P::message(message));
+                recorder.diagram.received(at_ns, indexes(link), sent, P::message(message));
             }
-            TraceEvent::Takes { node, input: Input::Request(request) } => {
+            TraceEvent::Received { node, input: Input::Request(request) } => {
                 recorder.diagram.asked(at_ns, node as usize, P::request(request));
             }
-            TraceEvent::Takes { .. } => {}
+            TraceEvent::Received { .. } => {}
             TraceEvent::Stepped { node, process } => {
                 recorder.diagram.state(at_ns, node as usize, node_state(process.summary()));
             }
-            TraceEvent::Sends { from, to, message, route } => {
+            TraceEvent::Sent { from, to, message, route } => {
                 let (link, sent) = ((from, to.0), recorder.diagram.point(at_ns));
                 match route {
                     Some(Route::Once(first_ns)) => recorder.send(link, first_ns, sent),
@@ -220,29 +221,35 @@ impl<P: Simulated + Describe> Listener<P> for Shared {
                         recorder.send(link, second_ns, sent);
                     }
                     Some(Route::Lost(fault)) => {
-                        let (text, why) = (P::message(message), met(fault));
-                        recorder.diagram.lost(at_ns, places(link), sent, text, why);
+                        let (text, reason) = (P::message(message), drop_reason(fault));
+                        recorder.diagram.lost(at_ns, indexes(link), sent, text, reason);
                     }
                     None => {}
                 }
             }
-            TraceEvent::Loses { from, to, message, why } => {
-                let is_held = matches!(why, Loss::Crash);
+            TraceEvent::Dropped { from, to, message, reason } => {
+                let is_held = matches!(reason, Loss::Crash);
                 let sent = recorder.arrive((from, to), at_ns, is_held);
-                let why = match why {
-                    Loss::Fault(fault) => met(fault),
-                    Loss::NoRoom => "too much waits for the disk",
+                let reason = match reason {
+                    Loss::Fault(fault) => drop_reason(fault),
+                    Loss::Backpressure => "too much waits for the disk",
                     Loss::Down => "the node is down",
                     Loss::Crash => "the node crashes",
                 };
-                recorder.diagram.lost(at_ns, places((from, to)), sent, P::message(message), why);
+                recorder.diagram.lost(
+                    at_ns,
+                    indexes((from, to)),
+                    sent,
+                    P::message(message),
+                    reason,
+                );
             }
-            TraceEvent::Tells { node, event } => {
+            TraceEvent::Emitted { node, event } => {
                 if let Some(text) = P::event(event) {
                     recorder.diagram.told(at_ns, node as usize, text);
                 }
             }
-            TraceEvent::Changes { node, to, text } => {
+            TraceEvent::ConditionChanged { node, to, text } => {
                 let condition = match to {
                     Condition::Up => space_time::Condition::Up,
                     Condition::Paused => space_time::Condition::Paused,
@@ -251,9 +258,9 @@ impl<P: Simulated + Describe> Listener<P> for Shared {
                 recorder.diagram.condition(at_ns, node as usize, condition, text);
             }
             TraceEvent::Links { cut, text } => recorder.diagram.links(at_ns, cut, text),
-            TraceEvent::Notes { text } => recorder.diagram.note(at_ns, text),
-            TraceEvent::Hurries { latest_ns } => {
-                let waiting = recorder.under_way.values_mut().flatten();
+            TraceEvent::Note { text } => recorder.diagram.note(at_ns, text),
+            TraceEvent::Expedited { latest_ns } => {
+                let waiting = recorder.in_flight.values_mut().flatten();
                 waiting.for_each(|(arrival_ns, _)| *arrival_ns = latest_ns.min(*arrival_ns));
             }
         }

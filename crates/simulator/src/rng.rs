@@ -23,7 +23,7 @@ pub(crate) const fn mix(word: u64) -> u64 {
     word ^ (word >> 31)
 }
 
-/// xoshiro256++, with draws bounded without bias.
+/// xoshiro256++, with unbiased bounded draws.
 #[derive(Clone, Debug)]
 pub(crate) struct Rng([u64; 4]);
 
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn splitmix64_gives_the_published_stream() {
+    fn splitmix64_matches_reference_vectors() {
         let mut seeder = SplitMix64(1_234_567);
         let stream: Vec<u64> = (0..5).map(|_| seeder.next()).collect();
         assert_eq!(
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn xoshiro256_plus_plus_gives_the_published_stream() {
+    fn xoshiro256_plus_plus_matches_reference_vectors() {
         let mut rng = Rng([1, 2, 3, 4]);
         let stream: Vec<u64> = (0..10).map(|_| rng.next()).collect();
         assert_eq!(
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn bounded_draws_favour_no_number() {
+    fn bounded_draws_are_unbiased() {
         // With n just above half the range, a biased multiply would give low numbers twice as often.
         let n = (u64::MAX / 3) * 2;
         let mut rng = Rng::new(7, 0);
@@ -112,6 +112,7 @@ mod tests {
         let low = (0..draws).filter(|_| rng.below(n) < n / 2).count();
         let expected = f64::from(draws) / 2.0;
         assert!((low as f64 - expected).abs() < 5.0 * (expected / 2.0).sqrt());
+
         let mut counts = [0_u32; 6];
         for _ in 0..60_000 {
             counts[rng.below(6) as usize] += 1;

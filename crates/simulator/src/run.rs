@@ -16,9 +16,9 @@ use transport::{Input, NodeId};
 
 use crate::configs::Configs;
 use crate::queue::Queue;
+use crate::state::{Event, EventOf, Mark, SimState};
 use crate::trace::{Listener, TraceEvent};
 use crate::triggers::Trigger;
-use crate::world::{Event, EventOf, Mark, World};
 use crate::{
     Cluster, Environment, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape,
     TriggeredFaults, Workload, WorkloadContext,
@@ -79,13 +79,14 @@ pub(crate) fn run_traced<P: Simulated>(
     if configs.len() != settings.nodes as usize {
         return Err(SimulatorError::ConfigCount { nodes: settings.nodes, configs: configs.len() });
     }
+
     let mut run = Run {
         settings,
         slow,
         configs: Configs::new(configs),
         workload,
         observer,
-        world: World::new(settings, environment, tape),
+        sim: SimState::new(settings, environment, tape),
         events: 0,
         is_stepping: false,
         reached_chaos_end: false,
@@ -94,17 +95,20 @@ pub(crate) fn run_traced<P: Simulated>(
         episodes: 0,
         triggers: Vec::new(),
     };
-    run.world.wire.is_traced |= listener.is_some();
-    run.world.wire.listener = listener;
+    run.sim.engine.is_traced |= listener.is_some();
+    run.sim.engine.listener = listener;
+
     for (index, config) in configs.iter().enumerate() {
-        let process = run.world.wire.environment.start(config, Vec::new());
+        let process = run.sim.engine.environment.start(config, Vec::new());
         let process = process.map_err(|reason| SimulatorError::ConfigRefused {
             node: NodeId(index as u32),
             reason,
         })?;
-        run.world.nodes[index].process = Some(process);
-        run.world.nodes[index].detector = run.world.wire.environment.detector();
+        run.sim.nodes[index].process = Some(process);
+        run.sim.nodes[index].detector = run.sim.engine.environment.detector();
     }
+
+    // A panic in the process is a violation. A panic in the workload or observer propagates.
     let driven = catch_unwind(AssertUnwindSafe(|| run.drive()));
     if let Err(panic) = driven {
         if !run.is_stepping {
@@ -113,9 +117,10 @@ pub(crate) fn run_traced<P: Simulated>(
         let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
         let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
         let detail = text.unwrap_or_else(|| "without a message".to_owned());
-        run.world.wire.violate("panic", detail);
+        run.sim.engine.violate("panic", detail);
     }
-    run.observer.after_run(&Cluster { world: &run.world, configs: &run.configs });
+
+    run.observer.after_run(&Cluster { sim: &run.sim, configs: &run.configs });
     Ok(run.finish())
 }
 
@@ -127,7 +132,7 @@ pub(crate) struct Run<'a, P: Simulated> {
     pub(crate) configs: Configs<'a, P::Config>,
     pub(crate) workload: &'a mut dyn Workload<P>,
     pub(crate) observer: &'a mut dyn Observer<P>,
-    pub(crate) world: World<P>,
+    pub(crate) sim: SimState<P>,
     pub(crate) events: u64,
     /// Whether the process's code is running, so that a panic is attributed to it.
     pub(crate) is_stepping: bool,
@@ -137,7 +142,7 @@ pub(crate) struct Run<'a, P: Simulated> {
     pub(crate) emitted: Vec<P::Event>,
     /// The number of episodes so far.
     pub(crate) episodes: u64,
-    /// The events that have occurred, in order of their first occurrence.
+    /// The trigger events that have occurred, in order of their first occurrence.
     pub(crate) triggers: Vec<Trigger>,
 }
 
@@ -146,53 +151,58 @@ impl<P: Simulated> Run<'_, P> {
         for node in 0..self.settings.nodes {
             self.step(node, Input::Start);
         }
-        let world = &mut self.world;
-        self.workload.start(&mut WorkloadContext { world });
+        let sim = &mut self.sim;
+        self.workload.start(&mut WorkloadContext { sim });
+
         self.plan_episodes();
-        self.world.wire.queue.push(self.settings.chaos_ns, Event::Heal);
-        self.turn();
-        let world = &self.world;
-        if world.wire.violation.is_none() && self.unknown.is_none() {
+        self.sim.engine.queue.push(self.settings.chaos_ns, Event::Heal);
+        self.event_loop();
+
+        let sim = &self.sim;
+        if sim.engine.violation.is_none() && self.unknown.is_none() {
             let configs = &self.configs;
-            if let Err(violation) = self.observer.at_end(&Cluster { world, configs }) {
-                self.world.wire.violate(&violation.rule, violation.detail);
+            if let Err(violation) = self.observer.at_end(&Cluster { sim, configs }) {
+                self.sim.engine.violate(&violation.rule, violation.detail);
             }
         }
     }
 
     /// Handles events until the run ends.
-    fn turn(&mut self) {
-        let mut turns = 0_u64;
+    fn event_loop(&mut self) {
+        let mut handled = 0_u64;
         let mut deadline_ns = u64::MAX;
-        while self.world.wire.violation.is_none() && !self.world.wire.is_stopped {
-            if self.world.wire.is_healed {
+        while self.sim.engine.violation.is_none() && !self.sim.engine.is_stopped {
+            // The progress deadline starts when the chaos phase ends.
+            if self.sim.engine.is_healed {
                 if self.workload.is_done() {
                     return;
                 }
                 if deadline_ns == u64::MAX {
-                    let now_ns = self.world.wire.now_ns;
+                    let now_ns = self.sim.engine.now_ns;
                     deadline_ns = now_ns.saturating_add(self.settings.progress_ns);
                 }
             }
-            let Some((time_ns, event)) = self.world.wire.queue.pop() else {
+
+            let Some((time_ns, event)) = self.sim.engine.queue.pop() else {
                 let detail = "nothing is left to happen, and the workload is not done";
-                self.world.wire.violate("progress", detail.to_owned());
+                self.sim.engine.violate("progress", detail.to_owned());
                 return;
             };
             if time_ns > deadline_ns {
                 let limit = Duration::from_nanos(self.settings.progress_ns);
                 let detail = format!("the workload is not done {limit:?} after the last fault");
-                self.world.wire.violate("progress", detail);
+                self.sim.engine.violate("progress", detail);
                 return;
             }
-            if turns == self.settings.events_max {
+            if handled == self.settings.events_max {
                 let time = Duration::from_nanos(time_ns);
-                let reason = format!("gave up after {turns} events, at {time:.3?}");
+                let reason = format!("gave up after {handled} events, at {time:.3?}");
                 self.unknown = Some(reason);
                 return;
             }
-            turns += 1;
-            self.world.wire.now_ns = time_ns;
+
+            handled += 1;
+            self.sim.engine.now_ns = time_ns;
             self.handle(event);
         }
     }
@@ -202,64 +212,75 @@ impl<P: Simulated> Run<'_, P> {
         match event {
             Event::Deliver { from, to, message } => self.deliver(from, to, message),
             Event::Wake { node } => self.wake(node),
-            Event::Synced { node, life } => self.synced(node, life),
-            Event::Request { node, life, request } => self.ask(node, life, request),
+            Event::Synced { node, incarnation } => self.synced(node, incarnation),
+            Event::Request { node, incarnation, request } => {
+                self.handle_request(node, incarnation, request)
+            }
             Event::Timer { id } => {
-                self.world.wire.mark(Mark::Timer, 0, 0);
-                let world = &mut self.world;
-                self.workload.on_timer(id, &mut WorkloadContext { world });
+                self.sim.engine.mark(Mark::Timer, 0, 0);
+                let sim = &mut self.sim;
+                self.workload.on_timer(id, &mut WorkloadContext { sim });
             }
             Event::EpisodeStart { fault } => self.start_episode(fault),
             Event::EpisodeEnd { fault, node, episode } => self.end_episode(fault, node, episode),
-            Event::Crash { node, life, fault } => self.crash_in_sync(node, life, fault),
-            Event::Restart { node, life } => self.restart(node, life),
-            Event::Stop { node, life, away_ns } => self.stop(node, life, away_ns),
-            Event::Busy { node, life } => self.continue_slow_step(node, life),
-            Event::Triggered { node, life, trigger } => self.begin_triggered(node, life, trigger),
+            Event::Crash { node, incarnation, fault } => {
+                self.crash_in_sync(node, incarnation, fault)
+            }
+            Event::Restart { node, incarnation } => self.restart(node, incarnation),
+            Event::Stop { node, incarnation, downtime_ns } => {
+                self.stop(node, incarnation, downtime_ns)
+            }
+            Event::Busy { node, incarnation } => self.continue_slow_step(node, incarnation),
+            Event::Triggered { node, incarnation, trigger } => {
+                self.begin_triggered(node, incarnation, trigger)
+            }
             Event::Heal => self.heal(),
         }
     }
 
     fn heal(&mut self) {
-        let wire = &mut self.world.wire;
-        if wire.is_healed {
+        let engine = &mut self.sim.engine;
+        if engine.is_healed {
             return;
         }
-        wire.is_healed = true;
-        self.reached_chaos_end = wire.now_ns >= self.settings.chaos_ns;
-        wire.mark(Mark::Heal, 0, 0);
+
+        engine.is_healed = true;
+        self.reached_chaos_end = engine.now_ns >= self.settings.chaos_ns;
+        engine.mark(Mark::Heal, 0, 0);
         if !self.settings.plan.enabled().is_empty() || self.episodes > 0 {
-            wire.note("every fault ends".to_owned());
+            engine.note("every fault ends".to_owned());
         }
-        let latest_ns = self.hurry_messages();
-        let wire = &mut self.world.wire;
-        wire.trace(TraceEvent::Hurries { latest_ns });
-        let had_cut = !wire.network.cut_links().is_empty();
-        wire.network.heal(self.settings, latest_ns);
+
+        let latest_ns = self.expedite_messages();
+        let engine = &mut self.sim.engine;
+        engine.trace(TraceEvent::Expedited { latest_ns });
+        let had_cut = !engine.network.cut_links().is_empty();
+        engine.network.heal(self.settings, latest_ns);
         if had_cut {
             let text = "every link works again";
-            wire.trace(TraceEvent::Links { cut: Vec::new(), text });
+            engine.trace(TraceEvent::Links { cut: Vec::new(), text });
         }
+
         for node in 0..self.settings.nodes {
             self.recover_from_faults(node);
         }
-        let world = &mut self.world;
-        self.workload.on_heal(&mut WorkloadContext { world });
+        let sim = &mut self.sim;
+        self.workload.on_heal(&mut WorkloadContext { sim });
     }
 
     /// Reschedules delayed messages to arrive within the healthy network's maximum latency, in the
     /// same order. Otherwise a FIFO link would stay blocked behind them. Returns the latest arrival
     /// time.
-    fn hurry_messages(&mut self) -> u64 {
-        let wire = &mut self.world.wire;
-        let latest_ns = wire.now_ns.saturating_add(self.settings.delay.max_ns());
-        let mut waiting = core::mem::replace(&mut wire.queue, Queue::new());
+    fn expedite_messages(&mut self) -> u64 {
+        let engine = &mut self.sim.engine;
+        let latest_ns = engine.now_ns.saturating_add(self.settings.delay.max_ns());
+        let mut waiting = core::mem::replace(&mut engine.queue, Queue::new());
         while let Some((time_ns, event)) = waiting.pop() {
             let time_ns = match event {
                 Event::Deliver { .. } => time_ns.min(latest_ns),
                 _ => time_ns,
             };
-            wire.queue.push(time_ns, event);
+            engine.queue.push(time_ns, event);
         }
         latest_ns
     }
@@ -267,22 +288,23 @@ impl<P: Simulated> Run<'_, P> {
     fn finish(self) -> Outcome {
         use core::hash::Hasher;
 
-        let wire = self.world.wire;
+        let engine = self.sim.engine;
         let mut silent_faults = Vec::new();
-        if self.reached_chaos_end && wire.violation.is_none() {
-            silent_faults = wire.counts.silent(self.settings.plan.enabled());
+        if self.reached_chaos_end && engine.violation.is_none() {
+            silent_faults = engine.counts.silent(self.settings.plan.enabled());
         }
+
         Outcome {
-            choices: wire.tape.into_choices(),
+            choices: engine.tape.into_choices(),
             events: self.events,
-            messages: wire.messages,
-            virtual_ns: wire.now_ns,
-            faults: wire.counts,
+            messages: engine.messages,
+            virtual_ns: engine.now_ns,
+            faults: engine.counts,
             silent_faults,
-            hash: wire.hasher.finish(),
-            violation: wire.violation,
+            hash: engine.hasher.finish(),
+            violation: engine.violation,
             unknown: self.unknown,
-            timeline: wire.timeline,
+            timeline: engine.timeline,
         }
     }
 }

@@ -76,19 +76,22 @@ pub fn shrink(
     if !search.begin(Tape::logged(choices.clone(), None, Log::clone(&log)).with_clients()) {
         return None;
     }
+
     let choices_before = choices.nonzero();
     let events_before = search.outcome.as_ref()?.events;
-    search.calm_kinds(Lanes::of(&log));
+    search.zero_lanes(Lanes::of(&log));
+
     loop {
         let before = search.best.clone();
-        search.cut_end();
+        search.truncate();
         search.edit_chunks(Edit::Zero);
         search.edit_chunks(Edit::Remove);
         search.lower();
-        if search.best == before || search.is_spent() {
+        if search.best == before || search.is_exhausted() {
             break;
         }
     }
+
     let outcome = search.outcome?;
     let choices: Choices = search.best.into_iter().collect();
     Some(Shrunk {
@@ -123,6 +126,7 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
         let Some(outcome) = (self.attempt)(tape) else {
             return false;
         };
+
         // The choices that the run used may be fewer: it stops at the failure.
         let used = trimmed(outcome.choices.iter().collect());
         let all = trimmed(core::mem::take(&mut self.best));
@@ -134,19 +138,22 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
 
     /// Keeps the candidate if it still fails and is simpler.
     fn retry(&mut self, candidate: Vec<u64>) -> bool {
-        if self.is_spent() {
+        if self.is_exhausted() {
             return false;
         }
+
         self.runs += 1;
         let tape = Tape::replay(candidate.iter().copied().collect()).with_clients();
         let Some(outcome) = (self.attempt)(tape) else {
             return false;
         };
+
         // The choices that the run used may be simpler still: it stops at the failure.
         let used = trimmed(outcome.choices.iter().collect());
         let candidate = trimmed(candidate);
         let candidate =
             if used.is_empty() || size(&candidate, 0) < size(&used, 0) { candidate } else { used };
+
         if let Some(best) = &self.outcome
             && size(&candidate, outcome.events) >= size(&self.best, best.events)
         {
@@ -157,24 +164,25 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
         true
     }
 
-    const fn is_spent(&self) -> bool {
+    const fn is_exhausted(&self) -> bool {
         self.runs >= self.runs_max
     }
 
     /// Zeroes whole kinds of choices, and then ever smaller chunks of each kind. Delays are by far
     /// the most frequent choices, and few failures depend on them.
-    fn calm_kinds(&mut self, mut lanes: Lanes) {
+    fn zero_lanes(&mut self, mut lanes: Lanes) {
         for parts in [1, 2, 4, 8, 16] {
             for range in lanes.busiest() {
                 for part in (0..parts).rev() {
                     let length = lanes.len_of(range);
-                    let places = length * part / parts..length * (part + 1) / parts;
-                    let Some(candidate) = lanes.without(range, places) else {
+                    let indexes = length * part / parts..length * (part + 1) / parts;
+                    let Some(candidate) = lanes.without(range, indexes) else {
                         continue;
                     };
-                    if self.is_spent() {
+                    if self.is_exhausted() {
                         return;
                     }
+
                     let log = Log::default();
                     let tape = Tape::logged(Choices::new(), Some(candidate), Log::clone(&log));
                     if self.retry_lanes(tape.with_clients()) {
@@ -191,6 +199,7 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
         let Some(outcome) = (self.attempt)(tape) else {
             return false;
         };
+
         let used = trimmed(outcome.choices.iter().collect());
         let events = self.outcome.as_ref().map_or(u64::MAX, |best| best.events);
         if used.is_empty() || size(&used, outcome.events) >= size(&self.best, events) {
@@ -202,25 +211,26 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
     }
 
     /// Bisects for the shortest prefix that fails when zeros follow it.
-    fn cut_end(&mut self) {
-        let (mut fails_not, mut fails) = (0, self.best.len());
-        while fails_not < fails && !self.is_spent() {
-            let middle = fails_not.midpoint(fails);
+    fn truncate(&mut self) {
+        let (mut low, mut high) = (0, self.best.len());
+        while low < high && !self.is_exhausted() {
+            let middle = low.midpoint(high);
             if self.retry(self.best[..middle].to_vec()) {
-                fails = self.best.len().min(middle);
+                high = self.best.len().min(middle);
             } else {
-                fails_not = middle + 1;
+                low = middle + 1;
             }
         }
     }
 
     fn edit_chunks(&mut self, edit: Edit) {
         let mut length = self.best.len().div_ceil(2);
-        while length > 0 && !self.is_spent() {
+        while length > 0 && !self.is_exhausted() {
             let mut end = self.best.len();
-            while end > 0 && !self.is_spent() {
+            while end > 0 && !self.is_exhausted() {
                 let start = end.saturating_sub(length);
                 let chunk = &self.best[start..end];
+
                 // Remove a small chunk only if it has a nonzero choice.
                 if chunk.iter().any(|&value| value != 0) {
                     let mut candidate = self.best.clone();
@@ -230,6 +240,7 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
                     }
                     self.retry(candidate);
                 }
+
                 end = start.min(self.best.len());
             }
             length = if length == 1 { 0 } else { length.div_ceil(2) };
@@ -239,17 +250,18 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
     /// Lowers each remaining value by bisection.
     fn lower(&mut self) {
         let mut index = 0;
-        while index < self.best.len() && !self.is_spent() {
-            let (mut fails_not, mut fails) = (0, self.best[index]);
-            while fails_not < fails && !self.is_spent() {
-                let middle = fails_not.midpoint(fails);
+        while index < self.best.len() && !self.is_exhausted() {
+            let (mut low, mut high) = (0, self.best[index]);
+            while low < high && !self.is_exhausted() {
+                let middle = low.midpoint(high);
                 let mut candidate = self.best.clone();
                 candidate[index] = middle;
                 if self.retry(candidate) {
-                    fails = middle;
+                    high = middle;
                 } else {
-                    fails_not = middle + 1;
+                    low = middle + 1;
                 }
+
                 if index >= self.best.len() {
                     return;
                 }

@@ -39,7 +39,7 @@ use crate::{FaultCounts, FaultSet, Outcome, Simulated, SimulatorError, Violation
 
 /// The checker's budget for a seed, in polls of its callback (one per 64 steps of the model). It is
 /// a count and not a timeout, so that the verdict does not depend on the machine.
-const QUESTIONS_MAX: u64 = 50_000;
+const POLLS_MAX: u64 = 50_000;
 
 /// Simulates a service with three clients under random faults, once per seed, and checks that
 /// each history is linearizable. It stops at the first failing seed.
@@ -47,8 +47,8 @@ const QUESTIONS_MAX: u64 = 50_000;
 /// - `configs[i]` configures `NodeId(i)`.
 /// - `model` is the sequential specification: a model of the crate `consistency`, or a
 ///   [`Specification`].
-/// - `ask` draws an operation. It returns the model's input, and a request with the given ID.
-/// - `hear` returns the outcome of the request that an event completes, or `None` for any other
+/// - `generate` draws an operation. It returns the model's input, and a request with the given ID.
+/// - `outcome_of` returns the outcome of the request that an event completes, or `None` for any other
 ///   event.
 ///
 /// [`Trial`] changes the settings, and [`Campaign`] also compares replicas and retries requests.
@@ -60,15 +60,15 @@ const QUESTIONS_MAX: u64 = 50_000;
 pub fn simulate<P, M>(
     configs: &[P::Config],
     model: &M,
-    ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-    hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+    generate: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
+    outcome_of: impl Fn(P::Event) -> Option<Ended<M::Output>>,
     seeds: Range<u64>,
 ) -> Result<SimulationReport, SimulatorError>
 where
     P: Simulated + Process<Event: Ends>,
     M: Model,
 {
-    Trial::default().simulate::<P, M>(configs, model, ask, hear, seeds)
+    Trial::default().simulate::<P, M>(configs, model, generate, outcome_of, seeds)
 }
 
 /// The settings of [`simulate`].
@@ -108,15 +108,15 @@ impl Trial {
         &self,
         configs: &[P::Config],
         model: &M,
-        ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-        hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+        generate: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
+        outcome_of: impl Fn(P::Event) -> Option<Ended<M::Output>>,
         seeds: Range<u64>,
     ) -> Result<SimulationReport, SimulatorError>
     where
         P: Simulated + Process<Event: Ends>,
         M: Model,
     {
-        Campaign::<P>::new(configs).trial(self.clone()).simulate(model, ask, hear, seeds)
+        Campaign::<P>::new(configs).trial(self.clone()).simulate(model, generate, outcome_of, seeds)
     }
 
     #[doc(hidden)]
@@ -124,15 +124,15 @@ impl Trial {
         &self,
         configs: &[P::Config],
         model: &M,
-        ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-        hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+        generate: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
+        outcome_of: impl Fn(P::Event) -> Option<Ended<M::Output>>,
         seeds: Range<u64>,
     ) -> Result<SimulationReport, SimulatorError>
     where
         P: Simulated + Process<Event: Ends>,
         M: Model,
     {
-        self.simulate::<P, M>(configs, model, ask, hear, seeds)
+        self.simulate::<P, M>(configs, model, generate, outcome_of, seeds)
     }
 }
 
@@ -184,6 +184,7 @@ impl SimulationReport {
         self.seeds += 1;
         self.operations += done.count() as u64;
         self.faults.merge(&outcome.faults);
+
         let (violation, operations) = match (&outcome.violation, &outcome.unknown) {
             (Some(violation), _) => (violation.clone(), Vec::new()),
             (None, Some(reason)) => return self.unknown.push((seed, reason.clone())),
@@ -196,6 +197,7 @@ impl SimulationReport {
                 Err(reason) => return self.unknown.push((seed, reason)),
             },
         };
+
         self.failure = Some(Box::new(Failure { seed, violation, operations, outcome }));
     }
 }
@@ -205,11 +207,12 @@ fn check_history<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
 ) -> Result<Option<Vec<String>>, String> {
-    let mut questions = 0;
+    let mut polls = 0;
     let verdict = check_linearizable(model, history, &Limits::default(), &mut || {
-        questions += 1;
-        questions < QUESTIONS_MAX
+        polls += 1;
+        polls < POLLS_MAX
     });
+
     match verdict {
         Verdict::Holds(order) => match replay(model, history, &order) {
             Ok(()) => Ok(None),
@@ -217,7 +220,7 @@ fn check_history<M: Model>(
         },
         Verdict::Violated(violation) => {
             let operations = violation.operations.iter();
-            let operations = operations.filter_map(|&OperationId(place)| history.get(place));
+            let operations = operations.filter_map(|&OperationId(index)| history.get(index));
             Ok(Some(operations.map(describe).collect()))
         }
         Verdict::Unknown { reason, .. } => {
@@ -229,10 +232,12 @@ fn check_history<M: Model>(
 fn describe<I: Debug, O: Debug>(operation: &Operation<I, O>) -> String {
     let ms = |ns: Option<u64>| ns.unwrap_or(0) as f64 / 1e6;
     let Operation { process, call, input, completion } = operation;
-    let begun = format!("client {process}, {:.1} ms: {input:?}", ms(call.time_ns));
+    let invocation = format!("client {process}, {:.1} ms: {input:?}", ms(call.time_ns));
     match completion {
-        Completion::Ok { output, at } => format!("{begun} -> {output:?}, {:.1} ms", ms(at.time_ns)),
-        _ => format!("{begun} -> no answer"),
+        Completion::Ok { output, at } => {
+            format!("{invocation} -> {output:?}, {:.1} ms", ms(at.time_ns))
+        }
+        _ => format!("{invocation} -> no answer"),
     }
 }
 
@@ -273,7 +278,7 @@ impl<S, I, O> Specification<S, I, O> {
         Self { state, execute, is_read: |_| false }
     }
 
-    /// Names the inputs that never change the state. The checker then need not try the orders of
+    /// Declares the inputs that never change the state. The checker then need not try the orders of
     /// concurrent reads, which matters with many clients.
     ///
     /// ```
@@ -308,8 +313,8 @@ where
 
     fn step(&self, state: &S, input: &I, output: Option<&O>) -> Option<S> {
         let mut next = state.clone();
-        let right = (self.execute)(&mut next, input);
-        output.is_none_or(|output| *output == right).then_some(next)
+        let expected = (self.execute)(&mut next, input);
+        output.is_none_or(|output| *output == expected).then_some(next)
     }
 
     fn is_pure(&self, input: &I, _: Option<&O>) -> bool {

@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 use transport::{Keepalives, NodeId, StepMonitor, Time};
 
 use crate::run::Run;
+use crate::state::{Event, NEVER, Node};
 use crate::trace::Condition;
-use crate::world::{Event, NEVER, Node};
 use crate::{Delay, Simulated, SimulatorError, Tape, WorkloadContext};
 
 /// The settings for slow steps. By default there are none, and no keepalives are repeated.
@@ -97,9 +97,9 @@ impl SlowSteps {
     }
 }
 
-/// The slow steps of one node.
-pub(crate) struct Pace<M> {
-    /// The time from which its next step is slow, and the duration of that step unless it is
+/// The slow-step state of one node.
+pub(crate) struct SlowStepState<M> {
+    /// The time from which the node's next step is slow, and the duration of that step unless it is
     /// random.
     pub(crate) next: (u64, Option<u64>),
     pub(crate) busy: Option<Busy>,
@@ -120,7 +120,8 @@ pub(crate) struct Monitor {
     pub(crate) backlog_since: Option<Time>,
     is_slow: bool,
     always_yields: bool,
-    /// One more than the index of the last entry that the process has named, or zero. Atomic, so that a `Cluster` is `Sync`.
+    /// One more than the index of the last entry that the process reported as applied, or zero.
+    /// Atomic, so that a `Cluster` is `Sync`.
     applied: AtomicU64,
 }
 
@@ -136,7 +137,7 @@ impl Monitor {
     }
 }
 
-impl<M> Pace<M> {
+impl<M> SlowStepState<M> {
     pub(crate) fn new(slow: SlowSteps, always_yields: bool, tape: &mut Tape) -> Self {
         Self {
             next: (slow.draw_next(0, tape), None),
@@ -181,72 +182,83 @@ impl<P: Simulated> WorkloadContext<'_, P> {
     /// if there is no such node. The run's [`SlowSteps`] set the limit for repeating its
     /// keepalives.
     pub fn slow_step(&mut self, node: NodeId, length: Duration) -> bool {
-        let next = (self.world.wire.now_ns, Some(nanos(length).min(Delay::LONGEST_NS)));
-        let state = self.world.nodes.get_mut(node.0 as usize);
-        state.map(|state| state.pace.next = next).is_some()
+        let next = (self.sim.engine.now_ns, Some(nanos(length).min(Delay::LONGEST_NS)));
+        let state = self.sim.nodes.get_mut(node.0 as usize);
+        state.map(|state| state.timing.next = next).is_some()
     }
 }
 
 impl<P: Simulated> Run<'_, P> {
-    /// The step that the node is about to take is its next slow one.
+    /// Marks the step that the node is about to take as slow.
     #[cold]
     pub(crate) fn begin_slow_step(&mut self, node: u32) {
-        let (state, wire) = (&mut self.world.nodes[node as usize], &mut self.world.wire);
-        let (_, length_ns) = core::mem::replace(&mut state.pace.next, (NEVER, None));
-        if wire.is_healed && length_ns.is_none() {
+        let (state, engine) = (&mut self.sim.nodes[node as usize], &mut self.sim.engine);
+        let (_, length_ns) = core::mem::replace(&mut state.timing.next, (NEVER, None));
+        if engine.is_healed && length_ns.is_none() {
             return;
         }
-        let length_ns = length_ns.unwrap_or_else(|| 1 + wire.tape.draw(self.slow.longest_ns));
-        let busy = Busy { began_ns: wire.now_ns, end_ns: wire.now_ns + length_ns };
-        state.pace.next.0 = self.slow.draw_next(busy.end_ns, &mut wire.tape);
-        (state.pace.busy, state.pace.monitor.is_slow) = (Some(busy), true);
-        wire.hasher.word(length_ns);
-        wire.note_change(
+
+        let length_ns = length_ns.unwrap_or_else(|| 1 + engine.tape.draw(self.slow.longest_ns));
+        let busy = Busy { began_ns: engine.now_ns, end_ns: engine.now_ns + length_ns };
+        state.timing.next.0 = self.slow.draw_next(busy.end_ns, &mut engine.tape);
+        (state.timing.busy, state.timing.monitor.is_slow) = (Some(busy), true);
+
+        engine.hasher.word(length_ns);
+        engine.note_change(
             node,
             Condition::Paused,
             format!("a step of n{node} takes {length_ns} ns"),
         );
-        wire.queue.push(wire.now_ns, Event::Busy { node, life: state.life });
+        engine.queue.push(engine.now_ns, Event::Busy { node, incarnation: state.incarnation });
     }
 
     /// Repeats the keepalives of a busy node that are due, or ends its step.
-    pub(crate) fn continue_slow_step(&mut self, node: u32, life: u32) {
-        let (state, wire) = (&mut self.world.nodes[node as usize], &mut self.world.wire);
-        let Some(Busy { began_ns, end_ns }) = state.pace.busy.filter(|_| state.life == life) else {
+    pub(crate) fn continue_slow_step(&mut self, node: u32, incarnation: u32) {
+        let (state, engine) = (&mut self.sim.nodes[node as usize], &mut self.sim.engine);
+        let Some(Busy { began_ns, end_ns }) =
+            state.timing.busy.filter(|_| state.incarnation == incarnation)
+        else {
             return;
         };
-        if wire.now_ns >= end_ns {
+
+        // If the node is also paused, the end of the pause completes the step.
+        if engine.now_ns >= end_ns {
             if state.paused_by.is_none() {
                 self.resume(node);
             }
             return;
         }
-        let pause = state.pace.keepalives.pause();
-        let pause = pause.filter(|_| wire.now_ns - began_ns <= self.slow.limit_ns);
+
+        // Keepalives stop once the step exceeds its limit.
+        let pause = state.timing.keepalives.pause();
+        let pause = pause.filter(|_| engine.now_ns - began_ns <= self.slow.limit_ns);
         if pause.is_some() && state.paused_by.is_none() {
-            let (began, now) = (Time::from_nanos(began_ns), Time::from_nanos(wire.now_ns));
-            for (to, message) in state.pace.keepalives.take_due(began, now, state.gate.durable_to())
+            let (began, now) = (Time::from_nanos(began_ns), Time::from_nanos(engine.now_ns));
+            for (to, message) in
+                state.timing.keepalives.take_due(began, now, state.gate.durable_to())
             {
-                wire.send(node, to, message.clone());
+                engine.send(node, to, message.clone());
             }
         }
+
         let at_ns =
-            pause.map_or(end_ns, |pause| end_ns.min(wire.now_ns.saturating_add(nanos(pause))));
-        wire.queue.push(at_ns, Event::Busy { node, life });
+            pause.map_or(end_ns, |pause| end_ns.min(engine.now_ns.saturating_add(nanos(pause))));
+        engine.queue.push(at_ns, Event::Busy { node, incarnation });
     }
 
-    /// Carries out the effects of a slow step whose time is over.
+    /// Executes the effects of a slow step whose duration has elapsed.
     pub(crate) fn end_slow_step(&mut self, node: u32) {
-        let Node { pace, clock, .. } = &mut self.world.nodes[node as usize];
-        let wire = &mut self.world.wire;
-        let Some(busy) = pace.busy.take_if(|busy| busy.end_ns <= wire.now_ns) else {
+        let Node { timing, clock, .. } = &mut self.sim.nodes[node as usize];
+        let engine = &mut self.sim.engine;
+        let Some(busy) = timing.busy.take_if(|busy| busy.end_ns <= engine.now_ns) else {
             return;
         };
+
         let began = clock.monotonic(busy.began_ns);
-        pace.monitor.busy += clock.monotonic(wire.now_ns).since(began);
-        pace.monitor.backlog_since.get_or_insert(began);
-        pace.monitor.is_slow = false;
-        wire.note_change(node, Condition::Up, format!("the step of n{node} ends"));
+        timing.monitor.busy += clock.monotonic(engine.now_ns).since(began);
+        timing.monitor.backlog_since.get_or_insert(began);
+        timing.monitor.is_slow = false;
+        engine.note_change(node, Condition::Up, format!("the step of n{node} ends"));
         self.end_step(node);
     }
 }

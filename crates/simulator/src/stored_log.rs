@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use serde::Serialize;
 use transport::{Bincode, Choose, Codec, Process, Token};
 
-use crate::world::Wire;
+use crate::state::Engine;
 use crate::{Environment, Simulated};
 
 /// An implementation of a write-ahead log on a simulated disk, for [`Environment::stored_log`]. An
@@ -28,7 +28,7 @@ pub trait StoredLog: Send {
     ///
     /// # Errors
     ///
-    /// The log has recovered anything else than its durable records and a prefix of the others.
+    /// The recovered records are not the durable records followed by a prefix of the others.
     fn crash(&mut self, choices: &mut dyn Choose) -> Result<usize, String>;
 }
 
@@ -59,7 +59,7 @@ impl<P: Process> Environment<P> {
     {
         let encode = |record: &P::Record| {
             let mut bytes = Vec::new();
-            // It is for the option `codec` to report a record without an encoding.
+            // Ignore encoding errors: the `codec` option reports them.
             let _ = Bincode.encode(record, &mut bytes, usize::MAX);
             bytes
         };
@@ -72,30 +72,34 @@ impl NodeLog {
     #[inline]
     pub(crate) fn append<P: Simulated>(
         &mut self,
-        wire: &mut Wire<P>,
+        engine: &mut Engine<P>,
         token: Token,
         keep_from: Option<Token>,
         record: &P::Record,
     ) {
-        let Some(StoredLogs { create, encode }) = &wire.environment.stored_logs else {
+        let Some(StoredLogs { create, encode }) = &engine.environment.stored_logs else {
             return;
         };
-        let log = self.0.get_or_insert_with(|| Mutex::new(create(&mut wire.tape)));
+        let log = self.0.get_or_insert_with(|| Mutex::new(create(&mut engine.tape)));
         unlocked(log).append(token, keep_from, encode(record));
     }
 
     #[inline]
-    pub(crate) fn sync<P: Simulated>(&mut self, wire: &mut Wire<P>, node: u32, last: Token) {
+    pub(crate) fn sync<P: Simulated>(&mut self, engine: &mut Engine<P>, node: u32, last: Token) {
         if let Some(log) = &mut self.0 {
-            let result = unlocked(log).sync(last, &mut wire.tape);
-            checked(result, wire, node);
+            let result = unlocked(log).sync(last, &mut engine.tape);
+            checked(result, engine, node);
         }
     }
 
     /// The number of lost records, if a stored log decides it.
-    pub(crate) fn crash<P: Simulated>(&mut self, wire: &mut Wire<P>, node: u32) -> Option<usize> {
-        let result = unlocked(self.0.as_mut()?).crash(&mut wire.tape);
-        checked(result, wire, node)
+    pub(crate) fn crash<P: Simulated>(
+        &mut self,
+        engine: &mut Engine<P>,
+        node: u32,
+    ) -> Option<usize> {
+        let result = unlocked(self.0.as_mut()?).crash(&mut engine.tape);
+        checked(result, engine, node)
     }
 }
 
@@ -103,6 +107,10 @@ fn unlocked(log: &mut Mutex<Box<dyn StoredLog>>) -> &mut dyn StoredLog {
     &mut **log.get_mut().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn checked<P: Simulated, T>(result: Result<T, String>, wire: &mut Wire<P>, node: u32) -> Option<T> {
-    result.map_err(|why| wire.violate("log", format!("the log of n{node}: {why}"))).ok()
+fn checked<P: Simulated, T>(
+    result: Result<T, String>,
+    engine: &mut Engine<P>,
+    node: u32,
+) -> Option<T> {
+    result.map_err(|error| engine.violate("log", format!("the log of n{node}: {error}"))).ok()
 }

@@ -32,7 +32,7 @@ pub struct Tape {
     source: Source,
     written: Choices,
     is_recording: bool,
-    tells_clients: bool,
+    traces_clients: bool,
     /// How many random IDs [`ProcessChoices`] has made distinct.
     identifiers: u32,
 }
@@ -72,7 +72,7 @@ struct Recording {
 impl Recording {
     /// The next choice among `n` alternatives.
     #[inline]
-    fn answer(&mut self, n: u64) -> u64 {
+    fn next_choice(&mut self, n: u64) -> u64 {
         let reader = &mut self.reader;
         let mut plain = || reader.next().unwrap_or(0) % n;
         match &mut self.lanes {
@@ -97,7 +97,7 @@ impl Tape {
             source: Source::Seed(Rng::new(seed, stream)),
             written: Choices::new(),
             is_recording: true,
-            tells_clients: false,
+            traces_clients: false,
             identifiers: 0,
         }
     }
@@ -110,7 +110,7 @@ impl Tape {
             source: Source::Recorded(Recording { reader: choices.into_reader(), lanes: None }),
             written: Choices::new(),
             is_recording: true,
-            tells_clients: false,
+            traces_clients: false,
             identifiers: 0,
         }
     }
@@ -122,7 +122,7 @@ impl Tape {
             source: Source::Recorded(Recording { reader: choices.into_reader(), lanes }),
             written: Choices::new(),
             is_recording: true,
-            tells_clients: false,
+            traces_clients: false,
             identifiers: 0,
         }
     }
@@ -165,12 +165,12 @@ impl Tape {
     /// ```
     #[must_use]
     pub fn with_clients(mut self) -> Self {
-        self.tells_clients = true;
+        self.traces_clients = true;
         self
     }
 
-    pub(crate) const fn tells_clients(&self) -> bool {
-        self.tells_clients
+    pub(crate) const fn traces_clients(&self) -> bool {
+        self.traces_clients
     }
 
     /// Reserves capacity for `bytes` bytes of recorded choices.
@@ -198,7 +198,7 @@ impl Tape {
         }
         let value = match &mut self.source {
             Source::Seed(rng) => rng.below(n),
-            Source::Recorded(reader) => reader.answer(n),
+            Source::Recorded(reader) => reader.next_choice(n),
         };
         if self.is_recording {
             self.written.push(value);
@@ -213,10 +213,13 @@ impl Tape {
         if per_million == 0 {
             return false;
         }
+
         let happens = match &mut self.source {
             Source::Seed(rng) => rng.below(1_000_000) < u64::from(per_million),
-            // No choice has so many alternatives.
-            Source::Recorded(reader) => reader.answer(u64::MAX - u64::from(per_million)) % 2 == 1,
+            // No real choice has this many alternatives, so each probability gets its own lane.
+            Source::Recorded(reader) => {
+                reader.next_choice(u64::MAX - u64::from(per_million)) % 2 == 1
+            }
         };
         if self.is_recording {
             self.written.push(u64::from(happens));
@@ -237,22 +240,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_choice_without_alternatives_takes_no_entry() {
+    fn trivial_choice_is_not_recorded() {
         let mut tape = Tape::seeded(1);
         assert_eq!((tape.choose(0), tape.choose(1)), (0, 0));
         assert_eq!(tape.choices().len(), 0);
     }
 
     #[test]
-    fn a_recording_is_reduced_modulo_n_and_ends_in_zeros() {
+    fn replay_reduces_modulo_n_then_returns_zeros() {
         let mut tape = Tape::replay([9, 4].into_iter().collect());
         assert_eq!([tape.choose(5), tape.choose(5), tape.choose(5)], [4, 4, 0]);
-        // The tape records its answers.
+        // The tape records the values that it returned.
         assert_eq!(tape.choices().iter().collect::<Vec<_>>(), [4, 4, 0]);
     }
 
     #[test]
-    fn random_ids_of_processes_stay_distinct_when_their_choices_are_zeroed() {
+    fn zeroed_random_ids_stay_distinct() {
         let mut tape = Tape::replay(Choices::new());
         let mut choices = ProcessChoices(&mut tape);
         let drawn = [u64::MAX, 10, u64::MAX, u64::MAX].map(|n| choices.choose(n));
@@ -261,18 +264,19 @@ mod tests {
     }
 
     #[test]
-    fn the_stream_of_a_seed_is_pinned() {
+    fn seeded_stream_matches_test_vector() {
         let mut tape = Tape::seeded(42);
         let stream: Vec<u64> = (0..6).map(|_| tape.choose(1000)).collect();
         assert_eq!(stream, [814, 318, 983, 701, 793, 588]);
     }
 
     #[test]
-    fn zero_is_never_the_unlucky_choice() {
+    fn happens_matches_probability_and_defaults_to_false() {
         let mut tape = Tape::replay(Choices::new());
         assert!((0..1000).all(|_| !tape.happens(1_000_000)));
         assert!(Tape::seeded(1).happens(1_000_000));
         assert!(!Tape::seeded(1).happens(0));
+
         let mut tape = Tape::seeded(1);
         let happened = (0..100_000).filter(|_| tape.happens(250_000)).count();
         assert!(happened.abs_diff(25_000) < 700);

@@ -8,33 +8,33 @@ use crate::{Fault, Simulated};
 /// A trace event.
 pub(crate) enum TraceEvent<'a, P: Process> {
     /// A node receives an input.
-    Takes { node: u32, input: &'a Input<P> },
+    Received { node: u32, input: &'a Input<P> },
     /// The node has handled the input. Its effects are not executed yet.
     Stepped { node: u32, process: &'a P },
     /// A message is sent. It has no route if the receiver does not exist.
-    Sends { from: u32, to: NodeId, message: &'a P::Message, route: Option<Route> },
+    Sent { from: u32, to: NodeId, message: &'a P::Message, route: Option<Route> },
     /// A message is dropped when it would arrive.
-    Loses { from: u32, to: u32, message: &'a P::Message, why: Loss },
+    Dropped { from: u32, to: u32, message: &'a P::Message, reason: Loss },
     /// A node emits an event to its local client.
-    Tells { node: u32, event: &'a P::Event },
+    Emitted { node: u32, event: &'a P::Event },
     /// A node crashes, pauses or resumes.
-    Changes { node: u32, to: Condition, text: &'a str },
+    ConditionChanged { node: u32, to: Condition, text: &'a str },
     /// The set of blocked links changes to `cut`.
     Links { cut: Vec<(usize, usize)>, text: &'a str },
     /// Any other entry of the timeline.
-    Notes { text: &'a str },
+    Note { text: &'a str },
     /// All messages in flight are rescheduled to arrive by this time.
-    Hurries { latest_ns: u64 },
+    Expedited { latest_ns: u64 },
 }
 
-/// Why a message is lost where it would arrive.
+/// The reason why a message is dropped on arrival.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Loss {
     Fault(Fault),
     /// Too many effects of the receiver wait for its disk.
-    NoRoom,
+    Backpressure,
     Down,
-    /// The receiver was paused, and crashes before it takes the message.
+    /// The receiver was paused, and crashed before it handled the message.
     Crash,
 }
 
@@ -52,23 +52,24 @@ pub(crate) trait Listener<P: Process> {
 }
 
 impl<P: Simulated> TraceEvent<'_, P> {
-    /// The timeline entries for this event: of every step, or else only of requests and responses.
+    /// The timeline entries for this event. Unless `has_every_step` is set, only requests and
+    /// responses have entries.
     pub(crate) fn lines(&self, has_every_step: bool) -> [Option<String>; 2] {
         match self {
-            Self::Tells { node, event } => {
+            Self::Emitted { node, event } => {
                 [Some(format!("n{node} tells its client: {event:?}")), None]
             }
-            Self::Takes { node, input: Input::Request(request) } if !has_every_step => {
+            Self::Received { node, input: Input::Request(request) } if !has_every_step => {
                 [Some(format!("n{node} is asked {request:?}")), None]
             }
             _ if !has_every_step => [None, None],
-            Self::Takes { node, input } => [Some(format!("n{node} takes {input:?}")), None],
-            Self::Sends { from, to, message, route } => {
-                let met = match route {
+            Self::Received { node, input } => [Some(format!("n{node} takes {input:?}")), None],
+            Self::Sent { from, to, message, route } => {
+                let dropped = match route {
                     Some(Route::Lost(fault)) => Some(format!("that message meets {fault}")),
                     _ => None,
                 };
-                [Some(format!("n{from} sends to {to}: {message:?}")), met]
+                [Some(format!("n{from} sends to {to}: {message:?}")), dropped]
             }
             _ => [None, None],
         }

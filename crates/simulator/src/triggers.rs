@@ -3,7 +3,7 @@
 //! The critical phases of a protocol last a few round trips, so a fault at a random time rarely
 //! hits one.
 //!
-//! 1. After each step, the node's detector may name an event. A restart is always an event.
+//! 1. After each step, the node's detector may report a named event. A restart is always an event.
 //! 2. The first occurrence of a name draws how often that event triggers a fault in this run.
 //! 3. The fault begins at once or after a short delay, unless the node has crashed in between.
 //! 4. At most [`CONCURRENT_MAX`] faults of one event overlap, so that the cluster still makes
@@ -20,7 +20,7 @@ use transport::{Choose, EffectOf, NodeId, Process};
 
 use crate::nemesis::separate;
 use crate::run::Run;
-use crate::world::{Event, Mark};
+use crate::state::{Event, Mark};
 use crate::{Delay, Environment, Fault, FaultSet, Simulated, SimulatorError, WorkloadContext};
 
 /// The name of the event that every process has.
@@ -39,7 +39,6 @@ const CONCURRENT_MAX: usize = 2;
 /// use simulator::{FaultSet, Tape, TriggeredFaults};
 /// let pauses = TriggeredFaults::new("pause".parse()?, std::time::Duration::from_millis(300));
 /// let drawn = TriggeredFaults::swarm(&mut Tape::seeded(7), FaultSet::all(), 4_000_000_000);
-/// assert_ne!(drawn, Some(pauses));
 /// # Ok::<(), simulator::SimulatorError>(())
 /// ```
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -106,7 +105,7 @@ impl<P: Process> Environment<P> {
     /// Names the events of a process that may trigger a fault, such as winning an election.
     ///
     /// Each node gets a clone of `detect` whenever it starts. It is called after each step, with
-    /// the process and the effects of that step, and returns a predicate such as `"wins an
+    /// the process and the effects of that step, and returns a phrase such as `"wins an
     /// election"`. The event `"restarts"` needs no detector.
     ///
     /// A [`Campaign`](crate::Campaign) then draws the faults for each seed. For a single run, also
@@ -164,79 +163,81 @@ impl<P: Simulated> Run<'_, P> {
     /// Decides whether this occurrence of an event triggers a fault, and when.
     #[cold]
     pub(crate) fn on_trigger(&mut self, node: u32, name: &'static str) {
-        let wire = &mut self.world.wire;
-        if wire.environment.triggered.is_none() || wire.is_healed {
+        let engine = &mut self.sim.engine;
+        if engine.environment.triggered.is_none() || engine.is_healed {
             return;
         }
 
         let known = self.triggers.iter().position(|trigger| trigger.name == name);
         let trigger = known.unwrap_or_else(|| {
-            let rate_ppm = RATES_PPM[wire.tape.draw(RATES_PPM.len() as u64) as usize];
+            let rate_ppm = RATES_PPM[engine.tape.draw(RATES_PPM.len() as u64) as usize];
             self.triggers.push(Trigger { name, rate_ppm, ends_ns: [0; CONCURRENT_MAX] });
             self.triggers.len() - 1
         });
-        if !wire.tape.happens(self.triggers[trigger].rate_ppm) {
+        if !engine.tape.happens(self.triggers[trigger].rate_ppm) {
             return;
         }
 
-        // The step's messages are lost, or in flight, or already answered.
-        let latencies = [0, 1, 4, 16][wire.tape.draw(4) as usize];
-        let delay_ns = wire.tape.draw(self.settings.delay.max_ns().saturating_mul(latencies));
-        let life = self.world.nodes[node as usize].life;
-        wire.queue.push(wire.now_ns + delay_ns, Event::Triggered { node, life, trigger });
+        // Vary the delay, so that the step's messages are lost, in flight, or already answered.
+        let latencies = [0, 1, 4, 16][engine.tape.draw(4) as usize];
+        let delay_ns = engine.tape.draw(self.settings.delay.max_ns().saturating_mul(latencies));
+        let incarnation = self.sim.nodes[node as usize].incarnation;
+        engine
+            .queue
+            .push(engine.now_ns + delay_ns, Event::Triggered { node, incarnation, trigger });
     }
 
     /// Begins a triggered fault, unless it has become impossible.
     #[cold]
-    pub(crate) fn begin_triggered(&mut self, node: u32, life: u32, trigger: usize) {
-        let wire = &mut self.world.wire;
-        let state = &self.world.nodes[node as usize];
+    pub(crate) fn begin_triggered(&mut self, node: u32, incarnation: u32, trigger: usize) {
+        let engine = &mut self.sim.engine;
+        let state = &self.sim.nodes[node as usize];
         let Trigger { name, ends_ns, .. } = &mut self.triggers[trigger];
-        let free = ends_ns.iter_mut().find(|end_ns| **end_ns <= wire.now_ns);
-        let (Some(faults), Some(end_ns)) = (wire.environment.triggered, free) else {
+        let free = ends_ns.iter_mut().find(|end_ns| **end_ns <= engine.now_ns);
+        let (Some(faults), Some(end_ns)) = (engine.environment.triggered, free) else {
             return;
         };
-        if wire.is_healed || state.life != life {
+        if engine.is_healed || state.incarnation != incarnation {
             return;
         }
 
         let mut possible = faults.kinds().filter(|fault| match fault {
-            Fault::Partition | Fault::OneWay => wire.node_count > 1,
+            Fault::Partition | Fault::OneWay => engine.node_count > 1,
             Fault::Pause => state.paused_by.is_none(),
             _ => true,
         });
-        let choice = wire.tape.draw(possible.clone().count() as u64);
+        let choice = engine.tape.draw(possible.clone().count() as u64);
         let Some(fault) = possible.nth(choice as usize) else {
             return;
         };
-        let length_ns = 1 + wire.tape.draw(2 * faults.length_ns);
-        *end_ns = wire.now_ns + length_ns;
+        let length_ns = 1 + engine.tape.draw(2 * faults.length_ns);
+        *end_ns = engine.now_ns + length_ns;
 
         let name = *name;
-        wire.mark(Mark::Episode, node, fault as u32);
-        wire.note(format!("n{node} {name}, which triggers a fault"));
+        engine.mark(Mark::Episode, node, fault as u32);
+        engine.note(format!("n{node} {name}, which triggers a fault"));
         self.episodes += 1;
         match fault {
             Fault::Pause => self.pause(node, length_ns),
             Fault::Crash => {
-                let away_ns = self.absence(length_ns);
-                self.crash(node, fault, away_ns);
+                let downtime_ns = self.downtime_for(length_ns);
+                self.crash(node, fault, downtime_ns);
             }
             _ => self.isolate(node as usize, fault, length_ns),
         }
 
-        let world = &mut self.world;
-        self.workload.on_triggered_fault(NodeId(node), name, &mut WorkloadContext { world });
+        let sim = &mut self.sim;
+        self.workload.on_triggered_fault(NodeId(node), name, &mut WorkloadContext { sim });
     }
 
-    /// Separates a node from the others, in one or both directions. In a third of the cases it
-    /// keeps some companions, which may or may not be a quorum.
+    /// Separates a node from the others, in one or both directions. In a third of the cases some
+    /// peers stay on its side, and may or may not form a quorum with it.
     fn isolate(&mut self, node: usize, fault: Fault, length_ns: u64) {
         let mut rest = self.shuffled();
         rest.retain(|&other| other != node);
-        let tape = &mut self.world.wire.tape;
-        let companions = if tape.draw(3) == 2 { tape.draw(rest.len() as u64) } else { 0 };
-        let mut cut: Vec<usize> = rest.drain(..companions as usize).collect();
+        let tape = &mut self.sim.engine.tape;
+        let peers = if tape.draw(3) == 2 { tape.draw(rest.len() as u64) } else { 0 };
+        let mut cut: Vec<usize> = rest.drain(..peers as usize).collect();
         cut.push(node);
 
         let shape = separate(&cut, &rest, fault, tape);

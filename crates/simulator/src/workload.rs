@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use transport::{Choose, NodeId, Process, Time};
 
-use crate::world::{Event, World};
+use crate::state::{Event, SimState};
 use crate::{Cluster, Simulated, Violation};
 
 /// The clients of a run: they send requests, receive events, and report when they have finished.
@@ -17,13 +17,13 @@ use crate::{Cluster, Simulated, Violation};
 /// use simulator::{Simulated, Workload, WorkloadContext};
 /// use transport::{NodeId, Process};
 ///
-/// /// Asks a random node for the time of day, until it has been told a hundred times.
+/// /// Polls random nodes until it has received 100 responses.
 /// #[derive(Default)]
-/// struct Curious {
-///     answers: u32,
+/// struct Poller {
+///     responses: u32,
 /// }
 ///
-/// impl<P: Simulated + Process<Request = ()>> Workload<P> for Curious {
+/// impl<P: Simulated + Process<Request = ()>> Workload<P> for Poller {
 ///     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
 ///         cx.set_timer(Duration::from_millis(10), 0);
 ///     }
@@ -36,11 +36,11 @@ use crate::{Cluster, Simulated, Violation};
 ///     }
 ///
 ///     fn on_event(&mut self, _: NodeId, _: P::Event, _: &mut WorkloadContext<'_, P>) {
-///         self.answers += 1;
+///         self.responses += 1;
 ///     }
 ///
 ///     fn is_done(&self) -> bool {
-///         self.answers >= 100
+///         self.responses >= 100
 ///     }
 /// }
 /// ```
@@ -148,7 +148,7 @@ impl<P: Simulated> Workload<P> for () {
 
 /// The interface through which a [`Workload`] observes and controls the run.
 pub struct WorkloadContext<'a, P: Process> {
-    pub(crate) world: &'a mut World<P>,
+    pub(crate) sim: &'a mut SimState<P>,
 }
 
 impl<P: Simulated> WorkloadContext<'_, P> {
@@ -156,68 +156,69 @@ impl<P: Simulated> WorkloadContext<'_, P> {
     /// needs.
     #[must_use]
     pub fn now(&self) -> Time {
-        Time::from_nanos(self.world.wire.now_ns)
+        Time::from_nanos(self.sim.engine.now_ns)
     }
 
     /// Draws a number in `0..n` from the run's tape. Let zero stand for the benign alternative.
     pub fn choose(&mut self, n: u64) -> u64 {
-        self.world.wire.tape.draw(n)
+        self.sim.engine.tape.draw(n)
     }
 
     /// Sends a request to a node, which receives it at once, or when its pause ends. Returns
     /// `false` and drops the request if the node is down. If the node crashes first,
     /// [`Workload::on_crash`] is called.
     pub fn request(&mut self, node: NodeId, request: P::Request) -> bool {
-        let Some(state) = self.world.nodes.get(node.0 as usize) else {
+        let Some(state) = self.sim.nodes.get(node.0 as usize) else {
             return false;
         };
         if !state.is_up() {
             return false;
         }
-        let (node, life) = (node.0, state.life);
-        let wire = &mut self.world.wire;
-        let event = Event::Request { node, life, request };
-        wire.queue.push(wire.now_ns, event);
+
+        let (node, incarnation) = (node.0, state.incarnation);
+        let engine = &mut self.sim.engine;
+        let event = Event::Request { node, incarnation, request };
+        engine.queue.push(engine.now_ns, event);
         true
     }
 
     /// Schedules a call of [`Workload::on_timer`] with `timer` after `delay`.
     pub fn set_timer(&mut self, delay: Duration, timer: u64) {
-        let wire = &mut self.world.wire;
-        let at = Time::from_nanos(wire.now_ns) + delay;
-        wire.queue.push(at.as_nanos(), Event::Timer { id: timer });
+        let engine = &mut self.sim.engine;
+        let at = Time::from_nanos(engine.now_ns) + delay;
+        engine.queue.push(at.as_nanos(), Event::Timer { id: timer });
     }
 
     /// Returns `true` if a node is up. A paused node counts as up.
     #[must_use]
     pub fn is_up(&self, node: NodeId) -> bool {
-        let state = self.world.nodes.get(node.0 as usize);
-        state.is_some_and(crate::world::Node::is_up)
+        let state = self.sim.nodes.get(node.0 as usize);
+        state.is_some_and(crate::state::Node::is_up)
     }
 
     /// Returns the process of a node, or `None` while the node is down. A workload can use it to
-    /// aim its requests, for example at a deposed leader that does not know it yet.
+    /// target its requests, for example at a deposed leader that has not yet stepped down.
     #[must_use]
     pub fn process(&self, node: NodeId) -> Option<&P> {
-        self.world.nodes.get(node.0 as usize)?.process.as_ref()
+        self.sim.nodes.get(node.0 as usize)?.process.as_ref()
     }
 
     /// Iterates over the IDs of all nodes.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + use<P> {
-        (0..self.world.wire.node_count).map(NodeId)
+        (0..self.sim.engine.node_count).map(NodeId)
     }
 
     /// Returns `true` if the chaos phase is over.
     #[must_use]
     pub fn is_healed(&self) -> bool {
-        self.world.wire.is_healed
+        self.sim.engine.is_healed
     }
 
     /// Ends the chaos phase now.
     pub fn heal(&mut self) {
-        let wire = &mut self.world.wire;
-        if !wire.is_healed {
-            wire.queue.push(wire.now_ns, Event::Heal);
+        let engine = &mut self.sim.engine;
+        if !engine.is_healed {
+            engine.queue.push(engine.now_ns, Event::Heal);
         }
     }
 
@@ -241,10 +242,10 @@ impl<P: Simulated> WorkloadContext<'_, P> {
     /// #     type Config = (); type Error = std::convert::Infallible;
     /// #     fn recover(_: &(), _: Vec<Stored<()>>) -> Result<Self, Self::Error> { Ok(Idle) }
     /// # }
-    /// /// The second node hears the first, and is not heard.
-    /// struct Mute;
+    /// /// Drops the messages from node 1 to node 0, but not those in the other direction.
+    /// struct OneWay;
     ///
-    /// impl<P: Simulated> Workload<P> for Mute {
+    /// impl<P: Simulated> Workload<P> for OneWay {
     ///     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
     ///         assert!(cx.cut([(NodeId(1), NodeId(0))]));
     ///         assert!(!cx.cut([(NodeId(1), NodeId(2))]));
@@ -253,63 +254,64 @@ impl<P: Simulated> WorkloadContext<'_, P> {
     ///     # fn is_done(&self) -> bool { true }
     /// }
     /// # let settings = Settings { chaos_ns: 1, ..Settings::new(2) };
-    /// # run::<Idle, _, _>(&settings, &[(), ()], &mut Mute, &mut (), Tape::seeded(1)).unwrap();
+    /// # run::<Idle, _, _>(&settings, &[(), ()], &mut OneWay, &mut (), Tape::seeded(1)).unwrap();
     /// ```
     pub fn cut(&mut self, links: impl IntoIterator<Item = (NodeId, NodeId)>) -> bool {
-        let wire = &mut self.world.wire;
+        let engine = &mut self.sim.engine;
         let links: Vec<(NodeId, NodeId)> = links.into_iter().collect();
-        let is_here = |node: NodeId| node.0 < wire.node_count;
-        if wire.is_healed || !links.iter().all(|&(from, to)| is_here(from) && is_here(to)) {
+        let exists = |node: NodeId| node.0 < engine.node_count;
+        if engine.is_healed || !links.iter().all(|&(from, to)| exists(from) && exists(to)) {
             return false;
         }
+
         for &(from, to) in &links {
-            wire.network.cut(from.0 as usize, to.0 as usize);
+            engine.network.cut(from.0 as usize, to.0 as usize);
         }
+
         let links = links.iter().map(|(from, to)| format!("{from} to {to}"));
         let links: Vec<String> = links.collect();
-        wire.note_links(format!("the workload cuts {}", links.join(", ")));
+        engine.note_links(format!("the workload cuts {}", links.join(", ")));
         true
     }
 
     /// Crashes a node and restarts it after `downtime`, even after the chaos phase. This counts as
     /// a crash fault. Returns `false` if the node is down.
     pub fn restart(&mut self, node: NodeId, downtime: Duration) -> bool {
-        let Some(state) = self.world.nodes.get(node.0 as usize).filter(|state| state.is_up())
-        else {
+        let Some(state) = self.sim.nodes.get(node.0 as usize).filter(|state| state.is_up()) else {
             return false;
         };
-        let (life, away_ns) = (state.life, (Time::ZERO + downtime).as_nanos());
-        let wire = &mut self.world.wire;
-        wire.queue.push(wire.now_ns, Event::Stop { node: node.0, life, away_ns });
+        let (incarnation, downtime_ns) = (state.incarnation, (Time::ZERO + downtime).as_nanos());
+        let engine = &mut self.sim.engine;
+        engine.queue.push(engine.now_ns, Event::Stop { node: node.0, incarnation, downtime_ns });
         true
     }
 
     /// Ends the run now, without the progress check.
     pub fn stop(&mut self) {
-        self.world.wire.is_stopped = true;
+        self.sim.engine.is_stopped = true;
     }
 
     /// Reports a violation that a client observed, and ends the run.
     pub fn violate(&mut self, violation: Violation) {
-        self.world.wire.violate(&violation.rule, violation.detail);
+        self.sim.engine.violate(&violation.rule, violation.detail);
     }
 
     /// Adds a line to the timeline.
     pub fn note(&mut self, text: impl Into<String>) {
-        self.world.wire.note(text.into());
+        self.sim.engine.note(text.into());
     }
 }
 
 impl<P: Simulated> Choose for WorkloadContext<'_, P> {
     fn choose(&mut self, n: u64) -> u64 {
-        self.world.wire.tape.draw(n)
+        self.sim.engine.tape.draw(n)
     }
 }
 
 impl<P: Process> fmt::Debug for WorkloadContext<'_, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("WorkloadContext")
-            .field("now_ns", &self.world.wire.now_ns)
+            .field("now_ns", &self.sim.engine.now_ns)
             .finish_non_exhaustive()
     }
 }

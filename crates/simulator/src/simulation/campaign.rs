@@ -47,13 +47,13 @@ use crate::{
 /// #     }
 /// # }
 /// # let model = Specification::new(0, |count: &mut u64, (): &()| { *count += 1; *count });
-/// # let ask = |id: RequestId, _: &mut dyn Choose| ((), id);
-/// # let hear = |Answer(_, count)| Some(Ended::Done(count));
+/// # let generate = |id: RequestId, _: &mut dyn Choose| ((), id);
+/// # let outcome_of = |Answer(_, count)| Some(Ended::Done(count));
 /// // The snapshot of this counter has only three bits.
 /// let report = Campaign::<Counter>::new(&[()])
 ///     .compare_replicas(|counter| counter.count)
 ///     .compare_snapshots(|counter, _| counter.snapshot())
-///     .simulate(&model, ask, hear, 0..20)?;
+///     .simulate(&model, generate, outcome_of, 0..20)?;
 /// assert_eq!(
 ///     report.failure.unwrap().violation.detail,
 ///     "the snapshot of n0 after entry 8 does not restore its state\n  state: 8\n  restored: 0"
@@ -204,7 +204,8 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         self
     }
 
-    /// The environment of one seed. Events that the user has named always trigger faults.
+    /// The environment of one seed. Triggered faults are drawn whenever the user has set a
+    /// detector, even without `swarm_environment`.
     fn environment_of(&self, seed: u64, chaos_ns: u64) -> Environment<P> {
         let choices = &mut Tape::seeded_stream(seed, 3);
         let plan = EnvironmentPlan::swarm(choices, self.trial.faults, chaos_ns);
@@ -226,8 +227,8 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
     pub fn simulate<M: Model>(
         &self,
         model: &M,
-        ask: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-        hear: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+        generate: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
+        outcome_of: impl Fn(P::Event) -> Option<Ended<M::Output>>,
         seeds: Range<u64>,
     ) -> Result<SimulationReport, SimulatorError>
     where
@@ -239,6 +240,7 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         let pause_ns = chaos_ns.saturating_mul(2) / u64::from(operations.max(1));
         let compares = self.comparison.state.is_some();
         let (mut report, mut has_compared) = (SimulationReport::default(), false);
+
         for seed in seeds.clone() {
             // Stream 1 of the seed draws the plan, so that the run's own tape holds only the run.
             let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), faults, chaos_ns);
@@ -246,8 +248,10 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
             settings.delay = self.latency.unwrap_or(settings.delay);
             settings.timeline_max = self.timeline_max.unwrap_or(settings.timeline_max);
             settings.check()?;
+
             let mut environment = self.environment_of(seed, chaos_ns);
             environment.always_yields = compares;
+
             let mut attempt = |tape| {
                 let opened: Vec<P::Config>;
                 let (configs, reopen) = match &self.nodes {
@@ -257,13 +261,21 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
                         (&opened[..], Some(Reopen::new(&**open)))
                     }
                 };
-                let clients =
-                    Clients::new(clients, pause_ns, self.has_retries, reopen, &ask, &hear);
+
+                let clients = Clients::new(
+                    clients,
+                    pause_ns,
+                    self.has_retries,
+                    reopen,
+                    &generate,
+                    &outcome_of,
+                );
                 let operator = match &self.operator {
                     Some(new) => new(),
                     None => Box::new(()),
                 };
                 let mut workload = WithOperator { clients, operator };
+
                 let mut replicas = Replicas::new(&self.comparison);
                 let outcome = environment.clone().run(
                     &settings,
@@ -275,9 +287,11 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
                 has_compared |= replicas.has_states();
                 Ok::<_, SimulatorError>((outcome, workload.clients.into_recorder()))
             };
+
             let (outcome, recorder) = attempt(Tape::seeded(seed))?;
             report.add(seed, outcome, model, recorder);
             if let Some(failure) = &mut report.failure {
+                // Run the seed again, to add the requests and responses to its timeline.
                 let (again, _) = attempt(Tape::seeded(seed).with_clients())?;
                 // The second run of a nondeterministic process would not explain the violation.
                 if again.violation == failure.outcome.violation {
@@ -286,6 +300,7 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
                 return Ok(report);
             }
         }
+
         if compares && !has_compared && !seeds.is_empty() {
             let reason = "no state was compared: no node named an entry with `Context::applying`";
             report.unknown.push((seeds.start, reason.to_owned()));

@@ -9,7 +9,7 @@ use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
 use crate::{Simulated, Violation, Workload, WorkloadContext};
 
 /// The timeout of a request.
-const PATIENCE: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The number of retries after which an operation is left indeterminate.
 const RETRIES_MAX: u32 = 8;
@@ -26,8 +26,8 @@ pub(super) struct Clients<'a, P: Simulated, I, O, A, H> {
     reopen: Option<Reopen<'a, P::Config>>,
     /// The longest pause between two operations.
     pause_ns: u64,
-    ask: A,
-    hear: H,
+    generate: A,
+    outcome_of: H,
     is_healed: bool,
 }
 
@@ -44,16 +44,17 @@ impl<'a, C> Reopen<'a, C> {
 }
 
 struct Client<Q> {
-    /// The node that it sends to. It moves to another after each operation that was not executed.
+    /// The target node. The client moves to the next node after each operation that does not
+    /// succeed.
     node: u32,
-    open: Option<Open>,
-    /// The request of its operation, if clients retry.
+    pending: Option<Pending>,
+    /// The request of the current operation, if clients retry.
     retry: Option<Retry<Q>>,
-    /// Whether it has completed an operation after the chaos phase.
+    /// Whether the client has completed an operation after the chaos phase.
     is_done: bool,
 }
 
-struct Open {
+struct Pending {
     request: RequestId,
     operation: OperationId,
     node: NodeId,
@@ -63,8 +64,8 @@ struct Open {
 struct Retry<Q> {
     request: RequestId,
     operation: OperationId,
-    ask: Q,
-    /// How often it was sent again. Above zero, an earlier attempt may have been executed.
+    body: Q,
+    /// The number of retries so far. If it is nonzero, an earlier attempt may have been executed.
     count: u32,
 }
 
@@ -74,10 +75,10 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
         pause_ns: u64,
         has_retries: bool,
         reopen: Option<Reopen<'a, P::Config>>,
-        ask: A,
-        hear: H,
+        generate: A,
+        outcome_of: H,
     ) -> Self {
-        let client = |node| Client { node, open: None, retry: None, is_done: false };
+        let client = |node| Client { node, pending: None, retry: None, is_done: false };
         Self {
             recorder: Recorder::new(),
             clients: (0..count).map(client).collect(),
@@ -85,8 +86,8 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
             has_retries,
             reopen,
             pause_ns,
-            ask,
-            hear,
+            generate,
+            outcome_of,
             is_healed: false,
         }
     }
@@ -96,68 +97,75 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
     }
 
     /// Begins an operation, or sends its request again.
-    fn begin(&mut self, at: usize, cx: &mut WorkloadContext<'_, P>)
+    fn begin(&mut self, index: usize, cx: &mut WorkloadContext<'_, P>)
     where
         A: Fn(RequestId, &mut dyn Choose) -> (I, P::Request),
     {
         let count = cx.nodes().count() as u32;
-        let client = &mut self.clients[at];
+        let client = &mut self.clients[index];
         let node = NodeId(client.node % count);
         if !cx.is_up(node) {
             client.node = node.0 + 1;
-            return self.pause(at, cx);
+            return self.pause(index, cx);
         }
+
         self.attempts += 1;
         let attempt = self.attempts;
-        let (request, operation, ask) = if let Some(retry) = &client.retry {
-            (retry.request, retry.operation, retry.ask.clone())
+        let (request, operation, body) = if let Some(retry) = &client.retry {
+            (retry.request, retry.operation, retry.body.clone())
         } else {
             let request = RequestId(attempt);
-            let (input, ask) = (self.ask)(request, &mut cx.world.wire.tape);
-            let process = ProcessId(at as u64);
+            let (input, body) = (self.generate)(request, &mut cx.sim.engine.tape);
+            let process = ProcessId(index as u64);
             let operation = match self.recorder.invoke(process, input, cx.now().as_nanos()) {
                 Ok(operation) => operation,
-                Err(refused) => {
-                    return cx.violate(Violation::new("workload", refused.error.to_string()));
+                Err(rejected) => {
+                    return cx.violate(Violation::new("workload", rejected.error.to_string()));
                 }
             };
             if self.has_retries {
-                client.retry = Some(Retry { request, operation, ask: ask.clone(), count: 0 });
+                client.retry = Some(Retry { request, operation, body: body.clone(), count: 0 });
             }
-            (request, operation, ask)
+            (request, operation, body)
         };
-        client.open = Some(Open { request, operation, node, attempt });
-        cx.request(node, ask);
-        cx.set_timer(PATIENCE, attempt * self.clients.len() as u64 + at as u64);
+
+        client.pending = Some(Pending { request, operation, node, attempt });
+        cx.request(node, body);
+        cx.set_timer(REQUEST_TIMEOUT, attempt * self.clients.len() as u64 + index as u64);
     }
 
-    /// Timers below the number of clients begin an operation.
-    fn pause(&self, at: usize, cx: &mut WorkloadContext<'_, P>) {
+    /// Schedules the client's next request. Timer IDs below the number of clients are for this
+    /// purpose, and higher IDs are timeouts.
+    fn pause(&self, index: usize, cx: &mut WorkloadContext<'_, P>) {
         let pause = Duration::from_nanos(1_000_000 + cx.choose(self.pause_ns.max(1)));
-        cx.set_timer(pause, at as u64);
+        cx.set_timer(pause, index as u64);
     }
 
-    fn end(&mut self, at: usize, ended: Ended<O>, cx: &mut WorkloadContext<'_, P>) {
+    fn end(&mut self, index: usize, ended: Ended<O>, cx: &mut WorkloadContext<'_, P>) {
         let now_ns = cx.now().as_nanos();
-        let client = &mut self.clients[at];
-        let Some(Open { operation, .. }) = client.open.take() else {
+        let client = &mut self.clients[index];
+        let Some(Pending { operation, .. }) = client.pending.take() else {
             return;
         };
+
+        // After a retry, "not executed" refers only to the last attempt, so the outcome of the
+        // operation stays unknown.
         let ended = match (ended, client.retry.take()) {
             (Ended::NotExecuted, Some(Retry { count: 0, .. })) => Ended::NotExecuted,
             (Ended::NotExecuted | Ended::Unknown, Some(retry)) if retry.count < RETRIES_MAX => {
                 client.retry = Some(Retry { count: retry.count + 1, ..retry });
                 client.node += 1;
-                return self.pause(at, cx);
+                return self.pause(index, cx);
             }
             (Ended::NotExecuted, Some(_)) => Ended::Unknown,
             (ended, _) => ended,
         };
+
         let recorded = match ended {
             Ended::Done(output) => {
                 client.is_done = self.is_healed;
                 let recorded = self.recorder.ok(operation, output, now_ns);
-                recorded.map_err(|refused| refused.error)
+                recorded.map_err(|rejected| rejected.error)
             }
             Ended::NotExecuted => {
                 client.node += 1;
@@ -171,8 +179,9 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
         if let Err(error) = recorded {
             cx.violate(Violation::new("workload", error.to_string()));
         }
+
         if !client.is_done {
-            self.pause(at, cx);
+            self.pause(index, cx);
         }
     }
 }
@@ -184,17 +193,17 @@ where
     H: Fn(P::Event) -> Option<Ended<O>>,
 {
     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
-        (0..self.clients.len()).for_each(|at| self.pause(at, cx));
+        (0..self.clients.len()).for_each(|index| self.pause(index, cx));
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, P>) {
         let count = self.clients.len() as u64;
-        let (attempt, at) = (timer / count, (timer % count) as usize);
+        let (attempt, index) = (timer / count, (timer % count) as usize);
         if attempt == 0 {
-            return self.begin(at, cx);
+            return self.begin(index, cx);
         }
-        if self.clients[at].open.as_ref().is_some_and(|open| open.attempt == attempt) {
-            self.end(at, Ended::Unknown, cx);
+        if self.clients[index].pending.as_ref().is_some_and(|pending| pending.attempt == attempt) {
+            self.end(index, Ended::Unknown, cx);
         }
     }
 
@@ -202,22 +211,26 @@ where
         let Some(request) = event.ends() else {
             return;
         };
-        let is_asked = |client: &Client<P::Request>| {
-            client.open.as_ref().is_some_and(|open| (open.request, open.node) == (request, node))
+
+        let is_waiting = |client: &Client<P::Request>| {
+            client
+                .pending
+                .as_ref()
+                .is_some_and(|pending| (pending.request, pending.node) == (request, node))
         };
-        if let Some(at) = self.clients.iter().position(is_asked)
-            && let Some(ended) = (self.hear)(event)
+        if let Some(index) = self.clients.iter().position(is_waiting)
+            && let Some(ended) = (self.outcome_of)(event)
         {
-            // The choice zero loses nothing.
+            // The choice zero delivers the response.
             let is_lost = self.has_retries && !self.is_healed && cx.choose(RESPONSES_PER_LOSS) == 1;
-            self.end(at, if is_lost { Ended::Unknown } else { ended }, cx);
+            self.end(index, if is_lost { Ended::Unknown } else { ended }, cx);
         }
     }
 
     fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
-        for at in 0..self.clients.len() {
-            if self.clients[at].open.as_ref().is_some_and(|open| open.node == node) {
-                self.end(at, Ended::Unknown, cx);
+        for index in 0..self.clients.len() {
+            if self.clients[index].pending.as_ref().is_some_and(|pending| pending.node == node) {
+                self.end(index, Ended::Unknown, cx);
             }
         }
     }

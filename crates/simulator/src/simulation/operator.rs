@@ -4,7 +4,7 @@ use transport::NodeId;
 
 use crate::{Cluster, Simulated, Workload, WorkloadContext};
 
-/// The first timer of the operator of a [`Campaign`](crate::Campaign). Lower ones belong to the
+/// The first timer ID of the operator of a [`Campaign`](crate::Campaign). Lower IDs belong to the
 /// clients.
 pub const OPERATOR_TIMER: u64 = 1 << 63;
 

@@ -40,7 +40,7 @@ pub(super) struct Replicas<'a, P, S> {
     nodes: SortedMap<NodeId, Replica>,
 }
 
-/// A node since its last start.
+/// The progress of a node since its last start.
 #[derive(Clone, Copy)]
 struct Replica {
     node: NodeId,
@@ -75,13 +75,15 @@ impl<P: Simulated, S: Debug + PartialEq> Observer<P> for Replicas<'_, P, S> {
         let (Some(state), Some(process)) = (state, cluster.process(node)) else {
             return Ok(());
         };
-        let Some(index) = cluster.world.nodes[node.0 as usize].pace.monitor.take_applied() else {
+        let Some(index) = cluster.sim.nodes[node.0 as usize].timing.monitor.take_applied() else {
             return Ok(());
         };
+
         let previous = self.states.range(..index).next_back().map(|(previous, _)| *previous);
         let replica = self.replica(node);
         replica.skipped_to = previous.filter(|previous| *previous > replica.applied);
         replica.applied = index;
+
         let (state, replica) = (state(process), *replica);
         if let Some((first, expected)) = self.states.get(&index)
             && *expected != state
@@ -97,6 +99,7 @@ impl<P: Simulated, S: Debug + PartialEq> Observer<P> for Replicas<'_, P, S> {
             detail += &format!("\n  {first}: {expected}\n  {replica}: {state}");
             return Err(Violation::new("divergence", detail));
         }
+
         if let Some(restored) = restored.as_ref().map(|restored| restored(process, index))
             && restored != state
         {
@@ -106,6 +109,7 @@ impl<P: Simulated, S: Debug + PartialEq> Observer<P> for Replicas<'_, P, S> {
             );
             return Err(Violation::new("snapshot", detail));
         }
+
         self.states.entry(index).or_insert((replica, state));
         if self.states.len() > STATES_MAX {
             self.states.pop_first();
@@ -135,7 +139,7 @@ impl fmt::Display for Replica {
     }
 }
 
-/// Both states as text. Long ones are cut to the part around their first difference.
+/// Formats both states. Long states are truncated to the part around their first difference.
 fn show<S: Debug>(one: &S, other: &S) -> [String; 2] {
     let texts = [format!("{one:?}"), format!("{other:?}")];
     let common = texts[0].chars().zip(texts[1].chars()).take_while(|(a, b)| a == b).count();
@@ -154,7 +158,7 @@ mod tests {
     use super::{SHOWN_MAX, show};
 
     #[test]
-    fn long_states_are_shown_around_their_first_difference() {
+    fn long_states_are_truncated_around_first_difference() {
         let state = |middle| format!("{0}{middle}{0}", "é".repeat(10 * SHOWN_MAX));
         let [one, other] = show(&state("one"), &state("two"));
         assert!(one.contains("éoneé") && other.contains("étwoé"));

@@ -6,7 +6,7 @@ use allocation_counter::measure;
 use simulator::{Delay, FaultPlan, Links, Settings, Tape, Workload, WorkloadContext, run};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
-/// Sends every message back, and keeps a deadline moving.
+/// Echoes every message, and postpones its deadline at each step.
 struct Echo {
     in_flight: u64,
     wake_at: Time,
@@ -46,9 +46,9 @@ impl Recover for Echo {
     }
 }
 
-struct For(Duration);
+struct StopAfter(Duration);
 
-impl Workload<Echo> for For {
+impl Workload<Echo> for StopAfter {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Echo>) {
         cx.set_timer(self.0, 0);
     }
@@ -72,18 +72,19 @@ fn allocations(plan: &FaultPlan, span: Duration) -> (u64, u64) {
         chaos_ns: 60_000_000_000,
         ..Settings::new(2)
     };
+
     let mut messages = 0;
     let info = measure(|| {
         let mut tape = Tape::seeded(1);
         tape.reserve(32 << 20);
-        let outcome = run::<Echo, _, _>(&settings, &[64, 0], &mut For(span), &mut (), tape);
+        let outcome = run::<Echo, _, _>(&settings, &[64, 0], &mut StopAfter(span), &mut (), tape);
         messages = outcome.map_or(0, |outcome| outcome.messages);
     });
     (info.count_total, messages)
 }
 
 #[test]
-fn a_message_costs_no_allocation_in_a_steady_state() {
+fn steady_state_messages_do_not_allocate() {
     let noisy = FaultPlan {
         duplicate_ppm: 10,
         clock_drift_ppm: 500,
@@ -93,11 +94,13 @@ fn a_message_costs_no_allocation_in_a_steady_state() {
         delay: Some(Delay::Exponential { min_ns: 100_000, mean_ns: 500_000 }),
         ..FaultPlan::none()
     };
+
     for plan in [FaultPlan::none(), noisy] {
         let (short, few) = allocations(&plan, Duration::from_secs(1));
         let (long, many) = allocations(&plan, Duration::from_secs(10));
         assert!(many > few + 500_000, "{few} {many}");
-        // Duplicates let the number in flight grow, and the queue with it, but not per message.
+
+        // Duplicates increase the number of messages in flight, so the queue may grow a few times.
         let grown = if plan.duplicate_ppm == 0 { 0 } else { 4 };
         assert!(long <= short + grown, "{few} messages: {short}, {many} messages: {long}");
     }

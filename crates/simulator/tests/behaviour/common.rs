@@ -9,36 +9,36 @@ use simulator::{
 };
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, Token};
 
-/// Counts requests, durably, and tells its peers now and then.
+/// A durable counter that periodically broadcasts its total.
 #[derive(Debug)]
 pub(crate) struct Counter {
     pub(crate) nodes: u32,
     pub(crate) bug: Bug,
     pub(crate) total: u64,
-    pub(crate) heard: u64,
-    pub(crate) beat_at: Time,
+    pub(crate) highest_received: u64,
+    pub(crate) heartbeat_at: Time,
     pub(crate) since_checkpoint: u64,
 }
 
-/// A planted mistake.
+/// An injected bug.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Bug {
     #[default]
     None,
-    /// Answers before the record is durable.
-    AnswersEarly,
-    /// Fails to recover what it wrote.
-    ForgetsToRecover,
+    /// Responds before the record is durable.
+    RespondsEarly,
+    /// Ignores its records during recovery.
+    IgnoresRecords,
     /// Rejects its own log.
-    RefusesItsLog,
+    RejectsOwnLog,
     /// Panics at the third request.
     Panics,
-    /// Always wants to be woken.
+    /// Always requests an immediate wake-up.
     NeverSleeps,
-    /// Names a record twice.
+    /// Uses the same token for two records.
     RepeatsToken,
-    /// Never answers.
-    IsMute,
+    /// Never responds.
+    NeverResponds,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -59,7 +59,7 @@ pub(crate) enum CounterEvent {
     Added { total: u64, token: Token },
 }
 
-pub(crate) const BEAT: Duration = Duration::from_millis(20);
+pub(crate) const HEARTBEAT: Duration = Duration::from_millis(20);
 
 impl Process for Counter {
     type Message = u64;
@@ -71,16 +71,18 @@ impl Process for Counter {
         match input {
             Input::Start => {
                 cx.emit(CounterEvent::Recovered { total: self.total });
-                self.beat_at = cx.now() + BEAT;
+                self.heartbeat_at = cx.now() + HEARTBEAT;
             }
-            Input::Message { message, .. } => self.heard = self.heard.max(message),
+            Input::Message { message, .. } => {
+                self.highest_received = self.highest_received.max(message)
+            }
             Input::Request(amount) => self.add(amount, cx),
             Input::Durable(_) => {}
             Input::Wake => {
-                assert!(cx.now() >= self.beat_at, "woken early");
-                self.beat_at = cx.now() + BEAT;
+                assert!(cx.now() >= self.heartbeat_at, "woken early");
+                self.heartbeat_at = cx.now() + HEARTBEAT;
                 if self.bug == Bug::NeverSleeps {
-                    self.beat_at = cx.now();
+                    self.heartbeat_at = cx.now();
                 }
                 (0..self.nodes).for_each(|peer| cx.send(NodeId(peer), self.total));
             }
@@ -88,24 +90,26 @@ impl Process for Counter {
     }
 
     fn deadline(&self) -> Option<Time> {
-        Some(self.beat_at)
+        Some(self.heartbeat_at)
     }
 }
 
 impl Counter {
     fn add(&mut self, amount: u64, cx: &mut Context<'_, Self>) {
         self.total += amount;
-        assert!(self.bug != Bug::Panics || self.total < 3, "three is too much");
+        assert!(self.bug != Bug::Panics || self.total < 3, "injected panic");
         let token = cx.persist(CounterRecord::Add(amount));
+
         self.since_checkpoint += 1;
         if self.since_checkpoint == 8 {
             self.since_checkpoint = 0;
             cx.checkpoint(CounterRecord::Total(self.total), token.next());
         }
+
         let added = CounterEvent::Added { total: self.total, token };
         match self.bug {
-            Bug::IsMute => {}
-            Bug::AnswersEarly => cx.emit_early(added),
+            Bug::NeverResponds => {}
+            Bug::RespondsEarly => cx.emit_early(added),
             Bug::RepeatsToken => {
                 cx.forward(transport::Effect::Persist { token, record: CounterRecord::Add(0) })
             }
@@ -115,52 +119,54 @@ impl Counter {
 }
 
 #[derive(Debug)]
-pub(crate) struct Refused;
+pub(crate) struct InvalidLog;
 
-impl std::fmt::Display for Refused {
+impl std::fmt::Display for InvalidLog {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("not a counter's log")
     }
 }
 
-impl std::error::Error for Refused {}
+impl std::error::Error for InvalidLog {}
 
 impl Recover for Counter {
     type Config = CounterConfig;
-    type Error = Refused;
+    type Error = InvalidLog;
 
     fn recover(
         config: &CounterConfig,
         records: Vec<Stored<CounterRecord>>,
-    ) -> Result<Self, Refused> {
-        if config.nodes == 0 || (config.bug == Bug::RefusesItsLog && !records.is_empty()) {
-            return Err(Refused);
+    ) -> Result<Self, InvalidLog> {
+        if config.nodes == 0 || (config.bug == Bug::RejectsOwnLog && !records.is_empty()) {
+            return Err(InvalidLog);
         }
+
         let mut total = 0;
         for (index, stored) in records.iter().enumerate() {
             match stored.record {
                 CounterRecord::Add(amount) => total += amount,
                 CounterRecord::Total(sum) if index == 0 => total = sum,
-                // A checkpoint comes first or not at all.
-                CounterRecord::Total(_) => return Err(Refused),
+                // A checkpoint is valid only as the first record.
+                CounterRecord::Total(_) => return Err(InvalidLog),
             }
         }
-        if config.bug == Bug::ForgetsToRecover {
+        if config.bug == Bug::IgnoresRecords {
             total = 0;
         }
+
         Ok(Self {
             nodes: config.nodes,
             bug: config.bug,
             total,
-            heard: 0,
-            beat_at: Time::ZERO,
+            highest_received: 0,
+            heartbeat_at: Time::ZERO,
             since_checkpoint: 0,
         })
     }
 }
 
-/// One client per node adds `adds` ones, one after the other, and checks that no answered addition
-/// is ever forgotten.
+/// One client per node, which sends `adds` increments in sequence and checks that no acknowledged
+/// increment is lost.
 #[derive(Debug)]
 pub(crate) struct Adders {
     pub(crate) adds: u64,
@@ -175,7 +181,7 @@ pub(crate) struct Adders {
 pub(crate) struct Adder {
     pub(crate) added: u64,
     pub(crate) acknowledged: u64,
-    pub(crate) lives: u64,
+    pub(crate) starts: u64,
     pub(crate) is_waiting: bool,
 }
 
@@ -212,7 +218,7 @@ impl Workload<Counter> for Adders {
         let client = &mut self.clients[node.0 as usize];
         match event {
             CounterEvent::Recovered { total } => {
-                client.lives += 1;
+                client.starts += 1;
                 if total < client.acknowledged {
                     let detail = format!("{node} had {} and recovers {total}", client.acknowledged);
                     cx.violate(Violation::new("durability", detail));
@@ -222,7 +228,7 @@ impl Workload<Counter> for Adders {
                 client.acknowledged = total;
                 client.added += 1;
                 if !std::mem::take(&mut client.is_waiting) {
-                    let detail = format!("{node} answers what was not asked in this life");
+                    let detail = format!("{node} responds to a request of an earlier incarnation");
                     cx.violate(Violation::new("ghost", detail));
                 }
                 self.next(node, cx);
@@ -243,7 +249,7 @@ impl Workload<Counter> for Adders {
     }
 
     fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, Counter>) {
-        // The request it held, if any, is lost or not; ask again.
+        // The outcome of any pending request is unknown, so retry.
         self.clients[node.0 as usize].is_waiting = false;
         cx.set_timer(self.think, u64::from(node.0));
     }
@@ -253,7 +259,7 @@ impl Workload<Counter> for Adders {
         node: NodeId,
         cluster: &Cluster<'_, Counter>,
     ) -> Option<CounterConfig> {
-        assert!(cluster.process(node).is_some(), "it is still up");
+        assert!(cluster.process(node).is_some(), "the node is still up");
         let config = self.replacement.filter(|_| node != NodeId(0))?;
         self.disks_replaced += 1;
         self.clients[node.0 as usize].acknowledged = 0;
@@ -285,11 +291,11 @@ pub(crate) fn count_observed<O: Observer<Counter>>(
     let nodes = settings.nodes;
     let configs = vec![CounterConfig { nodes, bug }; nodes as usize];
     let mut workload = Adders::new(nodes, adds);
-    run::<Counter, _, _>(settings, &configs, &mut workload, observer, tape).expect("sound settings")
+    run::<Counter, _, _>(settings, &configs, &mut workload, observer, tape).expect("valid settings")
 }
 
-/// A crash keeps a first part: no record is ever missing before one that is there, and what was
-/// durable stays so until a checkpoint stands for it.
+/// Checks that a crash preserves a prefix of the log: there are no gaps, and a durable record stays
+/// until a checkpoint replaces it.
 #[derive(Debug, Default)]
 pub(crate) struct LogsArePrefixes {
     durable_to: Vec<Token>,
@@ -301,9 +307,10 @@ impl LogsArePrefixes {
         let wrong = |detail: String| Err(Violation::new("prefix", detail));
         let index = node.0 as usize;
         self.durable_to.resize(self.durable_to.len().max(index + 1), Token::NONE);
+
         let log = cluster.durable(node);
         let mut tokens: Vec<u64> = log.iter().map(|stored| stored.token.0).collect();
-        // The checkpoint has its own token and stands before those from `keep_from` on.
+        // The checkpoint has its own token, and precedes the records from `keep_from` on.
         if matches!(log.first().map(|first| first.record), Some(CounterRecord::Total(_))) {
             let checkpoint = tokens.remove(0);
             tokens.retain(|&token| token > checkpoint);
@@ -311,6 +318,7 @@ impl LogsArePrefixes {
         } else if tokens.first().is_some_and(|&first| first != 1) {
             return wrong(format!("{node} lost its first record: {tokens:?}"));
         }
+
         let distinct: BTreeSet<u64> = tokens.iter().copied().collect();
         let (first, last) = (tokens.first().copied(), tokens.last().copied());
         if let (Some(first), Some(last)) = (first, last)
@@ -318,6 +326,7 @@ impl LogsArePrefixes {
         {
             return wrong(format!("{node} has a gap: {tokens:?}"));
         }
+
         let last = Token(last.unwrap_or(0));
         if last < self.durable_to[index] {
             return wrong(format!(
@@ -359,7 +368,7 @@ impl Observer<Counter> for LogsArePrefixes {
     }
 }
 
-/// Sends numbered messages at a fixed pace to one other node, which notes when each arrived.
+/// Sends numbered messages to all peers at a fixed rate, and records the messages that arrive.
 #[derive(Debug)]
 pub(crate) struct Pinger {
     pub(crate) node: u32,
@@ -368,7 +377,7 @@ pub(crate) struct Pinger {
     pub(crate) next_at: Option<Time>,
     pub(crate) sent: u64,
     pub(crate) sends_max: u64,
-    /// Sender, number.
+    /// The sender and number of each received message.
     pub(crate) arrived: Vec<(NodeId, u64)>,
 }
 
@@ -426,13 +435,13 @@ impl Recover for Pinger {
     }
 }
 
-/// Notes what arrives, where, from whom and when, for some virtual time.
+/// A workload that records all message arrivals for `span` of virtual time.
 #[derive(Debug)]
 pub(crate) struct Arrivals {
     pub(crate) span: Duration,
     /// Receiver, sender, number, virtual time.
     pub(crate) seen: Vec<(NodeId, NodeId, u64, u64)>,
-    /// Links that it cuts, and after how long.
+    /// The delay after which the workload cuts links, and those links.
     pub(crate) cuts: Option<(Duration, Vec<(NodeId, NodeId)>)>,
     is_over: bool,
 }
@@ -495,5 +504,5 @@ pub(crate) fn ping_cut(
     let configs: Vec<_> =
         (0..nodes).map(|node| PingerConfig { node, nodes, gap, sends_max }).collect();
     let outcome = run::<Pinger, _, _>(settings, &configs, &mut arrivals, &mut (), tape);
-    (outcome.expect("sound settings"), arrivals)
+    (outcome.expect("valid settings"), arrivals)
 }

@@ -9,7 +9,7 @@ use simulator::{
 };
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
-fn stormy(seed: u64, nodes: u32) -> Settings {
+fn swarm_settings(seed: u64, nodes: u32) -> Settings {
     let mut plan_tape = Tape::seeded_stream(seed, 1);
     Settings {
         plan: FaultPlan::swarm(&mut plan_tape, FaultSet::all(), 2 * SECOND),
@@ -18,12 +18,12 @@ fn stormy(seed: u64, nodes: u32) -> Settings {
     }
 }
 
-/// The same in debug and release, on every machine. A change here means that old seeds and
-/// artefacts no longer replay: say so in the changelog.
+/// The hashes are the same in debug and release builds, on every machine. If they change, old seeds
+/// and artefacts no longer replay, which needs a changelog entry.
 #[test]
 fn golden_seeds_keep_their_hashes() {
     let hashes: Vec<u64> = (0..6)
-        .map(|seed| count(&stormy(seed, 5), Bug::None, 50, Tape::seeded(seed)).hash)
+        .map(|seed| count(&swarm_settings(seed, 5), Bug::None, 50, Tape::seeded(seed)).hash)
         .collect();
     let golden = [
         0xa28f_70ee_1d7d_e39d,
@@ -34,6 +34,7 @@ fn golden_seeds_keep_their_hashes() {
         0xd7f2_14ca_5247_1ecd,
     ];
     assert_eq!(hashes, golden, "{hashes:#018x?}");
+
     let settings = Settings::new(3);
     let (outcome, _) =
         ping(&settings, Duration::from_millis(1), 100, Duration::from_secs(1), Tape::seeded(1));
@@ -41,17 +42,19 @@ fn golden_seeds_keep_their_hashes() {
 }
 
 #[test]
-fn replaying_the_tape_of_a_seed_gives_the_same_run() {
+fn replay_reproduces_seeded_run() {
     for seed in 0..30 {
-        let settings = stormy(seed, 4);
+        let settings = swarm_settings(seed, 4);
         let first = count(&settings, Bug::None, 50, Tape::seeded(seed));
         let again = count(&settings, Bug::None, 50, Tape::replay(first.choices.clone()));
         assert_eq!(first, again);
-        // And so does a tape that went through text, as in an artefact.
-        let parsed = first.choices.to_string().parse().expect("its own text");
+
+        // The tape survives a round trip through text, as in an artefact.
+        let parsed = first.choices.to_string().parse().expect("the choices parse");
         let third = count(&settings, Bug::None, 50, Tape::replay(parsed));
         assert_eq!(first.hash, third.hash);
-        // And one that was not recorded.
+
+        // Disabling recording does not change the run.
         let fourth = count(&settings, Bug::None, 50, Tape::seeded(seed).unrecorded());
         assert_eq!(first.hash, fourth.hash);
         assert!(fourth.choices.is_empty());
@@ -59,7 +62,7 @@ fn replaying_the_tape_of_a_seed_gives_the_same_run() {
 }
 
 #[test]
-fn seeds_differ() {
+fn different_seeds_give_different_hashes() {
     let hashes: HashSet<u64> = (0..50)
         .map(|seed| count(&Settings::new(3), Bug::None, 10, Tape::seeded(seed)).hash)
         .collect();
@@ -67,25 +70,26 @@ fn seeds_differ() {
 }
 
 #[test]
-fn an_outcome_and_its_settings_survive_json() {
-    let settings = stormy(3, 4);
+fn outcome_and_settings_round_trip_through_json() {
+    let settings = swarm_settings(3, 4);
     let outcome = count(&settings, Bug::None, 20, Tape::seeded(3));
-    let text = serde_json::to_string(&(&settings, &outcome)).expect("plain data");
+    let text = serde_json::to_string(&(&settings, &outcome)).expect("serialization succeeds");
     let (settings_again, outcome_again): (Settings, Outcome) =
-        serde_json::from_str(&text).expect("its own text");
+        serde_json::from_str(&text).expect("deserialization succeeds");
     assert_eq!(settings_again, settings);
     assert_eq!(outcome_again.hash, outcome.hash);
+
     let replayed = count(&settings_again, Bug::None, 20, Tape::replay(outcome_again.choices));
     assert_eq!(replayed, outcome);
 }
 
-/// Sends to its peers in the order of a standard hash map: the leak of madsim issue 240 and turmoil
-/// issue 19.
-struct Leaky {
+/// Sends to its peers in `HashMap` iteration order: the source of nondeterminism in madsim issue
+/// 240 and turmoil issue 19.
+struct HashOrderSender {
     peers: HashMap<u32, u64>,
 }
 
-impl Process for Leaky {
+impl Process for HashOrderSender {
     type Message = u32;
     type Request = ();
     type Event = (NodeId, u64);
@@ -104,7 +108,7 @@ impl Process for Leaky {
     }
 }
 
-impl Recover for Leaky {
+impl Recover for HashOrderSender {
     type Config = u32;
     type Error = std::convert::Infallible;
 
@@ -114,10 +118,16 @@ impl Recover for Leaky {
 }
 
 #[test]
-fn a_planted_hash_order_leak_is_caught() {
+fn hash_map_order_dependence_is_detected() {
     let attempt = || {
         let mut arrivals = Arrivals::during(Duration::from_secs(1));
-        run::<Leaky, _, _>(&Settings::new(16), &[16; 16], &mut arrivals, &mut (), Tape::seeded(1))
+        run::<HashOrderSender, _, _>(
+            &Settings::new(16),
+            &[16; 16],
+            &mut arrivals,
+            &mut (),
+            Tape::seeded(1),
+        )
     };
     let checked = check_determinism(attempt);
     assert!(
@@ -126,7 +136,8 @@ fn a_planted_hash_order_leak_is_caught() {
 }
 
 #[test]
-fn a_sound_process_is_deterministic() {
-    let checked = check_determinism(|| Ok(count(&stormy(9, 5), Bug::None, 50, Tape::seeded(9))));
+fn correct_process_passes_determinism_check() {
+    let checked =
+        check_determinism(|| Ok(count(&swarm_settings(9, 5), Bug::None, 50, Tape::seeded(9))));
     assert!(checked.is_ok());
 }

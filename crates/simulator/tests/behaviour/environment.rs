@@ -28,31 +28,31 @@ struct Relay<T> {
 }
 
 #[derive(Clone, Debug, Hash)]
-enum Ask<T> {
+enum Command<T> {
     Send(T),
     Store(T),
     Report(T),
 }
 
 #[derive(Clone, Debug, Hash, PartialEq)]
-enum Told<T> {
+enum RelayEvent<T> {
     Started(u32, Vec<T>),
     Received(T),
 }
 
 impl<T: Payload> Process for Relay<T> {
     type Message = T;
-    type Request = Ask<T>;
-    type Event = Told<T>;
+    type Request = Command<T>;
+    type Event = RelayEvent<T>;
     type Record = T;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
-            Input::Start => cx.emit(Told::Started(self.version, self.recovered.clone())),
-            Input::Request(Ask::Send(value)) => cx.send(NODES[1], value),
-            Input::Request(Ask::Store(value)) => drop(cx.persist(value)),
-            Input::Request(Ask::Report(message)) | Input::Message { message, .. } => {
-                cx.emit(Told::Received(message))
+            Input::Start => cx.emit(RelayEvent::Started(self.version, self.recovered.clone())),
+            Input::Request(Command::Send(value)) => cx.send(NODES[1], value),
+            Input::Request(Command::Store(value)) => drop(cx.persist(value)),
+            Input::Request(Command::Report(message)) | Input::Message { message, .. } => {
+                cx.emit(RelayEvent::Received(message))
             }
             _ => {}
         }
@@ -74,24 +74,25 @@ impl<T: Payload> Recover for Relay<T> {
 
 impl<T: Payload> Describe for Relay<T> {}
 
-/// Gives node 0 its requests at once. After a second, it restarts that node with version 2, which takes 100 ms.
+/// Submits all commands to node 0 at the start. After a second, restarts that node with version 2
+/// and 100 ms of downtime.
 struct Script<T> {
-    asks: Vec<Ask<T>>,
-    /// The events after the first starts, with their time in milliseconds.
-    told: Vec<(u64, Told<T>)>,
+    commands: Vec<Command<T>>,
+    /// The events after the initial start, each with its time in milliseconds.
+    events: Vec<(u64, RelayEvent<T>)>,
     is_done: bool,
 }
 
 impl<T> Script<T> {
-    const fn new(asks: Vec<Ask<T>>) -> Self {
-        Self { asks, told: Vec::new(), is_done: false }
+    const fn new(commands: Vec<Command<T>>) -> Self {
+        Self { commands, events: Vec::new(), is_done: false }
     }
 }
 
 impl<T: Payload> Workload<Relay<T>> for Script<T> {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Relay<T>>) {
-        self.told.clear();
-        self.asks.drain(..).for_each(|ask| assert!(cx.request(NODES[0], ask)));
+        self.events.clear();
+        self.commands.drain(..).for_each(|command| assert!(cx.request(NODES[0], command)));
         for (timer, ms) in (0..).zip([1_000, 1_050, 4_000]) {
             cx.set_timer(ms * MS, timer);
         }
@@ -105,8 +106,13 @@ impl<T: Payload> Workload<Relay<T>> for Script<T> {
         }
     }
 
-    fn on_event(&mut self, _: NodeId, told: Told<T>, cx: &mut WorkloadContext<'_, Relay<T>>) {
-        self.told.push((cx.now().as_nanos() / 1_000_000, told));
+    fn on_event(
+        &mut self,
+        _: NodeId,
+        event: RelayEvent<T>,
+        cx: &mut WorkloadContext<'_, Relay<T>>,
+    ) {
+        self.events.push((cx.now().as_nanos() / 1_000_000, event));
     }
 
     fn reconfigure(&mut self, _: NodeId) -> Option<u32> {
@@ -124,11 +130,11 @@ fn settings() -> Settings {
 
 fn run<T: Payload>(
     environment: Environment<Relay<T>>,
-    asks: Vec<Ask<T>>,
-) -> (Outcome, Vec<(u64, Told<T>)>) {
-    let mut script = Script::new(asks);
+    commands: Vec<Command<T>>,
+) -> (Outcome, Vec<(u64, RelayEvent<T>)>) {
+    let mut script = Script::new(commands);
     let outcome = environment.run(&settings(), &[1, 1], &mut script, &mut (), Tape::seeded(1));
-    (outcome.unwrap(), script.told)
+    (outcome.unwrap(), script.events)
 }
 
 #[derive(Clone, Debug, Deserialize, Hash, PartialEq, Serialize)]
@@ -141,56 +147,74 @@ enum Untagged {
 }
 
 #[test]
-fn a_skipped_field_is_lost_only_with_the_codec() {
-    for (environment, left) in [(Environment::new(), 9), (Environment::new().codec(), 0)] {
-        let (_, told) = run(environment, vec![Ask::Send(Skips(1, 9)), Ask::Store(Skips(2, 9))]);
-        let told: Vec<_> = told.into_iter().map(|(_, told)| told).collect();
-        assert_eq!(told, [Told::Received(Skips(1, left)), Told::Started(2, vec![Skips(2, left)])]);
+fn codec_drops_skipped_field() {
+    for (environment, skipped) in [(Environment::new(), 9), (Environment::new().codec(), 0)] {
+        let (_, events) =
+            run(environment, vec![Command::Send(Skips(1, 9)), Command::Store(Skips(2, 9))]);
+        let events: Vec<_> = events.into_iter().map(|(_, event)| event).collect();
+        assert_eq!(
+            events,
+            [
+                RelayEvent::Received(Skips(1, skipped)),
+                RelayEvent::Started(2, vec![Skips(2, skipped)])
+            ]
+        );
     }
 }
 
 #[test]
-fn a_value_that_does_not_decode_is_found_only_with_the_codec() {
+fn codec_reports_undecodable_value() {
     let value = Untagged::Number(1);
-    for (ask, what) in [(Ask::Send(value.clone()), "message"), (Ask::Store(value), "record")] {
-        assert!(run(Environment::new(), vec![ask.clone()]).0.holds());
-        let violation = run(Environment::new().codec(), vec![ask]).0.violation.expect(what);
+    for (command, kind) in
+        [(Command::Send(value.clone()), "message"), (Command::Store(value), "record")]
+    {
+        assert!(run(Environment::new(), vec![command.clone()]).0.holds());
+        let violation = run(Environment::new().codec(), vec![command]).0.violation.expect(kind);
         assert_eq!(violation.rule, "codec");
-        assert!(violation.detail.starts_with(&format!("a {what} of n0")), "{violation}");
+        assert!(violation.detail.starts_with(&format!("a {kind} of n0")), "{violation}");
     }
 }
 
 #[test]
-fn a_limited_link_delays_messages_and_drops_those_beyond_its_backlog() {
+fn bandwidth_limit_delays_then_drops_messages() {
     let arrivals = |environment| -> Vec<u64> {
-        let (_, told) = run(environment, vec![Ask::Send([7_u8; 30]); 10]);
-        told.iter().filter(|(_, told)| matches!(told, Told::Received(_))).map(|it| it.0).collect()
+        let (_, events) = run(environment, vec![Command::Send([7_u8; 30]); 10]);
+        events
+            .iter()
+            .filter(|(_, event)| matches!(event, RelayEvent::Received(_)))
+            .map(|it| it.0)
+            .collect()
     };
     assert_eq!(arrivals(Environment::new()), [0; 10]);
-    // Each takes 300 ms, and the eighth would wait for more than two seconds.
+    // Each message takes 300 ms, and the eighth would wait for more than two seconds.
     let limited = arrivals(Environment::new().bandwidth(100));
     assert_eq!(limited, [300, 600, 900, 1_200, 1_500, 1_800, 2_100]);
 }
 
 #[test]
-fn a_value_beyond_the_frame_limit_is_a_violation() {
-    for ask in [Ask::Send([7_u8; 30]), Ask::Store([7; 30])] {
-        let run = |bytes| run(Environment::new().codec().frame_bytes_max(bytes), vec![ask.clone()]);
+fn codec_reports_value_over_frame_limit() {
+    for command in [Command::Send([7_u8; 30]), Command::Store([7; 30])] {
+        let run =
+            |bytes| run(Environment::new().codec().frame_bytes_max(bytes), vec![command.clone()]);
         assert!(run(30).0.holds());
-        assert_eq!(run(29).0.violation.expect("it does not fit").rule, "codec");
+        assert_eq!(
+            run(29).0.violation.expect("it does not fit").rule,
+            "the value exceeds the limit"
+        );
     }
 }
 
 #[test]
-fn late_duplicates_occur_only_where_the_plan_has_duplicates() {
+fn late_duplicates_require_duplicate_fault() {
     let late_arrivals = |duplicate_ppm| {
         let plan = FaultPlan { duplicate_ppm, ..FaultPlan::none() };
-        let mut script = Script::new(vec![Ask::Send(7_u8); 100]);
+        let mut script = Script::new(vec![Command::Send(7_u8); 100]);
         let environment = Environment::new().late_duplicates(900 * MS);
         let settings = Settings { plan, ..settings() };
         environment.run(&settings, &[1, 1], &mut script, &mut (), Tape::seeded(1)).unwrap();
-        script.told.iter().filter(|(ms, _)| (10..=901).contains(ms)).count()
+        script.events.iter().filter(|(ms, _)| (10..=901).contains(ms)).count()
     };
+
     assert_eq!(late_arrivals(0), 0);
     assert!((10..40).contains(&late_arrivals(1)));
 }
@@ -201,19 +225,24 @@ struct Backlog(Vec<u8>);
 impl Workload<Relay<u8>> for Backlog {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Relay<u8>>) {
         cx.slow_step(NODES[1], 100 * MS);
-        cx.request(NODES[1], Ask::Store(0));
+        cx.request(NODES[1], Command::Store(0));
         (1..=3).for_each(|timer| cx.set_timer(timer * 10 * MS, timer.into()));
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, Relay<u8>>) {
         match timer {
-            3 => cx.request(NODES[1], Ask::Report(3)),
-            _ => cx.request(NODES[0], Ask::Send(timer as u8)),
+            3 => cx.request(NODES[1], Command::Report(3)),
+            _ => cx.request(NODES[0], Command::Send(timer as u8)),
         };
     }
 
-    fn on_event(&mut self, _: NodeId, told: Told<u8>, _: &mut WorkloadContext<'_, Relay<u8>>) {
-        if let Told::Received(value) = told {
+    fn on_event(
+        &mut self,
+        _: NodeId,
+        event: RelayEvent<u8>,
+        _: &mut WorkloadContext<'_, Relay<u8>>,
+    ) {
+        if let RelayEvent::Received(value) = event {
             self.0.push(value);
         }
     }
@@ -224,7 +253,7 @@ impl Workload<Relay<u8>> for Backlog {
 }
 
 #[test]
-fn an_unordered_resume_keeps_only_the_order_within_a_source() {
+fn unordered_resume_preserves_per_source_order() {
     let orders = |environment: Environment<Relay<u8>>| -> BTreeSet<Vec<u8>> {
         let order = |seed| {
             let (mut backlog, tape) = (Backlog(Vec::new()), Tape::seeded(seed));
@@ -233,6 +262,7 @@ fn an_unordered_resume_keeps_only_the_order_within_a_source() {
         };
         (0..20).map(order).collect()
     };
+
     assert_eq!(orders(Environment::new()), [vec![1, 2, 3]].into());
     assert_eq!(
         orders(Environment::new().unordered_resume()),
@@ -241,31 +271,31 @@ fn an_unordered_resume_keeps_only_the_order_within_a_source() {
 }
 
 #[test]
-fn a_requested_restart_takes_the_new_configuration_and_keeps_the_log() {
-    let (outcome, told) = run(Environment::new(), vec![Ask::Store(7_u8)]);
+fn requested_restart_reconfigures_and_keeps_log() {
+    let (outcome, events) = run(Environment::new(), vec![Command::Store(7_u8)]);
     assert!(outcome.holds());
-    assert_eq!(told, [(1_100, Told::Started(2, vec![7]))]);
+    assert_eq!(events, [(1_100, RelayEvent::Started(2, vec![7]))]);
     assert_eq!(outcome.faults.get(Fault::Crash), 1);
 }
 
 #[cfg(feature = "checker")]
 #[test]
-fn a_recorded_run_has_its_environment() {
-    let (environment, asks) = (Environment::new().bandwidth(10), vec![Ask::Send(7_u8)]);
-    let (mut script, tape) = (Script::new(asks.clone()), Tape::seeded(1));
+fn record_applies_environment() {
+    let (environment, commands) = (Environment::new().bandwidth(10), vec![Command::Send(7_u8)]);
+    let (mut script, tape) = (Script::new(commands.clone()), Tape::seeded(1));
     let diagram = consistency::space_time::SpaceTime::new("relay", ["n0", "n1"]);
     environment.clone().record(&settings(), &[1, 1], &mut script, &mut (), tape, diagram).unwrap();
-    assert_eq!(script.told[0], (100, Told::Received(7)));
-    assert_eq!(script.told, run(environment, asks).1);
+    assert_eq!(script.events[0], (100, RelayEvent::Received(7)));
+    assert_eq!(script.events, run(environment, commands).1);
 }
 
-/// Lets node 0 take a step of 100 ms and later crash, while node 1 takes a step every 40 ms.
+/// Gives node 0 a 100 ms step and later crashes it, while node 1 takes a step every 40 ms.
 struct Busy;
 
 impl Workload<Relay<u8>> for Busy {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Relay<u8>>) {
         cx.slow_step(NODES[0], 100 * MS);
-        cx.request(NODES[0], Ask::Store(0));
+        cx.request(NODES[0], Command::Store(0));
         (1..=4).for_each(|timer| cx.set_timer(timer * 40 * MS, timer.into()));
     }
 
@@ -273,10 +303,10 @@ impl Workload<Relay<u8>> for Busy {
         if timer == 4 {
             cx.restart(NODES[0], 100 * MS);
         }
-        cx.request(NODES[1], Ask::Send(0));
+        cx.request(NODES[1], Command::Send(0));
     }
 
-    fn on_event(&mut self, _: NodeId, _: Told<u8>, _: &mut WorkloadContext<'_, Relay<u8>>) {}
+    fn on_event(&mut self, _: NodeId, _: RelayEvent<u8>, _: &mut WorkloadContext<'_, Relay<u8>>) {}
 
     fn is_done(&self) -> bool {
         true
@@ -300,7 +330,7 @@ impl Observer<Relay<u8>> for Idle {
 }
 
 #[test]
-fn a_node_is_not_idle_in_a_slow_step_or_while_it_is_down() {
+fn busy_or_crashed_node_is_not_idle() {
     let mut idle = Idle(Vec::new());
     simulator::run(&settings(), &[1, 1], &mut Busy, &mut idle, Tape::seeded(1)).unwrap();
     idle.0.dedup();

@@ -19,24 +19,25 @@ fn with_plan(nodes: u32, plan: FaultPlan) -> Settings {
 }
 
 #[test]
-fn every_fault_alone_is_delivered_in_every_run() {
+fn single_enabled_fault_is_always_injected() {
     for fault in Fault::ALL {
         for seed in 0..10 {
             let only: FaultSet = [fault].into_iter().collect();
             let plan = FaultPlan::uniform(&mut Tape::seeded_stream(seed, 1), only, CHAOS_NS);
             let outcome = count(&with_plan(4, plan), Bug::None, 500, Tape::seeded(seed));
+
             assert!(outcome.holds(), "{fault} {seed}: {:?}", outcome.violation);
-            assert!(outcome.faults.get(fault) > 0, "{fault} {seed} was silent");
+            assert!(outcome.faults.get(fault) > 0, "{fault} was not injected with seed {seed}");
             assert_eq!(outcome.silent_faults, []);
             let others: Vec<_> =
                 outcome.faults.iter().filter(|&(other, _)| other != fault).collect();
-            assert_eq!(others, [], "{fault} {seed} brought others");
+            assert_eq!(others, [], "{fault} caused other faults with seed {seed}");
         }
     }
 }
 
 #[test]
-fn a_campaign_of_swarms_delivers_every_fault_and_a_sound_counter_survives() {
+fn swarm_campaign_injects_every_fault() {
     let mut counts = FaultCounts::default();
     for seed in 0..60 {
         let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), FaultSet::all(), CHAOS_NS);
@@ -52,11 +53,12 @@ fn a_campaign_of_swarms_delivers_every_fault_and_a_sound_counter_survives() {
         );
         counts.merge(&outcome.faults);
     }
+
     assert_eq!(counts.silent(FaultSet::all()), []);
 }
 
 #[test]
-fn an_enabled_fault_that_cannot_happen_is_reported_as_silent() {
+fn impossible_fault_is_reported_as_silent() {
     // The pinger writes nothing, so its disk cannot fail.
     let plan = FaultPlan { disk_failure: episodes(100, 100), ..FaultPlan::none() };
     let span = Duration::from_secs(1);
@@ -64,8 +66,8 @@ fn an_enabled_fault_that_cannot_happen_is_reported_as_silent() {
     assert_eq!(outcome.silent_faults, [Fault::DiskFailure]);
 }
 
-/// A node whose disk was replaced returns without records, with the configuration of the new disk. The
-/// first node keeps its own.
+/// Checks that a node whose disk was replaced restarts with no records and the replacement
+/// configuration. Node 0 keeps its disk.
 #[derive(Default)]
 struct NewDisksAreEmpty(BTreeSet<NodeId>);
 
@@ -79,18 +81,18 @@ impl Observer<Counter> for NewDisksAreEmpty {
         node: NodeId,
         cluster: &Cluster<'_, Counter>,
     ) -> Result<(), Violation> {
-        let counter = cluster.process(node).expect("it has just recovered");
+        let counter = cluster.process(node).expect("the node has just recovered");
         let is_new = counter.nodes == REPLACEMENT.nodes;
         assert_eq!(cluster.config(node).map(|it| it.nodes), Some(counter.nodes));
         if is_new && self.0.insert(node) && (counter.total, cluster.durable(node).len()) != (0, 0) {
-            return Err(Violation::new("empty", format!("{node} has its records")));
+            return Err(Violation::new("empty", format!("{node} kept its records")));
         }
         assert!(!is_new || node != NodeId(0));
         Ok(())
     }
 }
 
-/// Names a peer that does not exist, so that it differs from the first configuration.
+/// Includes a nonexistent peer, so that it differs from the initial configuration.
 const REPLACEMENT: CounterConfig = CounterConfig { nodes: 5, bug: Bug::None };
 
 fn lose_disks(seed: u64, replacement: Option<CounterConfig>, tape: Tape) -> (Outcome, u64) {
@@ -102,26 +104,28 @@ fn lose_disks(seed: u64, replacement: Option<CounterConfig>, tape: Tape) -> (Out
     let mut observer = NewDisksAreEmpty::default();
     let settings = with_plan(4, plan);
     let outcome = run::<Counter, _, _>(&settings, &configs, &mut adders, &mut observer, tape);
+
     let was_reconfigured = !observer.0.is_empty();
     assert_eq!(was_reconfigured, adders.disks_replaced > 0);
-    (outcome.expect("sound settings"), adders.disks_replaced)
+    (outcome.expect("valid settings"), adders.disks_replaced)
 }
 
 #[test]
-fn a_node_that_loses_its_disk_returns_as_the_workload_configures_it() {
+fn lost_disk_restarts_with_replacement_config() {
     for seed in 0..20 {
         let (outcome, replaced) = lose_disks(seed, Some(REPLACEMENT), Tape::seeded(seed));
         assert!(outcome.holds(), "{seed}: {:?}", outcome.violation);
         let counts: Vec<_> = outcome.faults.iter().collect();
         assert_eq!(counts, [(Fault::LostDisk, replaced)], "{seed}");
         assert_eq!(outcome.silent_faults, []);
+
         let tape = Tape::replay(outcome.choices.clone());
         assert_eq!(lose_disks(seed, Some(REPLACEMENT), tape).0, outcome);
     }
 }
 
 #[test]
-fn a_disk_that_the_workload_does_not_replace_is_never_lost() {
+fn disk_is_kept_without_replacement() {
     let (outcome, _) = lose_disks(1, None, Tape::seeded(1));
     assert!(outcome.holds(), "{:?}", outcome.violation);
     assert_eq!(outcome.faults, FaultCounts::default());
@@ -129,7 +133,7 @@ fn a_disk_that_the_workload_does_not_replace_is_never_lost() {
 }
 
 #[test]
-fn without_faults_nothing_is_lost_repeated_or_counted() {
+fn fault_free_run_delivers_each_message_once() {
     let gap = Duration::from_millis(1);
     let (outcome, arrivals) =
         ping(&Settings::new(3), gap, 100, Duration::from_secs(1), Tape::seeded(5));
@@ -139,11 +143,12 @@ fn without_faults_nothing_is_lost_repeated_or_counted() {
 }
 
 #[test]
-fn loss_and_duplication_have_the_rates_they_are_given() {
+fn loss_and_duplication_match_configured_rates() {
     let plan = FaultPlan { loss_ppm: 100_000, duplicate_ppm: 50_000, ..FaultPlan::none() };
     let gap = Duration::from_micros(100);
     let settings = with_plan(2, plan);
     let (outcome, arrivals) = ping(&settings, gap, 40_000, Duration::from_secs(5), Tape::seeded(3));
+
     let sent = 80_000.0;
     let lost = outcome.faults.get(Fault::Loss) as f64;
     let repeated = outcome.faults.get(Fault::Duplicate) as f64;
@@ -153,7 +158,7 @@ fn loss_and_duplication_have_the_rates_they_are_given() {
 }
 
 #[test]
-fn fifo_links_keep_order_and_reordering_links_do_not() {
+fn only_fifo_links_preserve_order() {
     let gap = Duration::from_micros(50);
     let span = Duration::from_secs(1);
     let disorder = |settings: &Settings| {
@@ -164,16 +169,20 @@ fn fifo_links_keep_order_and_reordering_links_do_not() {
         let overtaken = numbers.windows(2).filter(|pair| pair[0] > pair[1]).count();
         (overtaken, outcome.faults.get(Fault::Reorder))
     };
+
     assert_eq!(disorder(&Settings::new(2)), (0, 0));
+
     let udp = Settings { links: Links::Reordering, ..Settings::new(2) };
     let (overtaken, counted) = disorder(&udp);
     assert!(overtaken > 500);
-    // The network's nature is not a fault.
+    // Reordering is normal on these links, so it does not count as a fault.
     assert_eq!(counted, 0);
+
     let plan = FaultPlan { reorder: true, ..FaultPlan::none() };
     let (overtaken, counted) = disorder(&with_plan(2, plan));
     assert!(overtaken > 500 && counted > 500);
-    // Even where messages are so rare that none would overtake another by itself.
+
+    // Holding messages back reorders them even if traffic is too sparse for random delays to do so.
     let plan = FaultPlan {
         reorder: true,
         reorder_ppm: 100_000,
@@ -187,7 +196,7 @@ fn fifo_links_keep_order_and_reordering_links_do_not() {
 }
 
 #[test]
-fn a_link_passes_any_number_of_messages_at_once() {
+fn link_latency_does_not_limit_throughput() {
     // A link that served one message per latency would take 2,000 s (mysticeti issue 282).
     let settings = Settings { delay: Delay::Constant { ns: SECOND }, ..Settings::new(2) };
     let gap = Duration::from_micros(1);
@@ -199,7 +208,7 @@ fn a_link_passes_any_number_of_messages_at_once() {
 }
 
 #[test]
-fn messages_take_as_long_as_the_distribution_says() {
+fn message_delays_follow_distribution() {
     let settings = Settings {
         links: Links::Reordering,
         delay: Delay::Exponential { min_ns: 100_000, mean_ns: 1_000_000 },
@@ -207,6 +216,7 @@ fn messages_take_as_long_as_the_distribution_says() {
     };
     let gap = Duration::from_micros(100);
     let (_, arrivals) = ping(&settings, gap, 50_000, Duration::from_secs(6), Tape::seeded(8));
+
     let mut delays: Vec<f64> = arrivals
         .seen
         .iter()
@@ -220,36 +230,40 @@ fn messages_take_as_long_as_the_distribution_says() {
 }
 
 #[test]
-fn a_one_way_partition_is_one_way() {
+fn one_way_partition_blocks_one_direction() {
     let plan = FaultPlan { one_way: episodes(400, 200), ..FaultPlan::none() };
-    let mut lopsided = 0;
+    let mut asymmetric = 0;
     for seed in 0..20 {
         let gap = Duration::from_millis(5);
         let settings = with_plan(2, plan.clone());
         let (outcome, arrivals) =
             ping(&settings, gap, 900, Duration::from_secs(5), Tape::seeded(seed));
+
         let got = |node: u32| arrivals.seen.iter().filter(|seen| seen.0.0 == node).count() as u64;
         assert_eq!(1_800 - got(0) - got(1), outcome.faults.get(Fault::OneWay));
-        // Never is a number missing at both ends: the other direction works.
+
+        // No number is missing at both nodes, because the other direction still works.
         let missing = |node: u32| {
-            let there: BTreeSet<u64> =
+            let received: BTreeSet<u64> =
                 arrivals.seen.iter().filter(|seen| seen.0.0 == node).map(|seen| seen.2).collect();
-            (0..900).filter(move |number| !there.contains(number)).collect::<Vec<_>>()
+            (0..900).filter(move |number| !received.contains(number)).collect::<Vec<_>>()
         };
         let (at_zero, at_one) = (missing(0), missing(1));
         assert!(at_zero.iter().all(|number| !at_one.contains(number)));
-        lopsided += u64::from(at_zero.len() != at_one.len());
+        asymmetric += u64::from(at_zero.len() != at_one.len());
     }
-    assert!(lopsided > 10);
+
+    assert!(asymmetric > 10);
 }
 
 #[test]
-fn a_partition_cuts_both_ways_and_ends() {
+fn partition_blocks_both_directions_then_heals() {
     let plan = FaultPlan { partition: episodes(400, 200), ..FaultPlan::none() };
     let gap = Duration::from_millis(5);
     let span = Duration::from_secs(7);
     let settings = Settings { delay: Delay::Constant { ns: 1 }, ..with_plan(2, plan) };
     let (outcome, arrivals) = ping(&settings, gap, 1_300, span, Tape::seeded(2));
+
     let got = |node: u32| -> Vec<u64> {
         arrivals.seen.iter().filter(|seen| seen.0.0 == node).map(|seen| seen.2).collect()
     };
@@ -260,17 +274,18 @@ fn a_partition_cuts_both_ways_and_ends() {
 }
 
 #[test]
-fn what_is_on_its_way_when_its_link_is_cut_is_lost() {
+fn partition_drops_messages_in_flight() {
     let plan = FaultPlan { partition: episodes(400, 200), ..FaultPlan::none() };
     let settings = Settings { delay: Delay::Constant { ns: 50_000_000 }, ..with_plan(2, plan) };
     let gap = Duration::from_millis(5);
     let (outcome, arrivals) = ping(&settings, gap, 900, Duration::from_secs(5), Tape::seeded(2));
-    let marks = |word| {
+
+    let times_of = |word| {
         let entries = outcome.timeline.entries();
         let found = entries.filter(move |entry| entry.text.contains(word));
         found.map(|entry| entry.at_ns).collect::<Vec<_>>()
     };
-    let (begins, ends) = (marks("begins"), marks("ends"));
+    let (begins, ends) = (times_of("begins"), times_of("ends"));
     assert!(begins.len() > 3);
     for (begin, end) in begins.into_iter().zip(ends) {
         let cut = arrivals.seen.iter().filter(|seen| begin < seen.3 && seen.3 < end);
@@ -279,7 +294,7 @@ fn what_is_on_its_way_when_its_link_is_cut_is_lost() {
 }
 
 #[test]
-fn a_torn_crash_loses_the_record_it_was_writing() {
+fn torn_write_loses_current_record() {
     let plan = FaultPlan { torn: episodes(100, 20), ..FaultPlan::none() };
     let mut torn = 0;
     for seed in 0..20 {
@@ -293,7 +308,7 @@ fn a_torn_crash_loses_the_record_it_was_writing() {
 }
 
 #[test]
-fn a_partial_partition_leaves_a_way_round() {
+fn partial_partition_uses_known_shapes() {
     let plan = FaultPlan { partial: episodes(100, 200), ..FaultPlan::none() };
     for nodes in 3..8 {
         for seed in 0..10 {
@@ -301,6 +316,7 @@ fn a_partial_partition_leaves_a_way_round() {
             let settings = with_plan(nodes, plan.clone());
             let gap = Duration::from_millis(50);
             let (outcome, _) = ping(&settings, gap, 90, Duration::from_secs(5), Tape::seeded(seed));
+
             let begins: Vec<_> =
                 outcome.timeline.entries().filter(|entry| entry.text.contains("begins")).collect();
             assert!(!begins.is_empty());
@@ -314,30 +330,33 @@ fn a_partial_partition_leaves_a_way_round() {
 }
 
 #[test]
-fn a_paused_node_takes_nothing_and_then_everything() {
+fn paused_node_receives_queued_inputs_on_resume() {
     let plan = FaultPlan { pause: episodes(300, 300), ..FaultPlan::none() };
     let gap = Duration::from_millis(5);
     let settings = with_plan(2, plan);
     let (outcome, arrivals) = ping(&settings, gap, 900, Duration::from_secs(7), Tape::seeded(4));
     assert!(outcome.faults.get(Fault::Pause) > 1);
+
     let mut paused_at = [None; 2];
     for entry in outcome.timeline.entries() {
         let node = usize::from(entry.text.starts_with("n1"));
         if entry.text.contains("pauses for") {
             paused_at[node] = Some(entry.at_ns);
         } else if let Some(start) = paused_at[node].take() {
-            let here = arrivals.seen.iter().filter(|seen| seen.0.0 as usize == node);
-            let meanwhile = here.filter(|seen| start < seen.3 && seen.3 < entry.at_ns);
+            let received_here = arrivals.seen.iter().filter(|seen| seen.0.0 as usize == node);
+            let meanwhile = received_here.filter(|seen| start < seen.3 && seen.3 < entry.at_ns);
             assert_eq!(meanwhile.count(), 0);
         }
     }
+
     for node in 0..2 {
         let numbers: Vec<u64> =
             arrivals.seen.iter().filter(|seen| seen.0.0 == node).map(|seen| seen.2).collect();
         assert_eq!(numbers, (0..900).collect::<Vec<_>>());
+
         let times: Vec<u64> =
             arrivals.seen.iter().filter(|seen| seen.0.0 == node).map(|seen| seen.3).collect();
-        // After a long silence, a burst at one moment.
+        // A long gap is followed by a burst of arrivals at one instant.
         let silences = times.windows(2).filter(|pair| pair[1] - pair[0] > 50_000_000).count();
         let bursts = times.windows(3).filter(|three| three[0] == three[2]).count();
         assert!(silences > 0 && bursts > 0);
@@ -345,7 +364,7 @@ fn a_paused_node_takes_nothing_and_then_everything() {
 }
 
 #[test]
-fn crashes_keep_a_first_part_and_every_durable_record() {
+fn crash_keeps_durable_log_prefix() {
     let plan = FaultPlan {
         crash: episodes(100, 20),
         torn: episodes(200, 20),
@@ -354,6 +373,7 @@ fn crashes_keep_a_first_part_and_every_durable_record() {
         slow_sync_ns: 50_000_000,
         ..FaultPlan::none()
     };
+
     let (mut crashes, mut counts) = (0, FaultCounts::default());
     for seed in 0..30 {
         let mut observer = LogsArePrefixes::default();
@@ -363,12 +383,13 @@ fn crashes_keep_a_first_part_and_every_durable_record() {
         crashes += observer.crashes;
         counts.merge(&outcome.faults);
     }
+
     let counted = [Fault::Crash, Fault::Torn, Fault::DiskFailure].map(|fault| counts.get(fault));
     assert_eq!(crashes, counted.iter().sum::<u64>());
     assert!(counted.iter().all(|&count| count > 30), "{counted:?}");
 }
 
-/// Counts the crashes that came at the very moment a sync had ended.
+/// Counts the crashes that occur at the instant when an fsync completes.
 #[derive(Default)]
 struct CrashesAfterWriting {
     durable: Vec<(usize, Time)>,
@@ -404,7 +425,7 @@ impl Observer<Counter> for CrashesAfterWriting {
 }
 
 #[test]
-fn some_crashes_come_right_after_a_sync_once_what_waited_for_it_is_said() {
+fn some_crashes_immediately_follow_fsync() {
     let plan = FaultPlan { crash: episodes(50, 10), ..FaultPlan::none() };
     let mut seen = CrashesAfterWriting::default();
     for seed in 0..20 {
@@ -412,12 +433,13 @@ fn some_crashes_come_right_after_a_sync_once_what_waited_for_it_is_said() {
         seen.durable.clear();
         count_observed(&settings, Bug::None, 100, &mut seen, Tape::seeded(seed));
     }
-    // One in three is meant to; many a node then writes nothing for the length of an episode.
+    // One crash in three is scheduled this way, but often the node writes nothing during the
+    // episode.
     assert!(seen.found >= 20, "{} of {}", seen.found, seen.crashes);
 }
 
 #[test]
-fn the_timeline_tells_what_happened() {
+fn timeline_lists_injected_faults() {
     let plan = FaultPlan {
         crash: episodes(500, 100),
         partition: episodes(500, 100),
@@ -425,6 +447,7 @@ fn the_timeline_tells_what_happened() {
         ..FaultPlan::none()
     };
     let outcome = count(&with_plan(3, plan), Bug::None, 100, Tape::seeded(6));
+
     let text = outcome.timeline.to_string();
     for word in [
         "crashes:",
@@ -440,41 +463,44 @@ fn the_timeline_tells_what_happened() {
 }
 
 #[test]
-fn after_the_chaos_phase_every_message_arrives_once() {
+fn healed_network_delivers_each_message_once() {
     let plan = FaultPlan { loss_ppm: 500_000, duplicate_ppm: 200_000, ..FaultPlan::none() };
     let settings = Settings { chaos_ns: SECOND, ..with_plan(2, plan) };
     let gap = Duration::from_millis(5);
     let (outcome, arrivals) = ping(&settings, gap, 400, Duration::from_secs(3), Tape::seeded(2));
     assert!(outcome.faults.get(Fault::Loss) > 100);
+
     for node in 0..2 {
-        let here = arrivals.seen.iter().filter(|seen| seen.0.0 == node);
-        let late: Vec<u64> = here.map(|seen| seen.2).filter(|&number| number >= 200).collect();
+        let received_here = arrivals.seen.iter().filter(|seen| seen.0.0 == node);
+        let late: Vec<u64> =
+            received_here.map(|seen| seen.2).filter(|&number| number >= 200).collect();
         assert_eq!(late, (200..400).collect::<Vec<_>>());
     }
 }
 
-// A link that keeps order is blocked for as long as its slowest message is under way. A healed one
-// must not be.
+// A FIFO link is blocked while its slowest message is in flight. Healing must unblock it.
 #[test]
-fn what_was_delayed_for_long_arrives_soon_after_the_chaos_phase_and_in_order() {
+fn healing_expedites_delayed_messages_in_order() {
     let plan = FaultPlan { delay: Some(Delay::Constant { ns: 60 * SECOND }), ..FaultPlan::none() };
     let settings = Settings { chaos_ns: SECOND, ..with_plan(2, plan) };
     let gap = Duration::from_millis(5);
     let (_, arrivals) = ping(&settings, gap, 400, Duration::from_secs(3), Tape::seeded(2));
+
     for node in 0..2 {
-        let here = arrivals.seen.iter().filter(|seen| seen.0.0 == node);
-        let numbers: Vec<u64> = here.clone().map(|seen| seen.2).collect();
+        let received_here = arrivals.seen.iter().filter(|seen| seen.0.0 == node);
+        let numbers: Vec<u64> = received_here.clone().map(|seen| seen.2).collect();
         assert_eq!(numbers, (0..400).collect::<Vec<_>>());
-        let delayed = here.take(200).map(|seen| seen.3);
+        let delayed = received_here.take(200).map(|seen| seen.3);
         let latest_ns = SECOND + settings.delay.max_ns();
         assert!(delayed.max() <= Some(latest_ns));
     }
 }
 
-/// Each of the 64 states of three nodes' links: from the cut until the heal exactly the links that work
-/// deliver, and what was on its way is lost; partitions that come and go on the same links do not mend it.
+/// Covers all 64 subsets of the links between three nodes. Between the cut and the heal, only
+/// intact links deliver, and messages in flight on cut links are lost. Random partitions that end
+/// on the same links do not restore them.
 #[test]
-fn a_link_that_the_workload_cuts_is_silent_until_the_heal() {
+fn cut_link_drops_messages_until_heal() {
     let pairs = || (0..3).flat_map(|from| (0..3).map(move |to| (NodeId(from), NodeId(to))));
     let links: Vec<_> = pairs().filter(|(from, to)| from != to).collect();
     let ms = Duration::from_millis;
@@ -482,6 +508,7 @@ fn a_link_that_the_workload_cuts_is_silent_until_the_heal() {
         let is_cut = |link: usize| state >> link & 1 == 1;
         let cut = links.iter().enumerate();
         let cut = cut.filter(|(link, _)| is_cut(*link)).map(|(_, &pair)| pair);
+
         let plan = FaultPlan {
             partial: if state % 2 == 0 { None } else { episodes(20, 20) },
             ..FaultPlan::none()
@@ -494,22 +521,25 @@ fn a_link_that_the_workload_cuts_is_silent_until_the_heal() {
         let mut arrivals = Arrivals::during(ms(1_000));
         arrivals.cuts = Some((ms(100), cut.collect()));
         let (outcome, arrivals) = ping_cut(&settings, ms(5), 150, arrivals, Tape::seeded(state));
+
         for (link, &(from, to)) in links.iter().enumerate() {
-            let heard = |low: u64, high: u64| {
+            let delivered = |low: u64, high: u64| {
                 let seen = arrivals.seen.iter();
                 seen.filter(|seen| (seen.0, seen.1) == (to, from))
                     .filter(|seen| (low * 1_000_000..high * 1_000_000).contains(&seen.3))
                     .count()
             };
-            assert_eq!(heard(100, 500) == 0, is_cut(link), "{state} {from} to {to}");
-            assert!(heard(505, 760) >= 50, "healed");
+            assert_eq!(delivered(100, 500) == 0, is_cut(link), "{state} {from} to {to}");
+            assert!(delivered(505, 760) >= 50, "the link works after the heal");
         }
+
         if state % 2 == 0 {
             let lost = outcome.faults.get(Fault::Partial);
-            assert_eq!(lost, 80 * u64::from(state.count_ones()), "each, and nothing else");
+            assert_eq!(lost, 80 * u64::from(state.count_ones()), "only cut links drop messages");
         }
     }
-    // After the heal nothing is cut.
+
+    // A cut after the chaos phase has no effect.
     let mut arrivals = Arrivals::during(ms(300));
     arrivals.cuts = Some((ms(100), links));
     let (outcome, _) = ping_cut(&Settings::new(3), ms(5), 50, arrivals, Tape::seeded(1));

@@ -29,7 +29,7 @@ impl Workload<Counter> for Repair {
     fn on_timer(&mut self, _: u64, cx: &mut WorkloadContext<'_, Counter>) {
         assert!(cx.is_healed() && !cx.is_up(NODE) && !cx.has_messages_in_flight());
         assert!(cx.append_offline(NODE, record(1)));
-        assert!(!cx.append_offline(NODE, record(1)), "the token is taken");
+        assert!(!cx.append_offline(NODE, record(1)), "the token is already in use");
         cx.release(NODE);
     }
 

@@ -23,11 +23,11 @@ fn recorded(settings: &Settings, seed: u64) -> (Outcome, SpaceTime) {
     let diagram = SpaceTime::new("counters", (0..nodes).map(|node| format!("n{node}")));
     let mut adders = Adders::new(nodes, 20);
     record::<Counter, _, _>(settings, &configs, &mut adders, &mut (), Tape::seeded(seed), diagram)
-        .expect("sound settings")
+        .expect("valid settings")
 }
 
 #[test]
-fn a_recorded_run_is_the_same_run() {
+fn recording_does_not_change_run() {
     for seed in 0..10 {
         let mut stream = Tape::seeded_stream(seed, 1);
         let plan = FaultPlan::swarm(&mut stream, FaultSet::all(), SECOND);
@@ -40,7 +40,7 @@ fn a_recorded_run_is_the_same_run() {
 }
 
 #[test]
-fn every_message_arrives_or_is_lost_for_a_reason() {
+fn diagram_shows_deliveries_and_drop_reasons() {
     let plan = FaultPlan {
         loss_ppm: 100_000,
         duplicate_ppm: 100_000,
@@ -51,6 +51,7 @@ fn every_message_arrives_or_is_lost_for_a_reason() {
     };
     let settings = Settings { plan, chaos_ns: 2 * SECOND, ..Settings::new(3) };
     let (outcome, diagram) = recorded(&settings, 4);
+
     let text = diagram.text();
     let count = |part: &str| text.lines().filter(|line| line.contains(part)).count() as u64;
     assert_eq!(count(" -> "), outcome.messages);
@@ -63,10 +64,10 @@ fn every_message_arrives_or_is_lost_for_a_reason() {
     assert!(text.contains("n1         is asked 1"), "{text}");
 }
 
-/// The time for which each message was under way, from the data of the page.
-fn delays(page: &str) -> Vec<u64> {
-    let (_, rest) = page.split_once("id=\"data\">").expect("data");
-    let (data, _) = rest.split_once("</script>").expect("its end");
+/// The latency of each message, parsed from the data in the HTML report.
+fn delays(html: &str) -> Vec<u64> {
+    let (_, rest) = html.split_once("id=\"data\">").expect("the report has a data element");
+    let (data, _) = rest.split_once("</script>").expect("the data element is closed");
     let data: serde_json::Value = serde_json::from_str(data).expect("JSON");
     let moments = data["moments"].as_array().expect("moments").iter();
     let received = moments.filter(|moment| moment[1] == 0 && moment[2] != moment[5]);
@@ -75,7 +76,7 @@ fn delays(page: &str) -> Vec<u64> {
 }
 
 #[test]
-fn an_arrow_begins_where_its_message_was_sent() {
+fn arrows_start_at_send_time() {
     let delay = simulator::Delay::Uniform { min_ns: 3_000_000, max_ns: 9_000_000 };
     let links = simulator::Links::Reordering;
     let settings = Settings { chaos_ns: SECOND, delay, links, ..Settings::new(3) };

@@ -25,13 +25,13 @@ fn crashing(nodes: u32) -> Settings {
     }
 }
 
-/// Every answered record must be durable when the answer is seen.
+/// Checks that each acknowledged record is durable when the client receives the response.
 #[derive(Clone, Debug, Default)]
-struct Answered(Rc<RefCell<Vec<(NodeId, Token)>>>);
+struct Acknowledged(Rc<RefCell<Vec<(NodeId, Token)>>>);
 
-struct Listening(Adders, Answered);
+struct AckTracker(Adders, Acknowledged);
 
-impl Workload<Counter> for Listening {
+impl Workload<Counter> for AckTracker {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Counter>) {
         self.0.start(cx);
     }
@@ -61,12 +61,12 @@ impl Workload<Counter> for Listening {
     }
 }
 
-impl Observer<Counter> for Answered {
+impl Observer<Counter> for Acknowledged {
     fn after_step(&mut self, _: NodeId, cluster: &Cluster<'_, Counter>) -> Result<(), Violation> {
         for (node, token) in self.0.borrow_mut().drain(..) {
             let last = cluster.durable(node).iter().map(|stored| stored.token).max();
             if last < Some(token) {
-                return Err(Violation::new("early", format!("{node} answers {token} at {last:?}")));
+                return Err(Violation::new("early", format!("{node} acked {token} at {last:?}")));
             }
         }
         Ok(())
@@ -74,45 +74,47 @@ impl Observer<Counter> for Answered {
 }
 
 #[test]
-fn a_gated_answer_never_leaves_before_its_record_is_durable() {
+fn response_waits_for_durable_record() {
     let mut found = 0;
-    for (bug, seeds) in [(Bug::None, 40), (Bug::AnswersEarly, 5)] {
+    for (bug, seeds) in [(Bug::None, 40), (Bug::RespondsEarly, 5)] {
         for seed in 0..seeds {
-            let answered = Answered::default();
-            let mut workload = Listening(Adders::new(3, 100), answered.clone());
+            let acknowledged = Acknowledged::default();
+            let mut workload = AckTracker(Adders::new(3, 100), acknowledged.clone());
             let configs = vec![CounterConfig { nodes: 3, bug }; 3];
-            let mut observer = answered;
+            let mut observer = acknowledged;
             let tape = Tape::seeded(seed);
+
             let outcome = run(&crashing(3), &configs, &mut workload, &mut observer, tape);
-            let outcome = outcome.expect("sound settings");
+            let outcome = outcome.expect("valid settings");
             match bug {
                 Bug::None => assert!(outcome.holds(), "{:?}", outcome.violation),
                 _ => found += u32::from(rule(&outcome) == Some("early")),
             }
         }
     }
-    // The check itself can fail.
+
+    // The check is not vacuous: it detects the injected bug with every seed.
     assert_eq!(found, 5);
 }
 
 #[test]
-fn an_answer_before_its_record_is_found_as_a_lost_addition() {
+fn early_response_violates_durability() {
     let found = (0..50).filter(|&seed| {
-        let outcome = count(&crashing(3), Bug::AnswersEarly, 100, Tape::seeded(seed));
+        let outcome = count(&crashing(3), Bug::RespondsEarly, 100, Tape::seeded(seed));
         rule(&outcome) == Some("durability")
     });
     assert!(found.count() > 20);
 }
 
 #[test]
-fn forgetting_in_recovery_is_found() {
-    let outcome = count(&crashing(3), Bug::ForgetsToRecover, 100, Tape::seeded(1));
+fn ignoring_records_in_recovery_violates_durability() {
+    let outcome = count(&crashing(3), Bug::IgnoresRecords, 100, Tape::seeded(1));
     assert_eq!(rule(&outcome), Some("durability"));
 }
 
 #[test]
-fn a_process_that_refuses_its_own_log_breaks_recovery() {
-    let outcome = count(&crashing(3), Bug::RefusesItsLog, 100, Tape::seeded(1));
+fn rejecting_own_log_violates_recovery() {
+    let outcome = count(&crashing(3), Bug::RejectsOwnLog, 100, Tape::seeded(1));
     assert_eq!(rule(&outcome), Some("recovery"));
     assert!(
         outcome.violation.is_some_and(|violation| violation.detail.contains("not a counter's log"))
@@ -120,30 +122,28 @@ fn a_process_that_refuses_its_own_log_breaks_recovery() {
 }
 
 #[test]
-fn a_panic_of_the_process_is_a_violation_with_its_words() {
+fn panic_is_reported_with_its_message() {
     let outcome = count(&Settings::new(2), Bug::Panics, 100, Tape::seeded(1));
     assert_eq!(rule(&outcome), Some("panic"));
-    assert!(
-        outcome.violation.is_some_and(|violation| violation.detail.contains("three is too much"))
-    );
+    assert!(outcome.violation.is_some_and(|violation| violation.detail.contains("injected panic")));
 }
 
 #[test]
-fn a_repeated_token_breaks_the_contract() {
+fn reused_token_violates_contract() {
     let outcome = count(&Settings::new(2), Bug::RepeatsToken, 100, Tape::seeded(1));
     assert_eq!(rule(&outcome), Some("contract"));
 }
 
 #[test]
-fn no_answer_breaks_progress() {
-    let outcome = count(&Settings::new(2), Bug::IsMute, 100, Tape::seeded(1));
+fn missing_response_violates_progress() {
+    let outcome = count(&Settings::new(2), Bug::NeverResponds, 100, Tape::seeded(1));
     assert_eq!(rule(&outcome), Some("progress"));
     assert!(!outcome.holds());
     assert!(outcome.virtual_ns <= 61 * SECOND);
 }
 
 #[test]
-fn a_process_that_never_sleeps_is_given_up_without_a_verdict() {
+fn busy_loop_ends_without_verdict() {
     let settings = Settings { events_max: 100_000, ..Settings::new(2) };
     let outcome = count(&settings, Bug::NeverSleeps, 100, Tape::seeded(1));
     assert_eq!(outcome.violation, None);
@@ -151,9 +151,10 @@ fn a_process_that_never_sleeps_is_given_up_without_a_verdict() {
 }
 
 #[test]
-fn a_single_node_works() {
+fn single_node_survives_all_faults() {
     let outcome = count(&crashing(1), Bug::None, 50, Tape::seeded(1));
     assert!(outcome.holds(), "{:?}", outcome.violation);
+
     let all = Settings {
         plan: FaultPlan::uniform(&mut Tape::seeded(5), FaultSet::all(), SECOND),
         ..crashing(1)
@@ -162,12 +163,13 @@ fn a_single_node_works() {
 }
 
 #[test]
-fn impossible_settings_are_refused() {
+fn invalid_settings_are_rejected() {
     let attempt = |settings: &Settings, configs: usize, nodes: u32| {
         let configs = vec![CounterConfig { nodes, bug: Bug::None }; configs];
         run::<Counter, _, _>(settings, &configs, &mut (), &mut (), Tape::seeded(1)).map(drop)
     };
     let two = Settings::new(2);
+
     assert_eq!(attempt(&Settings::new(0), 0, 1), Err(SimulatorError::NoNodes));
     assert_eq!(
         attempt(&Settings::new(1_025), 1_025, 1),
@@ -181,6 +183,7 @@ fn impossible_settings_are_refused() {
             reason: "not a counter's log".to_owned()
         })
     );
+
     let slow = Settings { sync: Delay::Constant { ns: u64::MAX }, ..two.clone() };
     assert!(matches!(attempt(&slow, 2, 2), Err(SimulatorError::BadDelay { .. })));
     let long = Settings { chaos_ns: u64::MAX, ..two };
@@ -188,8 +191,8 @@ fn impossible_settings_are_refused() {
 }
 
 #[test]
-fn a_wake_is_never_early_under_drift_and_pauses() {
-    // The counter asserts it at every wake; the clocks run up to a third fast or slow.
+fn timer_is_never_early_under_clock_faults() {
+    // `Counter` asserts this at every wake-up. The clocks run up to a third fast or slow.
     let settings = Settings {
         plan: FaultPlan {
             clock_drift_ppm: 333_333,
@@ -202,19 +205,20 @@ fn a_wake_is_never_early_under_drift_and_pauses() {
         chaos_ns: 3 * SECOND,
         ..Settings::new(4)
     };
+
     for seed in 0..20 {
         let outcome = count(&settings, Bug::None, 100, Tape::seeded(seed));
         assert!(outcome.holds(), "{:?}", outcome.violation);
     }
 }
 
-/// Moves its deadline, either way, with every message, and insists on being woken then.
-struct Patient {
+/// Moves its deadline earlier or later with every input, and asserts that its timer fires on time.
+struct MovingDeadline {
     wake_at: Time,
     wakes: u64,
 }
 
-impl Process for Patient {
+impl Process for MovingDeadline {
     type Message = ();
     type Request = ();
     type Event = (NodeId, u64);
@@ -237,7 +241,7 @@ impl Process for Patient {
     }
 }
 
-impl Recover for Patient {
+impl Recover for MovingDeadline {
     type Config = ();
     type Error = std::convert::Infallible;
 
@@ -247,22 +251,27 @@ impl Recover for Patient {
 }
 
 #[test]
-fn a_wake_follows_a_deadline_that_moves() {
+fn timer_follows_moving_deadline() {
     for seed in 0..20 {
         let mut arrivals = crate::common::Arrivals::during(Duration::from_secs(1));
         let settings = Settings {
             plan: FaultPlan { clock_drift_ppm: 100_000, ..FaultPlan::none() },
             ..Settings::new(2)
         };
-        let outcome =
-            run::<Patient, _, _>(&settings, &[(), ()], &mut arrivals, &mut (), Tape::seeded(seed));
+        let outcome = run::<MovingDeadline, _, _>(
+            &settings,
+            &[(), ()],
+            &mut arrivals,
+            &mut (),
+            Tape::seeded(seed),
+        );
         assert!(outcome.is_ok_and(|outcome| outcome.holds()));
         assert!(arrivals.seen.len() > 100);
     }
 }
 
 #[test]
-fn after_healing_every_node_is_up_and_nothing_is_lost() {
+fn healing_restarts_all_nodes() {
     struct AllUp;
     impl Workload<Counter> for AllUp {
         fn start(&mut self, _: &mut WorkloadContext<'_, Counter>) {}
@@ -274,6 +283,7 @@ fn after_healing_every_node_is_up_and_nothing_is_lost() {
             true
         }
     }
+
     let all = FaultPlan::uniform(&mut Tape::seeded(5), FaultSet::all(), SECOND);
     let settings = Settings { plan: FaultPlan { crash: episodes(50, 500), ..all }, ..crashing(5) };
     let configs = vec![CounterConfig { nodes: 5, bug: Bug::None }; 5];
@@ -284,7 +294,7 @@ fn after_healing_every_node_is_up_and_nothing_is_lost() {
 }
 
 #[test]
-fn a_workload_may_end_the_chaos_or_the_run() {
+fn workload_can_heal_or_stop_early() {
     struct Ends(bool);
     impl Workload<Counter> for Ends {
         fn start(&mut self, cx: &mut WorkloadContext<'_, Counter>) {
@@ -298,21 +308,23 @@ fn a_workload_may_end_the_chaos_or_the_run() {
             !self.0
         }
     }
+
     let configs = vec![CounterConfig { nodes: 2, bug: Bug::None }; 2];
     for stops in [true, false] {
         let outcome = run(&crashing(2), &configs, &mut Ends(stops), &mut (), Tape::seeded(1));
-        let outcome = outcome.expect("sound settings");
+        let outcome = outcome.expect("valid settings");
         assert!(outcome.holds());
         assert_eq!(outcome.virtual_ns, 100_000_000);
-        // The chaos phase was cut short: nothing is said about faults that did not happen.
+        // The chaos phase ended early, so faults that were not injected are not reported.
         assert_eq!(outcome.silent_faults, []);
     }
 }
 
 #[test]
-fn messages_to_nobody_are_dropped_and_messages_to_oneself_arrive() {
-    struct Loud(u64);
-    impl Process for Loud {
+fn self_send_arrives_and_unknown_target_is_dropped() {
+    struct Sender(u64);
+
+    impl Process for Sender {
         type Message = ();
         type Request = ();
         type Event = (NodeId, u64);
@@ -331,22 +343,24 @@ fn messages_to_nobody_are_dropped_and_messages_to_oneself_arrive() {
             None
         }
     }
-    impl Recover for Loud {
+
+    impl Recover for Sender {
         type Config = ();
         type Error = std::convert::Infallible;
         fn recover((): &(), _: Vec<Stored<()>>) -> Result<Self, Self::Error> {
             Ok(Self(0))
         }
     }
+
     let mut arrivals = crate::common::Arrivals::during(Duration::from_secs(1));
     let outcome =
-        run::<Loud, _, _>(&Settings::new(1), &[()], &mut arrivals, &mut (), Tape::seeded(1));
+        run::<Sender, _, _>(&Settings::new(1), &[()], &mut arrivals, &mut (), Tape::seeded(1));
     assert_eq!(outcome.map(|outcome| outcome.messages), Ok(1));
     assert_eq!(arrivals.seen, [(NodeId(0), NodeId(0), 1, 0)]);
 }
 
 #[test]
-fn a_benign_tape_meets_no_fault_at_all() {
+fn all_zero_tape_injects_no_fault() {
     let all = FaultPlan::uniform(&mut Tape::seeded(5), FaultSet::all(), 2 * SECOND);
     let settings = Settings { plan: all, ..crashing(4) };
     let outcome = count(&settings, Bug::None, 50, Tape::replay(simulator::Choices::new()));
@@ -355,23 +369,23 @@ fn a_benign_tape_meets_no_fault_at_all() {
 }
 
 #[test]
-fn a_trace_holds_inputs_and_effects() {
+fn traced_timeline_includes_inputs_and_effects() {
     let settings = Settings { is_traced: true, timeline_max: 1_000, ..Settings::new(2) };
     let (outcome, _) =
         ping(&settings, Duration::from_millis(1), 2, Duration::from_millis(9), Tape::seeded(1));
     let text = outcome.timeline.to_string();
-    for words in
+    for expected in
         ["n0 takes Start", "n0 sends to n1: 1", "n1 takes Message(n0, 1)", "n1 tells its client"]
     {
-        assert!(text.contains(words), "no {words:?} in\n{text}");
+        assert!(text.contains(expected), "no {expected:?} in\n{text}");
     }
 }
 
-/// Writes down every message, and answers it.
+/// Either floods node 1 with messages, or persists and acknowledges each message.
 #[derive(Default)]
 struct Recorder {
     is_flooding: bool,
-    heard: u64,
+    received: u64,
     next: Time,
 }
 
@@ -388,7 +402,7 @@ impl Process for Recorder {
                 cx.send(NodeId(1), ());
             }
             Input::Message { from, .. } if !self.is_flooding => {
-                self.heard += 1;
+                self.received += 1;
                 cx.persist(());
                 cx.send(from, ());
             }
@@ -411,38 +425,39 @@ impl Recover for Recorder {
     }
 }
 
-/// Remembers how much the second node has taken before its first sync has ended.
+/// Counts the messages that node 1 handles before its first fsync completes.
 #[derive(Default)]
-struct Taken(u64);
+struct Handled(u64);
 
-impl Observer<Recorder> for Taken {
+impl Observer<Recorder> for Handled {
     fn after_step(&mut self, _: NodeId, cluster: &Cluster<'_, Recorder>) -> Result<(), Violation> {
         if cluster.durable(NodeId(1)).is_empty() {
-            self.0 = cluster.process(NodeId(1)).map_or(0, |recorder| recorder.heard);
+            self.0 = cluster.process(NodeId(1)).map_or(0, |recorder| recorder.received);
         }
         Ok(())
     }
 }
 
 #[test]
-fn a_node_whose_disk_hangs_takes_no_more_messages_than_effects_may_wait() {
-    for (gated_max, taken_max) in [(10, 10), (1_000, 1_000)] {
+fn stalled_disk_bounds_accepted_messages() {
+    for (gated_max, handled_max) in [(10, 10), (1_000, 1_000)] {
         let settings = Settings {
             sync: Delay::Uniform { min_ns: SECOND, max_ns: SECOND },
             gated_max,
             events_max: 20_000,
             ..Settings::new(2)
         };
-        let mut taken = Taken::default();
+
+        let mut handled = Handled::default();
         let mut waiting = Waiting;
         let tape = Tape::seeded(1);
-        run::<Recorder, _, _>(&settings, &[true, false], &mut waiting, &mut taken, tape)
-            .expect("sound settings");
-        assert_eq!(taken.0, taken_max);
+        run::<Recorder, _, _>(&settings, &[true, false], &mut waiting, &mut handled, tape)
+            .expect("valid settings");
+        assert_eq!(handled.0, handled_max);
     }
 }
 
-/// Asks nothing and is never done.
+/// A workload that sends no requests and never finishes.
 struct Waiting;
 
 impl Workload<Recorder> for Waiting {

@@ -12,7 +12,7 @@ fn settings(seed: u64) -> Settings {
     }
 }
 
-/// A failure that takes a while.
+/// Finds a run that fails after more than 200 steps.
 fn failing(bug: Bug, from_seed: u64) -> (Settings, Outcome) {
     (from_seed..)
         .map(|seed| {
@@ -21,7 +21,7 @@ fn failing(bug: Bug, from_seed: u64) -> (Settings, Outcome) {
             (settings, outcome)
         })
         .find(|(_, outcome)| outcome.violation.is_some() && outcome.events > 200)
-        .expect("the bug shows at some seed")
+        .expect("some seed exposes the bug")
 }
 
 fn shrunk(settings: &Settings, bug: Bug, failed: &Outcome) -> Shrunk {
@@ -31,14 +31,15 @@ fn shrunk(settings: &Settings, bug: Bug, failed: &Outcome) -> Shrunk {
         let same = outcome.violation.as_ref().map(|violation| &violation.rule) == rule.as_ref();
         same.then_some(outcome)
     };
-    shrink(&failed.choices, 2_000, attempt).expect("it fails as it did")
+    shrink(&failed.choices, 2_000, attempt).expect("the failure reproduces")
 }
 
 #[test]
-fn a_lost_addition_shrinks_by_nine_tenths_and_still_is_one() {
+fn durability_violation_shrinks_by_90_percent() {
     for from_seed in [0, 100, 200] {
-        let (settings, failed) = failing(Bug::AnswersEarly, from_seed);
-        let shrunk = shrunk(&settings, Bug::AnswersEarly, &failed);
+        let (settings, failed) = failing(Bug::RespondsEarly, from_seed);
+        let shrunk = shrunk(&settings, Bug::RespondsEarly, &failed);
+
         assert!(shrunk.runs <= 2_000);
         assert_eq!(
             shrunk.outcome.violation.as_ref().map(|violation| violation.rule.as_str()),
@@ -56,32 +57,35 @@ fn a_lost_addition_shrinks_by_nine_tenths_and_still_is_one() {
             shrunk.events_after,
             shrunk.events_before
         );
-        // What was shrunk replays to the same failure.
-        let again = count(&settings, Bug::AnswersEarly, 200, Tape::replay(shrunk.choices.clone()));
+
+        // The shrunk choices replay to the same failure.
+        let again = count(&settings, Bug::RespondsEarly, 200, Tape::replay(shrunk.choices.clone()));
         assert_eq!(again.hash, shrunk.outcome.hash);
     }
 }
 
 // A run of many messages: nearly all of its choices are delays, which this failure does not need.
 #[test]
-fn a_few_runs_remove_nine_tenths_of_a_long_conversation() {
+fn long_run_shrinks_within_60_attempts() {
     let seeds = 0..;
     let (settings, failed) = seeds
         .map(|seed| {
             let settings = Settings { nodes: 7, ..settings(seed) };
-            let outcome = count(&settings, Bug::AnswersEarly, 200, Tape::seeded(seed));
+            let outcome = count(&settings, Bug::RespondsEarly, 200, Tape::seeded(seed));
             (settings, outcome)
         })
         .find(|(_, outcome)| outcome.violation.is_some() && outcome.choices.nonzero() > 5_000)
-        .expect("the bug shows late at some seed");
+        .expect("some seed exposes the bug late in the run");
+
     let mut runs = 0;
     let shrunk = shrink(&failed.choices, 60, |tape| {
         runs += 1;
-        let outcome = count(&settings, Bug::AnswersEarly, 200, tape);
+        let outcome = count(&settings, Bug::RespondsEarly, 200, tape);
         let rule = outcome.violation.as_ref().map(|violation| violation.rule.as_str());
         (rule == Some("durability")).then_some(outcome)
     });
-    let shrunk = shrunk.expect("it fails as it did");
+
+    let shrunk = shrunk.expect("the failure reproduces");
     assert!(
         shrunk.choices_after * 10 <= shrunk.choices_before,
         "{} of {} choices after {runs} runs",
@@ -91,9 +95,9 @@ fn a_few_runs_remove_nine_tenths_of_a_long_conversation() {
 }
 
 #[test]
-fn a_shrunk_run_shows_what_clients_asked_and_heard() {
-    let (settings, failed) = failing(Bug::AnswersEarly, 0);
-    let timeline = shrunk(&settings, Bug::AnswersEarly, &failed).outcome.timeline.to_string();
+fn shrunk_timeline_includes_requests_and_responses() {
+    let (settings, failed) = failing(Bug::RespondsEarly, 0);
+    let timeline = shrunk(&settings, Bug::RespondsEarly, &failed).outcome.timeline.to_string();
     for part in [" is asked 1", " tells its client: Added", " crashes", "violation of durability"] {
         assert!(timeline.contains(part), "{part}: {timeline}");
     }
@@ -101,25 +105,25 @@ fn a_shrunk_run_shows_what_clients_asked_and_heard() {
 }
 
 #[test]
-fn a_refused_log_shrinks_to_a_handful_of_choices() {
-    let (settings, failed) = failing(Bug::RefusesItsLog, 0);
-    let shrunk = shrunk(&settings, Bug::RefusesItsLog, &failed);
+fn recovery_violation_shrinks_to_five_choices() {
+    let (settings, failed) = failing(Bug::RejectsOwnLog, 0);
+    let shrunk = shrunk(&settings, Bug::RejectsOwnLog, &failed);
     assert!(shrunk.choices_after <= 5, "{}", shrunk.choices_after);
 }
 
 #[test]
-fn a_tape_that_does_not_fail_is_not_shrunk() {
+fn passing_tape_is_not_shrunk() {
     let outcome = count(&Settings::new(2), Bug::None, 10, Tape::seeded(1));
     assert_eq!(shrink(&outcome.choices, 100, |_| None), None);
 }
 
 #[test]
-fn the_number_of_runs_is_bounded() {
-    let (settings, failed) = failing(Bug::AnswersEarly, 0);
+fn shrink_respects_run_limit() {
+    let (settings, failed) = failing(Bug::RespondsEarly, 0);
     let mut runs = 0;
     let shrunk = shrink(&failed.choices, 17, |tape| {
         runs += 1;
-        let outcome = count(&settings, Bug::AnswersEarly, 200, tape);
+        let outcome = count(&settings, Bug::RespondsEarly, 200, tape);
         outcome.violation.is_some().then_some(outcome)
     });
     assert_eq!(runs, 17);

@@ -8,32 +8,32 @@ use std::fmt::Debug;
 use simulator::{Campaign, SimulationReport, Specification, Trial};
 use transport::{Choose, Context, Ended, Ends, Input, Process, Recover, RequestId, Stored, Time};
 
-/// Adds numbers on one node, in one of these ways.
+/// The behaviour of the single-node counter under test.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Way {
-    Right,
-    /// Answers before the disk has the number.
-    Early,
-    /// Rejects every third request, and executes it.
-    RefusesAndExecutes,
+enum Mode {
+    Correct,
+    /// Responds before the write is durable.
+    RespondsEarly,
+    /// Rejects every third request, but executes it anyway.
+    RejectsButExecutes,
     /// Rejects every third request.
-    Refuses,
-    /// Does not answer every third request.
-    Silent,
-    /// Answers nothing.
-    Mute,
+    Rejects,
+    /// Drops the response to every third request.
+    DropsResponses,
+    /// Never responds.
+    NeverResponds,
 }
 
 struct Sum {
-    way: Way,
+    mode: Mode,
     sum: u64,
-    asked: u64,
+    requests: u64,
 }
 
 #[derive(Clone, Debug, Hash)]
-struct Told(RequestId, Option<u64>);
+struct Response(RequestId, Option<u64>);
 
-impl Ends for Told {
+impl Ends for Response {
     fn ends(&self) -> Option<RequestId> {
         Some(self.0)
     }
@@ -42,26 +42,28 @@ impl Ends for Told {
 impl Process for Sum {
     type Message = ();
     type Request = RequestId;
-    type Event = Told;
+    type Event = Response;
     type Record = u64;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let Input::Request(id) = input else {
             return;
         };
-        self.asked += 1;
-        let is_third = self.asked.is_multiple_of(3);
-        if self.way == Way::Refuses && is_third {
-            return cx.emit(Told(id, None));
+
+        self.requests += 1;
+        let is_third = self.requests.is_multiple_of(3);
+        if self.mode == Mode::Rejects && is_third {
+            return cx.emit(Response(id, None));
         }
+
         self.sum += 1;
         cx.persist(self.sum);
-        match self.way {
-            Way::Early => cx.emit_early(Told(id, Some(self.sum))),
-            Way::RefusesAndExecutes if is_third => cx.emit(Told(id, None)),
-            Way::Silent if is_third => {}
-            Way::Mute => {}
-            _ => cx.emit(Told(id, Some(self.sum))),
+        match self.mode {
+            Mode::RespondsEarly => cx.emit_early(Response(id, Some(self.sum))),
+            Mode::RejectsButExecutes if is_third => cx.emit(Response(id, None)),
+            Mode::DropsResponses if is_third => {}
+            Mode::NeverResponds => {}
+            _ => cx.emit(Response(id, Some(self.sum))),
         }
     }
 
@@ -71,47 +73,47 @@ impl Process for Sum {
 }
 
 impl Recover for Sum {
-    type Config = Way;
+    type Config = Mode;
     type Error = Infallible;
 
-    fn recover(way: &Way, records: Vec<Stored<u64>>) -> Result<Self, Infallible> {
+    fn recover(mode: &Mode, records: Vec<Stored<u64>>) -> Result<Self, Infallible> {
         let sum = records.last().map_or(0, |stored| stored.record);
-        Ok(Self { way: *way, sum, asked: 0 })
+        Ok(Self { mode: *mode, sum, requests: 0 })
     }
 }
 
-fn simulate(way: Way) -> SimulationReport {
-    prove_in(Campaign::new(&[way]))
+fn simulate(mode: Mode) -> SimulationReport {
+    run_campaign(Campaign::new(&[mode]))
 }
 
-fn prove_in<S: Debug + PartialEq>(campaign: Campaign<'_, Sum, S>) -> SimulationReport {
-    let right = Specification::new(0, |sum: &mut u64, (): &()| {
+fn run_campaign<S: Debug + PartialEq>(campaign: Campaign<'_, Sum, S>) -> SimulationReport {
+    let model = Specification::new(0, |sum: &mut u64, (): &()| {
         *sum += 1;
         *sum
     });
-    let ask = |id: RequestId, _: &mut dyn Choose| ((), id);
-    let hear = |Told(_, sum)| Some(sum.map_or(Ended::NotExecuted, Ended::Done));
+    let generate = |id: RequestId, _: &mut dyn Choose| ((), id);
+    let outcome_of = |Response(_, sum)| Some(sum.map_or(Ended::NotExecuted, Ended::Done));
     let trial = Trial { operations: 15, ..Trial::default() };
-    campaign.trial(trial).simulate(&right, ask, hear, 0..20).unwrap()
+    campaign.trial(trial).simulate(&model, generate, outcome_of, 0..20).unwrap()
 }
 
 #[test]
-fn a_right_service_holds_also_when_it_refuses_or_stays_silent() {
-    for way in [Way::Right, Way::Refuses, Way::Silent] {
-        let report = simulate(way);
+fn rejections_and_timeouts_are_not_violations() {
+    for mode in [Mode::Correct, Mode::Rejects, Mode::DropsResponses] {
+        let report = simulate(mode);
         assert!(
             report.holds() && report.seeds == 20 && report.operations > 300,
-            "{way:?}: {report}"
+            "{mode:?}: {report}"
         );
     }
 }
 
 #[test]
-fn a_lost_answer_and_a_false_refusal_are_found_and_shown() {
-    for way in [Way::Early, Way::RefusesAndExecutes] {
-        let report = simulate(way);
-        let failure = report.failure.as_ref().expect("it is wrong");
-        assert_eq!(failure.violation.rule, "linearizability", "{way:?}");
+fn lost_write_and_false_rejection_are_reported() {
+    for mode in [Mode::RespondsEarly, Mode::RejectsButExecutes] {
+        let report = simulate(mode);
+        let failure = report.failure.as_ref().expect("the bug is detected");
+        assert_eq!(failure.violation.rule, "linearizability", "{mode:?}");
         let text = report.to_string();
         assert!(text.contains("breaks linearizability") && text.contains("client"), "{text}");
         assert!(!report.holds());
@@ -119,31 +121,36 @@ fn a_lost_answer_and_a_false_refusal_are_found_and_shown() {
 }
 
 #[test]
-fn a_service_that_never_answers_makes_no_progress() {
-    let failure = simulate(Way::Mute).failure.expect("no answer came");
+fn unresponsive_service_violates_progress() {
+    let failure = simulate(Mode::NeverResponds).failure.expect("the stall is detected");
     assert_eq!((failure.seed, failure.violation.rule.as_str()), (0, "progress"));
 }
 
 #[test]
-fn retries_find_a_service_that_executes_a_request_twice() {
-    let report = prove_in(Campaign::new(&[Way::Right]).retry_requests());
-    assert_eq!(report.failure.expect("it counts retries").violation.rule, "linearizability");
+fn retries_expose_duplicate_execution() {
+    let report = run_campaign(Campaign::new(&[Mode::Correct]).retry_requests());
+    assert_eq!(
+        report.failure.expect("it counts retries").violation.rule,
+        "a retry is executed twice"
+    );
 }
 
 #[test]
-fn a_comparison_without_any_entry_is_unknown() {
-    let report = prove_in(Campaign::<Sum>::new(&[Way::Right]).compare_replicas(|node| node.sum));
+fn comparison_without_applied_entries_is_unknown() {
+    let report =
+        run_campaign(Campaign::<Sum>::new(&[Mode::Correct]).compare_replicas(|node| node.sum));
     assert!(!report.holds() && report.to_string().contains("no state was compared"), "{report}");
 }
 
 #[test]
-fn a_node_is_opened_for_each_run_and_each_restart() {
+fn open_is_called_for_every_start() {
     let opened = RefCell::new(Vec::new());
-    let report = prove_in(Campaign::open(1, |_, restarts| {
+    let report = run_campaign(Campaign::open(1, |_, restarts| {
         opened.borrow_mut().push(restarts);
-        Way::Right
+        Mode::Correct
     }));
     assert!(report.holds(), "{report}");
+
     let opened = opened.into_inner();
     assert_eq!(opened.iter().filter(|restarts| **restarts == 0).count(), 20);
     assert!(opened.contains(&2), "{opened:?}");

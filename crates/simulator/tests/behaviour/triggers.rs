@@ -1,4 +1,4 @@
-//! Faults that an event triggers.
+//! Tests of event-triggered faults.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::common::{Bug, Counter, CounterConfig, CounterEvent};
 const EVENT: &str = "counts a request";
 const VICTIM: NodeId = NodeId(1);
 
-/// Sends one node a request every 100 ms, and keeps the triggered faults.
+/// Sends one node a request every 100 ms, and records the triggered faults.
 #[derive(Default)]
 struct Client {
     last_request_ns: u64,
@@ -65,13 +65,14 @@ fn run(fault: Fault, client: &mut Client, tape: Tape) -> Outcome {
             [fault].into_iter().collect(),
             Duration::from_millis(30),
         ));
+
     let settings = Settings { chaos_ns: 2_000_000_000, ..Settings::new(3) };
     let configs = [CounterConfig { nodes: 3, bug: Bug::None }; 3];
     environment.run(&settings, &configs, client, &mut (), tape).expect("valid settings")
 }
 
 #[test]
-fn a_named_event_isolates_pauses_or_crashes_its_node_soon_after() {
+fn event_triggers_fault_on_its_node() {
     for fault in [Fault::Partition, Fault::OneWay, Fault::Pause, Fault::Crash] {
         let mut client = Client::default();
         let mut count = 0;

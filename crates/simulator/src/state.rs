@@ -9,7 +9,7 @@ use transport::{Disk, Effects, Gate, NodeId, Process, Recover};
 use crate::clock::Clock;
 use crate::network::{Network, Route};
 use crate::queue::Queue;
-use crate::slow_steps::Pace;
+use crate::slow_steps::SlowStepState;
 use crate::stored_log::NodeLog;
 use crate::trace::{Condition, Listener, Loss, TraceEvent};
 use crate::triggers::Detector;
@@ -46,16 +46,16 @@ impl<P> Simulated for P where
 pub(crate) enum Event<M, Q> {
     Deliver { from: u32, to: u32, message: M },
     Wake { node: u32 },
-    Synced { node: u32, life: u32 },
-    Request { node: u32, life: u32, request: Q },
+    Synced { node: u32, incarnation: u32 },
+    Request { node: u32, incarnation: u32, request: Q },
     Timer { id: u64 },
     EpisodeStart { fault: Fault },
     EpisodeEnd { fault: Fault, node: u32, episode: u64 },
-    Crash { node: u32, life: u32, fault: Fault },
-    Restart { node: u32, life: u32 },
-    Stop { node: u32, life: u32, away_ns: u64 },
-    Busy { node: u32, life: u32 },
-    Triggered { node: u32, life: u32, trigger: usize },
+    Crash { node: u32, incarnation: u32, fault: Fault },
+    Restart { node: u32, incarnation: u32 },
+    Stop { node: u32, incarnation: u32, downtime_ns: u64 },
+    Busy { node: u32, incarnation: u32 },
+    Triggered { node: u32, incarnation: u32, trigger: usize },
     Heal,
 }
 
@@ -71,28 +71,28 @@ pub(crate) struct Node<P: Process> {
     pub(crate) disk: Disk<P::Record>,
     pub(crate) stored_log: NodeLog,
     pub(crate) clock: Clock,
-    /// The time of its single pending timer, or [`NEVER`].
+    /// The time of the node's single pending timer, or [`NEVER`].
     pub(crate) wake_at_ns: u64,
     /// The incarnation number. Events for an earlier incarnation are dropped.
-    pub(crate) life: u32,
-    /// Whether the workload keeps it down.
+    pub(crate) incarnation: u32,
+    /// Whether the workload keeps the node down.
     pub(crate) is_halted: bool,
     pub(crate) gate: Gate<P>,
-    /// The episode that pauses it.
+    /// The episode that pauses the node.
     pub(crate) paused_by: Option<u64>,
     pub(crate) held: VecDeque<EventOf<P>>,
     pub(crate) disk_faults: DiskFaults,
-    pub(crate) pace: Pace<P::Message>,
+    pub(crate) timing: SlowStepState<P::Message>,
     pub(crate) detector: Option<Detector<P>>,
 }
 
-/// Faults that wait for the node's next sync.
+/// Faults that wait for the node's next fsync.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DiskFaults {
     pub(crate) slow_until_ns: u64,
     pub(crate) is_slow_once: bool,
     pub(crate) fails_next: bool,
-    /// Crash at the next sync.
+    /// A crash at the next fsync.
     pub(crate) crashes_next: Option<ArmedCrash>,
 }
 
@@ -110,7 +110,7 @@ pub(crate) enum ArmedCrash {
 }
 
 impl<P: Process> Node<P> {
-    fn new(clock: Clock, gated_max: usize, pace: Pace<P::Message>) -> Self {
+    fn new(clock: Clock, gated_max: usize, timing: SlowStepState<P::Message>) -> Self {
         Self {
             process: None,
             effects: Effects::new(),
@@ -118,20 +118,20 @@ impl<P: Process> Node<P> {
             stored_log: NodeLog::default(),
             clock,
             wake_at_ns: NEVER,
-            life: 0,
+            incarnation: 0,
             is_halted: false,
             gate: Gate::new().with_waiting_max(gated_max),
             paused_by: None,
             held: VecDeque::new(),
             disk_faults: DiskFaults::default(),
-            pace,
+            timing,
             detector: None,
         }
     }
 
-    /// Whether its inputs wait: it is paused, or in a slow step.
+    /// Whether inputs are queued, because the node is paused or in a slow step.
     pub(crate) const fn is_held(&self) -> bool {
-        self.paused_by.is_some() || self.pace.busy.is_some()
+        self.paused_by.is_some() || self.timing.busy.is_some()
     }
 
     pub(crate) const fn is_up(&self) -> bool {
@@ -140,7 +140,7 @@ impl<P: Process> Node<P> {
 }
 
 /// All state except the nodes, so that a node's effects can be executed while it is borrowed.
-pub(crate) struct Wire<P: Process> {
+pub(crate) struct Engine<P: Process> {
     pub(crate) now_ns: u64,
     pub(crate) queue: Queue<EventOf<P>>,
     pub(crate) tape: Tape,
@@ -185,11 +185,11 @@ pub(crate) enum Mark {
     Episode,
 }
 
-impl<P: Simulated> Wire<P> {
+impl<P: Simulated> Engine<P> {
     /// Adds the header of an entry to the trace hash.
     #[inline]
     pub(crate) fn mark(&mut self, mark: Mark, node: u32, other: u32) {
-        // Nodes have ten bits, so the three never overlap.
+        // Node IDs have ten bits, so the three fields never overlap.
         let word = mark as u64 | (u64::from(node) << 8) | (u64::from(other) << 32);
         self.hasher.word(word);
     }
@@ -199,25 +199,30 @@ impl<P: Simulated> Wire<P> {
     pub(crate) fn send(&mut self, from: u32, to: NodeId, message: P::Message) {
         self.mark(Mark::Send, from, to.0);
         message.hash(&mut self.hasher);
+
+        // A message to an unknown node is dropped.
         if to.0 >= self.node_count {
             if self.is_traced {
-                self.trace(TraceEvent::Sends { from, to, message: &message, route: None });
+                self.trace(TraceEvent::Sent { from, to, message: &message, route: None });
             }
             return;
         }
+
         let (receiver, to) = (to, to.0);
         let (mut message, mut leaves_ns) = (message, Some(self.now_ns));
         if self.environment.codec.is_some() || self.environment.bandwidth.is_some() {
             leaves_ns = self.serialize(from, to, &mut message);
         }
+
         let (tape, counts) = (&mut self.tape, &mut self.counts);
         let route = leaves_ns.map_or(Route::Lost(Fault::Loss), |leaves_ns| {
             self.network.route(leaves_ns, from as usize, to as usize, tape, counts)
         });
         if self.is_traced {
             let (message, route) = (&message, Some(route));
-            self.trace(TraceEvent::Sends { from, to: receiver, message, route });
+            self.trace(TraceEvent::Sent { from, to: receiver, message, route });
         }
+
         match route {
             Route::Once(at_ns) => self.queue.push(at_ns, Event::Deliver { from, to, message }),
             Route::Twice(first_ns, second_ns) => {
@@ -230,7 +235,8 @@ impl<P: Simulated> Wire<P> {
         }
     }
 
-    /// Passes a message through the codec, and returns when its last byte leaves. `None`: its link is full.
+    /// Passes a message through the codec. Returns the time at which its transmission ends, or
+    /// `None` if the link's queue is full.
     #[cold]
     fn serialize(&mut self, from: u32, to: u32, message: &mut P::Message) -> Option<u64> {
         let bytes_max = self.environment.frame_bytes_max;
@@ -239,6 +245,7 @@ impl<P: Simulated> Wire<P> {
             Some(Err(error)) => self.violate("codec", format!("a message of n{from}: {error}")),
             None => {}
         }
+
         match self.environment.bandwidth.as_ref().filter(|_| !self.is_healed && from != to) {
             Some(bandwidth) => self.network.occupy(
                 self.now_ns,
@@ -250,7 +257,7 @@ impl<P: Simulated> Wire<P> {
         }
     }
 
-    /// A record as the disk returns it.
+    /// Passes a record through the codec, if there is one.
     #[inline]
     pub(crate) fn stored(&mut self, node: u32, record: P::Record) -> P::Record {
         let Some(codec) = &self.environment.codec else { return record };
@@ -260,7 +267,7 @@ impl<P: Simulated> Wire<P> {
         })
     }
 
-    /// How long a sync takes that starts now.
+    /// Draws the duration of an fsync that starts now.
     pub(crate) fn sync_delay(&mut self, faults: &mut DiskFaults) -> u64 {
         let mut delay_ns = self.sync.draw(&mut self.tape);
         if faults.is_slow_once || self.now_ns < faults.slow_until_ns {
@@ -285,22 +292,22 @@ impl<P: Simulated> Wire<P> {
 
     /// Reports that a message is dropped on arrival.
     #[cold]
-    pub(crate) fn lose(&mut self, from: u32, to: u32, message: &P::Message, why: Loss) {
-        self.trace(TraceEvent::Loses { from, to, message, why });
+    pub(crate) fn lose(&mut self, from: u32, to: u32, message: &P::Message, reason: Loss) {
+        self.trace(TraceEvent::Dropped { from, to, message, reason });
     }
 
     pub(crate) fn note(&mut self, text: String) {
-        self.trace(TraceEvent::Notes { text: &text });
+        self.trace(TraceEvent::Note { text: &text });
         self.timeline.push(self.now_ns, text);
     }
 
-    /// Notes that a node crashes, pauses or resumes.
+    /// Records that a node crashes, pauses or resumes.
     pub(crate) fn note_change(&mut self, node: u32, to: Condition, text: String) {
-        self.trace(TraceEvent::Changes { node, to, text: &text });
+        self.trace(TraceEvent::ConditionChanged { node, to, text: &text });
         self.timeline.push(self.now_ns, text);
     }
 
-    /// Notes that links have failed, or work again.
+    /// Records that links have failed or recovered.
     pub(crate) fn note_links(&mut self, text: String) {
         if self.listener.is_some() {
             let cut = self.network.cut_links();
@@ -309,7 +316,7 @@ impl<P: Simulated> Wire<P> {
         self.timeline.push(self.now_ns, text);
     }
 
-    /// Keeps the first violation.
+    /// Records a violation, unless there already is one.
     pub(crate) fn violate(&mut self, rule: &str, detail: String) {
         if self.violation.is_none() {
             self.note(format!("violation of {rule}: {detail}"));
@@ -319,16 +326,17 @@ impl<P: Simulated> Wire<P> {
 }
 
 /// The complete state of a simulation.
-pub(crate) struct World<P: Process> {
-    pub(crate) wire: Wire<P>,
+pub(crate) struct SimState<P: Process> {
+    pub(crate) engine: Engine<P>,
     pub(crate) nodes: Vec<Node<P>>,
 }
 
-impl<P: Simulated> World<P> {
+impl<P: Simulated> SimState<P> {
     pub(crate) fn new(settings: &Settings, environment: Environment<P>, mut tape: Tape) -> Self {
         let slow = environment.slow;
         let mut counts = FaultCounts::default();
         let plan = &settings.plan;
+
         let mut nodes = Vec::with_capacity(settings.nodes as usize);
         for _ in 0..settings.nodes {
             let start_ns = tape.draw(plan.clock_offset_ns + 1);
@@ -340,11 +348,12 @@ impl<P: Simulated> World<P> {
             nodes.push(Node::new(
                 clock,
                 settings.gated_max,
-                Pace::new(slow, environment.always_yields, &mut tape),
+                SlowStepState::new(slow, environment.always_yields, &mut tape),
             ));
         }
-        let (has_every_step, is_traced) = (settings.is_traced, tape.tells_clients());
-        let wire = Wire {
+
+        let (has_every_step, is_traced) = (settings.is_traced, tape.traces_clients());
+        let engine = Engine {
             now_ns: 0,
             queue: Queue::new(),
             tape,
@@ -364,14 +373,14 @@ impl<P: Simulated> World<P> {
             node_count: settings.nodes,
             violation: None,
         };
-        Self { wire, nodes }
+        Self { engine, nodes }
     }
 }
 
-/// A number from `-most` to `most`, zero for the choice zero.
-pub(crate) fn signed(tape: &mut Tape, most: u64) -> i64 {
-    debug_assert!(most <= Delay::LONGEST_NS);
-    let choice = tape.draw(2 * most + 1);
+/// Draws a number from `-max` to `max`. The choice zero gives zero.
+pub(crate) fn signed(tape: &mut Tape, max: u64) -> i64 {
+    debug_assert!(max <= Delay::LONGEST_NS);
+    let choice = tape.draw(2 * max + 1);
     let size = choice.div_ceil(2) as i64;
     if choice % 2 == 1 { size } else { -size }
 }
