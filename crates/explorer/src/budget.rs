@@ -16,11 +16,11 @@ pub(crate) enum Cost {
 
 const COSTS: usize = 5;
 
-/// What is left of each budget.
+/// The remaining amount of each budget.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub(crate) struct Left([u8; COSTS]);
+pub(crate) struct Remaining([u8; COSTS]);
 
-impl Left {
+impl Remaining {
     pub(crate) const fn set(&mut self, cost: Cost, times: u8) {
         self.0[cost as usize] = times;
     }
@@ -33,7 +33,7 @@ impl Left {
 /// The interned combinations of budgets.
 #[derive(Debug)]
 pub(crate) struct Budgets {
-    all: Interner<Left>,
+    all: Interner<Remaining>,
     /// A cache of the ID after each kind of event.
     after: Vec<[Option<u32>; COSTS]>,
 }
@@ -43,25 +43,26 @@ impl Budgets {
         Self { all: Interner::new(), after: Vec::new() }
     }
 
-    pub(crate) fn number(&mut self, left: Left) -> u32 {
-        let number = self.all.number(left);
+    pub(crate) fn intern(&mut self, remaining: Remaining) -> u32 {
+        let id = self.all.intern(remaining);
         self.after.resize(self.all.len(), [None; COSTS]);
-        number
+        id
     }
 
-    pub(crate) fn left(&self, number: u32) -> Left {
-        self.all[number]
+    pub(crate) fn remaining(&self, id: u32) -> Remaining {
+        self.all[id]
     }
 
-    /// The budgets after this has happened once more.
-    pub(crate) fn spend(&mut self, number: u32, cost: Cost) -> u32 {
-        if let Some(after) = self.after[number as usize][cost as usize] {
+    /// Deducts one event from the budgets with this ID, and returns the ID of the result.
+    pub(crate) fn spend(&mut self, id: u32, cost: Cost) -> u32 {
+        if let Some(after) = self.after[id as usize][cost as usize] {
             return after;
         }
-        let mut left = self.all[number];
-        left.0[cost as usize] = left.0[cost as usize].saturating_sub(1);
-        let after = self.number(left);
-        self.after[number as usize][cost as usize] = Some(after);
+
+        let mut remaining = self.all[id];
+        remaining.0[cost as usize] = remaining.0[cost as usize].saturating_sub(1);
+        let after = self.intern(remaining);
+        self.after[id as usize][cost as usize] = Some(after);
         after
     }
 }

@@ -16,7 +16,7 @@ pub trait Clients<P: Process>: Clone + Eq + Hash {
     fn offers(&self) -> Vec<(NodeId, P::Request)>;
 
     /// Called when the request at this index of [`offers`](Self::offers) reaches its node.
-    fn asked(&mut self, place: usize);
+    fn asked(&mut self, index: usize);
 
     /// Called when a node emits an event.
     fn heard(&mut self, node: NodeId, event: &P::Event);
@@ -66,8 +66,8 @@ where
         self.open.clone()
     }
 
-    fn asked(&mut self, place: usize) {
-        self.open.remove(place);
+    fn asked(&mut self, index: usize) {
+        self.open.remove(index);
     }
 
     fn heard(&mut self, _: NodeId, _: &P::Event) {}

@@ -27,7 +27,7 @@ where
     /// # use core::convert::Infallible;
     /// # use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
     ///
-    /// /// Sells one seat, and one more.
+    /// /// A ticket office that has one seat, but never rejects a sale.
     /// #[derive(Clone, Debug, Eq, Hash, PartialEq)]
     /// struct Office {
     ///     sold: u32,
@@ -86,16 +86,19 @@ where
             step: 0,
             rows,
         };
-        for (place, (_, process)) in self.start.iter().enumerate() {
+
+        for (index, (_, process)) in self.start.iter().enumerate() {
             let summary = process.summary();
             drawing.headlines.push(summary.headline());
-            drawing.run.begin_with_rows(place, state(summary), &rows(process));
+            drawing.run.begin_with_rows(index, state(summary), &rows(process));
         }
-        let way = self.violation.as_ref().map_or(&self.longest, |violation| &violation.way);
-        way.iter().for_each(|happening| drawing.add(happening));
+
+        let trace = self.violation.as_ref().map_or(&self.longest, |violation| &violation.way);
+        trace.iter().for_each(|happening| drawing.add(happening));
+
         let mut run = drawing.end();
         if let Some(from) = self.violation.as_ref().and_then(|violation| violation.repeats_from) {
-            let (from, to) = (from + 1, way.len());
+            let (from, to) = (from + 1, trace.len());
             run.about(format!("Steps {from} to {to} repeat forever."));
         }
         let (finding, headline) = self.verdict();
@@ -139,7 +142,7 @@ struct Drawing<P: Explorable> {
     /// The role and the round of each node.
     headlines: Vec<Option<String>>,
     sent: Vec<Sent<P::Message>>,
-    /// The number of the present step, from 1.
+    /// The number of the current step, starting at 1.
     step: u64,
     rows: fn(&P) -> Vec<Row>,
 }
@@ -148,17 +151,17 @@ impl<P> Drawing<P>
 where
     P: Explorable + Describe<Message: Debug, Request: Debug, Event: Debug>,
 {
-    fn place(&self, node: NodeId) -> usize {
+    fn index(&self, node: NodeId) -> usize {
         self.nodes.iter().position(|other| *other == node).unwrap_or(usize::MAX)
     }
 
     fn link(&self, envelope: &Envelope<P::Message>) -> (usize, usize) {
-        (self.place(envelope.source), self.place(envelope.target))
+        (self.index(envelope.source), self.index(envelope.target))
     }
 
     /// The point at which this message was sent. A message from a node's start precedes the trace,
     /// and a duplicate has arrived before.
-    fn sent(&mut self, envelope: &Envelope<P::Message>, stays: bool) -> Point {
+    fn sent(&mut self, envelope: &Envelope<P::Message>, is_duplicated: bool) -> Point {
         let mut equal = self.sent.iter_mut().filter(|sent| sent.envelope == *envelope);
         let first = equal.next();
         let sent = match first {
@@ -170,23 +173,25 @@ where
         let Some(sent) = sent else {
             return self.run.point(0);
         };
-        sent.has_arrived |= !stays;
+        sent.has_arrived |= !is_duplicated;
         sent.from
     }
 
     fn add(&mut self, happening: &Happening<P>) {
         self.step += 1;
-        let (step, node) = (self.step, self.place(happening.cause.node()));
-        let others = happening.others.iter().map(|other| self.words(other)).collect();
+        let (step, node) = (self.step, self.index(happening.cause.node()));
+        let others =
+            happening.others.iter().map(|other| self.describe_alternative(other)).collect();
         if happening.is_late {
             self.run.acts(step, node, "waits for long");
         }
+
         match &happening.cause {
             Cause::Request { request, .. } => self.run.asked(step, node, P::request(request)),
             Cause::Message(it) | Cause::Repeated(it) => {
-                let stays = matches!(happening.cause, Cause::Repeated(_));
-                let (link, from) = (self.link(it), self.sent(it, stays));
-                let copy = if stays { " (and again later)" } else { "" };
+                let is_duplicated = matches!(happening.cause, Cause::Repeated(_));
+                let (link, from) = (self.link(it), self.sent(it, is_duplicated));
+                let copy = if is_duplicated { " (and again later)" } else { "" };
                 self.run.received(step, link, from, P::message(&it.message) + copy);
             }
             Cause::Lost(it) => {
@@ -201,6 +206,7 @@ where
                 self.run.condition(step, node, Condition::Up, format!("{name} recovers"));
             }
         }
+
         // The alternatives apply to the whole step.
         self.run.others(others);
         if !happening.choices.is_empty() {
@@ -211,6 +217,7 @@ where
             self.headlines[node] = summary.headline();
             self.run.state_with_rows(step, node, state(summary), (self.rows)(process));
         }
+
         let from = self.run.point(step);
         let sent = happening.sent.iter().cloned();
         self.sent.extend(sent.map(|envelope| Sent { envelope, from, has_arrived: false }));
@@ -220,7 +227,7 @@ where
     }
 
     /// Describes an alternative step and its effect on its node.
-    fn words(&self, other: &Happening<P>) -> String {
+    fn describe_alternative(&self, other: &Happening<P>) -> String {
         let late = if other.is_late { "much later, " } else { "" };
         let message = |it: &Envelope<P::Message>, arrow: &str| {
             format!("{} {arrow} {}  {}", it.source, it.target, P::message(&it.message))
@@ -234,14 +241,16 @@ where
             Cause::Woke { node } => format!("{node} wakes: its timer ran out"),
             Cause::Crashed { node, lost } => format!("{node} crashes{}", lost_text(*lost)),
         };
-        let before = self.headlines.get(self.place(other.cause.node()));
+
+        let before = self.headlines.get(self.index(other.cause.node()));
         let after = other.process.as_ref().map(|process| process.summary().headline());
-        let news = after.filter(|after| before != Some(after)).flatten().into_iter();
-        let news: Vec<String> = news.chain(other.events.iter().filter_map(P::event)).collect();
-        if news.is_empty() {
+        let changes = after.filter(|after| before != Some(after)).flatten().into_iter();
+        let changes: Vec<String> =
+            changes.chain(other.events.iter().filter_map(P::event)).collect();
+        if changes.is_empty() {
             return format!("{late}{cause}");
         }
-        format!("{late}{cause}; then {} {}", other.cause.node(), news.join(", "))
+        format!("{late}{cause}; then {} {}", other.cause.node(), changes.join(", "))
     }
 
     /// Completes the diagram with the messages that are still in flight.

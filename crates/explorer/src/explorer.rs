@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use transport::NodeId;
 
-use crate::budget::{Budgets, Cost, Left};
+use crate::budget::{Budgets, Cost, Remaining};
 use crate::local::Disks;
 use crate::moves::Moves;
 use crate::rules::{Predicate, Rules};
@@ -24,7 +24,7 @@ pub struct Explorer<P: Explorable, C = ()> {
     records: Vec<(NodeId, Vec<P::Record>)>,
     clients: C,
     network: Network,
-    left: Left,
+    remaining: Remaining,
     /// The nodes that may crash, and those whose timers may fire; `None` for all.
     crashing: Option<Vec<NodeId>>,
     waking: Option<Vec<NodeId>>,
@@ -48,15 +48,15 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
         clients: C,
     ) -> Self {
         let ids: Vec<NodeId> = nodes.into_iter().collect();
-        let mut left = Left::default();
-        left.set(Cost::Pause, 1);
+        let mut remaining = Remaining::default();
+        remaining.set(Cost::Pause, 1);
         Self {
             configs: ids.iter().copied().map(config).collect(),
             ids,
             records: Vec::new(),
             clients,
             network: Network::default(),
-            left,
+            remaining,
             crashing: None,
             waking: None,
             has_slow_disks: false,
@@ -108,7 +108,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// Allows this many timeouts per trace, on any nodes and in any order.
     #[must_use]
     pub const fn with_wakes(mut self, wakes: u8) -> Self {
-        self.left.set(Cost::Wake, wakes);
+        self.remaining.set(Cost::Wake, wakes);
         self
     }
 
@@ -126,7 +126,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// compares times.
     #[must_use]
     pub const fn with_pauses(mut self, pauses: u8) -> Self {
-        self.left.set(Cost::Pause, pauses);
+        self.remaining.set(Cost::Pause, pauses);
         self
     }
 
@@ -136,21 +136,21 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// [`at_rest`](Self::at_rest) properties and those that inspect messages.
     #[must_use]
     pub const fn with_losses(mut self, losses: u8) -> Self {
-        self.left.set(Cost::Loss, losses);
+        self.remaining.set(Cost::Loss, losses);
         self
     }
 
     /// Allows this many duplicated messages per trace. FIFO links do not duplicate.
     #[must_use]
     pub const fn with_repeats(mut self, repeats: u8) -> Self {
-        self.left.set(Cost::Repeat, repeats);
+        self.remaining.set(Cost::Repeat, repeats);
         self
     }
 
     /// Allows this many crashes per trace. A crashed node recovers immediately.
     #[must_use]
     pub const fn with_crashes(mut self, crashes: u8) -> Self {
-        self.left.set(Cost::Crash, crashes);
+        self.remaining.set(Cost::Crash, crashes);
         self
     }
 
@@ -244,7 +244,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
         self.run_while(|_| true)
     }
 
-    /// Like [`run`](Self::run), but calls `goes_on` every few thousand states and stops if it
+    /// Like [`run`](Self::run), but calls `should_continue` every few thousand states and stops if it
     /// returns `false`. Use it for progress reports or a time limit.
     ///
     /// # Errors
@@ -252,29 +252,34 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// Those of [`run`](Self::run).
     pub fn run_while(
         self,
-        mut goes_on: impl FnMut(&Counts) -> bool,
+        mut should_continue: impl FnMut(&Counts) -> bool,
     ) -> Result<Explored<P>, ExploreError> {
         self.check()?;
-        let sync_at_once = !self.has_slow_disks;
-        let disks = Disks { sync_at_once, keep_records: self.left.has(Cost::Crash) };
+
+        let instant_fsync = !self.has_slow_disks;
+        let disks = Disks { instant_fsync, keep_records: self.remaining.has(Cost::Crash) };
         let mut records: Vec<Vec<P::Record>> = self.ids.iter().map(|_| Vec::new()).collect();
         for (node, written) in self.records {
-            let place = self.ids.iter().position(|id| *id == node);
-            records[place.ok_or(ExploreError::Stranger { node })?] = written;
+            let index = self.ids.iter().position(|id| *id == node);
+            records[index.ok_or(ExploreError::Stranger { node })?] = written;
         }
-        let among = |nodes: Option<&Vec<NodeId>>| {
-            let can = |id: &NodeId| nodes.is_none_or(|nodes| nodes.contains(id));
-            self.ids.iter().map(can).collect()
+
+        let node_mask = |nodes: Option<&Vec<NodeId>>| {
+            let is_included = |id: &NodeId| nodes.is_none_or(|nodes| nodes.contains(id));
+            self.ids.iter().map(is_included).collect()
         };
         let setup = Rc::new(Setup {
-            can_crash: among(self.crashing.as_ref()),
-            can_wake: among(self.waking.as_ref()),
+            can_crash: node_mask(self.crashing.as_ref()),
+            can_wake: node_mask(self.waking.as_ref()),
             ids: self.ids,
             configs: self.configs,
             records,
             disks,
-            pauses: self.left.has(Cost::Pause),
+            pauses: self.remaining.has(Cost::Pause),
         });
+
+        // The first search applies the state-space reductions. If a property inspects the in-flight
+        // messages, a second search runs without them.
         let mut rules = self.rules;
         let mut is_exact = false;
         loop {
@@ -282,17 +287,17 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
                 steps: Steps::new(Rc::clone(&setup)),
                 network: self.network,
                 budgets: Budgets::new(),
-                left: self.left,
+                remaining: self.remaining,
                 is_exact,
                 needs_losses: rules.at_rest().is_some(),
-                is_read: Cell::new(false),
-                lacks_time: false,
+                messages_inspected: Cell::new(false),
+                hit_time_budget: false,
             };
             let search = Search {
                 moves,
                 rules: &mut rules,
                 states_max: self.states_max,
-                goes_on: &mut goes_on,
+                should_continue: &mut should_continue,
             };
             if let Some(explored) = search.run(self.clients.clone())? {
                 return Ok(explored);
@@ -303,12 +308,12 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     }
 
     fn check(&self) -> Result<(), ExploreError> {
-        let mut names = self.ids.clone();
-        names.sort_unstable();
-        if let Some(pair) = names.windows(2).find(|pair| pair[0] == pair[1]) {
+        let mut sorted = self.ids.clone();
+        sorted.sort_unstable();
+        if let Some(pair) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {
             return Err(ExploreError::SameName { node: pair[0] });
         }
-        if names.is_empty() {
+        if sorted.is_empty() {
             return Err(ExploreError::NoNodes);
         }
         Ok(())
@@ -320,7 +325,7 @@ impl<P: Explorable, C> fmt::Debug for Explorer<P, C> {
         f.debug_struct("Explorer")
             .field("nodes", &self.ids)
             .field("network", &self.network)
-            .field("left", &self.left)
+            .field("left", &self.remaining)
             .field("states_max", &self.states_max)
             .finish_non_exhaustive()
     }

@@ -9,24 +9,24 @@ use std::rc::Rc;
 #[derive(Debug)]
 pub(crate) struct Interner<T> {
     values: Vec<Rc<T>>,
-    numbers: HashMap<Rc<T>, u32>,
+    ids: HashMap<Rc<T>, u32>,
 }
 
 impl<T: Eq + Hash> Interner<T> {
     pub(crate) fn new() -> Self {
-        Self { values: Vec::new(), numbers: HashMap::new() }
+        Self { values: Vec::new(), ids: HashMap::new() }
     }
 
-    pub(crate) fn number(&mut self, value: T) -> u32 {
-        if let Some(number) = self.numbers.get(&value) {
-            return *number;
+    pub(crate) fn intern(&mut self, value: T) -> u32 {
+        if let Some(id) = self.ids.get(&value) {
+            return *id;
         }
-        // The explorer stops long before there are this many.
-        let number = u32::try_from(self.values.len()).unwrap_or(u32::MAX);
+        // The search reaches its state limit long before the IDs overflow.
+        let id = u32::try_from(self.values.len()).unwrap_or(u32::MAX);
         let value = Rc::new(value);
         self.values.push(Rc::clone(&value));
-        self.numbers.insert(value, number);
-        number
+        self.ids.insert(value, id);
+        id
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -37,7 +37,7 @@ impl<T: Eq + Hash> Interner<T> {
 impl<T> Index<u32> for Interner<T> {
     type Output = T;
 
-    fn index(&self, number: u32) -> &T {
-        &self.values[number as usize]
+    fn index(&self, id: u32) -> &T {
+        &self.values[id as usize]
     }
 }

@@ -14,36 +14,40 @@ use crate::{Clients, Explorable, ExploreError};
 pub(crate) fn find_livelock<P: Explorable, C: Clients<P>>(
     moves: &mut Moves<P, C>,
     seen: &Visited,
-    goes_on: &mut dyn FnMut() -> bool,
+    should_continue: &mut dyn FnMut() -> bool,
 ) -> Result<Result<Option<usize>, ()>, ExploreError> {
-    let mut ends = vec![false; seen.len()];
-    let (mut turns, mut after) = (Vec::new(), Vec::new());
+    let mut can_quiesce = vec![false; seen.len()];
+    let (mut transitions, mut after) = (Vec::new(), Vec::new());
+
     let mut has_changed = true;
     while has_changed {
         has_changed = false;
-        for place in (0..seen.len()).rev() {
-            if place % 4096 == 0 && !goes_on() {
+        for index in (0..seen.len()).rev() {
+            if index % 4096 == 0 && !should_continue() {
                 return Ok(Err(()));
             }
-            if ends[place] {
+            if can_quiesce[index] {
                 continue;
             }
-            let state = seen.state(place);
-            moves.list(state, &mut turns)?;
-            let (mut is_at_rest, mut is_marked) = (true, moves.lacks_time);
-            for turn in turns.iter().filter(|turn| !turn.is_fault()) {
+
+            let state = seen.state(index);
+            moves.list(state, &mut transitions)?;
+            let (mut is_at_rest, mut is_marked) = (true, moves.hit_time_budget);
+            for transition in transitions.iter().filter(|transition| !transition.is_fault()) {
                 if is_marked {
                     break;
                 }
-                moves.make(state, *turn, &mut after);
+                moves.successor(state, *transition, &mut after);
                 if !moves.is_idle(state, &after) {
-                    is_at_rest &= !turn.is_progress();
-                    is_marked = seen.place(&after).is_some_and(|place| ends[place]);
+                    is_at_rest &= !transition.is_progress();
+                    is_marked = seen.index_of(&after).is_some_and(|index| can_quiesce[index]);
                 }
             }
-            ends[place] = is_marked || is_at_rest;
-            has_changed |= ends[place];
+
+            can_quiesce[index] = is_marked || is_at_rest;
+            has_changed |= can_quiesce[index];
         }
     }
-    Ok(Ok(ends.iter().position(|ends| !ends)))
+
+    Ok(Ok(can_quiesce.iter().position(|can_quiesce| !can_quiesce)))
 }

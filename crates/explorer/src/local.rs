@@ -33,22 +33,22 @@ pub(crate) struct LocalState<P: Explorable> {
 /// The disk model.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Disks {
-    pub(crate) sync_at_once: bool,
+    pub(crate) instant_fsync: bool,
     /// Whether a node can crash, and needs its records again.
     pub(crate) keep_records: bool,
 }
 
-/// The messages and events that leave a node with a step.
+/// The messages and events that a step outputs.
 pub(crate) struct Output<P: Explorable> {
     pub(crate) sent: Vec<(NodeId, P::Message)>,
-    pub(crate) heard: Vec<P::Event>,
+    pub(crate) emitted: Vec<P::Event>,
 }
 
 impl<P: Explorable> Output<P> {
     fn add(&mut self, effect: EffectOf<P>) {
         match effect {
             Effect::Send { to, message, .. } => self.sent.push((to, message)),
-            Effect::Emit { event, .. } => self.heard.push(event),
+            Effect::Emit { event, .. } => self.emitted.push(event),
             Effect::Persist { .. } | Effect::Checkpoint { .. } => {}
         }
     }
@@ -69,6 +69,7 @@ impl<P: Explorable> LocalState<P> {
             stored.map_err(|error| ExploreError::Contract { node, error })?;
         }
         while disk.sync_next().is_some() {}
+
         let mut local = Self::recover(node, config, Time::ZERO, disk)?;
         if !disks.keep_records {
             local.disk = Disk::new();
@@ -119,13 +120,13 @@ impl<P: Explorable> LocalState<P> {
         self.clock = clock;
     }
 
-    /// Whether the two differ in nothing but their clocks.
-    pub(crate) fn is_but_for_its_clock(&self, other: &Self) -> bool {
-        self.node == other.node && self.has_written_as(other) && self.process == other.process
+    /// Whether the two states are equal apart from their clocks.
+    pub(crate) fn eq_ignoring_clock(&self, other: &Self) -> bool {
+        self.node == other.node && self.has_same_writes(other) && self.process == other.process
     }
 
-    /// Whether the two wrote the same records, and hold the same effects back.
-    pub(crate) fn has_written_as(&self, other: &Self) -> bool {
+    /// Whether the two states have the same records and the same deferred effects.
+    pub(crate) fn has_same_writes(&self, other: &Self) -> bool {
         self.effects == other.effects && self.gate == other.gate && self.disk == other.disk
     }
 
@@ -176,7 +177,8 @@ impl<P: Explorable> LocalState<P> {
             let mut cx = Context::new(self.clock, self.clock, tape, &mut self.effects);
             self.process.step(input, &mut cx);
             self.write(&mut output).map_err(|error| ExploreError::Contract { node, error })?;
-            if disks.sync_at_once && self.disk.unsynced() > 0 {
+
+            if disks.instant_fsync && self.disk.unsynced() > 0 {
                 next = Some(Input::Durable(self.make_durable(&mut output, disks)));
             } else if self.deadline().is_some_and(|time| time <= self.clock) {
                 wakes += 1;
@@ -219,13 +221,13 @@ impl<P: Explorable> LocalState<P> {
 
 impl<P: Explorable> PartialEq for Output<P> {
     fn eq(&self, other: &Self) -> bool {
-        self.sent == other.sent && self.heard == other.heard
+        self.sent == other.sent && self.emitted == other.emitted
     }
 }
 
 impl<P: Explorable> Output<P> {
     const fn new() -> Self {
-        Self { sent: Vec::new(), heard: Vec::new() }
+        Self { sent: Vec::new(), emitted: Vec::new() }
     }
 }
 
@@ -245,7 +247,7 @@ impl<P: Explorable> Clone for LocalState<P> {
 
 impl<P: Explorable> PartialEq for LocalState<P> {
     fn eq(&self, other: &Self) -> bool {
-        self.clock == other.clock && self.is_but_for_its_clock(other)
+        self.clock == other.clock && self.eq_ignoring_clock(other)
     }
 }
 

@@ -9,40 +9,40 @@
 
 use std::cell::Cell;
 
-use crate::budget::{Budgets, Cost, Left};
+use crate::budget::{Budgets, Cost, Remaining};
 use crate::network::Network;
 use crate::steps::{Outcome, StepInput, Steps};
 use crate::{Clients, Explorable, ExploreError};
 
-/// An action. `at` is the index of an in-flight message, and `place` the index of a node.
+/// An action. `at` is the index of an in-flight message, and `node_index` that of a node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Move {
-    Ask { offer: usize },
+pub(crate) enum Action {
+    Request { offer: usize },
     Deliver { at: usize },
-    Sync { place: usize },
-    Wake { place: usize },
+    Sync { node_index: usize },
+    Wake { node_index: usize },
     Lose { at: usize },
     Repeat { at: usize },
-    Crash { place: usize, lost: u32 },
+    Crash { node_index: usize, lost: u32 },
 }
 
 /// A transition: an action with one of its outcomes, or `None` for a lost message.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Turn {
-    pub(crate) next: Move,
+pub(crate) struct Transition {
+    pub(crate) action: Action,
     pub(crate) outcome: Option<Outcome>,
 }
 
-impl Turn {
-    /// Whether it must happen eventually, unlike a fault, a timeout or a pause.
+impl Transition {
+    /// Whether the transition must happen eventually, unlike a fault, a timeout or a pause.
     pub(crate) fn is_progress(&self) -> bool {
-        matches!(self.next, Move::Ask { .. } | Move::Deliver { .. } | Move::Sync { .. })
+        matches!(self.action, Action::Request { .. } | Action::Deliver { .. } | Action::Sync { .. })
             && !self.outcome.is_some_and(|outcome| outcome.is_late)
     }
 
-    /// Whether it is a fault: a lost or duplicated message, or a crash.
+    /// Whether the transition is a fault: a lost or duplicated message, or a crash.
     pub(crate) const fn is_fault(&self) -> bool {
-        matches!(self.next, Move::Lose { .. } | Move::Repeat { .. } | Move::Crash { .. })
+        matches!(self.action, Action::Lose { .. } | Action::Repeat { .. } | Action::Crash { .. })
     }
 }
 
@@ -51,16 +51,16 @@ pub(crate) struct Moves<P: Explorable, C> {
     pub(crate) steps: Steps<P, C>,
     pub(crate) network: Network,
     pub(crate) budgets: Budgets,
-    /// The budgets at the beginning.
-    pub(crate) left: Left,
+    /// The initial budgets.
+    pub(crate) remaining: Remaining,
     /// Whether the reductions for ignored and lost messages are disabled.
     pub(crate) is_exact: bool,
     /// Whether a lost message can violate a property.
     pub(crate) needs_losses: bool,
     /// Whether a property has inspected the in-flight messages.
-    pub(crate) is_read: Cell<bool>,
+    pub(crate) messages_inspected: Cell<bool>,
     /// Whether the last call of `list` omitted a timeout or pause only because of its budget.
-    pub(crate) lacks_time: bool,
+    pub(crate) hit_time_budget: bool,
 }
 
 impl<P: Explorable, C: Clients<P>> Moves<P, C> {
@@ -72,27 +72,28 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
         state[self.nodes()]
     }
 
-    pub(crate) fn wire<'a>(&self, state: &'a [u32]) -> &'a [u32] {
+    pub(crate) fn in_flight<'a>(&self, state: &'a [u32]) -> &'a [u32] {
         &state[self.nodes() + 2..]
     }
 
     /// The initial states. There are several if a process makes a choice when it starts.
-    pub(crate) fn first(&mut self, clients: C) -> Result<Vec<Vec<u32>>, ExploreError> {
+    pub(crate) fn initial_states(&mut self, clients: C) -> Result<Vec<Vec<u32>>, ExploreError> {
         /// The maximum number of initial states.
         const STATES_MAX: usize = 4096;
-        let clients = self.steps.clients.number(clients);
-        // Nodes, clients, and what is sent.
+        let clients = self.steps.clients.intern(clients);
+
+        // Partial initial states: the local states so far, the clients and the sent messages.
         let mut starts = vec![(Vec::new(), clients, Vec::new())];
-        for place in 0..self.nodes() {
-            let mut outcomes = self.steps.start(place)?;
+        for node_index in 0..self.nodes() {
+            let mut outcomes = self.steps.start(node_index)?;
             if outcomes.len() * starts.len() > STATES_MAX {
-                self.steps.untried.insert((place, outcomes.len() as u64));
+                self.steps.untried.insert((node_index, outcomes.len() as u64));
                 outcomes.end = outcomes.start + 1;
             }
             let before = std::mem::take(&mut starts);
             for (locals, clients, sent) in before {
-                for number in outcomes.clone() {
-                    let outcome = self.steps.outcomes[number as usize];
+                for id in outcomes.clone() {
+                    let outcome = self.steps.outcomes[id as usize];
                     let (mut locals, mut sent): (Vec<u32>, Vec<u32>) =
                         (locals.clone(), sent.clone());
                     locals.push(outcome.local);
@@ -101,9 +102,10 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
                 }
             }
         }
-        let left = self.budgets.number(self.left);
+
+        let remaining = self.budgets.intern(self.remaining);
         let states = starts.into_iter().map(|(mut state, clients, sent)| {
-            state.extend([clients, left]);
+            state.extend([clients, remaining]);
             sent.into_iter().for_each(|message| self.send(&mut state, message));
             state
         });
@@ -114,34 +116,36 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
     pub(crate) fn list(
         &mut self,
         state: &[u32],
-        turns: &mut Vec<Turn>,
+        transitions: &mut Vec<Transition>,
     ) -> Result<(), ExploreError> {
-        turns.clear();
-        self.lacks_time = false;
-        let left = self.budgets.left(state[self.nodes() + 1]);
-        self.list_messages(state, left, turns)?;
-        for place in 0..self.nodes() {
-            let local = &self.steps.locals[state[place]];
+        transitions.clear();
+        self.hit_time_budget = false;
+        let remaining = self.budgets.remaining(state[self.nodes() + 1]);
+        self.list_messages(state, remaining, transitions)?;
+
+        for node_index in 0..self.nodes() {
+            let local = &self.steps.locals[state[node_index]];
             let (unsynced, has_timer) = (local.unsynced() as u32, local.has_timer());
             if unsynced > 0 {
-                self.add(state, left, Move::Sync { place }, turns)?;
+                self.add(state, remaining, Action::Sync { node_index }, transitions)?;
             }
-            let can_wake = left.has(Cost::Wake) && self.steps.setup.can_wake[place];
+            let can_wake = remaining.has(Cost::Wake) && self.steps.setup.can_wake[node_index];
             if has_timer && can_wake {
-                self.add(state, left, Move::Wake { place }, turns)?;
+                self.add(state, remaining, Action::Wake { node_index }, transitions)?;
             }
-            self.lacks_time |= has_timer && !can_wake;
-            if left.has(Cost::Crash) && self.steps.setup.can_crash[place] {
+            self.hit_time_budget |= has_timer && !can_wake;
+            if remaining.has(Cost::Crash) && self.steps.setup.can_crash[node_index] {
                 for lost in 0..=unsynced {
-                    self.add(state, left, Move::Crash { place, lost }, turns)?;
+                    self.add(state, remaining, Action::Crash { node_index, lost }, transitions)?;
                 }
             }
         }
+
         let clients = self.clients(state);
         for offer in 0..self.steps.offers(clients).len() {
             // A request to an unknown node is never delivered.
             if self.steps.offers(clients)[offer].0 != u16::MAX {
-                self.add(state, left, Move::Ask { offer }, turns)?;
+                self.add(state, remaining, Action::Request { offer }, transitions)?;
             }
         }
         Ok(())
@@ -150,94 +154,102 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
     fn list_messages(
         &mut self,
         state: &[u32],
-        left: Left,
-        turns: &mut Vec<Turn>,
+        remaining: Remaining,
+        transitions: &mut Vec<Transition>,
     ) -> Result<(), ExploreError> {
-        let wire = self.wire(state);
-        for at in 0..wire.len() {
+        let in_flight = self.in_flight(state);
+        for at in 0..in_flight.len() {
             // Equal messages lead to equal states, and a FIFO link delivers its oldest message.
-            let is_next = match (at.checked_sub(1).map(|before| wire[before]), self.network) {
-                (Some(before), Network::Fifo) => self.link(before) != self.link(wire[at]),
-                (Some(before), _) => before != wire[at],
+            let is_next = match (at.checked_sub(1).map(|before| in_flight[before]), self.network) {
+                (Some(before), Network::Fifo) => self.link(before) != self.link(in_flight[at]),
+                (Some(before), _) => before != in_flight[at],
                 (None, _) => true,
             };
             if !is_next {
                 continue;
             }
-            self.add(state, left, Move::Deliver { at }, turns)?;
+
+            self.add(state, remaining, Action::Deliver { at }, transitions)?;
             let is_unordered = self.network == Network::Unordered;
             let can_matter = !is_unordered || self.is_exact || self.needs_losses;
-            if self.network != Network::Everlasting && left.has(Cost::Loss) && can_matter {
-                turns.push(Turn { next: Move::Lose { at }, outcome: None });
+            if self.network != Network::Everlasting && remaining.has(Cost::Loss) && can_matter {
+                transitions.push(Transition { action: Action::Lose { at }, outcome: None });
             }
-            if is_unordered && left.has(Cost::Repeat) {
-                self.add(state, left, Move::Repeat { at }, turns)?;
+            if is_unordered && remaining.has(Cost::Repeat) {
+                self.add(state, remaining, Action::Repeat { at }, transitions)?;
             }
         }
         Ok(())
     }
 
-    /// Adds this move once for each of its outcomes.
+    /// Adds one transition for each outcome of the action.
     fn add(
         &mut self,
         state: &[u32],
-        left: Left,
-        next: Move,
-        turns: &mut Vec<Turn>,
+        remaining: Remaining,
+        action: Action,
+        transitions: &mut Vec<Transition>,
     ) -> Result<(), ExploreError> {
-        let Some((place, cue)) = self.cue(state, next) else {
+        let Some((node_index, input)) = self.input(state, action) else {
             return Ok(());
         };
+
         let can_stay = self.network == Network::Unordered
             && !self.is_exact
-            && matches!(next, Move::Deliver { .. });
-        for number in self.steps.take(place, state[place], cue)? {
-            let outcome = self.steps.outcomes[number as usize];
-            if outcome.is_late && !left.has(Cost::Pause) {
-                self.lacks_time = true;
-            } else if !(can_stay && outcome.local == state[place] && outcome.is_silent()) {
-                turns.push(Turn { next, outcome: Some(outcome) });
+            && matches!(action, Action::Deliver { .. });
+        for id in self.steps.outcomes_of(node_index, state[node_index], input)? {
+            let outcome = self.steps.outcomes[id as usize];
+            if outcome.is_late && !remaining.has(Cost::Pause) {
+                self.hit_time_budget = true;
+            } else if !(can_stay && outcome.local == state[node_index] && outcome.is_silent()) {
+                transitions.push(Transition { action, outcome: Some(outcome) });
             }
         }
         Ok(())
     }
 
     /// The node and input of an action; `None` for a lost message.
-    fn cue(&mut self, state: &[u32], next: Move) -> Option<(usize, StepInput)> {
-        match next {
-            Move::Ask { offer } => {
+    fn input(&mut self, state: &[u32], action: Action) -> Option<(usize, StepInput)> {
+        match action {
+            Action::Request { offer } => {
                 let clients = self.clients(state);
-                let (place, request) = self.steps.offers(clients)[offer];
-                Some((usize::from(place), StepInput::Request(request)))
+                let (node_index, request) = self.steps.offers(clients)[offer];
+                Some((usize::from(node_index), StepInput::Request(request)))
             }
-            Move::Deliver { at } | Move::Repeat { at } => {
-                let message = self.wire(state)[at];
+            Action::Deliver { at } | Action::Repeat { at } => {
+                let message = self.in_flight(state)[at];
                 Some((usize::from(self.link(message).1), StepInput::Message(message)))
             }
-            Move::Sync { place } => Some((place, StepInput::Sync)),
-            Move::Wake { place } => Some((place, StepInput::Wake)),
-            Move::Crash { place, lost } => Some((place, StepInput::Reboot(lost))),
-            Move::Lose { .. } => None,
+            Action::Sync { node_index } => Some((node_index, StepInput::Sync)),
+            Action::Wake { node_index } => Some((node_index, StepInput::Wake)),
+            Action::Crash { node_index, lost } => Some((node_index, StepInput::Reboot(lost))),
+            Action::Lose { .. } => None,
         }
     }
 
     /// Writes the successor state into `after`.
-    pub(crate) fn make(&mut self, state: &[u32], turn: Turn, after: &mut Vec<u32>) {
+    pub(crate) fn successor(
+        &mut self,
+        state: &[u32],
+        transition: Transition,
+        after: &mut Vec<u32>,
+    ) {
         let nodes = self.nodes();
         after.clear();
         after.extend_from_slice(state);
-        let cost = match turn.next {
-            Move::Ask { offer } => {
-                after[nodes] = self.steps.asked(state[nodes], offer);
+
+        let cost = match transition.action {
+            Action::Request { offer } => {
+                after[nodes] = self.steps.after_request(state[nodes], offer);
                 None
             }
-            Move::Deliver { .. } | Move::Sync { .. } => None,
-            Move::Lose { .. } => Some(Cost::Loss),
-            Move::Repeat { .. } => Some(Cost::Repeat),
-            Move::Wake { .. } => Some(Cost::Wake),
-            Move::Crash { .. } => Some(Cost::Crash),
+            Action::Deliver { .. } | Action::Sync { .. } => None,
+            Action::Lose { .. } => Some(Cost::Loss),
+            Action::Repeat { .. } => Some(Cost::Repeat),
+            Action::Wake { .. } => Some(Cost::Wake),
+            Action::Crash { .. } => Some(Cost::Crash),
         };
-        if let Move::Deliver { at } | Move::Lose { at } = turn.next
+        if let Action::Deliver { at } | Action::Lose { at } = transition.action
             && self.network != Network::Everlasting
         {
             after.remove(nodes + 2 + at);
@@ -245,13 +257,14 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
         if let Some(cost) = cost {
             after[nodes + 1] = self.budgets.spend(after[nodes + 1], cost);
         }
-        let Some(outcome) = turn.outcome else {
+
+        let Some(outcome) = transition.outcome else {
             return;
         };
         if outcome.is_late {
             after[nodes + 1] = self.budgets.spend(after[nodes + 1], Cost::Pause);
         }
-        after[usize::from(outcome.place)] = outcome.local;
+        after[usize::from(outcome.node_index)] = outcome.local;
         after[nodes] = self.steps.after_events(after[nodes], outcome);
         for at in 0..self.steps.sent(outcome).len() {
             let message = self.steps.sent(outcome)[at];
@@ -261,24 +274,26 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
 
     /// Whether a transition changed only the budgets, and so adds no behaviour.
     pub(crate) fn is_idle(&self, state: &[u32], after: &[u32]) -> bool {
-        let left = self.nodes() + 1;
+        let budgets = self.nodes() + 1;
         state.len() == after.len()
-            && state[..left] == after[..left]
-            && state[left + 1..] == after[left + 1..]
+            && state[..budgets] == after[..budgets]
+            && state[budgets + 1..] == after[budgets + 1..]
     }
 
     /// Adds an in-flight message. The list is canonical, so that equal states are equal lists: it
     /// is sorted by ID, or for FIFO links by link and then by send order.
     fn send(&self, state: &mut Vec<u32>, message: u32) {
         let start = self.nodes() + 2;
-        let wire = &state[start..];
+        let in_flight = &state[start..];
         let at = match self.network {
-            Network::Fifo => wire.partition_point(|other| self.link(*other) <= self.link(message)),
+            Network::Fifo => {
+                in_flight.partition_point(|other| self.link(*other) <= self.link(message))
+            }
             Network::Unordered | Network::Everlasting => {
-                wire.partition_point(|other| *other < message)
+                in_flight.partition_point(|other| *other < message)
             }
         };
-        if self.network != Network::Everlasting || wire.get(at) != Some(&message) {
+        if self.network != Network::Everlasting || in_flight.get(at) != Some(&message) {
             state.insert(start + at, message);
         }
     }

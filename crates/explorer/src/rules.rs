@@ -6,14 +6,14 @@ use crate::moves::Moves;
 use crate::steps::Outcome;
 use crate::{Clients, Explorable, View};
 
-type OfState<P, C> = Box<dyn Fn(&View<'_, P, C>) -> bool>;
-type OfEvent<P, C> = Box<dyn Fn(&View<'_, P, C>, NodeId, &<P as Process>::Event) -> bool>;
+type StatePredicate<P, C> = Box<dyn Fn(&View<'_, P, C>) -> bool>;
+type EventPredicate<P, C> = Box<dyn Fn(&View<'_, P, C>, NodeId, &<P as Process>::Event) -> bool>;
 
 pub(crate) enum Predicate<P: Explorable, C> {
-    Always(OfState<P, C>),
-    AtRest(OfState<P, C>),
-    Sometimes(OfState<P, C>),
-    Event(OfEvent<P, C>),
+    Always(StatePredicate<P, C>),
+    AtRest(StatePredicate<P, C>),
+    Sometimes(StatePredicate<P, C>),
+    Event(EventPredicate<P, C>),
 }
 
 struct Rule<P: Explorable, C> {
@@ -47,17 +47,17 @@ impl<P: Explorable, C> Rules<P, C> {
     }
 
     /// The `sometimes` properties that no state satisfied.
-    pub(crate) fn never(&self) -> Vec<String> {
+    pub(crate) fn unsatisfied(&self) -> Vec<String> {
         self.unmet(|rule| matches!(rule, Predicate::Sometimes(_)))
     }
 
     /// The `at_rest` properties that were never checked.
-    pub(crate) fn unasked(&self) -> Vec<String> {
+    pub(crate) fn unchecked(&self) -> Vec<String> {
         self.unmet(|rule| matches!(rule, Predicate::AtRest(_)))
     }
 
-    fn unmet(&self, is_meant: impl Fn(&Predicate<P, C>) -> bool) -> Vec<String> {
-        let unmet = self.0.iter().filter(|rule| !rule.is_met && is_meant(&rule.holds));
+    fn unmet(&self, is_selected: impl Fn(&Predicate<P, C>) -> bool) -> Vec<String> {
+        let unmet = self.0.iter().filter(|rule| !rule.is_met && is_selected(&rule.holds));
         unmet.map(|rule| rule.name.clone()).collect()
     }
 }
@@ -65,7 +65,7 @@ impl<P: Explorable, C> Rules<P, C> {
 impl<P: Explorable, C: Clients<P>> Rules<P, C> {
     /// The first invariant that a new state violates. Also updates the unsatisfied `sometimes`
     /// properties.
-    pub(crate) fn broken_by(&mut self, moves: &Moves<P, C>, state: &[u32]) -> Option<String> {
+    pub(crate) fn violated_by(&mut self, moves: &Moves<P, C>, state: &[u32]) -> Option<String> {
         let view = View { moves, state };
         for rule in &mut self.0 {
             match &rule.holds {
@@ -77,7 +77,11 @@ impl<P: Explorable, C: Clients<P>> Rules<P, C> {
         None
     }
 
-    pub(crate) fn broken_at_rest(&mut self, moves: &Moves<P, C>, state: &[u32]) -> Option<String> {
+    pub(crate) fn violated_at_rest(
+        &mut self,
+        moves: &Moves<P, C>,
+        state: &[u32],
+    ) -> Option<String> {
         let view = View { moves, state };
         for rule in &mut self.0 {
             if let Predicate::AtRest(holds) = &rule.holds {
@@ -90,14 +94,14 @@ impl<P: Explorable, C: Clients<P>> Rules<P, C> {
         None
     }
 
-    pub(crate) fn broken_by_events(
+    pub(crate) fn violated_by_events(
         &self,
         moves: &Moves<P, C>,
         state: &[u32],
         outcome: Outcome,
     ) -> Option<String> {
         let view = View { moves, state };
-        let events = moves.steps.heard(outcome).iter();
+        let events = moves.steps.emitted(outcome).iter();
         events.map(|event| &moves.steps.events[*event]).find_map(|(node, event)| {
             let is_broken = |rule: &&Rule<P, C>| matches!(&rule.holds, Predicate::Event(holds) if !holds(&view, *node, event));
             self.0.iter().find(is_broken).map(|rule| rule.name.clone())

@@ -9,9 +9,9 @@
 
 use crate::explored::{Counts, Ended, Explored, Untried, Violation};
 use crate::livelock::find_livelock;
-use crate::moves::{Moves, Turn};
+use crate::moves::{Moves, Transition};
 use crate::rules::Rules;
-use crate::trace::{extend_to_cycle, start, way};
+use crate::trace::{extend_to_cycle, start, trace_to};
 use crate::visited::Visited;
 use crate::{Clients, Explorable, ExploreError, Network};
 
@@ -19,14 +19,14 @@ pub(crate) struct Search<'a, P: Explorable, C> {
     pub(crate) moves: Moves<P, C>,
     pub(crate) rules: &'a mut Rules<P, C>,
     pub(crate) states_max: usize,
-    pub(crate) goes_on: &'a mut dyn FnMut(&Counts) -> bool,
+    pub(crate) should_continue: &'a mut dyn FnMut(&Counts) -> bool,
 }
 
 /// A violation by a state, or by the transition `last` from it.
 struct Failure {
     rule: String,
-    place: usize,
-    last: Option<Turn>,
+    index: usize,
+    last: Option<Transition>,
 }
 
 impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
@@ -34,32 +34,36 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
     /// messages.
     pub(crate) fn run(mut self, clients: C) -> Result<Option<Explored<P>>, ExploreError> {
         let (mut seen, mut counts) = (Visited::new(), Counts::default());
-        let (mut ended, mut broken) = (Ended::Complete, None);
-        for state in self.moves.first(clients)? {
-            let place = seen.len();
-            if seen.insert(&state, place) && broken.is_none() {
-                let rule = self.rules.broken_by(&self.moves, &state);
-                broken = rule.map(|rule| Failure { rule, place, last: None });
+        let (mut ended, mut failure) = (Ended::Complete, None);
+        for state in self.moves.initial_states(clients)? {
+            let index = seen.len();
+            if seen.insert(&state, index) && failure.is_none() {
+                let rule = self.rules.violated_by(&self.moves, &state);
+                failure = rule.map(|rule| Failure { rule, index, last: None });
             }
         }
-        if broken.is_none() {
-            (ended, broken) = self.visit(&mut seen, &mut counts)?;
+
+        if failure.is_none() {
+            (ended, failure) = self.visit(&mut seen, &mut counts)?;
         }
         counts.states = seen.len();
-        if self.has_to_begin_again() {
+        if self.needs_restart() {
             return Ok(None);
         }
-        let (violation, shown) = self.explain(&seen, &counts, broken, &mut ended)?;
+
+        let (violation, last_index) = self.counterexample(&seen, &counts, failure, &mut ended)?;
         let longest = match &violation {
             Some(_) => Vec::new(),
-            None => way(&mut self.moves, &seen, shown, None)?,
+            None => trace_to(&mut self.moves, &seen, last_index, None)?,
         };
+
         // A state of the last level is checked for quiescence only when it is expanded.
-        let is_asked_late = ended != Ended::Complete && self.rules.at_rest().is_some();
+        let is_last_level_unchecked = ended != Ended::Complete && self.rules.at_rest().is_some();
         let steps_held = match &violation {
             Some(violation) => (violation.way.len() as u32).saturating_sub(1),
-            None => counts.depth.saturating_sub(u32::from(is_asked_late)),
+            None => counts.depth.saturating_sub(u32::from(is_last_level_unchecked)),
         };
+
         let untried = self.moves.steps.untried.iter();
         let ids = &self.moves.steps.setup.ids;
         Ok(Some(Explored {
@@ -68,42 +72,43 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
             ended,
             steps_held,
             violation,
-            start: start(&self.moves, &seen, shown),
+            start: start(&self.moves, &seen, last_index),
             longest,
-            never: self.rules.never(),
-            unasked: self.rules.unasked(),
+            never: self.rules.unsatisfied(),
+            unasked: self.rules.unchecked(),
             untried: untried
-                .map(|&(place, choices)| Untried { node: ids[place], choices })
+                .map(|&(index, choices)| Untried { node: ids[index], choices })
                 .collect(),
         }))
     }
 
     /// Builds the counterexample, and returns its last explored state. Without a violation, returns
     /// the last state found.
-    fn explain(
+    fn counterexample(
         &mut self,
         seen: &Visited,
         counts: &Counts,
-        broken: Option<Failure>,
+        failure: Option<Failure>,
         ended: &mut Ended,
     ) -> Result<(Option<Violation<P>>, usize), ExploreError> {
         let last = seen.len().saturating_sub(1);
         let moves = &mut self.moves;
-        if let Some(Failure { rule, place, last }) = broken {
-            let way = way(moves, seen, place, last)?;
+        if let Some(Failure { rule, index, last }) = failure {
+            let way = trace_to(moves, seen, index, last)?;
             *ended = Ended::Violation;
-            return Ok((Some(Violation { rule, way, repeats_from: None }), place));
+            return Ok((Some(Violation { rule, way, repeats_from: None }), index));
         }
+
         let Some(rule) = self.rules.at_rest().filter(|_| *ended == Ended::Complete) else {
             return Ok((None, last));
         };
-        match find_livelock(moves, seen, &mut || (self.goes_on)(counts))? {
+        match find_livelock(moves, seen, &mut || (self.should_continue)(counts))? {
             Ok(None) => Ok((None, last)),
-            Ok(Some(place)) => {
-                let mut way = way(moves, seen, place, None)?;
-                let repeats_from = extend_to_cycle(moves, seen.state(place), &mut way)?;
+            Ok(Some(index)) => {
+                let mut way = trace_to(moves, seen, index, None)?;
+                let repeats_from = extend_to_cycle(moves, seen.state(index), &mut way)?;
                 *ended = Ended::Violation;
-                Ok((Some(Violation { rule: rule.to_owned(), way, repeats_from }), place))
+                Ok((Some(Violation { rule: rule.to_owned(), way, repeats_from }), index))
             }
             Err(()) => {
                 *ended = Ended::Stopped;
@@ -112,8 +117,10 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
         }
     }
 
-    fn has_to_begin_again(&self) -> bool {
-        self.moves.is_read.get() && !self.moves.is_exact && self.moves.network == Network::Unordered
+    fn needs_restart(&self) -> bool {
+        self.moves.messages_inspected.get()
+            && !self.moves.is_exact
+            && self.moves.network == Network::Unordered
     }
 
     fn visit(
@@ -121,53 +128,56 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
         seen: &mut Visited,
         counts: &mut Counts,
     ) -> Result<(Ended, Option<Failure>), ExploreError> {
-        let (mut state, mut turns, mut after) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut place, mut level_end) = (0, seen.len());
-        while place < seen.len() && !self.has_to_begin_again() {
-            if place == level_end {
+        let (mut state, mut transitions, mut after) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut index, mut level_end) = (0, seen.len());
+        while index < seen.len() && !self.needs_restart() {
+            if index == level_end {
                 (counts.depth, level_end) = (counts.depth + 1, seen.len());
             }
-            if place % 4096 == 0 {
+            if index % 4096 == 0 {
                 counts.states = seen.len();
-                if !(self.goes_on)(counts) {
+                if !(self.should_continue)(counts) {
                     return Ok((Ended::Stopped, None));
                 }
             }
+
             state.clear();
-            state.extend_from_slice(seen.state(place));
-            self.moves.list(&state, &mut turns)?;
+            state.extend_from_slice(seen.state(index));
+            self.moves.list(&state, &mut transitions)?;
             let mut is_at_rest = true;
-            for turn in &turns {
-                self.moves.make(&state, *turn, &mut after);
-                let by_events = |it| self.rules.broken_by_events(&self.moves, &after, it);
-                let mut rule = turn.outcome.and_then(by_events);
+            for transition in &transitions {
+                self.moves.successor(&state, *transition, &mut after);
+                let by_events = |it| self.rules.violated_by_events(&self.moves, &after, it);
+                let mut rule = transition.outcome.and_then(by_events);
                 if rule.is_none() && self.moves.is_idle(&state, &after) {
                     continue;
                 }
-                is_at_rest &= !turn.is_progress();
+
+                is_at_rest &= !transition.is_progress();
                 counts.steps += 1;
                 if seen.len() >= self.states_max || !seen.has_room(after.len()) {
-                    // Another new state would be one too many.
+                    // The visited set is full, so a new state ends the search.
                     if !seen.contains(&after) {
                         return Ok((Ended::StatesMax, None));
                     }
-                } else if seen.insert(&after, place) && rule.is_none() {
-                    rule = self.rules.broken_by(&self.moves, &after);
+                } else if seen.insert(&after, index) && rule.is_none() {
+                    rule = self.rules.violated_by(&self.moves, &after);
                 }
                 if let Some(rule) = rule {
                     return Ok((
                         Ended::Violation,
-                        Some(Failure { rule, place, last: Some(*turn) }),
+                        Some(Failure { rule, index, last: Some(*transition) }),
                     ));
                 }
             }
+
             if is_at_rest {
                 counts.at_rest += 1;
-                if let Some(rule) = self.rules.broken_at_rest(&self.moves, &state) {
-                    return Ok((Ended::Violation, Some(Failure { rule, place, last: None })));
+                if let Some(rule) = self.rules.violated_at_rest(&self.moves, &state) {
+                    return Ok((Ended::Violation, Some(Failure { rule, index, last: None })));
                 }
             }
-            place += 1;
+            index += 1;
         }
         Ok((Ended::Complete, None))
     }

@@ -27,9 +27,9 @@ const OUTCOMES_MAX: usize = 1024;
 /// The next input of a node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum StepInput {
-    /// The message with this number.
+    /// The message with this ID.
     Message(u32),
-    /// The request with this number.
+    /// The request with this ID.
     Request(u32),
     Wake,
     Sync,
@@ -40,8 +40,8 @@ pub(crate) enum StepInput {
 impl StepInput {
     const fn code(self) -> u32 {
         match self {
-            Self::Message(number) => number << 2,
-            Self::Request(number) => number << 2 | 1,
+            Self::Message(id) => id << 2,
+            Self::Request(id) => id << 2 | 1,
             Self::Reboot(lost) => lost << 2 | 2,
             Self::Wake => 3,
             Self::Sync => 7,
@@ -53,7 +53,7 @@ impl StepInput {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Outcome {
     /// The index of the node.
-    pub(crate) place: u16,
+    pub(crate) node_index: u16,
     pub(crate) local: u32,
     /// Whether a pause preceded the step.
     pub(crate) is_late: bool,
@@ -86,11 +86,14 @@ pub(crate) struct Setup<P: Explorable> {
 }
 
 impl<P: Explorable> Setup<P> {
-    /// How the disk of this node works. Without a crash, a slow disk would only delay messages.
-    fn disks_of(&self, place: usize) -> Disks {
-        let Disks { sync_at_once, keep_records } = self.disks;
-        let can_crash = self.can_crash[place];
-        Disks { sync_at_once: sync_at_once || !can_crash, keep_records: keep_records && can_crash }
+    /// The disk model of this node. Without a crash, a slow disk would only delay messages.
+    fn disks_of(&self, node_index: usize) -> Disks {
+        let Disks { instant_fsync, keep_records } = self.disks;
+        let can_crash = self.can_crash[node_index];
+        Disks {
+            instant_fsync: instant_fsync || !can_crash,
+            keep_records: keep_records && can_crash,
+        }
     }
 }
 
@@ -108,8 +111,8 @@ pub(crate) struct Steps<P: Explorable, C> {
     offers: Vec<Option<Vec<(u16, u32)>>>,
     /// The clients after a request or an event.
     changes: Table<u32>,
-    /// Where the outcomes of each step are.
-    taken: Table<(u32, u32)>,
+    /// The range of `outcomes` for each memoized step.
+    outcome_ranges: Table<(u32, u32)>,
     pub(crate) outcomes: Vec<Outcome>,
     scripts: Interner<Vec<u64>>,
     lists: Vec<u32>,
@@ -118,7 +121,7 @@ pub(crate) struct Steps<P: Explorable, C> {
 }
 
 /// A memo table, keyed by state ID and input ID.
-type Table<T> = HashMap<u64, T, BuildHasherDefault<Spread>>;
+type Table<T> = HashMap<u64, T, BuildHasherDefault<IntHasher>>;
 
 const fn key(state: u32, change: u32) -> u64 {
     (state as u64) << 32 | change as u64
@@ -126,15 +129,15 @@ const fn key(state: u32, change: u32) -> u64 {
 
 #[derive(Clone, Copy, Debug)]
 enum Change {
-    Asked(u32),
-    Heard(u32),
+    Issued(u32),
+    Emitted(u32),
 }
 
 impl Change {
     const fn code(self) -> u32 {
         match self {
-            Self::Asked(offer) => offer << 1,
-            Self::Heard(event) => event << 1 | 1,
+            Self::Issued(offer) => offer << 1,
+            Self::Emitted(event) => event << 1 | 1,
         }
     }
 }
@@ -142,7 +145,7 @@ impl Change {
 impl<P: Explorable, C: Clients<P>> Steps<P, C> {
     pub(crate) fn new(setup: Rc<Setup<P>>) -> Self {
         let mut scripts = Interner::new();
-        scripts.number(Vec::new());
+        scripts.intern(Vec::new());
         Self {
             setup,
             locals: Interner::new(),
@@ -153,7 +156,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
             clients: Interner::new(),
             offers: Vec::new(),
             changes: Table::default(),
-            taken: Table::default(),
+            outcome_ranges: Table::default(),
             outcomes: Vec::new(),
             scripts,
             lists: Vec::new(),
@@ -162,57 +165,68 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
     }
 
     /// The outcomes of a node's first step.
-    pub(crate) fn start(&mut self, place: usize) -> Result<Range<u32>, ExploreError> {
+    pub(crate) fn start(&mut self, node_index: usize) -> Result<Range<u32>, ExploreError> {
         let start = self.outcomes.len() as u32;
-        self.branch(place, None, |steps, tape| {
+        self.branch(node_index, None, |steps, tape| {
             let (Setup { ids, configs, records, .. }, disks) =
-                (&*steps.setup, steps.setup.disks_of(place));
-            let mut local = LocalState::new(ids[place], &configs[place], &records[place], disks)?;
+                (&*steps.setup, steps.setup.disks_of(node_index));
+            let mut local = LocalState::new(
+                ids[node_index],
+                &configs[node_index],
+                &records[node_index],
+                disks,
+            )?;
             let output = local.step(Input::Start, disks, tape)?;
             Ok((local, output))
         })?;
         Ok(start..self.outcomes.len() as u32)
     }
 
-    /// The outcomes of an input to the node with index `place` in the local state `local`.
-    pub(crate) fn take(
+    /// The outcomes of an input to the node with index `node_index` in the local state `local`.
+    pub(crate) fn outcomes_of(
         &mut self,
-        place: usize,
+        node_index: usize,
         local: u32,
-        cue: StepInput,
+        input: StepInput,
     ) -> Result<Range<u32>, ExploreError> {
-        let key = key(local, cue.code());
-        if let Some((start, end)) = self.taken.get(&key) {
+        let key = key(local, input.code());
+        if let Some((start, end)) = self.outcome_ranges.get(&key) {
             return Ok(*start..*end);
         }
+
         let start = self.outcomes.len() as u32;
-        self.branch(place, None, |steps, tape| steps.step(place, local, cue, None, tape))?;
+        self.branch(node_index, None, |steps, tape| {
+            steps.step(node_index, local, input, None, tape)
+        })?;
+
         // A timeout already advances the clock.
         let later = self.locals[local].later();
-        if let Some(later) = later.filter(|_| self.setup.pauses && cue != StepInput::Wake) {
-            let prompt = start as usize..self.outcomes.len();
-            self.branch(place, Some(prompt), |steps, tape| {
-                steps.step(place, local, cue, Some(later), tape)
+        if let Some(later) = later.filter(|_| self.setup.pauses && input != StepInput::Wake) {
+            let unpaused = start as usize..self.outcomes.len();
+            self.branch(node_index, Some(unpaused), |steps, tape| {
+                steps.step(node_index, local, input, Some(later), tape)
             })?;
         }
+
         let end = self.outcomes.len() as u32;
-        self.taken.insert(key, (start, end));
+        self.outcome_ranges.insert(key, (start, end));
         Ok(start..end)
     }
 
-    /// Takes a step once for each choice of the process. `prompt` has the outcomes without a pause,
-    /// if this step is late.
+    /// Executes a step once for each choice of the process. If a pause precedes the step,
+    /// `unpaused` is the range of its outcomes without the pause.
     fn branch(
         &mut self,
-        place: usize,
-        prompt: Option<Range<usize>>,
-        take: impl Fn(&Self, &mut Tape) -> Result<(LocalState<P>, Output<P>), ExploreError>,
+        node_index: usize,
+        unpaused: Option<Range<usize>>,
+        execute: impl Fn(&Self, &mut Tape) -> Result<(LocalState<P>, Output<P>), ExploreError>,
     ) -> Result<(), ExploreError> {
         let (mut scripts, mut tried) = (vec![Vec::new()], 0);
         while let Some(script) = scripts.pop() {
             let (known, mut tape) = (script.len(), Tape::new(script));
-            let (local, output) = take(self, &mut tape)?;
+            let (local, output) = execute(self, &mut tape)?;
             tried += 1;
+
             for at in known..tape.drawn.len() {
                 let choices = tape.drawn[at];
                 let room = OUTCOMES_MAX.saturating_sub(tried + scripts.len()) as u64;
@@ -220,41 +234,49 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
                     scripts.extend((1..choices).map(|choice| tape.branch(at, choice)));
                     continue;
                 }
-                let (other, shown) = take(self, &mut Tape::new(tape.branch(at, choices - 1)))?;
-                if choices <= CHOICES_MAX || shown != output || !local.has_written_as(&other) {
-                    self.untried.insert((place, choices));
+
+                // Too many alternatives to enumerate: probe the last one to see if they matter.
+                let (other, other_output) =
+                    execute(self, &mut Tape::new(tape.branch(at, choices - 1)))?;
+                if choices <= CHOICES_MAX
+                    || other_output != output
+                    || !local.has_same_writes(&other)
+                {
+                    self.untried.insert((node_index, choices));
                 }
             }
-            self.note(place, prompt.as_ref(), local, output, tape.into_script());
+
+            self.add_outcome(node_index, unpaused.as_ref(), local, output, tape.into_script());
         }
         Ok(())
     }
 
-    /// The node after this step. `later` is the time of a step after a long pause.
+    /// Returns the node's state and output after a step. `later` is the time after a pause, if any.
     fn step(
         &self,
-        place: usize,
+        node_index: usize,
         local: u32,
-        cue: StepInput,
+        input: StepInput,
         later: Option<Time>,
         tape: &mut Tape,
     ) -> Result<(LocalState<P>, Output<P>), ExploreError> {
-        let (configs, disks) = (&self.setup.configs, self.setup.disks_of(place));
+        let (configs, disks) = (&self.setup.configs, self.setup.disks_of(node_index));
         let before = &self.locals[local];
-        let mut after = match cue {
-            StepInput::Reboot(lost) => before.reboot(&configs[place], lost as usize)?,
+        let mut after = match input {
+            StepInput::Reboot(lost) => before.reboot(&configs[node_index], lost as usize)?,
             _ => before.clone(),
         };
         if let Some(later) = later {
             after.set_clock(later);
         }
-        let output = match cue {
-            StepInput::Message(number) => {
-                let Envelope { source: from, message, .. } = self.messages[number].clone();
+
+        let output = match input {
+            StepInput::Message(id) => {
+                let Envelope { source: from, message, .. } = self.messages[id].clone();
                 after.step(Input::Message { from, message }, disks, tape)
             }
-            StepInput::Request(number) => {
-                let request = self.requests[number].clone();
+            StepInput::Request(id) => {
+                let request = self.requests[id].clone();
                 after.step(Input::Request(request), disks, tape)
             }
             StepInput::Reboot(_) => after.step(Input::Start, disks, tape),
@@ -265,47 +287,50 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
     }
 
     /// Adds an outcome, unless its pause made no difference.
-    fn note(
+    fn add_outcome(
         &mut self,
-        place: usize,
-        prompt: Option<&Range<usize>>,
+        node_index: usize,
+        unpaused: Option<&Range<usize>>,
         local: LocalState<P>,
         output: Output<P>,
         script: Vec<u64>,
     ) {
-        let source = self.setup.ids[place];
+        let source = self.setup.ids[node_index];
         let start = self.lists.len();
         for (target, message) in output.sent {
             // A message to an unknown node is dropped.
             let Some(to) = self.setup.ids.iter().position(|id| *id == target) else {
                 continue;
             };
-            let number = self.messages.number(Envelope { source, target, message });
+            let id = self.messages.intern(Envelope { source, target, message });
             if self.links.len() < self.messages.len() {
-                self.links.push((place as u16, to as u16));
+                self.links.push((node_index as u16, to as u16));
             }
-            self.lists.push(number);
+            self.lists.push(id);
         }
+
         let middle = self.lists.len();
-        for event in output.heard {
-            let number = self.events.number((source, event));
-            self.lists.push(number);
+        for event in output.emitted {
+            let id = self.events.intern((source, event));
+            self.lists.push(id);
         }
-        let (sent, heard) = self.lists[start..].split_at(middle - start);
+
+        let (sent, emitted) = self.lists[start..].split_at(middle - start);
         let is_known = |outcome: &Outcome| {
             self.sent(*outcome) == sent
-                && self.heard(*outcome) == heard
-                && self.locals[outcome.local].is_but_for_its_clock(&local)
+                && self.emitted(*outcome) == emitted
+                && self.locals[outcome.local].eq_ignoring_clock(&local)
         };
-        if prompt.is_some_and(|range| self.outcomes[range.clone()].iter().any(is_known)) {
+        if unpaused.is_some_and(|range| self.outcomes[range.clone()].iter().any(is_known)) {
             self.lists.truncate(start);
             return;
         }
+
         self.outcomes.push(Outcome {
-            place: place as u16,
-            local: self.locals.number(local),
-            is_late: prompt.is_some(),
-            script: self.scripts.number(script),
+            node_index: node_index as u16,
+            local: self.locals.intern(local),
+            is_late: unpaused.is_some(),
+            script: self.scripts.intern(script),
             start: start as u32,
             middle: middle as u32,
             end: self.lists.len() as u32,
@@ -323,7 +348,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
     }
 
     /// The events that the step emitted.
-    pub(crate) fn heard(&self, outcome: Outcome) -> &[u32] {
+    pub(crate) fn emitted(&self, outcome: Outcome) -> &[u32] {
         &self.lists[outcome.middle as usize..outcome.end as usize]
     }
 
@@ -336,25 +361,25 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         self.offers[clients as usize].get_or_insert_with(|| {
             let offers = all[clients].offers().into_iter();
             let known = offers.map(|(node, request)| {
-                let place = ids.iter().position(|id| *id == node);
+                let node_index = ids.iter().position(|id| *id == node);
                 // A request to an unknown node is never delivered.
-                let place = place.map_or(u16::MAX, |place| place as u16);
-                (place, requests.number(request))
+                let node_index = node_index.map_or(u16::MAX, |node_index| node_index as u16);
+                (node_index, requests.intern(request))
             });
             known.collect()
         })
     }
 
     /// The client state after the enabled request with index `offer` is issued.
-    pub(crate) fn asked(&mut self, clients: u32, offer: usize) -> u32 {
-        self.change(clients, Change::Asked(offer as u32))
+    pub(crate) fn after_request(&mut self, clients: u32, offer: usize) -> u32 {
+        self.change(clients, Change::Issued(offer as u32))
     }
 
     /// The clients after the events of a step.
     pub(crate) fn after_events(&mut self, mut clients: u32, outcome: Outcome) -> u32 {
-        for place in outcome.middle..outcome.end {
-            let event = self.lists[place as usize];
-            clients = self.change(clients, Change::Heard(event));
+        for index in outcome.middle..outcome.end {
+            let event = self.lists[index as usize];
+            clients = self.change(clients, Change::Emitted(event));
         }
         clients
     }
@@ -364,15 +389,17 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         if let Some(after) = self.changes.get(&key) {
             return *after;
         }
+
         let mut after = self.clients[clients].clone();
         match change {
-            Change::Asked(offer) => after.asked(offer as usize),
-            Change::Heard(event) => {
+            Change::Issued(offer) => after.asked(offer as usize),
+            Change::Emitted(event) => {
                 let (node, event) = &self.events[event];
                 after.heard(*node, event);
             }
         }
-        let after = self.clients.number(after);
+
+        let after = self.clients.intern(after);
         self.changes.insert(key, after);
         after
     }
@@ -380,9 +407,9 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
 
 /// A multiplicative hasher for one integer.
 #[derive(Debug, Default)]
-pub(crate) struct Spread(u64);
+pub(crate) struct IntHasher(u64);
 
-impl Hasher for Spread {
+impl Hasher for IntHasher {
     fn write(&mut self, bytes: &[u8]) {
         for byte in bytes {
             self.write_u64(u64::from(*byte));

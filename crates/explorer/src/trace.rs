@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use transport::{Envelope, NodeId};
 
 use crate::Explorable;
-use crate::moves::{Move, Moves, Turn};
+use crate::moves::{Action, Moves, Transition};
 use crate::visited::Visited;
 use crate::{Clients, ExploreError};
 
@@ -68,37 +68,37 @@ pub enum Cause<P: Explorable> {
 }
 
 impl<P: Explorable> Happening<P> {
-    fn new<C: Clients<P>>(moves: &mut Moves<P, C>, state: &[u32], turn: Turn) -> Self {
-        let cause = Cause::new(moves, state, turn.next);
-        let (steps, outcome) = (&moves.steps, turn.outcome);
+    fn new<C: Clients<P>>(moves: &mut Moves<P, C>, state: &[u32], transition: Transition) -> Self {
+        let cause = Cause::new(moves, state, transition.action);
+        let (steps, outcome) = (&moves.steps, transition.outcome);
         let sent = outcome.map_or(&[][..], |outcome| steps.sent(outcome));
-        let heard = outcome.map_or(&[][..], |outcome| steps.heard(outcome));
+        let emitted = outcome.map_or(&[][..], |outcome| steps.emitted(outcome));
         Self {
             cause,
             is_late: outcome.is_some_and(|outcome| outcome.is_late),
             choices: outcome.map_or(vec![], |outcome| steps.choices(outcome).to_vec()),
             sent: sent.iter().map(|it| steps.messages[*it].clone()).collect(),
-            events: heard.iter().map(|it| steps.events[*it].1.clone()).collect(),
+            events: emitted.iter().map(|it| steps.events[*it].1.clone()).collect(),
             process: outcome.map(|outcome| steps.locals[outcome.local].process.clone()),
             others: Vec::new(),
         }
     }
 
     /// Like `new`, with all other enabled steps that change the state.
-    fn among<C: Clients<P>>(
+    fn with_alternatives<C: Clients<P>>(
         moves: &mut Moves<P, C>,
         state: &[u32],
-        turn: Turn,
-        turns: &[Turn],
+        transition: Transition,
+        transitions: &[Transition],
     ) -> Self {
         let (mut others, mut after) = (Vec::new(), Vec::new());
-        for other in turns.iter().filter(|other| **other != turn) {
-            moves.make(state, *other, &mut after);
+        for other in transitions.iter().filter(|other| **other != transition) {
+            moves.successor(state, *other, &mut after);
             if !moves.is_idle(state, &after) {
                 others.push(Self::new(moves, state, *other));
             }
         }
-        Self { others, ..Self::new(moves, state, turn) }
+        Self { others, ..Self::new(moves, state, transition) }
     }
 }
 
@@ -117,73 +117,75 @@ impl<P: Explorable> Cause<P> {
         }
     }
 
-    fn new<C: Clients<P>>(moves: &mut Moves<P, C>, state: &[u32], next: Move) -> Self {
+    fn new<C: Clients<P>>(moves: &mut Moves<P, C>, state: &[u32], action: Action) -> Self {
         let message = |moves: &Moves<P, C>, at: usize| {
-            let message = moves.wire(state)[at];
+            let message = moves.in_flight(state)[at];
             moves.steps.messages[message].clone()
         };
-        match next {
-            Move::Ask { offer } => {
+        match action {
+            Action::Request { offer } => {
                 let clients = moves.clients(state);
-                let (place, request) = moves.steps.offers(clients)[offer];
+                let (node_index, request) = moves.steps.offers(clients)[offer];
                 Self::Request {
-                    node: moves.steps.setup.ids[usize::from(place)],
+                    node: moves.steps.setup.ids[usize::from(node_index)],
                     request: moves.steps.requests[request].clone(),
                 }
             }
-            Move::Deliver { at } => Self::Message(message(moves, at)),
-            Move::Repeat { at } => Self::Repeated(message(moves, at)),
-            Move::Lose { at } => Self::Lost(message(moves, at)),
-            Move::Sync { place } => Self::Synced { node: moves.steps.setup.ids[place] },
-            Move::Wake { place } => Self::Woke { node: moves.steps.setup.ids[place] },
-            Move::Crash { place, lost } => {
-                Self::Crashed { node: moves.steps.setup.ids[place], lost }
+            Action::Deliver { at } => Self::Message(message(moves, at)),
+            Action::Repeat { at } => Self::Repeated(message(moves, at)),
+            Action::Lose { at } => Self::Lost(message(moves, at)),
+            Action::Sync { node_index } => Self::Synced { node: moves.steps.setup.ids[node_index] },
+            Action::Wake { node_index } => Self::Woke { node: moves.steps.setup.ids[node_index] },
+            Action::Crash { node_index, lost } => {
+                Self::Crashed { node: moves.steps.setup.ids[node_index], lost }
             }
         }
     }
 }
 
-/// The initial node states of the path to the state with index `place`.
+/// The initial node states of the path to the state with index `index`.
 pub(crate) fn start<P: Explorable, C: Clients<P>>(
     moves: &Moves<P, C>,
     seen: &Visited,
-    mut place: usize,
+    mut index: usize,
 ) -> Vec<(NodeId, P)> {
-    while seen.parent(place) != place {
-        place = seen.parent(place);
+    while seen.parent(index) != index {
+        index = seen.parent(index);
     }
     let (setup, locals) = (&moves.steps.setup, &moves.steps.locals);
-    let nodes = setup.ids.iter().zip(seen.state(place));
+    let nodes = setup.ids.iter().zip(seen.state(index));
     nodes.map(|(id, local)| (*id, locals[*local].process.clone())).collect()
 }
 
-/// The shortest path to the state with index `place`, followed by `last`.
-pub(crate) fn way<P: Explorable, C: Clients<P>>(
+/// The shortest path to the state with index `index`, followed by `last`.
+pub(crate) fn trace_to<P: Explorable, C: Clients<P>>(
     moves: &mut Moves<P, C>,
     seen: &Visited,
-    mut place: usize,
-    last: Option<Turn>,
+    mut index: usize,
+    last: Option<Transition>,
 ) -> Result<Vec<Happening<P>>, ExploreError> {
-    let (mut way, mut turns, mut after) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut trace, mut transitions, mut after) = (Vec::new(), Vec::new(), Vec::new());
     if let Some(last) = last {
-        moves.list(seen.state(place), &mut turns)?;
-        way.push(Happening::among(moves, seen.state(place), last, &turns));
+        moves.list(seen.state(index), &mut transitions)?;
+        trace.push(Happening::with_alternatives(moves, seen.state(index), last, &transitions));
     }
-    while seen.parent(place) != place {
-        let parent = seen.parent(place);
+
+    while seen.parent(index) != index {
+        let parent = seen.parent(index);
         let before = seen.state(parent);
-        moves.list(before, &mut turns)?;
-        for turn in &turns {
-            moves.make(before, *turn, &mut after);
-            if after == seen.state(place) {
-                way.push(Happening::among(moves, before, *turn, &turns));
+        moves.list(before, &mut transitions)?;
+        for transition in &transitions {
+            moves.successor(before, *transition, &mut after);
+            if after == seen.state(index) {
+                trace.push(Happening::with_alternatives(moves, before, *transition, &transitions));
                 break;
             }
         }
-        place = parent;
+        index = parent;
     }
-    way.reverse();
-    Ok(way)
+
+    trace.reverse();
+    Ok(trace)
 }
 
 /// Extends a trace from a livelocked state until a state repeats. Returns the index at which the
@@ -191,27 +193,31 @@ pub(crate) fn way<P: Explorable, C: Clients<P>>(
 pub(crate) fn extend_to_cycle<P: Explorable, C: Clients<P>>(
     moves: &mut Moves<P, C>,
     state: &[u32],
-    way: &mut Vec<Happening<P>>,
+    trace: &mut Vec<Happening<P>>,
 ) -> Result<Option<usize>, ExploreError> {
     /// A longer cycle would be unreadable.
     const STEPS_MAX: usize = 1_000;
-    let (mut state, mut turns, mut after) = (state.to_vec(), Vec::new(), Vec::new());
+    let (mut state, mut transitions, mut after) = (state.to_vec(), Vec::new(), Vec::new());
     let mut visited = HashMap::new();
-    let start = way.len();
-    while way.len() < start + STEPS_MAX {
-        if let Some(place) = visited.insert(state.clone(), way.len()) {
-            return Ok(Some(place));
+    let start = trace.len();
+
+    while trace.len() < start + STEPS_MAX {
+        if let Some(index) = visited.insert(state.clone(), trace.len()) {
+            return Ok(Some(index));
         }
-        moves.list(&state, &mut turns)?;
-        let next = turns.iter().filter(|turn| turn.is_progress()).find(|turn| {
-            moves.make(&state, **turn, &mut after);
-            !moves.is_idle(&state, &after)
-        });
+
+        moves.list(&state, &mut transitions)?;
+        let next =
+            transitions.iter().filter(|transition| transition.is_progress()).find(|transition| {
+                moves.successor(&state, **transition, &mut after);
+                !moves.is_idle(&state, &after)
+            });
         let Some(next) = next else { break };
-        way.push(Happening::among(moves, &state, *next, &turns));
+        trace.push(Happening::with_alternatives(moves, &state, *next, &transitions));
         std::mem::swap(&mut state, &mut after);
     }
-    way.truncate(start);
+
+    trace.truncate(start);
     Ok(None)
 }
 

@@ -40,10 +40,10 @@ impl<'a, P: Explorable, C: Clients<P>> View<'a, P, C> {
     /// Calling this enlarges the state space, because it disables the reduction for messages that
     /// their receiver would ignore.
     pub fn messages(&self) -> impl Iterator<Item = &'a Envelope<P::Message>> + use<'a, P, C> {
-        self.moves.is_read.set(true);
+        self.moves.messages_inspected.set(true);
         let messages = &self.moves.steps.messages;
-        let wire = self.moves.wire(self.state).iter();
-        wire.map(|message| &messages[*message])
+        let in_flight = self.moves.in_flight(self.state).iter();
+        in_flight.map(|message| &messages[*message])
     }
 }
 
@@ -51,7 +51,7 @@ impl<P: Explorable, C: Clients<P>> fmt::Debug for View<'_, P, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("View")
             .field("nodes", &self.moves.nodes())
-            .field("messages", &self.moves.wire(self.state).len())
+            .field("messages", &self.moves.in_flight(self.state).len())
             .finish_non_exhaustive()
     }
 }

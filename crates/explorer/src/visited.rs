@@ -22,14 +22,14 @@ impl Visited {
         self.ends.len()
     }
 
-    pub(crate) fn state(&self, place: usize) -> &[u32] {
-        let start = place.checked_sub(1).map_or(0, |before| self.ends[before]);
-        &self.words[start as usize..self.ends[place] as usize]
+    pub(crate) fn state(&self, index: usize) -> &[u32] {
+        let start = index.checked_sub(1).map_or(0, |before| self.ends[before]);
+        &self.words[start as usize..self.ends[index] as usize]
     }
 
-    /// The state from which this one was first reached. The first state is its own.
-    pub(crate) fn parent(&self, place: usize) -> usize {
-        self.parents[place] as usize
+    /// The state from which this one was first reached. An initial state is its own parent.
+    pub(crate) fn parent(&self, index: usize) -> usize {
+        self.parents[index] as usize
     }
 
     /// Whether another state of this length fits.
@@ -38,10 +38,10 @@ impl Visited {
     }
 
     pub(crate) fn contains(&self, state: &[u32]) -> bool {
-        self.place(state).is_some()
+        self.index_of(state).is_some()
     }
 
-    pub(crate) fn place(&self, state: &[u32]) -> Option<usize> {
+    pub(crate) fn index_of(&self, state: &[u32]) -> Option<usize> {
         (self.slots[self.slot(state)] as usize).checked_sub(1)
     }
 
@@ -73,12 +73,12 @@ impl Visited {
 
     fn grow(&mut self) {
         let length = 2 * self.slots.len();
-        // The old table is freed first, so that the two never add up.
+        // Free the old table first, to lower peak memory use.
         self.slots = Vec::new();
         self.slots.resize(length, 0);
-        for place in 0..self.len() {
-            let slot = self.slot(self.state(place));
-            self.slots[slot] = place as u32 + 1;
+        for index in 0..self.len() {
+            let slot = self.slot(self.state(index));
+            self.slots[slot] = index as u32 + 1;
         }
     }
 }
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_state_is_seen_once_and_keeps_its_place_as_the_table_grows() {
+    fn growth_preserves_states_and_indexes() {
         let mut seen = Visited::new();
         let state = |number: u32| vec![number % 7; number as usize % 5 + 1];
         for number in 0..10_000 {

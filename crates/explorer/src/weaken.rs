@@ -77,11 +77,11 @@ pub fn weaken<P: Explorable, C: Clients<P>>(
     weaknesses: impl IntoIterator<Item = &'static str>,
     cluster: impl Fn() -> Explorer<P, C>,
 ) -> Result<Vec<Weakened<P>>, ExploreError> {
-    let whole = cluster().run()?.counts;
+    let baseline = cluster().run()?.counts;
     let weakened = weaknesses.into_iter().map(|weakness| {
         let (explored, is_asked) = with_weakness(weakness, || cluster().run());
         let explored = explored?;
-        Ok(Weakened { weakness, is_asked, matters: explored.counts != whole, explored })
+        Ok(Weakened { weakness, is_asked, matters: explored.counts != baseline, explored })
     });
     weakened.collect()
 }

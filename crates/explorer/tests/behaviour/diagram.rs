@@ -44,7 +44,7 @@ impl Recover for Station {
     type Error = Infallible;
 
     fn recover(id: &u32, records: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        // It forgets that it handed the token on.
+        // Deliberate bug: recovery ignores that the token was passed on.
         let works_until = (!records.is_empty()).then_some(Time::MAX);
         Ok(Self { id: *id, works_until })
     }
@@ -79,11 +79,11 @@ fn explore(crashes: u8) -> Explored<Station> {
             view.nodes().filter(|(_, station)| station.works_until.is_some()).count() <= 1
         })
         .run()
-        .expect("a search")
+        .expect("the model is valid")
 }
 
 #[test]
-fn a_broken_rule_is_told_in_the_words_of_the_process() {
+fn counterexample_uses_describe_labels() {
     let explored = explore(1);
     let diagram = explored.diagram("a ring");
     let expected = "  1.  n0         is asked begin
@@ -99,13 +99,13 @@ fn a_broken_rule_is_told_in_the_words_of_the_process() {
       n0         is at work
 ";
     assert_eq!(diagram.text(), expected);
-    let page = diagram.html();
-    assert!(page.contains("broken after 4 steps: one station works"));
-    assert!(page.contains("n0 crashes; then n0 is at work"), "{page}");
+    let html = diagram.html();
+    assert!(html.contains("broken after 4 steps: one station works"));
+    assert!(html.contains("n0 crashes; then n0 is at work"), "{html}");
 }
 
 #[test]
-fn each_step_has_what_else_could_have_happened() {
+fn each_step_lists_its_alternatives() {
     let violation = explore(1).violation.expect("two stations work");
     let others = |step: usize| -> Vec<String> {
         violation.way[step].others.iter().map(|other| other.cause.to_string()).collect()
@@ -117,7 +117,7 @@ fn each_step_has_what_else_could_have_happened() {
 }
 
 #[test]
-fn a_cluster_that_keeps_its_rules_shows_its_longest_run() {
+fn diagram_without_violation_shows_longest_trace() {
     let explored = explore(0);
     assert!(explored.holds());
     assert_eq!(explored.longest.len() as u32, explored.counts.depth);

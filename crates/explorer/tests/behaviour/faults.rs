@@ -6,27 +6,27 @@ use core::time::Duration;
 use explorer::{Cause, Explored, Explorer, Requests, View};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
-/// Counts requests, and says how many there were.
+/// Counts requests, and responds with the count.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Counter {
     config: Config,
     count: u64,
-    /// When it tells its client the count, if it has to.
-    reminder: Option<Time>,
+    /// The deadline of a delayed response, if one is pending.
+    respond_at: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Config {
-    answers_early: bool,
-    answers_late: bool,
+    responds_early: bool,
+    responds_late: bool,
     /// Passes each request on to another node.
     forwards: bool,
     /// Counts each request twice, in two records.
     doubles: bool,
 }
 
-const SOUND: Config =
-    Config { answers_early: false, answers_late: false, forwards: false, doubles: false };
+const CORRECT: Config =
+    Config { responds_early: false, responds_late: false, forwards: false, doubles: false };
 
 impl Process for Counter {
     type Message = ();
@@ -42,16 +42,16 @@ impl Process for Counter {
                     self.count += 1;
                     cx.persist(());
                 }
-                if self.config.answers_late {
-                    self.reminder = Some(cx.now() + Duration::from_secs(1));
-                } else if self.config.answers_early {
+                if self.config.responds_late {
+                    self.respond_at = Some(cx.now() + Duration::from_secs(1));
+                } else if self.config.responds_early {
                     cx.emit_early(self.count);
                 } else {
                     cx.emit(self.count);
                 }
             }
             Input::Wake => {
-                self.reminder = None;
+                self.respond_at = None;
                 cx.emit(self.count);
             }
             _ => {}
@@ -59,7 +59,7 @@ impl Process for Counter {
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.reminder
+        self.respond_at
     }
 }
 
@@ -68,45 +68,45 @@ impl Recover for Counter {
     type Error = Infallible;
 
     fn recover(config: &Config, records: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { config: *config, count: records.len() as u64, reminder: None })
+        Ok(Self { config: *config, count: records.len() as u64, respond_at: None })
     }
 }
 
-/// The greatest number that a client has heard.
+/// Clients that track the highest acknowledged count.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Memory {
+struct Tracker {
     requests: Requests<()>,
-    greatest: u64,
+    highest: u64,
 }
 
-impl explorer::Clients<Counter> for Memory {
+impl explorer::Clients<Counter> for Tracker {
     fn offers(&self) -> Vec<(NodeId, ())> {
         self.requests.open().to_vec()
     }
 
-    fn asked(&mut self, place: usize) {
-        explorer::Clients::<Counter>::asked(&mut self.requests, place);
+    fn asked(&mut self, index: usize) {
+        explorer::Clients::<Counter>::asked(&mut self.requests, index);
     }
 
     fn heard(&mut self, _: NodeId, count: &u64) {
-        self.greatest = self.greatest.max(*count);
+        self.highest = self.highest.max(*count);
     }
 }
 
-type Setup = fn(Explorer<Counter, Memory>) -> Explorer<Counter, Memory>;
+type Setup = fn(Explorer<Counter, Tracker>) -> Explorer<Counter, Tracker>;
 
-fn memory() -> Memory {
-    Memory { requests: Requests::new([(NodeId(0), ()), (NodeId(0), ())]), greatest: 0 }
+fn tracker() -> Tracker {
+    Tracker { requests: Requests::new([(NodeId(0), ()), (NodeId(0), ())]), highest: 0 }
 }
 
-fn remembers(view: &View<'_, Counter, Memory>) -> bool {
-    view.nodes().map(|(_, node)| node.count).sum::<u64>() >= view.clients().greatest
+fn keeps_acknowledged(view: &View<'_, Counter, Tracker>) -> bool {
+    view.nodes().map(|(_, node)| node.count).sum::<u64>() >= view.clients().highest
 }
 
 fn explore(config: Config, setup: Setup) -> Explored<Counter> {
     let nodes = [0, 1].map(NodeId);
-    let explorer = Explorer::new(nodes, |_| config, memory())
-        .always("no node forgets what it told", remembers)
+    let explorer = Explorer::new(nodes, |_| config, tracker())
+        .always("no acknowledged increment is lost", keeps_acknowledged)
         .always("nothing is counted twice", |view| {
             let open = view.clients().requests.open().len() as u64;
             view.nodes().map(|(_, node)| node.count).sum::<u64>() <= 2 - open
@@ -117,32 +117,32 @@ fn explore(config: Config, setup: Setup) -> Explored<Counter> {
 const CRASHES: Setup = |explorer| explorer.with_slow_disks().with_crashes(2);
 
 #[test]
-fn a_crash_before_the_sync_finds_an_answer_that_came_too_early() {
-    assert!(explore(SOUND, CRASHES).holds());
-    let early = Config { answers_early: true, ..SOUND };
+fn crash_before_fsync_exposes_early_response() {
+    assert!(explore(CORRECT, CRASHES).holds());
+    let early = Config { responds_early: true, ..CORRECT };
     assert!(explore(early, |explorer| explorer.with_crashes(2)).holds(), "the disks are fast");
     assert!(explore(early, Explorer::with_slow_disks).holds(), "no node crashes");
     let violation = explore(early, CRASHES).violation.unwrap();
-    assert_eq!(violation.rule, "no node forgets what it told");
+    assert_eq!(violation.rule, "no acknowledged increment is lost");
     assert!(matches!(violation.way[1].cause, Cause::Crashed { lost: 1, .. }));
     assert_eq!(violation.way.len(), 2);
 }
 
 #[test]
 fn crashes_can_be_limited_to_some_nodes() {
-    let early = Config { answers_early: true, ..SOUND };
+    let early = Config { responds_early: true, ..CORRECT };
     let at = |node: u32| {
-        let explorer = Explorer::<Counter, _>::new([0, 1].map(NodeId), |_| early, memory());
+        let explorer = Explorer::<Counter, _>::new([0, 1].map(NodeId), |_| early, tracker());
         let explorer = explorer.with_slow_disks().with_crashes(2);
         let explorer = explorer.with_crashes_only_at([NodeId(node)]);
-        explorer.always("no node forgets what it told", remembers).run().unwrap()
+        explorer.always("no acknowledged increment is lost", keeps_acknowledged).run().unwrap()
     };
     assert!(at(0).violation.is_some() && at(1).holds());
 }
 
 #[test]
-fn a_message_that_arrives_twice_finds_a_request_that_counts_twice() {
-    let forwards = Config { forwards: true, ..SOUND };
+fn duplicate_message_exposes_double_counting() {
+    let forwards = Config { forwards: true, ..CORRECT };
     assert!(explore(forwards, |explorer| explorer).holds());
     let violation = explore(forwards, |explorer| explorer.with_repeats(1)).violation.unwrap();
     assert_eq!(violation.rule, "nothing is counted twice");
@@ -150,30 +150,31 @@ fn a_message_that_arrives_twice_finds_a_request_that_counts_twice() {
 }
 
 #[test]
-fn a_timer_runs_out_as_often_as_allowed() {
-    let late = Config { answers_late: true, ..SOUND };
-    let hears = |count: u64, wakes: u8, node: u32| {
-        let explorer = Explorer::<Counter, _>::new([NodeId(0)], |_| late, memory())
+fn timeouts_respect_budget_and_node_filter() {
+    let late = Config { responds_late: true, ..CORRECT };
+    let receives = |count: u64, wakes: u8, node: u32| {
+        let explorer = Explorer::<Counter, _>::new([NodeId(0)], |_| late, tracker())
             .with_wakes_only_at([NodeId(node)]);
-        let explorer =
-            explorer.sometimes("it hears the count", move |view| view.clients().greatest == count);
+        let explorer = explorer.sometimes("the client receives the count", move |view| {
+            view.clients().highest == count
+        });
         explorer.with_wakes(wakes).run().unwrap().holds()
     };
-    assert!(!hears(1, 0, 0) && hears(1, 1, 0) && hears(2, 1, 0));
-    assert!(!hears(1, 1, 1), "another node");
+    assert!(!receives(1, 0, 0) && receives(1, 1, 0) && receives(2, 1, 0));
+    assert!(!receives(1, 1, 1), "only another node may time out");
 }
 
 #[test]
-fn a_crash_keeps_every_first_part_of_the_records() {
-    let doubles = Config { doubles: true, ..SOUND };
+fn crash_explores_every_record_prefix() {
+    let doubles = Config { doubles: true, ..CORRECT };
     let requests = Requests::new([(NodeId(0), ())]);
     let mut explorer = Explorer::<Counter, _>::new([NodeId(0)], |_| doubles, requests)
         .with_slow_disks()
         .with_crashes(1);
     for left in 0..=2 {
         explorer = explorer.sometimes(format!("{left} records are left"), move |view| {
-            let is_asked = view.clients().open().is_empty();
-            is_asked && view.nodes().all(|(_, node)| node.count == left)
+            let is_issued = view.clients().open().is_empty();
+            is_issued && view.nodes().all(|(_, node)| node.count == left)
         });
     }
     let explored = explorer.run().unwrap();
@@ -181,7 +182,7 @@ fn a_crash_keeps_every_first_part_of_the_records() {
 }
 
 #[test]
-fn a_fault_that_changes_nothing_is_no_new_state() {
-    let explorer = Explorer::<Counter, _>::new([NodeId(0)], |_| SOUND, ()).with_crashes(3);
+fn fault_without_effect_adds_no_state() {
+    let explorer = Explorer::<Counter, _>::new([NodeId(0)], |_| CORRECT, ()).with_crashes(3);
     assert_eq!(explorer.run().unwrap().counts.states, 1);
 }

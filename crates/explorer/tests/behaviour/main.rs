@@ -2,8 +2,8 @@
 
 #[cfg(feature = "checker")]
 mod diagram;
-mod ends;
 mod faults;
+mod livelock;
 mod paxos;
 mod rules;
 mod time;

@@ -13,7 +13,7 @@ const MAJORITY: usize = 2;
 
 type Ballot = (u32, NodeId);
 
-/// A write, by the client that wants it. Each client writes once, so its name is also the value.
+/// A write, identified by its client. Each client writes once, so its ID is also the value.
 type Write = NodeId;
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -32,10 +32,10 @@ enum Message {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 enum Node {
     Server(Server),
-    /// A client writes, and then reads. It counts the answers that it has.
+    /// A client that writes and then reads. It counts the responses that it has received.
     Client {
         id: NodeId,
-        answers: u32,
+        responses: u32,
     },
 }
 
@@ -43,7 +43,7 @@ enum Node {
 struct Server {
     id: NodeId,
     ballot: Ballot,
-    wanted: Option<Write>,
+    proposal: Option<Write>,
     promises: BTreeMap<NodeId, Option<(Ballot, Write)>>,
     acceptors: BTreeSet<NodeId>,
     accepted: Option<(Ballot, Write)>,
@@ -58,13 +58,13 @@ impl Server {
             others.for_each(|other| cx.send(other, message));
         };
         match message {
-            // A decided server only answers readers.
+            // A server that has decided handles only reads.
             Message::Get if self.is_decided => {
                 self.accepted.iter().for_each(|(_, write)| cx.send(from, Message::GetDone(*write)));
             }
             _ if self.is_decided => {}
-            Message::Put if self.wanted.is_none() => {
-                self.wanted = Some(from);
+            Message::Put if self.proposal.is_none() => {
+                self.proposal = Some(from);
                 self.ballot = (self.ballot.0 + 1, id);
                 self.promises = BTreeMap::from([(id, self.accepted)]);
                 self.acceptors.clear();
@@ -78,8 +78,8 @@ impl Server {
                 self.promises.insert(from, accepted);
                 if self.promises.len() == MAJORITY {
                     let found = self.promises.values().flatten().max().map(|(_, write)| *write);
-                    let write = found.or(self.wanted).expect("a ballot begins with a write");
-                    self.wanted = Some(write);
+                    let write = found.or(self.proposal).expect("a ballot begins with a write");
+                    self.proposal = Some(write);
                     self.accepted = Some((ballot, write));
                     self.acceptors.insert(id);
                     to_others(cx, Message::Accept(ballot, write));
@@ -94,7 +94,7 @@ impl Server {
                 self.acceptors.insert(from);
                 if self.acceptors.len() == MAJORITY {
                     self.is_decided = true;
-                    let write = self.wanted.expect("a ballot begins with a write");
+                    let write = self.proposal.expect("a ballot begins with a write");
                     to_others(cx, Message::Decided(ballot, write));
                     cx.send(write, Message::PutDone);
                 }
@@ -109,37 +109,37 @@ impl Server {
     }
 }
 
-/// What a client sees.
+/// The invocation or return of a client operation.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-enum Moment {
-    Begins,
-    Ends(Option<Write>),
+enum HistoryEvent {
+    Invoke,
+    Return(Option<Write>),
 }
 
 impl Process for Node {
     type Message = Message;
     type Request = ();
-    type Event = Moment;
+    type Event = HistoryEvent;
     type Record = ();
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match (self, input) {
             (Self::Client { id, .. }, Input::Start) => {
-                cx.emit(Moment::Begins);
+                cx.emit(HistoryEvent::Invoke);
                 cx.send(NodeId(id.0 % SERVERS), Message::Put);
             }
-            // Several servers can tell a client that its write was decided.
+            // Several servers can acknowledge the same write.
             (
-                Self::Client { answers: 1.., .. },
+                Self::Client { responses: 1.., .. },
                 Input::Message { message: Message::PutDone, .. },
             ) => {}
-            (Self::Client { id, answers }, Input::Message { message, .. }) => {
-                *answers += 1;
+            (Self::Client { id, responses }, Input::Message { message, .. }) => {
+                *responses += 1;
                 if let Message::GetDone(write) = message {
-                    cx.emit(Moment::Ends(Some(write)));
+                    cx.emit(HistoryEvent::Return(Some(write)));
                 } else {
-                    cx.emit(Moment::Ends(None));
-                    cx.emit(Moment::Begins);
+                    cx.emit(HistoryEvent::Return(None));
+                    cx.emit(HistoryEvent::Invoke);
                     cx.send(NodeId((id.0 + 1) % SERVERS), Message::Get);
                 }
             }
@@ -161,11 +161,11 @@ impl Recover for Node {
 
     fn recover(&id: &NodeId, _: Vec<Stored<()>>) -> Result<Self, Infallible> {
         Ok(match id {
-            NodeId(SERVERS..) => Self::Client { id, answers: 0 },
+            NodeId(SERVERS..) => Self::Client { id, responses: 0 },
             NodeId(_) => Self::Server(Server {
                 id,
                 ballot: (0, NodeId(0)),
-                wanted: None,
+                proposal: None,
                 promises: BTreeMap::new(),
                 acceptors: BTreeSet::new(),
                 accepted: None,
@@ -175,8 +175,8 @@ impl Recover for Node {
     }
 }
 
-/// How many operations of each other client had ended when this one began, and its result.
-type Operation = (BTreeMap<NodeId, usize>, Option<Moment>);
+/// The number of operations that each other client had completed at the invocation, and the result.
+type Operation = (BTreeMap<NodeId, usize>, Option<HistoryEvent>);
 
 /// The operations of each client.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
@@ -189,14 +189,14 @@ impl Clients<Node> for History {
 
     fn asked(&mut self, _: usize) {}
 
-    fn heard(&mut self, node: NodeId, moment: &Moment) {
+    fn heard(&mut self, node: NodeId, event: &HistoryEvent) {
         let ended = self.0.iter().map(|(client, operations)| {
             (*client, operations.iter().filter(|(_, end)| end.is_some()).count())
         });
         let ended = ended.filter(|(client, count)| *client != node && *count > 0).collect();
         let operations = self.0.entry(node).or_default();
-        match (moment, operations.last_mut()) {
-            (Moment::Ends(_), Some((_, end))) => *end = Some(*moment),
+        match (event, operations.last_mut()) {
+            (HistoryEvent::Return(_), Some((_, end))) => *end = Some(*event),
             _ => operations.push((ended, None)),
         }
     }
@@ -207,7 +207,7 @@ fn explore(clients: u32) -> Explored<Node> {
     Explorer::<Node, _>::new(ids, |id| id, History::default())
         .always("one value is decided and read", |view| {
             let read = view.clients().0.values().flatten().filter_map(|(_, end)| match end {
-                Some(Moment::Ends(write)) => *write,
+                Some(HistoryEvent::Return(write)) => *write,
                 _ => None,
             });
             let decided = view.nodes().filter_map(|(_, node)| match node {
@@ -217,14 +217,14 @@ fn explore(clients: u32) -> Explored<Node> {
             read.chain(decided).collect::<BTreeSet<Write>>().len() <= 1
         })
         .sometimes("a client reads", |view| {
-            view.nodes().any(|(_, node)| matches!(node, Node::Client { answers: 2, .. }))
+            view.nodes().any(|(_, node)| matches!(node, Node::Client { responses: 2, .. }))
         })
         .run()
         .unwrap()
 }
 
 #[test]
-fn the_states_of_paxos_are_those_of_stateright() {
+fn two_client_state_count_matches_stateright() {
     let explored = explore(2);
     assert!(explored.holds(), "{explored:?}");
     assert_eq!(explored.counts.states, 16_668);
@@ -232,8 +232,8 @@ fn the_states_of_paxos_are_those_of_stateright() {
 
 /// `cargo test --release -p explorer --test behaviour -- --ignored`
 #[test]
-#[ignore = "seconds in a release build, minutes without"]
-fn three_clients_of_paxos() {
+#[ignore = "takes seconds in a release build, but minutes in a debug build"]
+fn three_client_state_count_matches_stateright() {
     let explored = explore(3);
     assert!(explored.holds(), "{explored:?}");
     assert_eq!(explored.counts.states, 1_194_428);

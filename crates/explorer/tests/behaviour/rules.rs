@@ -1,18 +1,18 @@
-//! Properties, the ways a search ends, and invalid models.
+//! Property checking, search termination, and invalid models.
 
 use core::convert::Infallible;
 
 use explorer::{Clients, Ended, ExploreError, Explorer, Network, Requests};
 use transport::{Context, Effect, GateError, Input, NodeId, Process, Recover, Stored, Time, Token};
 
-/// Passes the greatest number on that it has heard of.
+/// Broadcasts the highest value that it has received.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Greatest {
+struct MaxGossip {
     nodes: u32,
     value: u64,
 }
 
-impl Process for Greatest {
+impl Process for MaxGossip {
     type Message = u64;
     type Request = u64;
     type Event = u64;
@@ -33,7 +33,7 @@ impl Process for Greatest {
     }
 }
 
-impl Recover for Greatest {
+impl Recover for MaxGossip {
     type Config = u32;
     type Error = Infallible;
 
@@ -44,35 +44,35 @@ impl Recover for Greatest {
 
 type Numbers = Requests<u64>;
 
-fn cluster(nodes: u32, values: &[u64]) -> Explorer<Greatest, Numbers> {
+fn cluster(nodes: u32, values: &[u64]) -> Explorer<MaxGossip, Numbers> {
     let requests = (0..).zip(values).map(|(node, value)| (NodeId(node), *value));
     Explorer::new((0..nodes).map(NodeId), |_| nodes, Requests::new(requests))
 }
 
-fn greatest(nodes: u32, values: &[u64]) -> Explorer<Greatest, Numbers> {
+fn converging(nodes: u32, values: &[u64]) -> Explorer<MaxGossip, Numbers> {
     cluster(nodes, values).at_rest("all nodes have the greatest number", |view| {
         let mut values = view.nodes().map(|(_, node)| node.value);
         values.all(|value| value == 2)
     })
 }
 
-/// As before, with a rule that looks at the messages. So the search has all states of the links.
-fn looking(nodes: u32) -> Explorer<Greatest, Numbers> {
-    greatest(nodes, &[1, 2]).sometimes("all messages have arrived", |view| {
+/// Like `converging`, with a property that inspects messages, which disables the reductions.
+fn inspecting(nodes: u32) -> Explorer<MaxGossip, Numbers> {
+    converging(nodes, &[1, 2]).sometimes("all messages have arrived", |view| {
         view.clients().open().is_empty() && view.messages().count() == 0
     })
 }
 
 #[test]
-fn a_search_that_ran_to_its_end_says_that_the_rules_hold() {
-    let explored = looking(2).run().unwrap();
+fn complete_search_reports_that_properties_hold() {
+    let explored = inspecting(2).run().unwrap();
     assert!(explored.holds(), "{explored:?}");
     assert!(explored.counts.at_rest > 0 && explored.counts.steps > explored.counts.states as u64);
 }
 
 #[test]
-fn a_lost_message_breaks_a_rule_about_the_end_after_the_fewest_steps() {
-    let explored = greatest(2, &[2]).with_losses(1).run().unwrap();
+fn lost_message_yields_shortest_counterexample() {
+    let explored = converging(2, &[2]).with_losses(1).run().unwrap();
     assert!(!explored.holds() && !explored.is_complete);
     let violation = explored.violation.unwrap();
     let expected = "broken after 2 steps: all nodes have the greatest number
@@ -85,17 +85,17 @@ fn a_lost_message_breaks_a_rule_about_the_end_after_the_fewest_steps() {
 }
 
 #[test]
-fn a_rule_can_be_broken_before_anything_happens() {
+fn initial_state_can_violate_invariant() {
     let broken = cluster(1, &[])
-        .always("a number is there", |view| view.nodes().any(|(_, node)| node.value > 0));
+        .always("a value is set", |view| view.nodes().any(|(_, node)| node.value > 0));
     let violation = broken.run().unwrap().violation.unwrap();
-    assert_eq!((violation.rule.as_str(), violation.way.len()), ("a number is there", 0));
+    assert_eq!((violation.rule.as_str(), violation.way.len()), ("a value is set", 0));
 }
 
 #[test]
-fn the_view_of_an_event_is_the_state_after_the_step() {
+fn event_property_sees_state_after_step() {
     let explored = cluster(2, &[1, 2])
-        .every_event("the client hears the value of its node", |view, node, event| {
+        .every_event("the event equals the node's value", |view, node, event| {
             view.process(node).map(|node| node.value) == Some(*event)
         })
         .run()
@@ -104,38 +104,37 @@ fn the_view_of_an_event_is_the_state_after_the_step() {
 }
 
 #[test]
-fn an_event_is_judged_even_if_it_leads_to_a_known_state() {
-    for asks_once in [true, false] {
-        let clients = Choice { asks_once, has_asked: false };
+fn event_is_checked_when_successor_was_visited() {
+    for is_one_shot in [true, false] {
+        let clients = EchoClient { is_one_shot, is_done: false };
         let explorer = Explorer::<Echo, _>::new([NodeId(0)], |_| (), clients);
-        let explorer = explorer.every_event("no answer is odd", |_, _, event| event % 2 == 0);
+        let explorer = explorer.every_event("no response is odd", |_, _, event| event % 2 == 0);
         let violation = explorer.run().unwrap().violation.unwrap();
         assert_eq!((violation.way.len(), &violation.way[0].events), (1, &vec![1]));
     }
 }
 
-/// Asks for 2 or for 1, once or again and again. What it asked makes no difference to what comes
-/// next.
+/// A client that requests 2 or 1, once or repeatedly. Both requests lead to the same state.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-struct Choice {
-    asks_once: bool,
-    has_asked: bool,
+struct EchoClient {
+    is_one_shot: bool,
+    is_done: bool,
 }
 
-impl Clients<Echo> for Choice {
+impl Clients<Echo> for EchoClient {
     fn offers(&self) -> Vec<(NodeId, u64)> {
-        let numbers = [2, 1].into_iter().filter(|_| !self.has_asked);
+        let numbers = [2, 1].into_iter().filter(|_| !self.is_done);
         numbers.map(|number| (NodeId(0), number)).collect()
     }
 
     fn asked(&mut self, _: usize) {
-        self.has_asked = self.asks_once;
+        self.is_done = self.is_one_shot;
     }
 
     fn heard(&mut self, _: NodeId, _: &u64) {}
 }
 
-/// Answers a request with its number, and remembers nothing.
+/// A stateless process that echoes each request.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Echo;
 
@@ -166,11 +165,11 @@ impl Recover for Echo {
 }
 
 #[test]
-fn something_that_never_happens_is_named() {
-    let explored = greatest(2, &[1, 2])
-        .sometimes("both numbers are under way", |view| {
-            let under_way = |value| view.messages().any(|letter| letter.message == value);
-            under_way(1) && under_way(2)
+fn unreachable_sometimes_property_is_reported() {
+    let explored = converging(2, &[1, 2])
+        .sometimes("both numbers are in flight", |view| {
+            let in_flight = |value| view.messages().any(|envelope| envelope.message == value);
+            in_flight(1) && in_flight(2)
         })
         .sometimes("a node has 3", |view| view.nodes().any(|(_, node)| node.value == 3))
         .run()
@@ -180,72 +179,72 @@ fn something_that_never_happens_is_named() {
 }
 
 #[test]
-fn a_search_that_was_ended_never_says_that_the_rules_hold() {
-    let whole = looking(2).run().unwrap().counts;
-    for states_max in [1, 2, 20, whole.states - 1] {
-        let explored = looking(2).with_states_max(states_max).run().unwrap();
+fn incomplete_search_is_inconclusive() {
+    let full = inspecting(2).run().unwrap().counts;
+    for states_max in [1, 2, 20, full.states - 1] {
+        let explored = inspecting(2).with_states_max(states_max).run().unwrap();
         assert!(!explored.holds() && explored.violation.is_none());
         assert_eq!(explored.counts.states, states_max);
     }
-    let explored = looking(2).with_states_max(whole.states).run().unwrap();
+    let explored = inspecting(2).with_states_max(full.states).run().unwrap();
     assert!(explored.holds());
-    let explored = looking(3).run_while(|counts| counts.states < 4_000).unwrap();
+    let explored = inspecting(3).run_while(|counts| counts.states < 4_000).unwrap();
     assert!(!explored.holds() && explored.counts.states >= 4_000);
 }
 
-/// A client that asks again as long as it has no answer.
+/// A client that retries until it receives a response.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-struct Impatient {
-    is_answered: bool,
+struct RetryingClient {
+    has_response: bool,
 }
 
-impl Clients<Greatest> for Impatient {
+impl Clients<MaxGossip> for RetryingClient {
     fn offers(&self) -> Vec<(NodeId, u64)> {
-        let stranger = (NodeId(9), 7);
-        let mut offers = vec![stranger];
-        offers.extend((!self.is_answered).then_some((NodeId(0), 2)));
+        let to_unknown_node = (NodeId(9), 7);
+        let mut offers = vec![to_unknown_node];
+        offers.extend((!self.has_response).then_some((NodeId(0), 2)));
         offers
     }
 
-    fn asked(&mut self, place: usize) {
-        assert_eq!(place, 1, "a stranger was asked");
+    fn asked(&mut self, index: usize) {
+        assert_eq!(index, 1, "a request was delivered to an unknown node");
     }
 
     fn heard(&mut self, _: NodeId, _: &u64) {
-        self.is_answered = true;
+        self.has_response = true;
     }
 }
 
 #[test]
-fn clients_decide_by_what_they_heard() {
-    let clients = Impatient { is_answered: false };
-    let explored = Explorer::<Greatest, _>::new([NodeId(0)], |_| 1, clients)
-        .at_rest("the client has its answer", |view| view.clients().is_answered)
+fn events_change_enabled_requests() {
+    let clients = RetryingClient { has_response: false };
+    let explored = Explorer::<MaxGossip, _>::new([NodeId(0)], |_| 1, clients)
+        .at_rest("the client has a response", |view| view.clients().has_response)
         .run()
         .unwrap();
     assert!(explored.holds(), "{explored:?}");
-    // Before and after the request. The node ignores its own message.
+    // One state before the request and one after it. The node ignores its own message.
     assert_eq!(explored.counts.states, 2);
 }
 
 #[test]
-fn an_ignored_message_leaves_the_link_only_for_rules_that_look_at_messages() {
-    let sees = |explorer: Explorer<Greatest, Numbers>| {
+fn inspecting_messages_disables_reduction() {
+    let count_states = |explorer: Explorer<MaxGossip, Numbers>| {
         let explored = explorer.run().unwrap();
         assert!(explored.holds(), "{explored:?}");
         explored.counts.states
     };
-    let ignoring = sees(greatest(2, &[1, 2]));
-    let looking = sees(looking(2));
-    assert!(2 * ignoring < looking, "{ignoring} {looking}");
+    let reduced = count_states(converging(2, &[1, 2]));
+    let unreduced = count_states(inspecting(2));
+    assert!(2 * reduced < unreduced, "{reduced} {unreduced}");
 }
 
 #[test]
-fn a_search_that_was_ended_says_how_long_the_runs_are_that_hold() {
-    let explored = looking(2).with_states_max(20).run().unwrap();
+fn incomplete_search_reports_verified_depth() {
+    let explored = inspecting(2).with_states_max(20).run().unwrap();
     assert_eq!(explored.ended, Ended::StatesMax);
     let steps = explored.steps_held;
-    assert!(steps > 0 && steps < looking(2).run().unwrap().counts.depth);
+    assert!(steps > 0 && steps < inspecting(2).run().unwrap().counts.depth);
     let expected = format!(
         "the search ended at the limit of 20 states: every run of up to {steps} steps holds"
     );
@@ -253,11 +252,12 @@ fn a_search_that_was_ended_says_how_long_the_runs_are_that_hold() {
 }
 
 #[test]
-fn networks_differ_in_what_they_can_do() {
+fn fifo_network_has_fewer_states_than_unordered() {
     let states = |network| {
-        // With everlasting messages, none is ever gone.
-        let explored = greatest(2, &[1, 2]).with_network(network);
-        let explored = explored.always("they are read", |view| view.messages().count() < 99);
+        // `Everlasting` never removes a message, so the property cannot require an empty network.
+        let explored = converging(2, &[1, 2]).with_network(network);
+        let explored =
+            explored.always("messages are inspected", |view| view.messages().count() < 99);
         let explored = explored.run().unwrap();
         (explored.holds(), explored.counts.states)
     };
@@ -266,7 +266,7 @@ fn networks_differ_in_what_they_can_do() {
     assert!(states(Network::Everlasting).0);
 }
 
-/// Breaks the contract, in the way that its configuration names.
+/// Violates the `Process` contract in the way that its configuration selects.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Faulty(&'static str);
 
@@ -299,7 +299,7 @@ impl Recover for Faulty {
 }
 
 #[test]
-fn a_cluster_that_cannot_be_explored_is_an_error_with_its_reason() {
+fn invalid_model_returns_specific_error() {
     let node = NodeId(4);
     let explore = |nodes: &[NodeId], fault| {
         Explorer::<Faulty, _>::new(nodes.iter().copied(), |_| fault, ()).run().unwrap_err()
@@ -311,6 +311,6 @@ fn a_cluster_that_cannot_be_explored_is_an_error_with_its_reason() {
     assert!(
         matches!(explore(&[node], "deadline"), ExploreError::Restless { wakes, .. } if wakes > 1)
     );
-    let refused = explore(&[node], "configuration").to_string();
-    assert!(refused.starts_with("n4 does not recover: "), "{refused}");
+    let rejected = explore(&[node], "configuration").to_string();
+    assert!(rejected.starts_with("n4 does not recover: "), "{rejected}");
 }

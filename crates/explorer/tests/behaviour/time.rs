@@ -10,30 +10,32 @@ use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 /// release it.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Lock {
-    lent_until: Time,
+    leased_until: Time,
     holds: bool,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-enum Letter {
-    Ask,
+enum LockMessage {
+    Acquire,
     Grant,
 }
 
 impl Process for Lock {
-    type Message = Letter;
+    type Message = LockMessage;
     type Request = ();
     type Event = ();
     type Record = ();
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
-            Input::Request(()) => cx.send(NodeId(0), Letter::Ask),
-            Input::Message { from, message: Letter::Ask } if cx.now() >= self.lent_until => {
-                self.lent_until = cx.now() + Duration::from_secs(10);
-                cx.send(from, Letter::Grant);
+            Input::Request(()) => cx.send(NodeId(0), LockMessage::Acquire),
+            Input::Message { from, message: LockMessage::Acquire }
+                if cx.now() >= self.leased_until =>
+            {
+                self.leased_until = cx.now() + Duration::from_secs(10);
+                cx.send(from, LockMessage::Grant);
             }
-            Input::Message { message: Letter::Grant, .. } => self.holds = true,
+            Input::Message { message: LockMessage::Grant, .. } => self.holds = true,
             _ => {}
         }
     }
@@ -48,7 +50,7 @@ impl Recover for Lock {
     type Error = Infallible;
 
     fn recover((): &(), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { lent_until: Time::ZERO, holds: false })
+        Ok(Self { leased_until: Time::ZERO, holds: false })
     }
 }
 
@@ -59,16 +61,19 @@ fn lock() -> Explorer<Lock, Requests<()>> {
 }
 
 #[test]
-fn time_passes_for_a_node_without_a_timer() {
+fn pause_advances_clock_without_timer() {
     let violation = lock().run().unwrap().violation.unwrap();
     assert_eq!((violation.rule.as_str(), violation.way.len()), ("one holder", 6));
     assert_eq!(violation.way.iter().filter(|step| step.is_late).count(), 1);
-    assert!(violation.to_string().contains("much later, n0 receives Ask from n"), "{violation}");
-    assert!(lock().with_pauses(0).run().unwrap().holds(), "time stands still");
+    assert!(
+        violation.to_string().contains("much later, n0 receives Acquire from n"),
+        "{violation}"
+    );
+    assert!(lock().with_pauses(0).run().unwrap().holds(), "without pauses the lease never expires");
 }
 
 #[test]
-fn a_pause_that_makes_no_difference_is_no_new_state() {
+fn pause_without_effect_adds_no_state() {
     let states = |pauses| {
         let explored = choosing(Draw::Nothing).with_pauses(pauses).run().unwrap();
         explored.counts.states
@@ -76,7 +81,7 @@ fn a_pause_that_makes_no_difference_is_no_new_state() {
     assert_eq!(states(0), states(9));
 }
 
-/// Chooses when it is asked.
+/// Makes the nondeterministic choice that `draw` selects.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Chooser {
     draw: Draw,
@@ -87,14 +92,14 @@ struct Chooser {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 enum Draw {
     Nothing,
-    /// One of two.
-    Side,
-    /// One of two, before anything happens.
-    SideAtOnce,
-    /// A time.
+    /// A binary choice, on a request.
+    Coin,
+    /// A binary choice, at startup.
+    CoinAtStart,
+    /// A randomized timeout.
     Timeout,
-    /// One of very many, which the client hears.
-    Name,
+    /// A random 64-bit ID, which is emitted to the client.
+    Id,
 }
 
 impl Process for Chooser {
@@ -105,15 +110,15 @@ impl Process for Chooser {
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match (input, self.draw) {
-            (Input::Start, Draw::SideAtOnce) | (Input::Request(()), Draw::Side) => {
+            (Input::Start, Draw::CoinAtStart) | (Input::Request(()), Draw::Coin) => {
                 self.chosen = cx.choose(2);
             }
             (Input::Request(()), Draw::Timeout) => {
                 self.deadline = Some(cx.now().plus_nanos(1_000 + cx.choose(1_000)));
             }
-            (Input::Request(()), Draw::Name) => {
-                let name = cx.choose(u64::MAX);
-                cx.emit(name);
+            (Input::Request(()), Draw::Id) => {
+                let id = cx.choose(u64::MAX);
+                cx.emit(id);
             }
             _ => {}
         }
@@ -136,19 +141,19 @@ impl Recover for Chooser {
 fn choosing(draw: Draw) -> Explorer<Chooser, Requests<()>> {
     let clients = Requests::new([(NodeId(0), ())]);
     Explorer::<Chooser, _>::new([NodeId(0)], move |_| draw, clients)
-        .always("it is never 1", |view| view.nodes().all(|(_, node)| node.chosen != 1))
+        .always("the choice is never 1", |view| view.nodes().all(|(_, node)| node.chosen != 1))
 }
 
 #[test]
-fn every_choice_from_a_few_is_tried() {
-    let violation = choosing(Draw::Side).run().unwrap().violation.unwrap();
+fn small_choices_are_enumerated() {
+    let violation = choosing(Draw::Coin).run().unwrap().violation.unwrap();
     assert_eq!(violation.way[0].choices, [1]);
     assert!(violation.to_string().ends_with("n0 is asked ()\n    chooses [1]"), "{violation}");
-    assert!(choosing(Draw::SideAtOnce).run().unwrap().violation.unwrap().way.is_empty());
+    assert!(choosing(Draw::CoinAtStart).run().unwrap().violation.unwrap().way.is_empty());
 }
 
 #[test]
-fn a_choice_from_many_is_a_timeout_or_is_named_as_untried() {
+fn large_choice_is_reported_unless_timeout() {
     let doubts = |draw| -> Vec<String> {
         let explored: Explored<Chooser> = choosing(draw).run().unwrap();
         assert_eq!(explored.holds(), explored.doubts().is_empty());
@@ -156,14 +161,14 @@ fn a_choice_from_many_is_a_timeout_or_is_named_as_untried() {
     };
     assert_eq!(doubts(Draw::Timeout), [""; 0]);
     let expected = "n0 chooses one of 18446744073709551615 numbers, and only the first was tried";
-    assert_eq!(doubts(Draw::Name), [expected]);
+    assert_eq!(doubts(Draw::Id), [expected]);
 }
 
-/// Remembers the words on its disk.
+/// Persists each request in a log.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Describe(Vec<&'static str>);
+struct WordLog(Vec<&'static str>);
 
-impl Process for Describe {
+impl Process for WordLog {
     type Message = ();
     type Request = &'static str;
     type Event = ();
@@ -181,7 +186,7 @@ impl Process for Describe {
     }
 }
 
-impl Recover for Describe {
+impl Recover for WordLog {
     type Config = ();
     type Error = Infallible;
 
@@ -191,13 +196,13 @@ impl Recover for Describe {
 }
 
 #[test]
-fn a_search_can_begin_from_prepared_disks() {
+fn search_starts_from_initial_records() {
     let clients = Requests::new([(NodeId(2), "three")]);
-    let explorer = Explorer::<Describe, _>::new([1, 2].map(NodeId), |_| (), clients)
+    let explorer = Explorer::<WordLog, _>::new([1, 2].map(NodeId), |_| (), clients)
         .with_disk(NodeId(2), ["one", "two"])
         .with_crashes(1)
         .with_slow_disks()
-        .always("what was there stays", |view| {
+        .always("initial records survive", |view| {
             let words = &view.process(NodeId(2)).unwrap().0;
             words.starts_with(&["one", "two"]) && view.process(NodeId(1)).unwrap().0.is_empty()
         })
@@ -206,7 +211,7 @@ fn a_search_can_begin_from_prepared_disks() {
         });
     let explored = explorer.run().unwrap();
     assert!(explored.holds(), "{explored:?}");
-    let stranger =
-        Explorer::<Describe, _>::new([NodeId(1)], |_| (), ()).with_disk(NodeId(7), ["one"]);
-    assert_eq!(stranger.run().unwrap_err(), ExploreError::Stranger { node: NodeId(7) });
+    let unknown_node =
+        Explorer::<WordLog, _>::new([NodeId(1)], |_| (), ()).with_disk(NodeId(7), ["one"]);
+    assert_eq!(unknown_node.run().unwrap_err(), ExploreError::Stranger { node: NodeId(7) });
 }

@@ -18,7 +18,7 @@ enum Phase {
     Aborted,
 }
 
-/// A resource manager, or the transaction manager that counts who is prepared.
+/// A resource manager, or the transaction manager, which tracks the prepared resource managers.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Node {
     id: NodeId,
@@ -35,7 +35,7 @@ enum Message {
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-enum Wish {
+enum Action {
     Prepare,
     Commit,
     Abort,
@@ -55,10 +55,10 @@ impl Node {
             Input::Message { from, .. } => {
                 self.prepared.insert(from);
             }
-            Input::Request(Wish::Commit) if self.prepared.len() == self.resources as usize => {
+            Input::Request(Action::Commit) if self.prepared.len() == self.resources as usize => {
                 self.decide(Phase::Committed, Message::Commit, cx);
             }
-            Input::Request(Wish::Abort) => self.decide(Phase::Aborted, Message::Abort, cx),
+            Input::Request(Action::Abort) => self.decide(Phase::Aborted, Message::Abort, cx),
             _ => {}
         }
     }
@@ -66,7 +66,7 @@ impl Node {
 
 impl Process for Node {
     type Message = Message;
-    type Request = Wish;
+    type Request = Action;
     type Event = ();
     type Record = ();
 
@@ -75,11 +75,11 @@ impl Process for Node {
             return self.manage(input, cx);
         }
         match (input, self.phase) {
-            (Input::Request(Wish::Prepare), Phase::Working) => {
+            (Input::Request(Action::Prepare), Phase::Working) => {
                 self.phase = Phase::Prepared;
                 cx.send(MANAGER, Message::Prepared);
             }
-            (Input::Request(Wish::Abort), Phase::Working) => self.phase = Phase::Aborted,
+            (Input::Request(Action::Abort), Phase::Working) => self.phase = Phase::Aborted,
             (Input::Message { message, .. }, _) => {
                 self.phase = match message {
                     Message::Commit => Phase::Committed,
@@ -104,15 +104,15 @@ impl Recover for Node {
     }
 }
 
-/// Everybody can want everything at any time.
+/// Clients that keep every action of the specification enabled at all times.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-struct Wishes(u32);
+struct AllActions(u32);
 
-impl Clients<Node> for Wishes {
-    fn offers(&self) -> Vec<(NodeId, Wish)> {
+impl Clients<Node> for AllActions {
+    fn offers(&self) -> Vec<(NodeId, Action)> {
         let resources = (1..=self.0).map(NodeId);
-        let wishes = resources.flat_map(|node| [(node, Wish::Prepare), (node, Wish::Abort)]);
-        wishes.chain([(MANAGER, Wish::Commit), (MANAGER, Wish::Abort)]).collect()
+        let actions = resources.flat_map(|node| [(node, Action::Prepare), (node, Action::Abort)]);
+        actions.chain([(MANAGER, Action::Commit), (MANAGER, Action::Abort)]).collect()
     }
 
     fn asked(&mut self, _: usize) {}
@@ -122,9 +122,9 @@ impl Clients<Node> for Wishes {
 
 fn explore(resources: u32) -> Explored<Node> {
     let nodes = (0..=resources).map(NodeId);
-    Explorer::new(nodes, |id| (id, resources), Wishes(resources))
+    Explorer::new(nodes, |id| (id, resources), AllActions(resources))
         .with_network(Network::Everlasting)
-        .always("nobody commits what another aborts", |view| {
+        .always("no node commits if another aborts", |view| {
             let phases: Vec<Phase> = view.nodes().map(|(_, node)| node.phase).collect();
             !(phases.contains(&Phase::Committed) && phases.contains(&Phase::Aborted))
         })
@@ -136,7 +136,7 @@ fn explore(resources: u32) -> Explored<Node> {
 }
 
 #[test]
-fn the_states_of_two_phase_commit_are_those_of_tlc_and_stateright() {
+fn state_counts_match_tlc_and_stateright() {
     for (resources, states, depth) in [(3, 288, 11), (5, 8_832, 17)] {
         let explored = explore(resources);
         assert!(explored.holds(), "{explored:?}");
@@ -147,8 +147,8 @@ fn the_states_of_two_phase_commit_are_those_of_tlc_and_stateright() {
 
 /// `cargo test --release -p explorer --test behaviour -- --ignored`
 #[test]
-#[ignore = "seconds in a release build, minutes without"]
-fn seven_resource_managers() {
+#[ignore = "takes seconds in a release build, but minutes in a debug build"]
+fn state_count_matches_with_seven_resource_managers() {
     let explored = explore(7);
     assert_eq!((explored.counts.states, explored.counts.depth + 1), (296_448, 23));
 }

@@ -5,33 +5,35 @@ use core::convert::Infallible;
 use explorer::{Explorer, Requests, weaken};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, weakness};
 
-/// Sells one seat, with a safety check against each way to sell a second.
+/// A ticket office with one seat. Three safety checks prevent a second sale.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Office {
     sold: u32,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-enum Wish {
+enum Order {
     Seat,
     Nothing,
 }
 
 impl Process for Office {
     type Message = ();
-    type Request = Wish;
+    type Request = Order;
     type Event = ();
     type Record = ();
 
     fn step(&mut self, input: Input<Self>, _: &mut Context<'_, Self>) {
         match input {
-            Input::Request(Wish::Seat) if self.sold == 0 || weakness("sells-twice") => {
+            Input::Request(Order::Seat) if self.sold == 0 || weakness("sells-twice") => {
                 self.sold += 1
             }
-            Input::Request(Wish::Nothing) if weakness("sells-without-a-wish") && self.sold > 9 => {
+            Input::Request(Order::Nothing)
+                if weakness("sells-without-an-order") && self.sold > 9 =>
+            {
                 self.sold += 1;
             }
-            Input::Message { .. } if weakness("sells-by-letter") => self.sold += 1,
+            Input::Message { .. } if weakness("sells-on-message") => self.sold += 1,
             _ => {}
         }
     }
@@ -51,19 +53,19 @@ impl Recover for Office {
 }
 
 #[test]
-fn a_weakness_shows_its_shortest_disaster_or_that_it_never_mattered() {
+fn weaken_reports_effect_of_each_bug() {
     let cluster = || {
-        let wishes = [Wish::Seat, Wish::Seat, Wish::Nothing].map(|wish| (NodeId(0), wish));
-        Explorer::<Office, _>::new([NodeId(0)], |_| (), Requests::new(wishes))
+        let orders = [Order::Seat, Order::Seat, Order::Nothing].map(|order| (NodeId(0), order));
+        Explorer::<Office, _>::new([NodeId(0)], |_| (), Requests::new(orders))
             .always("one seat is sold", |view| view.nodes().all(|(_, node)| node.sold <= 1))
     };
     let weakened =
-        weaken(["sells-twice", "sells-without-a-wish", "sells-by-letter"], cluster).unwrap();
+        weaken(["sells-twice", "sells-without-an-order", "sells-on-message"], cluster).unwrap();
     let seen = weakened.iter().map(|it| {
         let steps = it.explored.violation.as_ref().map(|violation| violation.way.len());
         (it.is_asked, it.matters, steps)
     });
     let expected = [(true, true, Some(2)), (true, false, None), (false, false, None)];
     assert_eq!(seen.collect::<Vec<_>>(), expected);
-    assert!(cluster().run().unwrap().holds(), "the guard is back");
+    assert!(cluster().run().unwrap().holds(), "the safety checks are enabled again");
 }

@@ -6,16 +6,16 @@ use core::time::Duration;
 use explorer::{Explored, Explorer, Requests};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
-/// Two nodes throw a ball to each other. One that has a watch stops some time after it was asked.
+/// A ping-pong node. With a timer, it stops replying 60 seconds after a request.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Player {
+struct PingPong {
     other: NodeId,
-    has_watch: bool,
+    has_timer: bool,
     stops_at: Option<Time>,
-    is_tired: bool,
+    is_stopped: bool,
 }
 
-impl Process for Player {
+impl Process for PingPong {
     type Message = ();
     type Request = ();
     type Event = ();
@@ -23,13 +23,13 @@ impl Process for Player {
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
-            Input::Request(()) if self.has_watch => {
+            Input::Request(()) if self.has_timer => {
                 self.stops_at = Some(cx.now() + Duration::from_secs(60));
                 cx.send(self.other, ());
             }
             Input::Request(()) => cx.send(self.other, ()),
-            Input::Message { .. } if !self.is_tired => cx.send(self.other, ()),
-            Input::Wake => (self.stops_at, self.is_tired) = (None, true),
+            Input::Message { .. } if !self.is_stopped => cx.send(self.other, ()),
+            Input::Wake => (self.stops_at, self.is_stopped) = (None, true),
             _ => {}
         }
     }
@@ -39,22 +39,22 @@ impl Process for Player {
     }
 }
 
-impl Recover for Player {
+impl Recover for PingPong {
     type Config = (NodeId, bool);
     type Error = Infallible;
 
     fn recover(
-        &(other, has_watch): &(NodeId, bool),
+        &(other, has_timer): &(NodeId, bool),
         _: Vec<Stored<()>>,
     ) -> Result<Self, Infallible> {
-        Ok(Self { other, has_watch, stops_at: None, is_tired: false })
+        Ok(Self { other, has_timer, stops_at: None, is_stopped: false })
     }
 }
 
-fn play(has_watch: bool, wakes: u8, losses: u8) -> Explored<Player> {
+fn explore(has_timer: bool, wakes: u8, losses: u8) -> Explored<PingPong> {
     let clients = Requests::new([(NodeId(0), ())]);
-    let config = |id: NodeId| (NodeId(1 - id.0), has_watch);
-    Explorer::<Player, _>::new([0, 1].map(NodeId), config, clients)
+    let config = |id: NodeId| (NodeId(1 - id.0), has_timer);
+    Explorer::<PingPong, _>::new([0, 1].map(NodeId), config, clients)
         .with_wakes(wakes)
         .with_losses(losses)
         .at_rest("the game ends", |_| true)
@@ -63,8 +63,8 @@ fn play(has_watch: bool, wakes: u8, losses: u8) -> Explored<Player> {
 }
 
 #[test]
-fn a_run_that_never_ends_breaks_a_rule_about_ends() {
-    let violation = play(false, 0, 0).violation.unwrap();
+fn livelock_violates_at_rest_property() {
+    let violation = explore(false, 0, 0).violation.unwrap();
     assert_eq!(violation.repeats_from, Some(1));
     let expected = "broken after 3 steps: the game ends
   1. n0 is asked ()
@@ -75,15 +75,16 @@ fn a_run_that_never_ends_breaks_a_rule_about_ends() {
     sends n1 ()
 and so on forever, from step 2 on";
     assert_eq!(violation.to_string(), expected);
-    // The ball can be lost, but nothing makes it happen.
-    assert!(play(false, 0, 1).violation.is_some());
+
+    // A lost message would end the cycle, but faults are not guaranteed to happen.
+    assert!(explore(false, 0, 1).violation.is_some());
 }
 
 #[test]
-fn a_run_that_a_timer_could_end_is_none_that_never_ends() {
-    let explored = play(true, 0, 0);
+fn cycle_with_pending_timer_is_not_livelock() {
+    let explored = explore(true, 0, 0);
     assert!(explored.violation.is_none() && !explored.holds(), "{explored:?}");
     assert_eq!(explored.doubts(), ["not checked, because no state was quiescent: the game ends"]);
-    let explored = play(true, 1, 0);
+    let explored = explore(true, 1, 0);
     assert!(explored.holds(), "{explored:?}");
 }
