@@ -29,7 +29,7 @@ pub enum Operation {
         /// The bytes to add.
         value: Bytes,
     },
-    /// Sets the value if the present one is `expected`.
+    /// Sets the value if the current value is `expected`.
     CompareAndSet {
         /// The key.
         key: Bytes,
@@ -46,7 +46,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// The key that it changes.
+    /// The key that the operation changes.
     #[must_use]
     pub const fn key(&self) -> &Bytes {
         match self {
@@ -57,7 +57,7 @@ impl Operation {
         }
     }
 
-    /// The value that it would store.
+    /// The value that the operation would store.
     #[must_use]
     pub const fn value(&self) -> Option<&Bytes> {
         match self {
@@ -68,7 +68,7 @@ impl Operation {
         }
     }
 
-    /// The longest value in it, either to store or to compare with.
+    /// The longer of the value to store and the value to compare with.
     pub(crate) fn longest_value(&self) -> Option<&Bytes> {
         let expected = match self {
             Self::CompareAndSet { expected, .. } => expected.as_ref(),
@@ -128,7 +128,7 @@ impl raft_core::Command for Command {
     const VERIFY_ENCODING: bool = false;
 
     fn weight_bytes(&self) -> usize {
-        // At most the encoded size of tags, lengths, session and sequence.
+        // An upper bound on the encoded size of the tags, lengths, session and sequence number.
         const OVERHEAD_BYTES: usize = 32;
         let operation = match self {
             Self::Open => return OVERHEAD_BYTES,
@@ -144,6 +144,7 @@ impl raft_core::Command for Command {
             }
             Self::Execute { operation, .. } => operation,
         };
+
         let expected = match operation {
             Operation::CompareAndSet { expected: Some(expected), .. } => expected.len(),
             _ => 0,

@@ -91,7 +91,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// `entries` is zero.
     pub fn snapshot_entries(mut self, entries: u64) -> Result<Self, ConfigError> {
         let field = "snapshot_entries";
         if entries == 0 {
@@ -106,7 +106,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// `bytes` is zero.
     pub fn snapshot_bytes(mut self, bytes: usize) -> Result<Self, ConfigError> {
         self.snapshots.bytes = positive(bytes, "snapshot_bytes")?;
         Ok(self)
@@ -116,7 +116,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// `sessions_max` is zero.
     pub fn sessions_max(mut self, sessions_max: usize) -> Result<Self, ConfigError> {
         self.limits.sessions_max = positive(sessions_max, "sessions_max")?;
         Ok(self)
@@ -126,7 +126,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// `bytes_max` is zero.
     pub fn key_bytes_max(mut self, bytes_max: usize) -> Result<Self, ConfigError> {
         self.limits.key_bytes_max = positive(bytes_max, "key_bytes_max")?;
         Ok(self)
@@ -137,7 +137,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// `bytes_max` is zero.
     pub fn value_bytes_max(mut self, bytes_max: usize) -> Result<Self, ConfigError> {
         self.limits.value_bytes_max = positive(bytes_max, "value_bytes_max")?;
         Ok(self)

@@ -1,6 +1,7 @@
-//! A copy-on-write map for incremental snapshots: it can be read as of one moment while it changes.
+//! A copy-on-write map for incremental snapshots: a point-in-time view stays readable while the map
+//! changes.
 //!
-//! 1. `freeze` fixes the moment, and copies nothing.
+//! 1. `freeze` starts the view, and copies nothing.
 //! 2. Before an unread entry changes, its old value is saved.
 //! 3. Reading an entry frees its saved value.
 //!
@@ -10,7 +11,7 @@ use alloc::collections::BTreeMap;
 use core::hash::{Hash, Hasher};
 use core::ops::{Bound, Deref};
 
-/// A map from `K` to `V`. It reads like a [`BTreeMap`], and changes only by its own methods.
+/// A map that dereferences to a [`BTreeMap`] for reads. Writes go through its own methods.
 #[derive(Clone, Debug)]
 pub(crate) struct Frozen<K, V> {
     map: BTreeMap<K, V>,
@@ -21,7 +22,7 @@ pub(crate) struct Frozen<K, V> {
 struct View<K, V> {
     /// The last key that was read.
     read_to: Option<K>,
-    /// The old values of the later keys that have changed since; `None`: the key was absent.
+    /// The old values of unread keys that changed after `freeze`; `None` if the key was absent.
     old: BTreeMap<K, Option<V>>,
 }
 
@@ -31,17 +32,17 @@ impl<K: Clone + Ord, V: Clone> Frozen<K, V> {
     }
 
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
-        self.keep(&key);
+        self.save_old_value(&key);
         self.map.insert(key, value)
     }
 
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
-        self.keep(key);
+        self.save_old_value(key);
         self.map.remove(key)
     }
 
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        self.keep(key);
+        self.save_old_value(key);
         self.map.get_mut(key)
     }
 
@@ -49,7 +50,7 @@ impl<K: Clone + Ord, V: Clone> Frozen<K, V> {
         *self = Self::new();
     }
 
-    fn keep(&mut self, key: &K) {
+    fn save_old_value(&mut self, key: &K) {
         if let Some(view) = &mut self.view
             && view.read_to.as_ref().is_none_or(|read_to| key > read_to)
             && !view.old.contains_key(key)
@@ -68,13 +69,13 @@ impl<K: Clone + Ord, V: Clone> Frozen<K, V> {
         self.view = None;
     }
 
-    /// The next entry of the frozen state; `None` at its end, which thaws it.
+    /// Returns the next entry of the view. At the end, returns `None` and discards the view.
     pub(crate) fn read_next(&mut self) -> Option<(K, V)> {
         let view = self.view.as_mut()?;
         let after = view.read_to.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
-        let mut present = self.map.range((after, Bound::Unbounded));
+        let mut current = self.map.range((after, Bound::Unbounded));
         let entry = loop {
-            let next = present.next();
+            let next = current.next();
             let old = view.old.first_key_value().map(|(key, _)| key);
             // A saved value takes precedence, whether or not the key still exists.
             match (next, old) {
@@ -90,10 +91,11 @@ impl<K: Clone + Ord, V: Clone> Frozen<K, V> {
                     if let Some(value) = old {
                         break Some((key, value));
                     }
-                    present = self.map.range((Bound::Excluded(&key), Bound::Unbounded));
+                    current = self.map.range((Bound::Excluded(&key), Bound::Unbounded));
                 }
             }
         };
+
         match &entry {
             Some((key, _)) => view.read_to = Some(key.clone()),
             None => self.view = None,
@@ -133,38 +135,40 @@ mod tests {
 
     quickcheck! {
         /// Reads return the state at the time of freezing, whatever changes in between.
-        fn the_frozen_state_is_that_of_its_moment(before: Vec<(u8, u8)>, after: Vec<(u8, Option<u8>)>) -> bool {
+        fn view_is_unaffected_by_later_writes(before: Vec<(u8, u8)>, after: Vec<(u8, Option<u8>)>) -> bool {
             let mut map = Frozen::new();
             for (key, value) in before {
                 map.insert(key, value);
             }
             let expected: Vec<(u8, u8)> = map.iter().map(|(&key, &value)| (key, value)).collect();
+
             map.freeze();
-            let (mut read, mut present) = (Vec::new(), (*map).clone());
-            for (place, (key, value)) in after.into_iter().enumerate() {
+            let (mut read, mut current) = (Vec::new(), (*map).clone());
+            for (index, (key, value)) in after.into_iter().enumerate() {
                 match value {
                     Some(value) if value % 2 == 0 => {
                         map.insert(key, value);
-                        present.insert(key, value);
+                        current.insert(key, value);
                     }
                     Some(value) => {
-                        if let (Some(one), Some(two)) = (map.get_mut(&key), present.get_mut(&key)) {
+                        if let (Some(one), Some(two)) = (map.get_mut(&key), current.get_mut(&key)) {
                             (*one, *two) = (value, value);
                         }
                     }
                     None => {
                         map.remove(&key);
-                        present.remove(&key);
+                        current.remove(&key);
                     }
                 }
-                if place % 2 == 0 {
+                if index % 2 == 0 {
                     read.extend(map.read_next());
                 }
             }
+
             while let Some(entry) = map.read_next() {
                 read.push(entry);
             }
-            read == expected && *map == present && map.view.is_none()
+            read == expected && *map == current && map.view.is_none()
         }
     }
 }

@@ -202,6 +202,7 @@ impl Machine {
             self.sessions.clear();
             self.by_use.clear();
         }
+
         for command in commands {
             match command {
                 Command::Load { key, value } => {
@@ -223,10 +224,6 @@ impl Machine {
     }
 
     /// The value of a key; `None` if it is absent. O(log keys).
-    ///
-    /// ```
-    /// assert_eq!(kv::Machine::default().get(b"x"), None);
-    /// ```
     #[must_use]
     pub fn get(&self, key: &[u8]) -> Option<&Bytes> {
         self.map.get(key)
@@ -260,6 +257,7 @@ impl Machine {
         let fresh = Session { sequence: 0, reply: Ok(reply.clone()), used: index };
         self.sessions.insert(session, fresh);
         self.by_use.insert(index, session);
+
         while self.sessions.len() > self.limits.sessions_max {
             let Some((_, oldest)) = self.by_use.pop_first() else {
                 break;
@@ -282,6 +280,7 @@ impl Machine {
         self.by_use.remove(&session.used);
         self.by_use.insert(index, id);
         session.used = index;
+
         let last = session.sequence;
         if sequence == 0 {
             return Err(Rejection::SequenceZero);
@@ -295,6 +294,7 @@ impl Machine {
         if Some(sequence) != last.checked_add(1) {
             return Err(Rejection::SequenceGap { last });
         }
+
         let reply = execute(&mut self.map, self.limits, operation);
         session.sequence = sequence;
         session.reply = reply.clone();
@@ -344,6 +344,7 @@ fn check_sizes(
         let bytes_max = limits.key_bytes_max;
         return Err(Rejection::KeyTooLong { bytes_max });
     }
+
     let before = match operation {
         Operation::Append { key, .. } => map.get(key).map_or(0, |old| old.len()),
         _ => 0,

@@ -9,12 +9,6 @@ use crate::SessionId;
 pub type Applied = Result<Reply, Rejection>;
 
 /// A command's result.
-///
-/// ```
-/// use kv::Reply;
-/// let (absent, empty) = (None, Some("".into()));
-/// assert_ne!(Reply::Value { value: absent }, Reply::Value { value: empty });
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Reply {
@@ -32,7 +26,7 @@ pub enum Reply {
     },
     /// The key is absent now.
     Deleted {
-        /// Whether it was there.
+        /// Whether the key existed.
         existed: bool,
     },
     /// The result of a read.

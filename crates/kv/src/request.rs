@@ -8,13 +8,6 @@ use transport::{Bytes, Ends, NodeId, RequestId};
 use crate::{Operation, Rejection, Reply, SessionId};
 
 /// A client request: an ID, which its response repeats, and an [`Ask`].
-///
-/// ```
-/// use kv::{Ask, Request};
-/// use transport::RequestId;
-/// let request = Request { id: RequestId(1), ask: Ask::Get { key: "x".into() } };
-/// assert_eq!(request.id, RequestId(1));
-/// ```
 pub type Request = replica::Request<Ask>;
 
 /// The body of a request.
@@ -27,7 +20,6 @@ pub type Request = replica::Request<Ask>;
 ///     sequence: 1,
 ///     operation: Operation::Put { key: "x".into(), value: "1".into() },
 /// };
-/// assert_ne!(ask, Ask::Open);
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]

@@ -8,12 +8,12 @@ use transport::cluster::{Cluster, Node};
 use transport::groups::{self, Config, GroupId, Groups};
 use transport::{NodeId, RequestId};
 
-use crate::world::{append, config, get};
+use crate::harness::{append, config, get};
 
-type World = Cluster<Groups<Kv>>;
+type GroupCluster = Cluster<Groups<Kv>>;
 
 struct Stores {
-    cluster: World,
+    cluster: GroupCluster,
     requests: u64,
 }
 
@@ -30,35 +30,36 @@ impl Stores {
         Self { cluster, requests: 0 }
     }
 
-    /// Asks the leader of a group until it answers.
-    fn done(&mut self, group: GroupId, ask: &Ask) -> Reply {
+    /// Sends a request to the leader of a group, and retries until it succeeds.
+    fn call(&mut self, group: GroupId, ask: &Ask) -> Reply {
         for _ in 0..100 {
-            let has_leader = |cluster: &World| leader(cluster, group).is_some();
+            let has_leader = |cluster: &GroupCluster| leader(cluster, group).is_some();
             self.cluster.run_until(has_leader).unwrap();
             let leader = leader(&self.cluster, group);
             self.requests += 1;
             let (node, id) = (leader.unwrap(), RequestId(self.requests));
             let request = Request { id, ask: ask.clone() };
             self.cluster.request(node, groups::Request::Ask { group, request }).unwrap();
+
             for _ in 0..100 {
                 self.cluster.settle().unwrap();
                 for event in self.cluster.take_events(node) {
                     match event {
                         groups::Event::Told {
-                            group: of,
+                            group: source,
                             event: Event::Done { id: done, reply },
-                        } if (of, done) == (group, id) => return reply,
+                        } if (source, done) == (group, id) => return reply,
                         _ => {}
                     }
                 }
                 self.cluster.tick().unwrap();
             }
         }
-        panic!("never done: {ask:?}")
+        panic!("request did not complete: {ask:?}")
     }
 }
 
-fn leader(cluster: &World, group: GroupId) -> Option<NodeId> {
+fn leader(cluster: &GroupCluster, group: GroupId) -> Option<NodeId> {
     let nodes = cluster.nodes().values().filter_map(Node::process);
     let rafts = nodes.filter_map(|node| Some(node.get(group)?.raft()));
     let leaders = rafts.filter(|raft| raft.role() == Role::Leader);
@@ -67,40 +68,44 @@ fn leader(cluster: &World, group: GroupId) -> Option<NodeId> {
 }
 
 #[test]
-fn stores_with_a_common_log_lose_nothing_through_crashes_and_cleaned_logs() {
+fn shared_log_survives_crashes_and_compaction() {
     let count = 12;
     let mut stores = Stores::new(count);
-    let mut books: BTreeMap<GroupId, (SessionId, u64, String)> = BTreeMap::new();
+    let mut clients: BTreeMap<GroupId, (SessionId, u64, String)> = BTreeMap::new();
     for round in 0..600 {
         // The first stores write often, the last ones hardly ever.
         let group = GroupId((round * round) % count.min(1 + round % 13));
-        let (session, sequence, expected) = books.entry(group).or_insert_with(|| {
-            let Reply::Opened { session } = stores.done(group, &Ask::Open) else {
+        let (session, sequence, expected) = clients.entry(group).or_insert_with(|| {
+            let Reply::Opened { session } = stores.call(group, &Ask::Open) else {
                 panic!("no session");
             };
             (session, 0, String::new())
         });
+
         *sequence += 1;
         let value = format!("{round} ");
-        let reply = stores.done(group, &append(*session, *sequence, "log", &value));
+        let reply = stores.call(group, &append(*session, *sequence, "log", &value));
         assert_eq!(reply, Reply::Written);
         expected.push_str(&value);
+
         if round % 20 == 19 {
             let node = NodeId((round / 20 % 3) as u32 + 1);
             stores.cluster.crash(node, 0).unwrap();
             stores.cluster.restart(node).unwrap();
         }
     }
-    assert!(books.len() > 8, "{} stores were used", books.len());
-    for (&group, (.., expected)) in &books {
+
+    assert!(clients.len() > 8, "{} stores were used", clients.len());
+    for (&group, (.., expected)) in &clients {
         let value = Some(expected.as_str().into());
-        assert_eq!(stores.done(group, &get("log")), Reply::Value { value });
+        assert_eq!(stores.call(group, &get("log")), Reply::Value { value });
     }
+
     for node in stores.cluster.nodes().values() {
         let log_bytes = node.process().unwrap().log_bytes();
         assert!(log_bytes < 60_000, "{log_bytes} bytes");
         let written = node.disk().durable_to().0;
         let kept = node.disk().durable().len() as u64;
-        assert!(kept * 3 < written, "the log was cleaned: {kept} of {written}");
+        assert!(kept * 3 < written, "the log was not compacted: kept {kept} of {written} records");
     }
 }

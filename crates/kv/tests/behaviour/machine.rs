@@ -75,7 +75,7 @@ fn mismatch(actual: Option<&str>) -> Applied {
 }
 
 #[test]
-fn put_sets_and_replaces_and_empty_is_not_absent() {
+fn put_sets_and_replaces_value() {
     let mut log = Log::new(9, 9, 9);
     let session = log.open();
     assert_eq!(log.get("x"), None);
@@ -86,18 +86,18 @@ fn put_sets_and_replaces_and_empty_is_not_absent() {
 }
 
 #[test]
-fn append_extends_and_an_absent_key_counts_as_empty() {
+fn append_treats_absent_key_as_empty() {
     let mut log = Log::new(9, 9, 9);
     let session = log.open();
     assert_eq!(log.execute(session, 1, append("x", "")), WRITTEN);
-    assert_eq!(log.get("x"), Some(""), "the key is there now");
+    assert_eq!(log.get("x"), Some(""), "an empty append creates the key");
     assert_eq!(log.execute(session, 2, append("x", "a")), WRITTEN);
     assert_eq!(log.execute(session, 3, append("x", "b")), WRITTEN);
     assert_eq!(log.get("x"), Some("ab"));
 }
 
 #[test]
-fn compare_and_set_swaps_only_what_it_expects() {
+fn compare_and_set_requires_expected_value() {
     let mut log = Log::new(9, 9, 9);
     let session = log.open();
     assert_eq!(log.execute(session, 1, swap("x", Some("1"), "2")), mismatch(None));
@@ -113,7 +113,7 @@ fn compare_and_set_swaps_only_what_it_expects() {
 }
 
 #[test]
-fn delete_removes_and_tells_whether_the_key_was_there() {
+fn delete_reports_whether_key_existed() {
     let mut log = Log::new(9, 9, 9);
     let session = log.open();
     log.execute(session, 1, put("x", "")).unwrap();
@@ -124,7 +124,7 @@ fn delete_removes_and_tells_whether_the_key_was_there() {
 }
 
 #[test]
-fn a_limit_admits_what_is_exactly_as_long() {
+fn size_limits_are_inclusive() {
     let mut log = Log::new(9, 2, 3);
     let session = log.open();
     let (key, value) = (
@@ -143,9 +143,9 @@ fn a_limit_admits_what_is_exactly_as_long() {
     assert_eq!((log.get("ab"), log.machine.keys_len()), (Some("123"), 1));
 }
 
-// A size rejection is a reply like another: a later retry must not suddenly execute it.
+// A size rejection is cached like any other reply: a later retry must not execute the operation.
 #[test]
-fn a_size_rejection_is_remembered_and_spends_its_number() {
+fn size_rejection_consumes_sequence_number() {
     let mut log = Log::new(9, 9, 3);
     let session = log.open();
     let too_long = Err(Rejection::ValueTooLong { bytes_max: 3 });
@@ -161,13 +161,14 @@ fn a_size_rejection_is_remembered_and_spends_its_number() {
 // Raft section 8: "if it receives a command whose serial number has already been executed, it
 // responds immediately without re-executing the request".
 #[test]
-fn a_retry_repeats_the_reply_without_executing_again() {
+fn retry_returns_cached_reply() {
     let mut log = Log::new(9, 9, 9);
     let (one, two) = (log.open(), log.open());
     assert_eq!(log.execute(one, 1, append("x", "1")), WRITTEN);
     assert_eq!(log.execute(one, 1, append("x", "1")), WRITTEN);
     assert_eq!(log.get("x"), Some("1"));
-    // The remembered reply, not one that fits the present state.
+
+    // The retry returns the cached reply, although the comparison would now succeed.
     assert_eq!(log.execute(one, 2, swap("x", Some("0"), "2")), mismatch(Some("1")));
     assert_eq!(log.execute(two, 1, put("x", "0")), WRITTEN);
     assert_eq!(log.execute(one, 2, swap("x", Some("0"), "2")), mismatch(Some("1")));
@@ -177,7 +178,7 @@ fn a_retry_repeats_the_reply_without_executing_again() {
 }
 
 #[test]
-fn numbers_out_of_order_are_rejected_and_change_nothing() {
+fn out_of_order_sequence_numbers_are_rejected() {
     let mut log = Log::new(9, 9, 9);
     let session = log.open();
     let gap = |last| Err(Rejection::SequenceGap { last });
@@ -194,28 +195,29 @@ fn numbers_out_of_order_are_rejected_and_change_nothing() {
 }
 
 #[test]
-fn a_session_that_was_never_opened_is_rejected() {
+fn unknown_session_is_rejected() {
     let mut log = Log::new(9, 9, 9);
     let session = log.open();
-    let stranger = SessionId(session.0.next());
+    let unknown = SessionId(session.0.next());
     let closed = Err(Rejection::SessionClosed);
-    assert_eq!(log.execute(stranger, 1, put("x", "1")), closed);
+    assert_eq!(log.execute(unknown, 1, put("x", "1")), closed);
     assert_eq!(log.execute(SessionId(Index(0)), 1, put("x", "1")), closed);
     assert_eq!((log.get("x"), log.machine.sessions_len()), (None, 1));
 }
 
-// Dissertation 6.3: servers must agree on which session expires; "least recently used" by the log.
+// Dissertation 6.3: servers must agree on which session expires, so recency follows log order.
 #[test]
-fn the_least_recently_used_session_makes_room() {
+fn least_recently_used_session_is_evicted() {
     let mut log = Log::new(2, 9, 9);
     let (one, two) = (log.open(), log.open());
     assert_eq!(log.execute(one, 1, put("x", "1")), WRITTEN);
     let three = log.open();
     assert_eq!(log.machine.sessions_len(), 2);
     let closed = Err(Rejection::SessionClosed);
-    assert_eq!(log.execute(two, 1, put("x", "2")), closed, "two was unused for longest");
+    assert_eq!(log.execute(two, 1, put("x", "2")), closed, "session two was least recently used");
     assert_eq!(log.execute(three, 1, put("x", "3")), WRITTEN);
-    // A retry is a use, and so is an attempt that is rejected.
+
+    // Retries and rejected attempts both count as uses.
     assert_eq!(log.execute(one, 1, put("x", "1")), WRITTEN);
     let four = log.open();
     assert_eq!(log.execute(three, 2, put("x", "3")), closed);
@@ -228,7 +230,7 @@ fn the_least_recently_used_session_makes_room() {
 }
 
 #[test]
-fn a_single_place_for_sessions_belongs_to_the_newest() {
+fn session_limit_of_one_keeps_newest() {
     let mut log = Log::new(1, 9, 9);
     let (one, two) = (log.open(), log.open());
     assert_eq!(log.execute(one, 1, put("x", "1")), Err(Rejection::SessionClosed));
@@ -237,7 +239,7 @@ fn a_single_place_for_sessions_belongs_to_the_newest() {
 }
 
 #[test]
-fn an_entry_applied_before_changes_nothing() {
+fn reapplied_entry_has_no_effect() {
     let mut log = Log::new(9, 9, 9);
     let session = log.open();
     log.execute(session, 1, append("x", "1")).unwrap();
@@ -250,7 +252,8 @@ fn an_entry_applied_before_changes_nothing() {
     }
     log.machine.apply_batch(&Batch::blank(Term(1), Index(1)), |_, _| unreachable!());
     assert_eq!(log.machine, before);
-    // A batch that overlaps what is applied brings only its end.
+
+    // If a batch overlaps the applied entries, only its new suffix is applied.
     let batch = Batch::commands(Term(1), Index(2), [Command::Open, again]).unwrap();
     let mut results = vec![];
     log.machine.apply_batch(&batch, |index, applied| results.push((index.0, applied.is_ok())));
@@ -259,9 +262,11 @@ fn an_entry_applied_before_changes_nothing() {
 }
 
 #[test]
-fn a_blank_entry_takes_an_index_and_gives_nothing() {
+fn noop_entry_only_advances_applied_index() {
     let mut machine = Machine::default();
-    machine.apply_batch(&Batch::blank(Term(1), Index(1)), |_, _| panic!("a blank gave something"));
+    machine.apply_batch(&Batch::blank(Term(1), Index(1)), |_, _| {
+        panic!("a no-op entry has no result")
+    });
     assert_eq!((machine.applied(), machine.sessions_len()), (Index(1), 0));
     let batch = Batch::commands(Term(1), Index(2), [Command::Open]).unwrap();
     let mut results = vec![];
@@ -271,7 +276,7 @@ fn a_blank_entry_takes_an_index_and_gives_nothing() {
 }
 
 #[test]
-fn limits_of_zero_are_refused() {
+fn zero_limits_are_rejected() {
     let config = limits(1, 1, 1);
     assert!(config.clone().sessions_max(0).is_err());
     assert!(config.clone().key_bytes_max(0).is_err());
@@ -279,7 +284,7 @@ fn limits_of_zero_are_refused() {
     assert_eq!(error.to_string(), "value_bytes_max must be at least 1");
 }
 
-/// A command from a small domain, so that sessions, numbers and keys collide.
+/// A command from a small domain, so that sessions, sequence numbers and keys collide.
 #[derive(Clone, Debug)]
 struct Any(Command);
 
@@ -288,7 +293,7 @@ impl Arbitrary for Any {
         if u8::arbitrary(g) % 6 == 0 {
             return Self(Command::Open);
         }
-        let text = |g: &mut Gen, words: &[&str]| Bytes::from(*g.choose(words).unwrap());
+        let text = |g: &mut Gen, options: &[&str]| Bytes::from(*g.choose(options).unwrap());
         let key = text(g, &["", "a", "b", "abc"]);
         let value = text(g, &["", "1", "22", "55555"]);
         let operation = match u8::arbitrary(g) % 4 {
@@ -306,11 +311,11 @@ impl Arbitrary for Any {
     }
 }
 
-/// The same rules, written as slowly and plainly as possible.
+/// A naive reference implementation of the state machine.
 #[derive(Default)]
 struct Model {
     values: BTreeMap<Vec<u8>, Vec<u8>>,
-    /// Session, last number, remembered reply; the least recently used first.
+    /// Session ID, last sequence number and cached reply, least recently used first.
     sessions: Vec<(u64, u64, Applied)>,
 }
 
@@ -332,10 +337,11 @@ impl Model {
                 return Err(Rejection::OnlyInSnapshots);
             }
         };
-        let place = self.sessions.iter().position(|known| known.0 == session);
-        let place = place.ok_or(Rejection::SessionClosed)?;
-        let (_, last, reply) = self.sessions.remove(place);
-        let (last, reply, answer) = if sequence == 0 {
+
+        let position = self.sessions.iter().position(|known| known.0 == session);
+        let position = position.ok_or(Rejection::SessionClosed)?;
+        let (_, last, reply) = self.sessions.remove(position);
+        let (last, reply, result) = if sequence == 0 {
             (last, reply, Err(Rejection::SequenceZero))
         } else if sequence == last {
             (last, reply.clone(), reply)
@@ -344,11 +350,11 @@ impl Model {
         } else if sequence > last + 1 {
             (last, reply, Err(Rejection::SequenceGap { last }))
         } else {
-            let answer = self.execute(operation, max);
-            (sequence, answer.clone(), answer)
+            let result = self.execute(operation, max);
+            (sequence, result.clone(), result)
         };
         self.sessions.push((session, last, reply));
-        answer
+        result
     }
 
     fn execute(&mut self, operation: &Operation, max: (usize, usize, usize)) -> Applied {
@@ -357,6 +363,7 @@ impl Model {
         if key.len() > key_bytes_max {
             return Err(Rejection::KeyTooLong { bytes_max: key_bytes_max });
         }
+
         let old = self.values.get(&key).cloned();
         let stored = match operation {
             Operation::Put { value, .. } | Operation::CompareAndSet { value, .. } => value.to_vec(),
@@ -370,6 +377,7 @@ impl Model {
                 return Ok(Reply::Deleted { existed });
             }
         };
+
         if stored.len() > value_bytes_max {
             return Err(Rejection::ValueTooLong { bytes_max: value_bytes_max });
         }
@@ -384,7 +392,7 @@ impl Model {
 }
 
 quickcheck! {
-    fn the_machine_equals_a_naive_model(commands: Vec<Any>, sessions_max: u8) -> bool {
+    fn machine_matches_reference_model(commands: Vec<Any>, sessions_max: u8) -> bool {
         let max = (usize::from(sessions_max % 3) + 1, 2, 4);
         let mut log = Log::new(max.0, max.1, max.2);
         let mut model = Model::default();
@@ -400,13 +408,14 @@ quickcheck! {
     }
 
     /// The same log gives the same machine, however it is divided into batches.
-    fn machines_fed_the_same_log_are_equal(commands: Vec<Any>, cuts: Vec<u8>) -> bool {
+    fn batching_does_not_affect_state(commands: Vec<Any>, cuts: Vec<u8>) -> bool {
         let config = limits(2, 2, 4);
         let (mut one, mut other) = (Machine::new(&config), Machine::new(&config));
         let (mut first, mut second) = (vec![], vec![]);
         let mut left: Vec<Command> = commands.into_iter().map(|Any(command)| command).collect();
         let mut cuts = cuts.into_iter().cycle();
         let mut index = Index(1);
+
         while !left.is_empty() {
             let cut = usize::from(cuts.next().unwrap_or(0));
             if cut % 4 == 0 {
@@ -416,6 +425,7 @@ quickcheck! {
                 // A no-op entry only advances the index.
                 one.apply_batch(&blank, |_, _| unreachable!());
             }
+
             let rest = left.split_off((cut + 1).min(left.len()));
             for (offset, command) in (0..).zip(&left) {
                 first.push((index.plus(offset), one.apply(index.plus(offset), command)));

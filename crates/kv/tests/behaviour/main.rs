@@ -2,9 +2,9 @@
 
 mod cluster;
 mod groups;
+mod harness;
 mod machine;
 mod restart;
 #[cfg(feature = "serde")]
 mod serde;
 mod stored;
-mod world;

@@ -7,7 +7,7 @@ use kv::{Ask, Command, Event, Operation, Refusal, Rejection, Reply, Request, Ses
 use raft_core::{Batch, Entries, Index, Message, Position, Record, Term};
 use transport::{Bincode, Bytes, Codec, NodeId, RequestId, Stored};
 
-use crate::world::{World, append, execute, get, put};
+use crate::harness::{Harness, append, execute, get, put};
 
 const BYTES_MAX: usize = 1 << 20;
 
@@ -18,7 +18,7 @@ where
     let mut bytes = vec![];
     Bincode.encode(value, &mut bytes, BYTES_MAX).unwrap();
     assert_eq!(&Bincode.decode::<T>(&bytes).unwrap(), value);
-    // A message that is cut off is an error, never another message.
+    // A truncated encoding must fail to decode.
     for end in 0..bytes.len() {
         assert!(Bincode.decode::<T>(&bytes[..end]).is_err());
     }
@@ -59,10 +59,10 @@ fn messages_and_records_round_trip() {
 #[test]
 fn requests_and_events_round_trip() {
     let (id, session) = (RequestId(7), SessionId(Index(3)));
-    let mut asks =
+    let mut bodies =
         vec![Ask::Open, get("x"), put(session, 1, "x", ""), append(session, 2, "x", "1")];
-    asks.extend(operations().into_iter().map(|operation| execute(session, 3, operation)));
-    for ask in asks {
+    bodies.extend(operations().into_iter().map(|operation| execute(session, 3, operation)));
+    for ask in bodies {
         let request = Request { id, ask };
         round_trips(&request);
         for refusal in [
@@ -74,6 +74,7 @@ fn requests_and_events_round_trip() {
             round_trips(&Event::Refused { request: request.clone(), leader, refusal });
         }
     }
+
     for reply in [
         Reply::Opened { session },
         Reply::Written,
@@ -90,32 +91,34 @@ fn requests_and_events_round_trip() {
 }
 
 #[test]
-fn a_disk_read_back_as_bytes_rebuilds_the_machine() {
-    let mut world = World::new(3, 1);
-    let session = world.session();
+fn decoded_records_rebuild_state_machine() {
+    let mut harness = Harness::new(3, 1);
+    let session = harness.session();
     for (operation, sequence) in operations().into_iter().zip(1..) {
-        world.done(execute(session, sequence, operation));
+        harness.call(execute(session, sequence, operation));
     }
-    world.done(put(session, 6, "x", "1"));
-    world.run_for(Duration::from_secs(1));
-    let machine = world.kv(NodeId(1)).machine().clone();
-    for id in world.ids() {
-        world.crash(id);
+    harness.call(put(session, 6, "x", "1"));
+    harness.run_for(Duration::from_secs(1));
+    let machine = harness.kv(NodeId(1)).machine().clone();
+
+    for id in harness.ids() {
+        harness.crash(id);
         let read_back = |stored: &Stored<Record<Command>>| -> Record<Command> {
             let mut bytes = vec![];
             let written = Bincode.encode(&stored.record, &mut bytes, BYTES_MAX);
             written.unwrap();
             Bincode.decode(&bytes).unwrap()
         };
-        let disk = world.nodes()[&id].disk().durable();
+        let disk = harness.nodes()[&id].disk().durable();
         let records: Vec<_> = disk.iter().map(read_back).collect();
-        world.replace_disk(id, records).unwrap();
+        harness.replace_disk(id, records).unwrap();
     }
-    for id in world.ids() {
-        world.restart(id);
+
+    for id in harness.ids() {
+        harness.restart(id);
     }
-    assert_eq!(world.get("x"), Some("1".into()));
-    assert_eq!(world.get("k"), None);
-    world.run_for(Duration::from_secs(1));
-    assert_eq!(machine.keys_len(), world.kv(NodeId(1)).machine().keys_len());
+    assert_eq!(harness.get("x"), Some("1".into()));
+    assert_eq!(harness.get("k"), None);
+    harness.run_for(Duration::from_secs(1));
+    assert_eq!(machine.keys_len(), harness.kv(NodeId(1)).machine().keys_len());
 }

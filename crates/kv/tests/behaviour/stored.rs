@@ -6,7 +6,7 @@ use raft_core::{Message, Record};
 use testkit::fixture::assert_unchanged;
 
 #[test]
-fn everything_that_the_first_release_wrote_opens_unchanged() {
+fn first_release_encodings_are_unchanged() {
     let stored = include_str!("../data/stored.txt");
     assert_unchanged::<Message<Command>>("message", stored);
     assert_unchanged::<Record<Command>>("record", stored);

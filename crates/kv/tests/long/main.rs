@@ -1,5 +1,5 @@
 //! The store under random schedules.
 
+#[path = "../behaviour/harness.rs"]
+mod harness;
 mod schedules;
-#[path = "../behaviour/world.rs"]
-mod world;

@@ -9,53 +9,53 @@ use quickcheck::{Arbitrary, Gen, QuickCheck};
 use raft_core::{Batch, Entries, Index, Message, Position, Term, Verdict};
 use transport::{Bytes, Choose, Input, NodeId, RequestId};
 
-use crate::world::{World, append, get};
+use crate::harness::{Harness, append, get};
 use transport::testing::times;
 
-/// One fault, and how long the cluster runs after it.
+/// A fault to inject, or its repair.
 #[derive(Clone, Copy, Debug)]
-enum Disturbance {
+enum Fault {
     None,
     Crash(u8),
     Restart(u8),
     Isolate(u8),
-    Part(u8),
+    Partition(u8),
     CutOneWay(u8, u8),
     Heal,
-    Hang,
+    SlowDisk,
     Loss(u8),
 }
 
-impl Arbitrary for Disturbance {
+impl Arbitrary for Fault {
     fn arbitrary(g: &mut Gen) -> Self {
         let (a, b) = (u8::arbitrary(g), u8::arbitrary(g));
         match u8::arbitrary(g) % 10 {
             0 => Self::Crash(a),
             1 | 2 => Self::Restart(a),
             3 => Self::Isolate(a),
-            4 => Self::Part(a),
+            4 => Self::Partition(a),
             5 => Self::CutOneWay(a, b),
             6 => Self::Heal,
-            7 => Self::Hang,
+            7 => Self::SlowDisk,
             8 => Self::Loss(a),
             _ => Self::None,
         }
     }
 }
 
-/// A client with one pending operation. It appends its own numbers to one key, and reads.
+/// A client with one pending write. It appends unique tokens to a shared key, and reads that key.
 struct Client {
     name: usize,
     session: Option<SessionId>,
     sequence: u64,
-    /// The number appended under `sequence`.
+    /// The token that the operation with `sequence` appends.
     token: String,
     /// An attempt may have executed, so only a retry of the same operation is sound.
     in_doubt: bool,
     request: Option<RequestId>,
     read: Option<(RequestId, Vec<String>)>,
     done: Vec<String>,
-    never: Vec<String>,
+    failed: Vec<String>,
 }
 
 impl Client {
@@ -69,42 +69,44 @@ impl Client {
             request: None,
             read: None,
             done: vec![],
-            never: vec![],
+            failed: vec![],
         }
     }
 
     fn next_token(&mut self) {
-        let count = self.done.len() + self.never.len();
+        let count = self.done.len() + self.failed.len();
         self.token = format!("{}.{count} ", self.name);
     }
 
-    fn act(&mut self, world: &mut World, all_done: &[String]) {
-        self.hear(world);
-        let nodes = world.ids();
-        let node = nodes[world.random.choose(nodes.len() as u64) as usize];
-        let node = world.leader().filter(|_| world.happens(700)).unwrap_or(node);
-        if !world.is_up(node) {
+    fn submit_requests(&mut self, harness: &mut Harness, all_done: &[String]) {
+        self.poll_responses(harness);
+        let nodes = harness.ids();
+        let node = nodes[harness.random.choose(nodes.len() as u64) as usize];
+        let node = harness.leader().filter(|_| harness.happens(700)).unwrap_or(node);
+        if !harness.is_up(node) {
             return;
         }
-        if self.read.is_none() && world.happens(300) {
-            self.read = Some((world.ask(node, get("log")), all_done.to_vec()));
+
+        if self.read.is_none() && harness.happens(300) {
+            self.read = Some((harness.submit(node, get("log")), all_done.to_vec()));
         }
         if self.request.is_none() {
             let ask = self
                 .session
                 .map_or(Ask::Open, |session| append(session, self.sequence, "log", &self.token));
-            self.request = Some(world.ask(node, ask));
+            self.request = Some(harness.submit(node, ask));
         }
-        // An impatient client asks again elsewhere while the first attempt is still in flight.
-        if self.session.is_some() && world.happens(100) {
+
+        // Sometimes time out and retry while the first attempt is still in flight.
+        if self.session.is_some() && harness.happens(100) {
             self.in_doubt = true;
             self.request = None;
         }
     }
 
-    fn hear(&mut self, world: &World) {
+    fn poll_responses(&mut self, harness: &Harness) {
         if let Some(request) = self.request {
-            match world.answers().get(&request) {
+            match harness.responses().get(&request) {
                 Some(Event::Done { reply: Reply::Opened { session }, .. }) => {
                     (self.session, self.request) = (Some(*session), None);
                 }
@@ -115,34 +117,36 @@ impl Client {
                     self.next_token();
                 }
                 Some(Event::Refused { .. } | Event::Lost { .. }) => {
-                    // Definitely not executed: if no other attempt was, the number is still free.
+                    // This attempt was not executed. Unless an earlier attempt is in doubt, the
+                    // sequence number can be reused.
                     if self.session.is_some() && !self.in_doubt {
-                        self.never.push(self.token.clone());
+                        self.failed.push(self.token.clone());
                         self.next_token();
                     }
                     self.request = None;
                 }
                 Some(Event::Unknown { .. }) => (self.request, self.in_doubt) = (None, true),
-                Some(other) => panic!("not an answer to an append: {other:?}"),
-                None if world.monitor.orphans.contains(&request) => {
+                Some(other) => panic!("unexpected response to an append: {other:?}"),
+                None if harness.monitor.orphans.contains(&request) => {
                     (self.request, self.in_doubt) = (None, true);
                 }
                 None => {}
             }
         }
+
         if let Some((read, before)) = &self.read {
             if let Some(Event::Done { reply: Reply::Value { value }, .. }) =
-                world.answers().get(read)
+                harness.responses().get(read)
             {
                 let seen = tokens(value.as_ref());
                 for token in before {
                     assert!(
                         seen.contains(token),
-                        "a read missed {token}, done before it was asked"
+                        "stale read: {token} was acknowledged before the read began"
                     );
                 }
             }
-            if !world.open().contains_key(read) {
+            if !harness.pending().contains_key(read) {
                 self.read = None;
             }
         }
@@ -154,115 +158,124 @@ fn tokens(value: Option<&Bytes>) -> Vec<String> {
     text.unwrap_or_default().split_inclusive(' ').map(String::from).collect()
 }
 
-fn disturb(world: &mut World, disturbance: Disturbance) {
-    let ids = world.ids();
+fn inject(harness: &mut Harness, fault: Fault) {
+    let ids = harness.ids();
     let pick = |number: u8| ids[usize::from(number) % ids.len()];
-    match disturbance {
-        Disturbance::None => {}
-        Disturbance::Crash(a) if world.is_up(pick(a)) => world.crash(pick(a)),
-        Disturbance::Restart(a) if !world.is_up(pick(a)) => world.restart(pick(a)),
-        Disturbance::Crash(_) | Disturbance::Restart(_) => {}
-        Disturbance::Isolate(a) => world.partition(&[pick(a)]),
-        Disturbance::Part(a) => {
+    match fault {
+        Fault::None => {}
+        Fault::Crash(a) if harness.is_up(pick(a)) => harness.crash(pick(a)),
+        Fault::Restart(a) if !harness.is_up(pick(a)) => harness.restart(pick(a)),
+        Fault::Crash(_) | Fault::Restart(_) => {}
+        Fault::Isolate(a) => harness.partition(&[pick(a)]),
+        Fault::Partition(a) => {
             let (left, _) = ids.split_at(usize::from(a) % ids.len());
-            world.partition(left);
+            harness.partition(left);
         }
-        Disturbance::CutOneWay(a, b) => world.cut_one_way(pick(a), pick(b)),
-        Disturbance::Heal => world.heal(),
-        Disturbance::Hang => world.sync_after = Some(Duration::from_millis(80)),
-        Disturbance::Loss(a) => {
-            world.loss_per_mille = u64::from(a);
-            world.repeat_per_mille = u64::from(a);
-            world.sync_after = Some(Duration::from_micros(100));
+        Fault::CutOneWay(a, b) => harness.cut_one_way(pick(a), pick(b)),
+        Fault::Heal => harness.heal(),
+        Fault::SlowDisk => harness.sync_after = Some(Duration::from_millis(80)),
+        Fault::Loss(a) => {
+            harness.loss_per_mille = u64::from(a);
+            harness.repeat_per_mille = u64::from(a);
+            harness.sync_after = Some(Duration::from_micros(100));
         }
     }
 }
 
-/// Findings 6, 7, 9 and 10 of the Jepsen and robustness reports: aborted reads (redisraft#23), no
-/// leader (#21), lost or repeated writes (#52), diverging members (etcd#13766). The test cluster
+/// Checks for bugs from the Jepsen and robustness reports: aborted reads (redisraft#23), no leader
+/// (#21), lost or repeated writes (#52), and diverging members (etcd#13766). The test cluster
 /// itself checks that machines agree and that no request completes twice.
-fn balances(seed: u64, size: u8, disturbances: Vec<Disturbance>) -> bool {
+fn check_schedule(seed: u64, size: u8, faults: Vec<Fault>) -> bool {
     let count = [1, 2, 3, 3, 5][usize::from(size) % 5];
-    let mut world = World::with(count, seed, |config| {
+    let mut harness = Harness::with(count, seed, |config| {
         let raft = config.raft().clone().fate_patience(Duration::from_secs(1));
         let raft = raft.kept_bytes_max(if seed.is_multiple_of(3) { 0 } else { 1_000 });
         let entries = 3 + seed % 50;
         kv::Config::new(raft).snapshot_entries(entries).unwrap()
     });
+
     let mut clients: Vec<Client> = (0..3).map(Client::new).collect();
-    let turn = |world: &mut World, clients: &mut Vec<Client>| {
+    let iteration = |harness: &mut Harness, clients: &mut Vec<Client>| {
         for client in &mut *clients {
-            client.hear(world);
+            client.poll_responses(harness);
         }
         let done: Vec<String> = clients.iter().flat_map(|client| client.done.clone()).collect();
         for client in clients {
-            client.act(world, &done);
+            client.submit_requests(harness, &done);
         }
-        let pause = Duration::from_millis(1 + world.random.choose(60));
-        world.run_for(pause);
+        let pause = Duration::from_millis(1 + harness.random.choose(60));
+        harness.run_for(pause);
     };
-    for disturbance in disturbances {
-        disturb(&mut world, disturbance);
-        for _ in 0..world.random.choose(8) {
-            turn(&mut world, &mut clients);
+
+    for fault in faults {
+        inject(&mut harness, fault);
+        for _ in 0..harness.random.choose(8) {
+            iteration(&mut harness, &mut clients);
         }
     }
-    world.heal();
-    (world.loss_per_mille, world.repeat_per_mille) = (0, 0);
-    world.sync_after = Some(Duration::from_micros(100));
-    for id in world.ids() {
-        if !world.is_up(id) {
-            world.restart(id);
+
+    harness.heal();
+    (harness.loss_per_mille, harness.repeat_per_mille) = (0, 0);
+    harness.sync_after = Some(Duration::from_micros(100));
+    for id in harness.ids() {
+        if !harness.is_up(id) {
+            harness.restart(id);
         }
     }
-    // Progress: with nobody disturbing it, every client gets something done.
-    world.run_for(Duration::from_secs(3));
+
+    // Liveness: without faults, every client completes a write.
+    harness.run_for(Duration::from_secs(3));
     let before: Vec<usize> = clients.iter().map(|client| client.done.len()).collect();
     for _ in 0..60 {
-        turn(&mut world, &mut clients);
+        iteration(&mut harness, &mut clients);
     }
     assert!(clients.iter().zip(&before).all(|(client, &before)| client.done.len() > before));
-    world.run_for(Duration::from_secs(5));
-    assert!(world.open().is_empty(), "every request ends: {:?}", world.open());
+
+    harness.run_for(Duration::from_secs(5));
+    assert!(harness.pending().is_empty(), "requests are still pending: {:?}", harness.pending());
     for client in &mut clients {
-        client.hear(&world);
+        client.poll_responses(&harness);
     }
-    let value = tokens(world.get("log").as_ref());
+    let value = tokens(harness.get("log").as_ref());
     audit(&value, &clients);
     true
 }
 
-/// The final value against what each client knows.
+/// Checks the final value against the responses that each client received.
 fn audit(value: &[String], clients: &[Client]) {
-    let mut times = BTreeMap::new();
+    let mut counts = BTreeMap::new();
     for token in value {
-        *times.entry(token).or_insert(0) += 1;
+        *counts.entry(token).or_insert(0) += 1;
     }
-    assert!(times.values().all(|&times| times == 1), "applied twice: {value:?}");
+    assert!(counts.values().all(|&counts| counts == 1), "applied twice: {value:?}");
+
     for client in clients {
-        for token in &client.never {
-            assert!(!times.contains_key(token), "refused, yet executed: {token}");
+        for token in &client.failed {
+            assert!(!counts.contains_key(token), "a rejected write was executed: {token}");
         }
         let mine = value.iter().filter(|token| token.starts_with(&format!("{}.", client.name)));
         let mine: Vec<&String> = mine.collect();
         let known = mine.len().min(client.done.len());
-        assert!(mine.iter().zip(&client.done).all(|(a, b)| *a == b), "in order, none missing");
+        assert!(
+            mine.iter().zip(&client.done).all(|(a, b)| *a == b),
+            "writes are missing or reordered"
+        );
         assert_eq!(known, client.done.len(), "a write that was acknowledged is lost");
-        assert!(mine.len() <= known + 1, "at most the one under way is not acknowledged");
+        assert!(mine.len() <= known + 1, "more than one write is unacknowledged");
     }
 }
 
 #[test]
-fn every_request_ends_once_and_every_write_counts_once() {
+fn writes_apply_exactly_once_under_faults() {
     QuickCheck::new()
         .tests(times(100))
-        .quickcheck(balances as fn(u64, u8, Vec<Disturbance>) -> bool);
+        .quickcheck(check_schedule as fn(u64, u8, Vec<Fault>) -> bool);
 }
 
 #[derive(Clone, Debug)]
-struct Hostile(u8, Message<Command>);
+struct ArbitraryMessage(u8, Message<Command>);
 
-impl Arbitrary for Hostile {
+impl Arbitrary for ArbitraryMessage {
     fn arbitrary(g: &mut Gen) -> Self {
         let number = |g: &mut Gen| match u8::arbitrary(g) % 16 {
             0 => u64::MAX,
@@ -309,37 +322,44 @@ fn any_command(g: &mut Gen) -> Command {
     }
 }
 
-/// A wiped disk, a newer version or a bug gives the same bytes as an enemy would.
-fn survives(seed: u64, lead: bool, messages: Vec<Hostile>) -> bool {
+/// Sends arbitrary messages to a node, as a peer with a wiped disk, a newer version or a bug might.
+fn survives(seed: u64, lead: bool, messages: Vec<ArbitraryMessage>) -> bool {
     use transport::{Context, Effects, Process as _};
-    let mut world = World::new(3, seed);
-    let session = world.session();
-    world.done(append(session, 1, "x", "1"));
-    let leader = world.await_leader();
+    let mut harness = Harness::new(3, seed);
+    let session = harness.session();
+    harness.call(append(session, 1, "x", "1"));
+    let leader = harness.await_leader();
     let target = if lead { leader } else { NodeId(1 + leader.0 % 3) };
-    let mut kv = world.kv(target).clone();
+
+    let mut kv = harness.kv(target).clone();
     let mut effects = Effects::<kv::Kv>::new();
-    let mut answered = 0;
-    for (turn, Hostile(from, message)) in (0..).zip(messages) {
+    let mut completed = 0;
+    for (iteration, ArbitraryMessage(from, message)) in (0..).zip(messages) {
         let mut inputs = vec![Input::Message { from: NodeId(u32::from(from)), message }];
-        inputs.push(Input::Request(kv::Request { id: RequestId(turn), ask: get("x") }));
+        inputs.push(Input::Request(kv::Request { id: RequestId(iteration), ask: get("x") }));
         inputs.push(Input::Durable(effects.last_token()));
         inputs.push(Input::Wake);
         for input in inputs {
-            let now = world.now().plus_nanos(turn * 10_000_000);
-            kv.step(input, &mut Context::new(now, now, &mut world.random, &mut effects));
+            let now = harness.now().plus_nanos(iteration * 10_000_000);
+            kv.step(input, &mut Context::new(now, now, &mut harness.random, &mut effects));
             let ends = |effect| match effect {
                 transport::Effect::Emit { event, .. } => transport::Ends::ends(&event).is_some(),
                 _ => false,
             };
-            answered += effects.drain().map(ends).filter(|&ended| ended).count() as u64;
+            completed += effects.drain().map(ends).filter(|&ended| ended).count() as u64;
         }
-        assert_eq!(answered + kv.pending_len() as u64, turn + 1, "none is lost or answered twice");
+        assert_eq!(
+            completed + kv.pending_len() as u64,
+            iteration + 1,
+            "a request was lost or completed twice"
+        );
     }
     true
 }
 
 #[test]
-fn hostile_messages_do_not_panic_and_lose_no_request() {
-    QuickCheck::new().tests(times(500)).quickcheck(survives as fn(u64, bool, Vec<Hostile>) -> bool);
+fn arbitrary_messages_lose_no_request() {
+    QuickCheck::new()
+        .tests(times(500))
+        .quickcheck(survives as fn(u64, bool, Vec<ArbitraryMessage>) -> bool);
 }

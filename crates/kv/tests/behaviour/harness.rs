@@ -2,7 +2,7 @@
 //!
 //! After every step it checks Raft's invariants, that machines with the same applied index are
 //! equal, and that no request completes twice.
-#![allow(dead_code, reason = "each test program uses its own part")]
+#![allow(dead_code, reason = "each test binary uses a different subset")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -16,22 +16,22 @@ use testkit::network::Network;
 use transport::cluster::{Cluster, Monitor, Node, Nodes};
 use transport::{Bytes, Ends, NodeId, RequestId};
 
-/// The clients, and the invariants.
+/// Tracks client requests and checks the invariants.
 #[derive(Default)]
-pub(crate) struct Watch {
-    /// Requests without an answer, with the node that holds each.
-    open: BTreeMap<RequestId, NodeId>,
+pub(crate) struct Tracker {
+    /// The pending requests, each with the node that received it.
+    pending: BTreeMap<RequestId, NodeId>,
     /// Requests whose node crashed.
     pub(crate) orphans: BTreeSet<RequestId>,
-    answers: BTreeMap<RequestId, Event>,
-    ledger: InvariantChecker<Command>,
+    responses: BTreeMap<RequestId, Event>,
+    invariants: InvariantChecker<Command>,
     machines: BTreeMap<Index, u64>,
 }
 
-impl Monitor<Kv> for Watch {
+impl Monitor<Kv> for Tracker {
     fn stepped(&mut self, node: NodeId, nodes: &Nodes<Kv>) {
         let kv = nodes[&node].process().unwrap();
-        self.ledger.observe(kv.raft()).unwrap();
+        self.invariants.observe(kv.raft()).unwrap();
         assert!(kv.pending_len() <= 65_536);
         let mut hasher = DefaultHasher::new();
         kv.machine().hash(&mut hasher);
@@ -42,34 +42,38 @@ impl Monitor<Kv> for Watch {
 
     fn emitted(&mut self, node: NodeId, event: &Event, _: &Nodes<Kv>) {
         if let Some(request) = event.ends() {
-            let holder = self.open.remove(&request);
-            assert_eq!(holder, Some(node), "a request ends once, where it was asked");
-            self.answers.insert(request, event.clone());
+            let holder = self.pending.remove(&request);
+            assert_eq!(
+                holder,
+                Some(node),
+                "a request completes once, at the node that received it"
+            );
+            self.responses.insert(request, event.clone());
         }
     }
 
     fn crashed(&mut self, node: NodeId, _: &Nodes<Kv>) {
-        self.ledger.forget(node);
-        let lost = self.open.iter().filter(|&(_, holder)| *holder == node);
+        self.invariants.forget(node);
+        let lost = self.pending.iter().filter(|&(_, holder)| *holder == node);
         self.orphans.extend(lost.map(|(&request, _)| request));
-        self.open.retain(|_, holder| *holder != node);
+        self.pending.retain(|_, holder| *holder != node);
     }
 }
 
-pub(crate) struct World {
-    network: Network<Kv, Watch>,
+pub(crate) struct Harness {
+    network: Network<Kv, Tracker>,
     requests: u64,
 }
 
-impl Deref for World {
-    type Target = Network<Kv, Watch>;
+impl Deref for Harness {
+    type Target = Network<Kv, Tracker>;
 
     fn deref(&self) -> &Self::Target {
         &self.network
     }
 }
 
-impl DerefMut for World {
+impl DerefMut for Harness {
     fn deref_mut(&mut self) -> &mut Self::Target {
         &mut self.network
     }
@@ -79,16 +83,16 @@ pub(crate) fn config(id: u32, count: u32) -> Config {
     Config::new(raft_core::Config::new(NodeId(id), (1..=count).map(NodeId)).unwrap())
 }
 
-impl World {
+impl Harness {
     pub(crate) fn new(count: u32, seed: u64) -> Self {
         Self::with(count, seed, |config| config)
     }
 
-    /// Nodes numbered from 1, all started, with this change to their configurations.
+    /// Starts nodes 1 to `count`, with `change` applied to their configurations.
     pub(crate) fn with(count: u32, seed: u64, change: impl Fn(Config) -> Config) -> Self {
         let ids = (1..=count).map(NodeId);
         let cluster = Cluster::new(ids, |id| change(config(id.0, count)));
-        let network = Network::start(cluster.with_monitor(Watch::default()), seed);
+        let network = Network::start(cluster.with_monitor(Tracker::default()), seed);
         Self { network, requests: 0 }
     }
 
@@ -96,59 +100,59 @@ impl World {
         self.process(id).unwrap()
     }
 
-    pub(crate) fn answers(&self) -> &BTreeMap<RequestId, Event> {
-        &self.monitor.answers
+    pub(crate) fn responses(&self) -> &BTreeMap<RequestId, Event> {
+        &self.monitor.responses
     }
 
-    /// Requests without an answer, with the node that holds each.
-    pub(crate) fn open(&self) -> &BTreeMap<RequestId, NodeId> {
-        &self.monitor.open
+    /// The pending requests, each with the node that received it.
+    pub(crate) fn pending(&self) -> &BTreeMap<RequestId, NodeId> {
+        &self.monitor.pending
     }
 
-    /// Asks a node; the answer will be found in `answers`.
-    pub(crate) fn ask(&mut self, node: NodeId, ask: Ask) -> RequestId {
+    /// Submits a request to a node. Its response appears later in `responses`.
+    pub(crate) fn submit(&mut self, node: NodeId, ask: Ask) -> RequestId {
         self.requests += 1;
         let id = RequestId(self.requests);
-        self.monitor.open.insert(id, node);
+        self.monitor.pending.insert(id, node);
         self.act(|cluster| cluster.request(node, Request { id, ask }));
         id
     }
 
-    /// Asks a node and runs until it answers.
-    pub(crate) fn answer(&mut self, node: NodeId, ask: Ask) -> Event {
-        let id = self.ask(node, ask);
-        self.run_until(|world| world.answers().contains_key(&id));
-        self.answers()[&id].clone()
+    /// Submits a request to a node, and runs until the node responds.
+    pub(crate) fn call_node(&mut self, node: NodeId, ask: Ask) -> Event {
+        let id = self.submit(node, ask);
+        self.run_until(|harness| harness.responses().contains_key(&id));
+        self.responses()[&id].clone()
     }
 
-    /// Asks whoever leads, until it is done.
-    pub(crate) fn done(&mut self, ask: Ask) -> Reply {
+    /// Submits a request to the current leader, and retries until it succeeds.
+    pub(crate) fn call(&mut self, ask: Ask) -> Reply {
         for _ in 0..100 {
             let leader = self.await_leader();
-            let id = self.ask(leader, ask.clone());
-            self.run_while(Duration::from_secs(5), |world| world.open().contains_key(&id));
-            if let Some(Event::Done { reply, .. }) = self.answers().get(&id) {
+            let id = self.submit(leader, ask.clone());
+            self.run_while(Duration::from_secs(5), |harness| harness.pending().contains_key(&id));
+            if let Some(Event::Done { reply, .. }) = self.responses().get(&id) {
                 return reply.clone();
             }
         }
-        panic!("never done: {ask:?}")
+        panic!("request did not complete: {ask:?}")
     }
 
     pub(crate) fn session(&mut self) -> SessionId {
-        match self.done(Ask::Open) {
+        match self.call(Ask::Open) {
             Reply::Opened { session } => session,
-            other => panic!("opened with {other:?}"),
+            other => panic!("unexpected reply to `Open`: {other:?}"),
         }
     }
 
     pub(crate) fn get(&mut self, key: &str) -> Option<Bytes> {
-        match self.done(get(key)) {
+        match self.call(get(key)) {
             Reply::Value { value } => value,
-            other => panic!("read {other:?}"),
+            other => panic!("unexpected reply to `Get`: {other:?}"),
         }
     }
 
-    /// A running leader that a majority could follow: the one of the newest term.
+    /// The running leader with the highest term.
     pub(crate) fn leader(&self) -> Option<NodeId> {
         let running = self.nodes().values().filter_map(Node::process).map(Kv::raft);
         let leaders = running.filter(|raft| raft.role() == Role::Leader);
@@ -157,19 +161,19 @@ impl World {
     }
 
     pub(crate) fn await_leader(&mut self) -> NodeId {
-        self.run_until(|world| world.leader().is_some());
+        self.run_until(|harness| harness.leader().is_some());
         self.leader().unwrap()
     }
 
-    /// Runs until somebody other than `old` leads.
+    /// Runs until a node other than `old` is the leader.
     pub(crate) fn await_other_leader(&mut self, old: NodeId) -> NodeId {
-        self.run_until(|world| world.leader().is_some_and(|leader| leader != old));
+        self.run_until(|harness| harness.leader().is_some_and(|leader| leader != old));
         self.leader().unwrap()
     }
 
     pub(crate) fn run_until(&mut self, holds: impl Fn(&Self) -> bool) {
-        self.run_while(Duration::from_secs(60), |world| !holds(world));
-        assert!(holds(self), "not within a minute");
+        self.run_while(Duration::from_secs(60), |harness| !holds(harness));
+        assert!(holds(self), "the condition did not hold within 60 simulated seconds");
     }
 
     /// Runs while the condition holds, for at most `duration`.
