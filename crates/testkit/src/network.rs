@@ -112,7 +112,7 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
         true
     }
 
-    /// Executes the events of this duration.
+    /// Executes events for `duration` of simulated time.
     pub fn run_for(&mut self, duration: Duration) {
         let end = self.now() + duration;
         while self.execute_next(end) {}
@@ -179,7 +179,7 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
         let timers = nodes
             .filter_map(|(&id, node)| Some((node.deadline()?.max(self.now()), Event::Timer(id))));
 
-        // Of several minima, this returns the first.
+        // `min_by_key` returns the first minimum, so ties are broken in this order.
         message.into_iter().chain(syncs).chain(timers).min_by_key(|&(time, _)| time)
     }
 }

@@ -1,4 +1,4 @@
-//! Tests of real processes: children, ports and polling.
+//! Support for tests that spawn processes: child cleanup, port reservation and polling.
 
 use std::fs::File;
 use std::net::{TcpListener, UdpSocket};
@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// The limit of every wait. Only a failing test reaches it.
+/// The timeout of every wait. Only a failing test reaches it.
 pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(30);
@@ -17,11 +17,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(30);
 pub struct Process(pub Child);
 
 impl Process {
-    /// Starts a command that writes both its outputs to a new file.
+    /// Starts a command with its stdout and stderr redirected to a new file.
     pub fn start(command: &mut Command, log: &Path) -> Self {
-        let log = File::create(log).expect("a file");
-        command.stdin(Stdio::null()).stdout(log.try_clone().expect("a file")).stderr(log);
-        Self(command.spawn().expect("the binary"))
+        let log = File::create(log).expect("create the log file");
+        command.stdin(Stdio::null()).stdout(log.try_clone().expect("clone the file")).stderr(log);
+        Self(command.spawn().expect("spawn the process"))
     }
 }
 
@@ -46,15 +46,16 @@ impl Drop for Process {
     }
 }
 
-/// Reserves one of the candidates until this process exits, and with it the loopback ports at these
-/// offsets from it. The ports of different candidates must not overlap, and must not be ephemeral.
+/// Reserves one candidate port, and the loopback ports at `offsets` from it, until this process
+/// exits. The ports of different candidates must not overlap, and must not be ephemeral.
 #[must_use]
 pub fn reserve_port(candidates: &[u16], offsets: &[u16]) -> u16 {
     crate::sockets::raise_file_limit();
 
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let reserve = |port: u16| {
-        // The UDP port of the same number is a lock among processes, also while a node is down.
+        // The UDP port with the same number is a cross-process lock, held even while a node is
+        // down.
         let lock = UdpSocket::bind(("127.0.0.1", port)).ok()?;
         offsets.iter().all(|offset| is_free(port + offset)).then(|| {
             std::mem::forget(lock);
@@ -80,13 +81,13 @@ pub fn poll<T>(mut attempt: impl FnMut() -> Result<T, String>) -> T {
     }
 }
 
-/// Polls until `attempt` has a result.
+/// Polls until `attempt` returns `Some`.
 #[track_caller]
 pub fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
     poll(|| attempt().ok_or_else(|| what.to_owned()))
 }
 
-/// Polls until a text has all of these parts.
+/// Polls until the result of `text` contains all of `parts`.
 #[track_caller]
 pub fn expect(parts: &[&str], mut text: impl FnMut() -> String) {
     poll(|| match text() {

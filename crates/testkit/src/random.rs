@@ -7,7 +7,7 @@ use transport::{Choose, Seeded};
 pub struct Random(Seeded);
 
 impl Random {
-    /// The same seed gives the same numbers in every build.
+    /// Creates a generator. The same seed gives the same numbers in every build.
     #[must_use]
     pub const fn new(seed: u64) -> Self {
         Self(Seeded::new(seed))
@@ -34,7 +34,7 @@ impl Random {
         self.below(STEPS) as f64 / STEPS as f64
     }
 
-    /// One of the items, of which there must be at least one.
+    /// A random item of a non-empty slice.
     pub fn pick<T: Copy>(&mut self, items: &[T]) -> T {
         items[self.index(items.len())]
     }

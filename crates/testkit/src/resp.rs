@@ -14,7 +14,7 @@ pub struct Frame {
     pub kind: char,
     /// The rest of the first line: a simple value, or a length.
     pub header: Vec<u8>,
-    /// What follows the first line.
+    /// The data after the first line.
     pub body: Body,
 }
 
@@ -47,7 +47,7 @@ impl Frame {
             (b'$' | b'=', Some(len)) => {
                 let mut bytes = vec![0; len + 2];
                 input.read_exact(&mut bytes)?;
-                assert_eq!(bytes.split_off(len), b"\r\n", "the end of a bulk string");
+                assert_eq!(bytes.split_off(len), b"\r\n", "a bulk string ends with CRLF");
                 Body::Bytes(bytes)
             }
             (b'*' | b'~' | b'>' | b'%', Some(len)) => {
@@ -78,7 +78,7 @@ impl Frame {
     }
 }
 
-/// Bytes that are not UTF-8 are escaped, so that they print well.
+/// Converts bytes to text, escaping them if they are not valid UTF-8.
 fn text(bytes: &[u8]) -> String {
     str::from_utf8(bytes).map_or_else(|_| bytes.escape_ascii().to_string(), str::to_owned)
 }
@@ -95,16 +95,16 @@ pub enum Reply {
 }
 
 impl Reply {
-    /// The text of a reply that must be one.
+    /// The text of the reply. Panics if it is an aggregate or an error.
     #[must_use]
     pub fn text(&self) -> &str {
-        if let Self::Text(text) = self { text } else { panic!("no string: {self:?}") }
+        if let Self::Text(text) = self { text } else { panic!("not a string: {self:?}") }
     }
 
-    /// The elements of a reply that must be an aggregate.
+    /// The elements of the reply. Panics if it is not an aggregate.
     #[must_use]
     pub fn list(&self) -> &[Self] {
-        if let Self::List(list) = self { list } else { panic!("no array: {self:?}") }
+        if let Self::List(list) = self { list } else { panic!("not an array: {self:?}") }
     }
 }
 
@@ -121,11 +121,11 @@ impl From<Frame> for Reply {
 }
 
 /// Appends a command to a request, as an array of bulk strings.
-pub fn encode(words: &[impl AsRef<[u8]>], request: &mut Vec<u8>) {
-    request.extend(format!("*{}\r\n", words.len()).bytes());
-    for word in words.iter().map(AsRef::as_ref) {
-        request.extend(format!("${}\r\n", word.len()).bytes());
-        request.extend_from_slice(word);
+pub fn encode(args: &[impl AsRef<[u8]>], request: &mut Vec<u8>) {
+    request.extend(format!("*{}\r\n", args.len()).bytes());
+    for arg in args.iter().map(AsRef::as_ref) {
+        request.extend(format!("${}\r\n", arg.len()).bytes());
+        request.extend_from_slice(arg);
         request.extend_from_slice(b"\r\n");
     }
 }
@@ -146,9 +146,9 @@ impl Client {
 
 impl<S: Read + Write> Client<S> {
     /// Sends a command, without waiting for its reply.
-    pub fn send(&mut self, words: &[impl AsRef<[u8]>]) -> Option<()> {
+    pub fn send(&mut self, args: &[impl AsRef<[u8]>]) -> Option<()> {
         let mut request = Vec::new();
-        encode(words, &mut request);
+        encode(args, &mut request);
         self.0.get_mut().write_all(&request).ok()?;
         self.0.get_mut().flush().ok()
     }
@@ -158,7 +158,7 @@ impl<S: Read + Write> Client<S> {
         Frame::read(&mut self.0).ok()
     }
 
-    /// Reads the next line, without its end.
+    /// Reads the next line, without its terminator.
     pub fn line(&mut self) -> Option<String> {
         let mut line = String::new();
         self.0.read_line(&mut line).ok().filter(|&len| len > 0)?;
@@ -166,20 +166,20 @@ impl<S: Read + Write> Client<S> {
     }
 
     /// Sends a command, and returns its reply.
-    pub fn call(&mut self, words: &[&[u8]]) -> Option<Reply> {
-        self.send(words)?;
+    pub fn call(&mut self, args: &[&[u8]]) -> Option<Reply> {
+        self.send(args)?;
         self.receive().map(Reply::from)
     }
 
     /// Sends a command, and returns the [lines](Frame::lines) of its reply.
-    pub fn call_lines(&mut self, words: &[&str]) -> Option<Vec<String>> {
-        self.send(words)?;
+    pub fn call_lines(&mut self, args: &[&str]) -> Option<Vec<String>> {
+        self.send(args)?;
         Some(self.receive()?.lines())
     }
 
     /// Sends a command, and returns its reply if that is a bulk string.
-    pub fn call_bulk(&mut self, words: &[&str]) -> Option<String> {
-        self.send(words)?;
+    pub fn call_bulk(&mut self, args: &[&str]) -> Option<String> {
+        self.send(args)?;
         match self.receive()?.body {
             Body::Bytes(bytes) => Some(text(&bytes)),
             Body::None | Body::Frames(_) => None,
@@ -187,9 +187,9 @@ impl<S: Read + Write> Client<S> {
     }
 
     /// Sends a command that must succeed.
-    pub fn ask(&mut self, words: &[&[u8]]) -> Reply {
-        let reply = self.call(words).expect("a reply");
-        assert!(!matches!(reply, Reply::Error(_)), "{}: {reply:?}", words[0].escape_ascii());
+    pub fn ask(&mut self, args: &[&[u8]]) -> Reply {
+        let reply = self.call(args).expect("the server replies");
+        assert!(!matches!(reply, Reply::Error(_)), "{}: {reply:?}", args[0].escape_ascii());
         reply
     }
 
@@ -198,7 +198,7 @@ impl<S: Read + Write> Client<S> {
         let replies = commands.split(';').map(|command| {
             self.ask(&command.split_whitespace().map(str::as_bytes).collect::<Vec<_>>())
         });
-        replies.reduce(|_, last| last).expect("a command")
+        replies.reduce(|_, last| last).expect("at least one command")
     }
 }
 
@@ -209,7 +209,7 @@ mod tests {
     const NESTED: &[u8] = b"*3\r\n$4\r\na\r\nb\r\n$-1\r\n%1\r\n+key\r\n:7\r\n";
 
     #[test]
-    fn a_nested_reply_keeps_its_lines_and_values() {
+    fn nested_reply_is_parsed() {
         let frame = Frame::read(&mut &*NESTED).unwrap();
         assert_eq!(frame.lines(), ["*3", "$4", "a\r\nb", "$-1", "%1", "+key", ":7"]);
 
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn no_prefix_of_a_reply_is_a_reply() {
+    fn truncated_reply_is_unexpected_eof() {
         for len in 0..NESTED.len() {
             let error = Frame::read(&mut &NESTED[..len]).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof, "{len} bytes");

@@ -1,22 +1,22 @@
-//! Tests that run nodes with real sockets in their own process.
+//! Support for tests that run nodes on real sockets inside the test process.
 
 use std::net::TcpListener;
 use std::sync::Once;
 use std::time::{Duration, Instant};
 
-/// The limit of every wait, which only a test that hangs reaches. A mutant must fail its test
-/// within a minute.
+/// The timeout of every wait, which only a hanging test reaches. It is below a minute, because
+/// mutation testing requires a test to fail within that time.
 pub const PATIENCE: Duration = Duration::from_secs(45);
 
 /// Enough for dozens of concurrent clusters.
 const OPEN_FILES: u64 = 8_192;
 
-/// Raises the soft limit of open files as far as tests need. `cargo test` runs many in one process,
-/// and the default of macOS is 256.
+/// Raises the soft limit on open files. `cargo test` runs many tests in one process, and the
+/// default on macOS is only 256.
 pub fn raise_file_limit() {
     static RAISED: Once = Once::new();
     RAISED.call_once(|| {
-        rlimit::increase_nofile_limit(OPEN_FILES).expect("the limit of open files");
+        rlimit::increase_nofile_limit(OPEN_FILES).expect("raise the open file limit");
     });
 }
 
