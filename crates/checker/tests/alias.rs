@@ -3,7 +3,7 @@
 use checker::{Limits, Value, check_linearizable, generate};
 
 #[test]
-fn the_alias_exports_the_types_of_consistency() {
+fn alias_reexports_consistency() {
     let history = generate::register(&generate::Settings::default());
     let model = consistency::Register::new(Value::Nil);
     assert!(check_linearizable(&model, &history, &Limits::default(), &mut || true).holds());
