@@ -8,7 +8,7 @@ use transport::{NodeId, Process, Recover, RequestId};
 
 use crate::Backup;
 
-/// A replicated program. Its state counts the writes.
+/// A replicated program whose state is a counter of writes.
 pub trait Application: 'static {
     /// The process that the program runs in the crate `runtime`.
     type Process: Recover<Record: Clone> + 'static;
@@ -16,21 +16,22 @@ pub trait Application: 'static {
     /// The commands of its Raft log.
     type Command;
 
-    /// Whether a node without a name gets its ID and the addresses of all members from the
-    /// cluster. Otherwise the operator chooses the ID, and it knows only the initial members.
+    /// Whether a node that is configured by ID gets that ID, and the addresses of all members, from
+    /// the cluster. Otherwise the operator chooses the ID, and the node has only the addresses of
+    /// the initial members.
     const ASSIGNS_IDS: bool;
 
     /// The part of an address after the host name and a colon.
     const PORTS: &str;
 
-    /// Whether initial members can found a cluster from a [`Backup`].
+    /// Whether initial members can bootstrap a cluster from a [`Backup`].
     const RESTORES: bool = false;
 
-    /// The configuration of a process that starts.
+    /// Builds the configuration of a starting process.
     ///
     /// # Errors
     ///
-    /// Why the program rejects these options.
+    /// The program rejects these options.
     fn config(&self, launch: &Launch<'_>) -> Result<<Self::Process as Recover>::Config, String>;
 
     /// The newest cluster version that the program supports.
@@ -42,14 +43,15 @@ pub trait Application: 'static {
         address.to_owned()
     }
 
-    /// The request for an operation. `None`: the program has no more writes.
+    /// Builds the request for an operation. Returns `None` if the program has no writes left.
     fn request(
         &self,
         id: RequestId,
         operation: &Operation,
     ) -> Option<<Self::Process as Process>::Request>;
 
-    /// A request that the program makes for itself, about once a second. `address` is its own.
+    /// A request that the program submits to itself about once a second. `address` is the node's
+    /// own.
     fn periodic_request(
         _process: &Self::Process,
         _address: &str,
@@ -57,11 +59,11 @@ pub trait Application: 'static {
         None
     }
 
-    /// The outcome of the request that an event ends.
+    /// The outcome of the request that this event completes, if any.
     ///
     /// # Errors
     ///
-    /// The event says why the node has failed.
+    /// The event reports that the node has failed.
     fn outcome(
         event: <Self::Process as Process>::Event,
     ) -> Result<Option<(RequestId, Outcome)>, String>;
@@ -69,12 +71,12 @@ pub trait Application: 'static {
     /// The Raft node of a process.
     fn raft(process: &Self::Process) -> &Raft<Self::Command>;
 
-    /// Whether the cluster version that records removals is in force.
+    /// Whether the cluster version that records removals is active.
     fn retires_ids(_process: &Self::Process) -> bool {
         true
     }
 
-    /// Whether a handover continues although its request has ended.
+    /// Whether a leadership transfer is still in progress although its request has completed.
     fn is_handing_over(_process: &Self::Process) -> bool {
         false
     }
@@ -82,18 +84,19 @@ pub trait Application: 'static {
     /// The result of the program's readiness probe.
     fn is_ready(process: &Self::Process, is_disk_full: bool) -> bool;
 
-    /// The origin that a node with this backup and so many initial members gives to the runtime.
+    /// The origin value that a node passes to the runtime, given its backup and the number of
+    /// initial members.
     fn origin(&self, _backup: Backup, _initial_members: usize) -> u64 {
         0
     }
 
-    /// The documented cause that the text of a failure names, if any.
+    /// Maps the error message of a failed start to its documented cause, if any.
     #[must_use]
     fn start_failure(_reason: &str) -> Option<StartFailure> {
         None
     }
 
-    /// Whether the program keeps a database beside its log, from which a new cluster can begin.
+    /// Whether the program keeps a database beside its log, which a new cluster can import.
     fn has_database(&self) -> bool {
         false
     }
@@ -108,27 +111,27 @@ pub trait Application: 'static {
     }
 }
 
-/// The options of a node that has its ID.
+/// The startup options of a node whose ID is known.
 #[derive(Debug)]
 pub struct Launch<'a> {
-    /// Its ID, the initial members, and its timeouts.
+    /// The node's ID, the initial members, and the timeouts.
     pub raft: raft_core::Config,
-    /// Its own address.
+    /// The node's own address.
     pub address: &'a str,
-    /// The number of its data directory. A number that was never used is an empty directory.
+    /// The number of the node's data directory. An unused number denotes an empty directory.
     pub directory: u32,
-    /// Whether it begins a new cluster from the database in that directory.
+    /// Whether the node bootstraps a new cluster from the database in that directory.
     pub imports: bool,
-    /// The backup in its options, if it is an initial member.
+    /// The configured backup, if the node is an initial member.
     pub restore: Option<Backup>,
 }
 
 /// A documented reason why a program does not start.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum StartFailure {
-    /// It is told to import a database, and has none.
+    /// An import is configured, but there is no database.
     NothingToImport,
-    /// Its directory has the remains of a restore from another backup than the configured one.
+    /// The data directory contains the remains of a restore from a different backup.
     OtherBackup,
 }
 
@@ -137,7 +140,7 @@ pub enum StartFailure {
 pub enum Operation {
     /// Returns the number of writes, including this one.
     Write,
-    /// Returns the number of writes. It is linearizable.
+    /// A linearizable read of the number of writes.
     Read,
     /// Returns an ID for a new node at this address: see [`Application::ASSIGNS_IDS`].
     Reserve(String),
@@ -147,18 +150,18 @@ pub enum Operation {
     Promote(NodeId, String),
     /// Removes a member.
     Remove(NodeId),
-    /// Hands the leadership over before a stop.
+    /// Transfers leadership before a shutdown.
     HandOver,
 }
 
-/// The end of an [`Operation`].
+/// The outcome of an [`Operation`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Outcome {
-    /// It was executed, with this result or zero.
+    /// The operation was executed. The value is its result, or zero if it has none.
     Done(u64),
-    /// It was not executed and never will be, for this reason.
+    /// The operation was not executed and never will be, for this reason.
     NotExecuted(String),
-    /// It may have been executed, or may still be.
+    /// The operation may have been executed, or may still be.
     Unknown,
 }
 

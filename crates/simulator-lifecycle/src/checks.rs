@@ -1,7 +1,7 @@
-//! The invariants of the life cycle. The README has their table.
+//! Life-cycle invariants. The README lists them.
 //!
-//! They compare what nodes do with what the simulation knows: the true history of each cluster,
-//! and what has happened to each data directory. They never consult a node's files.
+//! They compare the behaviour of nodes with the simulation's ground truth: the history of each
+//! cluster and of each data directory. They never read a node's files.
 
 mod membership;
 mod watch;
@@ -12,13 +12,13 @@ use transport::environment::Change;
 use transport::{NodeId, RequestId, Token};
 
 use crate::coverage::{self, Undetectable};
+use crate::environment::Environment;
 use crate::network::Socket;
 use crate::process::Running;
 use crate::volume::Loss;
-use crate::world::World;
 use crate::{Operation, Outcome, StartFailure};
 
-/// The ticks of the operator before a node that has exited is started again.
+/// The delay before an exited node is restarted, in operator ticks.
 const RESTART_TICKS: u64 = 7;
 
 /// The true origin of a frame.
@@ -27,13 +27,13 @@ pub(crate) struct Sender {
     host: NodeId,
     cluster: usize,
     volume: u32,
-    /// Its newest durable record.
+    /// The sender's newest durable record.
     newest: Token,
-    /// Its ID, if it is a voter of its cluster and has its log.
+    /// The sender's node ID, if it is a voter of its cluster and its log is intact.
     member: Option<NodeId>,
 }
 
-impl World {
+impl Environment {
     pub(crate) fn sender(&self, host: NodeId) -> Sender {
         let (cluster, volume) = (self.cluster_of(host), &self.machine(host).volume);
         let is_voter = volume.owner.is_some_and(|node| self.clusters[cluster].has_voter(node));
@@ -44,7 +44,7 @@ impl World {
 
     /// Whether the guarantees of a cluster hold at this host.
     fn is_checked(&self, host: NodeId) -> bool {
-        !self.machine(host).volume.is_rival
+        !self.machine(host).volume.is_second_cluster
             && self.clusters[self.cluster_of(host)].exemption.is_none()
     }
 
@@ -56,7 +56,7 @@ impl World {
         }
     }
 
-    /// A process has its ID. `initial_members` is empty if it has joined by name.
+    /// Called when a process learns its node ID. `initial_members` is empty after a join by name.
     pub(crate) fn on_assignment(
         &mut self,
         host: NodeId,
@@ -72,10 +72,10 @@ impl World {
         if is_new && process.options.by_name {
             self.note(format!("{host} gets the ID {}", node.0));
             if !initial_members.is_empty() {
-                self.on_founding(host, &process.watch, &process.options);
+                self.on_bootstrap(host, &process.watch, &process.options);
             }
         }
-        self.clusters[cluster].note_address(node, &address);
+        self.clusters[cluster].record_address(node, &address);
     }
 
     pub(crate) fn on_begin(&mut self, host: NodeId) {
@@ -93,7 +93,7 @@ impl World {
         }
     }
 
-    /// A frame of a handshake or a query, or a pulse, is delivered.
+    /// Called when a control frame is delivered: a handshake, a query or a keepalive.
     pub(crate) fn on_control(
         &mut self,
         host: NodeId,
@@ -103,7 +103,7 @@ impl World {
         bytes: &[u8],
     ) {
         if sender.cluster != self.cluster_of(host) {
-            self.machine_mut(host).volume.has_met_foreigner = true;
+            self.machine_mut(host).volume.has_foreign_contact = true;
             return;
         }
         process.watch.on_control(socket, sender);
@@ -113,30 +113,32 @@ impl World {
             return;
         }
 
-        // A response counts. A call counts unless it may be a guess, or meant for another cluster.
-        let caller = self.machine(sender.host).process.as_ref().map(|it| &it.options);
+        // A response is evidence that the cluster exists. So is an inbound connection, unless its
+        // address may be a guess or it may be meant for another cluster.
+        let peer_options = self.machine(sender.host).process.as_ref().map(|it| &it.options);
         let is_evidence = if process.options.by_name {
-            let has_same_list = caller.is_some_and(|it| it.list == process.options.list);
-            let has_spoken = socket.has_dialled() || has_same_list && bytes.starts_with(b"QUERY ");
-            process.watch.has_heard_own_list |= has_same_list && has_spoken;
-            // A call comes too late while the decision to found is being written.
-            has_spoken && !machine.volume.is_syncing_files()
+            let has_same_list = peer_options.is_some_and(|it| it.list == process.options.list);
+            let has_contact = socket.has_dialled() || has_same_list && bytes.starts_with(b"QUERY ");
+            process.watch.has_seen_own_list |= has_same_list && has_contact;
+            // The contact comes too late if the decision to bootstrap is already being persisted.
+            has_contact && !machine.volume.is_syncing_files()
         } else {
-            process.watch.has_met_unaware_member |= !machine.volume.has_witness(sender.volume);
+            process.watch.has_seen_unaware_member |= !machine.volume.has_witness(sender.volume);
             let joined = self.machine(sender.host).joined_members.as_ref();
-            let peers = joined.or(caller.map(|options| &options.list));
+            let peers = joined.or(peer_options.map(|options| &options.list));
             let is_listed = peers.into_iter().flatten().any(|(_, it)| *it == machine.address);
-            // A single node waits for nobody, so it may found between a greeting and its rejection.
+            // A single node waits for no peer, so it may bootstrap between the first frame of a
+            // handshake and its rejection.
             let is_early = process.options.list.len() == 1 && process.watch.is_first_frame(socket);
             (socket.has_dialled() || is_listed && !is_early)
                 && machine.volume.has_witness(sender.volume)
         };
         if is_evidence {
-            process.watch.on_call_of_member();
+            process.watch.on_member_contact();
         }
     }
 
-    /// A node takes a message of node `from`.
+    /// Called when a node accepts a message from node `from`.
     pub(crate) fn on_message(
         &mut self,
         host: NodeId,
@@ -150,7 +152,7 @@ impl World {
                 return;
             }
             let (name, source) = (self.name(host), self.name(sender.host));
-            return self.violate("copy", format!("{name} takes a message of {source}"));
+            return self.violate("copy", format!("{name} accepts a message from {source}"));
         }
 
         let source = &self.machine(sender.host).volume;
@@ -159,21 +161,25 @@ impl World {
             if loss.witnesses.contains(&self.machine(host).volume.number) {
                 let (name, source) = (self.name(host), self.name(sender.host));
                 let detail = format!(
-                    "{name} takes a message of {source}, and has seen a record that it lost"
+                    "{name} accepts a message from {source}, which lost a record that it had seen"
                 );
                 return self.violate("lost-records", detail);
             }
 
-            // Two empty nodes can only found a cluster, which `on_founding` judges.
+            // Two empty nodes can only bootstrap a cluster, which `on_bootstrap` checks.
             let are_empty = source.members.is_none() && self.machine(host).volume.members.is_none();
-            if loss.has_lost_records && !are_empty && !source.has_seen_cluster && !source.is_rival {
+            if loss.has_lost_records
+                && !are_empty
+                && !source.has_seen_cluster
+                && !source.is_second_cluster
+            {
                 self.exempt(cluster, Undetectable::LostRecords);
             }
         }
         process.watch.on_message(from, sender);
     }
 
-    /// A leader dials an address.
+    /// Called when a leader dials an address.
     pub(crate) fn on_dial(&mut self, host: NodeId, address: &str) {
         let former_domain = self.clusters[self.cluster_of(host)].former_domain;
         if former_domain.is_some_and(|domain| address.contains(domain)) {
@@ -182,11 +188,11 @@ impl World {
         }
     }
 
-    /// A leader begins a step of an admission by name.
+    /// Called when a leader begins a step of admitting a node that joins by name.
     pub(crate) fn on_change(&mut self, host: NodeId, change: &Change) {
         self.note(format!("{host} admits: {change:?}"));
         let cluster = self.cluster_of(host);
-        if self.machine(host).volume.is_rival {
+        if self.machine(host).volume.is_second_cluster {
             return self.exempt(cluster, Undetectable::SecondCluster);
         }
 
@@ -202,19 +208,21 @@ impl World {
             return;
         };
         let pair = [cluster, self.cluster_of(joiner)];
-        if pair.iter().all(|&it| self.clusters[it].is_merged) || self.is_misled(joiner, cluster) {
+        if pair.iter().all(|&it| self.clusters[it].is_merged)
+            || self.has_undetectable_wrong_list(joiner, cluster)
+        {
             for cluster in pair {
                 self.clusters[cluster].is_merged = true;
                 self.exempt(cluster, Undetectable::WrongCluster);
             }
         } else {
             let (name, joiner) = (self.name(host), self.name(joiner));
-            self.violate("copy", format!("{name} admits {joiner}, which is of another cluster"));
+            self.violate("copy", format!("{name} admits {joiner} from another cluster"));
         }
     }
 
-    /// Whether a node cannot tell that its list leads into another cluster than its own.
-    fn is_misled(&self, host: NodeId, other: usize) -> bool {
+    /// Whether a node's member list points to the cluster `other`, and the node cannot detect that.
+    fn has_undetectable_wrong_list(&self, host: NodeId, other: usize) -> bool {
         let Some(Running { options, .. }) = &self.machine(host).process else {
             return false;
         };
@@ -222,10 +230,10 @@ impl World {
         let has_same_list = options.list == self.clusters[other].options.list;
         options.cluster_id.is_none()
             && self.hosts_of(other).into_iter().any(is_listed)
-            && (has_same_list || self.machine(host).volume.has_sought_foreigner)
+            && (has_same_list || self.machine(host).volume.has_dialled_foreign)
     }
 
-    /// The runtime has ended a process, or has not started it.
+    /// Called when the runtime terminates a process or fails to start it.
     pub(crate) fn on_exit(&mut self, host: NodeId, watch: &Watch, error: Error) {
         let (cluster, name) = (self.cluster_of(host), self.name(host));
         self.note(format!("{name} exits: {error}"));
@@ -239,14 +247,17 @@ impl World {
         let situation = match error {
             Error::Io { .. } | Error::Removed { .. } | Error::WouldFound { .. } => None,
             Error::PeerRolledBack { .. } => Some(coverage::WITNESS_EXIT),
-            Error::OtherFolder { .. } if volume.is_rival => Some(coverage::RIVAL_EXIT),
-            _ if volume.has_met_foreigner && volume.is_intact() => Some(coverage::FOREIGN_EXIT),
+            Error::OtherFolder { .. } if volume.is_second_cluster => {
+                Some(coverage::SECOND_CLUSTER_EXIT)
+            }
+            _ if volume.has_foreign_contact && volume.is_intact() => Some(coverage::FOREIGN_EXIT),
             _ => Some(coverage::CONFLICT_EXIT),
         };
-        // These two have acknowledged writes that nobody else has.
-        let is_stored = matches!(situation, Some(coverage::WITNESS_EXIT | coverage::RIVAL_EXIT))
-            && !volume.is_full
-            && volume.members.is_some();
+        // In these two cases, the node holds the only copy of acknowledged writes.
+        let is_stored =
+            matches!(situation, Some(coverage::WITNESS_EXIT | coverage::SECOND_CLUSTER_EXIT))
+                && !volume.is_full
+                && volume.members.is_some();
         situation.into_iter().for_each(|situation| self.coverage.count(situation));
 
         let machine = self.machine_mut(host);
@@ -267,29 +278,30 @@ impl World {
         machine.exit = Some(error).filter(|error| !matches!(error, Error::Io { .. }));
     }
 
-    /// Whether the documented cause of an exit is true.
+    /// Whether the documented cause of an exit actually applies.
     fn has_cause(&self, host: NodeId, error: &Error) -> bool {
         let (cluster, machine) = (self.cluster_of(host), self.machine(host));
         let is_removed =
             machine.node().is_some_and(|it| self.clusters[cluster].removed.contains(&it));
 
-        // Another cluster can stop only a new node with an ID, or a single server without a stated one.
+        // A foreign cluster may terminate only a new node that is configured by ID, or a single
+        // server without a configured cluster ID.
         let history = &self.clusters[cluster];
-        let is_called = machine.volume.has_met_foreigner;
+        let is_contacted = machine.volume.has_foreign_contact;
         let is_new =
             machine.id.is_some() && (machine.volume.members.is_none() || !history.is_founded());
-        let is_unstated_single = history.options.list.len() == 1
+        let is_single_without_id = history.options.list.len() == 1
             && history.member_ids().len() == 1
             && history.options.cluster_id.is_none();
 
         match error {
             Error::Io { .. } => machine.volume.is_full,
             Error::OtherFolder { .. } | Error::OtherHistory { .. } | Error::Stranger { .. }
-                if is_called && is_new =>
+                if is_contacted && is_new =>
             {
                 true
             }
-            Error::OtherFolder { .. } if is_called && is_unstated_single => true,
+            Error::OtherFolder { .. } if is_contacted && is_single_without_id => true,
             Error::Removed { .. } => is_removed,
             Error::PeerRolledBack { peer, .. } => {
                 self.host_of(cluster, *peer).is_none_or(|it| !self.machine(it).volume.is_intact())
@@ -305,7 +317,7 @@ impl World {
         }
     }
 
-    /// The application has ended a process, or has not started it.
+    /// Called when the application terminates a process or fails to start it.
     pub(crate) fn on_failure(&mut self, host: NodeId, reason: &str) {
         let detail = format!("{} fails: {reason}", self.name(host));
         self.machine_mut(host).idle_ticks = RESTART_TICKS;
@@ -324,7 +336,7 @@ impl World {
         }
     }
 
-    /// Takes the outcome of a request, unless its client has given up.
+    /// Records the outcome of a request, unless its client has timed out.
     pub(crate) fn end_request(&mut self, id: RequestId, outcome: &Outcome) {
         let Some(request) = self.requests.remove(&id) else {
             return;
@@ -348,33 +360,33 @@ impl World {
                 self.clusters[request.cluster].writes.possible -= 1;
             }
             (Operation::Add(node, _) | Operation::Promote(node, _), Outcome::NotExecuted(_)) => {
-                self.clusters[request.cluster].orders.entry(*node).or_default().additions -= 1;
-                self.check_orders(request.cluster, *node);
+                self.clusters[request.cluster].changes.entry(*node).or_default().additions -= 1;
+                self.check_change_was_requested(request.cluster, *node);
             }
             (Operation::Add(node, _) | Operation::Promote(node, _), Outcome::Done(_)) => {
-                let orders = self.clusters[request.cluster].orders.entry(*node).or_default();
-                orders.completed_additions += 1;
+                let changes = self.clusters[request.cluster].changes.entry(*node).or_default();
+                changes.completed_additions += 1;
             }
             (Operation::Remove(node), Outcome::NotExecuted(_)) => {
-                self.clusters[request.cluster].orders.entry(*node).or_default().removals -= 1;
-                self.check_orders(request.cluster, *node);
+                self.clusters[request.cluster].changes.entry(*node).or_default().removals -= 1;
+                self.check_change_was_requested(request.cluster, *node);
             }
             _ => {}
         }
     }
 
-    /// Checks that the responses of a cluster are those of one counter.
+    /// Checks that the responses of a cluster are consistent with a single counter.
     fn check_count(&mut self, host: NodeId, operation: &Operation, before: u64, count: u64) {
         let cluster = self.cluster_of(host);
         let writes = &mut self.clusters[cluster].writes;
         let is_write = *operation == Operation::Write;
-        let twin = if is_write { writes.acknowledged.insert(count, host) } else { None };
+        let duplicate = if is_write { writes.acknowledged.insert(count, host) } else { None };
         writes.newest = writes.newest.max(count);
 
-        let (rule, why) = if count < before + u64::from(is_write) {
+        let (rule, reason) = if count < before + u64::from(is_write) {
             ("lost-write", format!("an earlier response had counted {before}"))
-        } else if let Some(twin) = twin {
-            ("lost-write", format!("{twin} has acknowledged another write with that count"))
+        } else if let Some(duplicate) = duplicate {
+            ("lost-write", format!("{duplicate} has acknowledged another write with that count"))
         } else if count > writes.possible {
             ("not-executed", format!("at most {} may have been executed", writes.possible))
         } else {
@@ -383,7 +395,8 @@ impl World {
             return;
         };
         let (name, state) = (self.name(host), self.describe(cluster));
-        let detail = format!("a {operation} at {name} counts {count} writes, but {why}\n{state}");
+        let detail =
+            format!("a {operation} at {name} counts {count} writes, but {reason}\n{state}");
         self.violate(rule, detail);
     }
 }

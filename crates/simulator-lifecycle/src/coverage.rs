@@ -1,4 +1,4 @@
-//! Coverage counters, and the situations that nobody can detect.
+//! Coverage counters, and the undetectable situations in which the invariants do not apply.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ pub(crate) const MEMBER_ADDED: &str = "node added";
 pub(crate) const MEMBER_REMOVED: &str = "node removed";
 pub(crate) const CONFLICT_EXIT: &str = "exit of a node that has lost records";
 pub(crate) const WITNESS_EXIT: &str = "exit with the last copy of lost writes";
-pub(crate) const RIVAL_EXIT: &str = "exit of a sole initial member with a second cluster";
+pub(crate) const SECOND_CLUSTER_EXIT: &str = "exit of a sole initial member with a second cluster";
 pub(crate) const GRACEFUL_STOP: &str = "graceful stop";
 pub(crate) const LOST_DISK: &str = "lost data directory";
 pub(crate) const ROLLBACK: &str = "rolled-back data directory";
@@ -21,13 +21,13 @@ pub(crate) const IMPORT: &str = "import";
 pub(crate) const REMOVAL_DURING_JOIN: &str = "removal during a join";
 pub(crate) const REUSED_ADDRESS: &str = "address reused by another cluster";
 pub(crate) const FOREIGN_EXIT: &str = "exit because of another cluster";
-pub(crate) const RIVAL: &str = "second cluster of a sole initial member";
+pub(crate) const SECOND_CLUSTER: &str = "second cluster of a sole initial member";
 pub(crate) const UNDONE_MOVE: &str = "return to an old address";
 pub(crate) const RESTORE: &str = "cluster founded from a backup";
 pub(crate) const ABANDONED: &str = "abandoned cluster";
 pub(crate) const QUORUM_LOST: &str = "life cycle without a majority of intact disks";
 
-/// The situations that a hundred runs reach.
+/// The situations that are expected to occur within 100 runs.
 pub const SITUATIONS: [&str; 12] = [
     RECOVERED,
     MEMBER_ADDED,
@@ -46,11 +46,12 @@ pub const SITUATIONS: [&str; 12] = [
 /// The exemptions from the invariants: "Undetectable situations" in `runtime/docs/identity.md`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Undetectable {
-    /// A node has lost records, and meets a peer that knows of none of them.
+    /// A node has lost records, and connects to a peer that has seen none of them.
     LostRecords,
-    /// All initial members are empty, have no stated cluster ID, and hear from no member.
+    /// All initial members are empty, have no configured cluster ID, and reach no member.
     SecondCluster,
-    /// By name and without a stated cluster ID, the list of an empty node leads only into another cluster.
+    /// An empty node is configured by name and without a cluster ID, and its member list points
+    /// only to another cluster.
     WrongCluster,
 }
 

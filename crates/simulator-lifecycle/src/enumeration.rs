@@ -1,4 +1,4 @@
-//! The enumeration: runs a selection of the short sequences, and reports those that fail.
+//! Exhaustive testing: runs a selection of short action sequences, and reports those that fail.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,14 +6,14 @@ use std::fmt;
 use crate::sequence::Sequence;
 use crate::{Plan, Simulation};
 
-/// The greatest depths whose lists fit in memory.
+/// The maximum depths at which the list of all sequences fits in memory.
 const RUNNING_DEPTH_MAX: usize = 4;
 const FOUNDING_DEPTH_MAX: usize = 6;
 
-/// The failures after which an enumeration stops.
+/// The number of failures after which an enumeration stops.
 const FAILURES_MAX: usize = 200;
 
-/// The result of an enumeration. It prints as a report.
+/// The result of an enumeration. `Display` formats it as a report.
 #[derive(Debug, Default)]
 pub struct Enumeration {
     sequences: u64,
@@ -21,11 +21,11 @@ pub struct Enumeration {
     situations: BTreeMap<&'static str, u64>,
     /// A line for each sequence that has failed.
     failures: Vec<String>,
-    /// The details of the first of them.
+    /// The details of the first failure.
     evidence: String,
 }
 
-/// A text that selects no sequence.
+/// The error for a selection that matches no sequence.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct BadSelection(String);
 
@@ -35,7 +35,7 @@ impl Enumeration {
     ///
     /// # Errors
     ///
-    /// The text selects no sequence.
+    /// `selection` matches no sequence.
     pub fn run(
         selection: &str,
         command: &str,
@@ -72,7 +72,8 @@ impl Enumeration {
         sequence: &Sequence,
         keeps_timeline: bool,
     ) -> Result<(), String> {
-        // Latencies and leaders vary between sequences, but not between two runs of one.
+        // Derive the seed from the name: latencies and leaders vary between sequences, but each
+        // sequence is reproducible.
         let mix = |seed: u64, byte| seed.wrapping_mul(31).wrapping_add(u64::from(byte));
         let seed = sequence.to_string().bytes().fold(0, mix);
 
@@ -92,7 +93,7 @@ impl Enumeration {
 
 fn select(selection: &str) -> Option<Vec<Sequence>> {
     let mut parts = selection.splitn(3, ':');
-    let (is_founding, depth_max) = match parts.next()? {
+    let (is_bootstrap, depth_max) = match parts.next()? {
         "running" => (false, RUNNING_DEPTH_MAX),
         "founding" => (true, FOUNDING_DEPTH_MAX),
         _ => return Some(vec![Sequence::named(selection)?]),
@@ -103,7 +104,7 @@ fn select(selection: &str) -> Option<Vec<Sequence>> {
     let shards: usize = shards.parse().ok()?;
     let shard: usize = shard.parse().ok().filter(|shard| (1..=shards).contains(shard))?;
 
-    let all = Sequence::all(is_founding, depth);
+    let all = Sequence::all(is_bootstrap, depth);
     (shard <= all.len()).then(|| all.into_iter().skip(shard - 1).step_by(shards).collect())
 }
 
@@ -138,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shards_add_up_to_the_list() {
+    fn shards_cover_all_sequences() {
         let len = |selection| select(selection).unwrap().len();
         assert_eq!(len("running:1:1/2") + len("running:1:2/2"), len("running:1"));
     }

@@ -10,35 +10,35 @@ use transport::{
     Context, Describe, Input, NodeId, Process, Recover, RequestId, Stored, Summary, Time,
 };
 
+use crate::environment::Environment;
 use crate::network::TICK;
 use crate::process::{Running, Step, Stimulus};
-use crate::world::World;
 use crate::{Operation, Outcome, Packet};
 
-/// A simulated host. A crash of it is a power failure.
+/// A simulated host. A simulator crash of the host models a power failure.
 #[derive(Debug)]
 pub struct Host {
     config: HostConfig,
-    /// When its sockets need their next tick.
+    /// The time of the next tick of the host's sockets.
     tick_at: Option<Time>,
     deadline: Option<Time>,
 }
 
-/// The place of a [`Host`] in a [`Simulation`](crate::Simulation).
+/// Identifies a [`Host`] within a [`Simulation`](crate::Simulation).
 #[derive(Clone)]
 pub struct HostConfig {
     pub(crate) id: NodeId,
-    pub(crate) world: Rc<RefCell<World>>,
+    pub(crate) env: Rc<RefCell<Environment>>,
 }
 
 /// An input of a [`Host`] from its operator or a client.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Command {
-    /// Starts the program, unless it runs.
+    /// Starts the program, unless it is already running.
     Start,
-    /// Stops it gracefully.
+    /// Stops the program gracefully.
     Stop,
-    /// Passes a request to it.
+    /// Submits a request to the program.
     Request(RequestId, Operation),
     /// Sends the packets for connections that the operator has closed.
     Flush,
@@ -60,47 +60,47 @@ impl Process for Host {
     type Record = ();
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let (host, world) = (self.config.id, &mut *self.config.world.borrow_mut());
-        let listener = world.machines[host.0 as usize].process.as_ref().map(Running::listener);
+        let (host, env) = (self.config.id, &mut *self.config.env.borrow_mut());
+        let listener = env.machines[host.0 as usize].process.as_ref().map(Running::listener);
         let mut arrivals = VecDeque::new();
         let mut stimulus = Stimulus::None;
         match input {
             Input::Start | Input::Request(Command::Flush) => {}
             Input::Message { message, .. } => {
-                world.network.receive(message, listener, &mut arrivals);
+                env.network.receive(message, listener, &mut arrivals);
             }
             Input::Wake => {
                 if self.tick_at.take_if(|at| *at <= cx.now()).is_some() {
-                    world.network.tick(host, listener, &mut arrivals);
+                    env.network.tick(host, listener, &mut arrivals);
                 }
                 stimulus = Stimulus::Wake;
             }
             Input::Durable(token) => stimulus = Stimulus::Synced(token),
-            Input::Request(Command::Start) => Step { world, host, cx }.start(),
+            Input::Request(Command::Start) => Step { env, host, cx }.start(),
             Input::Request(Command::Stop) => stimulus = Stimulus::Stop,
-            // The request may have waited at a paused host, for a process that is gone.
+            // The request may have been queued at a paused host whose process has since exited.
             Input::Request(Command::Request(id, operation)) => {
                 if listener.is_none() {
-                    world.end_request(id, &Outcome::NotExecuted("nothing runs".to_owned()));
-                } else if world.requests.contains_key(&id) {
+                    env.end_request(id, &Outcome::NotExecuted("nothing runs".to_owned()));
+                } else if env.requests.contains_key(&id) {
                     stimulus = Stimulus::Request(id, operation);
                 }
             }
         }
-        Step { world, host, cx }.run(stimulus, arrivals);
+        Step { env, host, cx }.run(stimulus, arrivals);
 
-        while let Some((target, packet)) = world.network.next_packet(host) {
+        while let Some((target, packet)) = env.network.next_packet(host) {
             cx.send_early(target, packet);
         }
-        for note in world.notes.drain(..) {
+        for note in env.notes.drain(..) {
             cx.emit_early(Event::Note(note));
         }
-        if world.violation.is_some() {
+        if env.violation.is_some() {
             cx.emit_early(Event::Violation);
         }
 
-        let process = world.machine(host).process.as_ref();
-        if process.is_some() || world.network.is_active(host) {
+        let process = env.machine(host).process.as_ref();
+        if process.is_some() || env.network.is_active(host) {
             self.tick_at.get_or_insert(cx.now() + TICK);
         }
         self.deadline = process.and_then(Running::deadline).into_iter().chain(self.tick_at).min();
@@ -117,7 +117,7 @@ impl Recover for Host {
 
     fn recover(config: &HostConfig, records: Vec<Stored<()>>) -> Result<Self, Infallible> {
         let synced_to = records.last().map(|stored| stored.token).unwrap_or_default();
-        config.world.borrow_mut().machine_mut(config.id).volume.settle(synced_to);
+        config.env.borrow_mut().machine_mut(config.id).volume.settle(synced_to);
         Ok(Self { config: config.clone(), tick_at: None, deadline: None })
     }
 }
@@ -136,14 +136,14 @@ impl Describe for Host {
         }
     }
 
-    /// The operator puts events into the timeline.
+    /// Returns `None`, because the operator adds events to the timeline.
     fn event(_: &Event) -> Option<String> {
         None
     }
 
     fn summary(&self) -> Summary {
-        let world = self.config.world.borrow();
-        world.machine(self.config.id).process.as_ref().map(Running::summary).unwrap_or_default()
+        let env = self.config.env.borrow();
+        env.machine(self.config.id).process.as_ref().map(Running::summary).unwrap_or_default()
     }
 }
 

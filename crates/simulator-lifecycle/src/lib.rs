@@ -13,6 +13,8 @@ pub use coverage::{Coverage, SITUATIONS};
 mod enumeration;
 pub use enumeration::{BadSelection, Enumeration};
 
+mod environment;
+
 mod host;
 pub use host::{Command, Event, Host, HostConfig};
 
@@ -39,5 +41,3 @@ mod simulation;
 pub use simulation::Simulation;
 
 mod volume;
-
-mod world;

@@ -1,14 +1,14 @@
-//! TCP connections on the simulator's network, which loses, repeats and reorders packets.
+//! TCP connections on the simulator's network, which drops, duplicates and reorders packets.
 //!
-//! Each direction of a connection is a queue that both ends share. A packet only names a position
-//! in that queue, and its arrival delivers everything up to there. So a stream is ordered and
-//! complete, or it breaks, and acknowledgements cost no events.
+//! Each direction of a connection is a queue that both ends share. A packet carries only a position
+//! in that queue, and its arrival delivers everything up to that position. A stream is therefore
+//! ordered and complete until it breaks, and acknowledgements need no events.
 //!
-//! | at each tick, an end | then |
+//! | state of a socket | action at each tick |
 //! |---|---|
-//! | has undelivered items | it sends its packet again, also after it was closed |
-//! | has had them for five seconds, or the other end has been closed that long | it breaks |
-//! | is held by a proxy, and the delay is over | its process accepts it, with the frames that waited |
+//! | undelivered items | retransmit, even after a close |
+//! | undelivered items, or a closed peer, for five seconds | break the connection |
+//! | held by a proxy whose delay has expired | accept, and deliver the queued frames |
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub(crate) const TICK: Duration = Duration::from_millis(200);
 /// The user timeout and the keepalive timeout of the runtime's sockets.
 const SILENT_TICKS_MAX: u32 = 25;
 
-/// One end of a connection. The end that has dialled has an even number, and its peer the next.
+/// One end of a connection. The dialling end has an even number, and its peer has the next number.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
 pub(crate) struct Socket(u32);
 
@@ -54,7 +54,7 @@ enum Item<F> {
 enum State {
     /// The first packet has not arrived.
     Unknown,
-    /// A proxy has accepted the connection, and passes it on after so many ticks.
+    /// A proxy has accepted the connection, and forwards it after this many ticks.
     Held(u32),
     Open,
     Closed,
@@ -80,9 +80,9 @@ pub(crate) struct Network<F> {
 /// The sockets of one host.
 #[derive(Clone, Default)]
 struct Stack {
-    /// Those that are open, or have undelivered items.
+    /// The sockets that are open or have undelivered items.
     active: Vec<Socket>,
-    /// Those that must send a packet at the end of the step.
+    /// The sockets that must send a packet at the end of the step.
     unsent: Vec<Socket>,
     /// The delay of the next connection to this host, in ticks.
     proxy_ticks: Option<u32>,
@@ -113,7 +113,7 @@ impl<F> Network<F> {
         Self { ends: Vec::new(), addresses: Vec::new(), hosts: vec![Stack::default(); hosts] }
     }
 
-    /// Opens a connection to `address`, which leads to `target`.
+    /// Opens a connection to `address`, which resolves to `target`.
     pub(crate) fn dial(&mut self, source: NodeId, target: NodeId, address: &str) -> Socket {
         let socket = Socket(self.ends.len() as u32);
         for (host, state) in [(source, State::Open), (target, State::Unknown)] {
@@ -155,7 +155,7 @@ impl<F> Network<F> {
         }
     }
 
-    /// Forgets the sockets of a host without power. Its peers get no notice.
+    /// Drops the sockets of a host after a power failure. Its peers are not notified.
     pub(crate) fn crash(&mut self, host: NodeId) {
         for socket in self.stack(host).active.clone() {
             self.close(socket);
@@ -163,19 +163,19 @@ impl<F> Network<F> {
         *self.stack(host) = Stack::default();
     }
 
-    /// Breaks the connection of a socket. Both ends learn of it at their next tick.
+    /// Resets the connection of a socket. Both ends detect this at their next tick.
     pub(crate) fn reset(&mut self, socket: Socket) {
         for socket in [socket, socket.peer()] {
             self.end_mut(socket).is_reset = true;
         }
     }
 
-    /// Puts a proxy before the next connection to `host`.
+    /// Routes the next connection to `host` through a delaying proxy.
     pub(crate) fn delay_next(&mut self, host: NodeId, delay: Duration) {
         self.stack(host).proxy_ticks = Some(delay.div_duration_f32(TICK) as u32);
     }
 
-    /// Takes a packet. `listener` is the address at which a process of the receiver listens.
+    /// Handles a packet. `listener` is the address on which the receiving host listens, if any.
     pub(crate) fn receive(
         &mut self,
         packet: Packet,
@@ -198,7 +198,7 @@ impl<F> Network<F> {
 
         match self.end(socket).state {
             State::Open => self.deliver(socket, packet.position, arrivals),
-            // The sender learns of the close, as from a reset.
+            // Notify the sender of the close, like a TCP reset.
             State::Closed if self.is_open(packet.source) => self.mark_unsent(socket),
             State::Closed | State::Unknown | State::Held(_) => {}
         }
@@ -239,12 +239,12 @@ impl<F> Network<F> {
         self.end(socket).host
     }
 
-    /// Whether a host needs its ticks.
+    /// Whether a host has sockets that need ticks.
     pub(crate) fn is_active(&self, host: NodeId) -> bool {
         !self.hosts[host.0 as usize].active.is_empty()
     }
 
-    /// The open connections that others have dialled to a host.
+    /// The open inbound connections of a host.
     pub(crate) fn inbound(&self, host: NodeId) -> Vec<Socket> {
         let sockets = self.hosts[host.0 as usize].active.iter().copied();
         sockets.filter(|&socket| !socket.has_dialled() && self.is_open(socket)).collect()
@@ -266,7 +266,8 @@ impl<F> Network<F> {
         true
     }
 
-    /// Ends the delay of a proxy. If the dialler has given up, that becomes known only later.
+    /// Ends the delay of a proxy. If the dialler has closed meanwhile, the close is delivered
+    /// later.
     fn release(
         &mut self,
         socket: Socket,
@@ -288,7 +289,7 @@ impl<F> Network<F> {
     ) {
         let source = self.end_mut(socket.peer());
         while source.delivered < position {
-            let item = source.outgoing.pop_front().expect("a packet names only queued items");
+            let item = source.outgoing.pop_front().expect("a packet refers only to queued items");
             source.delivered += 1;
             source.silent_ticks = 0;
             match item {
@@ -371,7 +372,7 @@ mod tests {
         arrivals.into_iter().map(name).collect()
     }
 
-    /// Delivers the packets of a host, and returns what their receiver gets.
+    /// Delivers the packets of a host, and returns the arrivals at their receiver.
     fn flush(network: &mut Network<&'static str>, host: NodeId) -> Vec<&'static str> {
         let mut arrivals = VecDeque::new();
         while let Some((_, packet)) = network.next_packet(host) {
@@ -395,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_is_ordered_and_complete_although_packets_are_lost_or_late() {
+    fn stream_survives_packet_loss_and_reordering() {
         let (mut network, socket) = connected();
         network.send(socket, "first");
         let (_, late) = network.next_packet(DIALLER).unwrap();
@@ -410,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_to_another_address_of_the_host_is_refused() {
+    fn connection_to_wrong_address_is_refused() {
         let mut network = Network::new(2);
         network.dial(DIALLER, LISTENER, "old:1");
         assert!(flush(&mut network, DIALLER).is_empty());
@@ -418,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn a_power_failure_of_the_peer_shows_only_after_the_timeout() {
+    fn peer_crash_is_detected_by_timeout() {
         let (mut network, _) = connected();
         network.crash(LISTENER);
         assert!(flush(&mut network, LISTENER).is_empty());
@@ -427,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_delivers_a_handshake_that_its_dialler_has_given_up() {
+    fn proxy_delivers_handshake_after_dialler_closes() {
         let mut network = Network::new(2);
         network.delay_next(LISTENER, 3 * TICK);
         let socket = network.dial(DIALLER, LISTENER, ADDRESS);

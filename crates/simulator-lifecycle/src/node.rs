@@ -56,13 +56,13 @@ pub(crate) trait Node {
 }
 
 pub(crate) enum Input<'a> {
-    /// The first one starts the process.
+    /// A timer wake-up. The first wake-up starts the process.
     Wake,
     Message(NodeId, Message),
     Durable(Token),
     Request(RequestId, &'a Operation),
     Change(&'a Change),
-    /// With the node's own address.
+    /// Submits the periodic request. Contains the node's own address.
     Periodic(&'a str),
 }
 
@@ -82,13 +82,13 @@ pub(crate) struct Progress {
     pub(crate) last: Index,
     pub(crate) commit: Index,
     pub(crate) applied: Index,
-    /// The entry with the newest members.
+    /// The index of the newest configuration entry.
     pub(crate) members_since: Index,
 }
 
 pub(crate) struct Installed<A>(pub(crate) A);
 
-struct Driven<A: Application> {
+struct DriverNode<A: Application> {
     program: Rc<Installed<A>>,
     driver: Driver<A::Process>,
 }
@@ -112,7 +112,7 @@ impl<A: Application> Program for Installed<A> {
         let config = self.0.config(launch)?;
         let driver = Driver::<A::Process>::recover(launch.raft.id(), &config, records, seed);
         let driver = driver.map_err(|error| error.to_string())?;
-        Ok(Box::new(Driven { program: self, driver }))
+        Ok(Box::new(DriverNode { program: self, driver }))
     }
 
     fn assigns_ids(&self) -> bool {
@@ -152,7 +152,7 @@ impl<A: Application> Program for Installed<A> {
     }
 }
 
-impl<A: Application> Driven<A> {
+impl<A: Application> DriverNode<A> {
     fn output_of(event: <A::Process as Process>::Event) -> Option<Output> {
         if let Some(outcome) = A::Process::change_outcome(&event) {
             return Some(Output::Changed(outcome));
@@ -164,8 +164,8 @@ impl<A: Application> Driven<A> {
     }
 }
 
-impl<A: Application> Node for Driven<A> {
-    /// An error says why a request was not taken.
+impl<A: Application> Node for DriverNode<A> {
+    /// Returns the reason as an error if the input is rejected.
     fn step(&mut self, input: Input<'_>, now: Now) -> Result<(), String> {
         let process = self.driver.process();
         let request = match input {

@@ -6,28 +6,28 @@ use serde::{Deserialize, Serialize};
 use simulator::Settings;
 use transport::{Choose, Time};
 
-use crate::sequence::{Foreigner, Sequence};
+use crate::sequence::{ForeignNode, Sequence};
 
-/// The length of the chaos phase. Handshakes, pulses and joins each take about a second.
+/// The length of the chaos phase. Handshakes, keepalives and joins each take about a second.
 const CHAOS: Duration = Duration::from_secs(24);
 
-/// How long a cluster may take to recover after the faults, with the steps of its operator.
+/// How long a cluster may take to recover after the faults, including the operator's repairs.
 pub(crate) const RECOVERY_MAX: Duration = Duration::from_secs(60);
 
 /// Hosts beyond the size of the cluster: for a join, and for a copy of three nodes.
 const SPARE_HOSTS: u32 = 1;
 const COPY_HOSTS: u32 = 3;
 
-/// The cluster of one run, and what may happen to it.
+/// The cluster of one run, and the actions that are enabled.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
     /// Whether nodes are configured by name. Otherwise they have IDs with addresses.
     pub(crate) by_name: bool,
     pub(crate) initial_members: u32,
-    /// The nodes that are added right after the first start.
+    /// The number of nodes that are added right after the first start.
     pub(crate) added_members: u32,
-    /// Whether the operator states the cluster ID in the configuration, once there is one.
+    /// Whether the operator adds the cluster ID to the configuration once the cluster has one.
     pub(crate) states_cluster_id: bool,
     /// Whether a majority of the disks may be lost or rolled back.
     pub(crate) is_reckless: bool,
@@ -36,9 +36,9 @@ pub struct Plan {
     pub(crate) action_interval_ms: u64,
     /// The election timeout of the nodes.
     pub election_timeout_ms: u64,
-    /// The entries after which a snapshot is due.
+    /// The number of log entries that triggers a snapshot.
     pub snapshot_entries: u64,
-    /// The steps that take the place of random actions.
+    /// A script that replaces the random actions.
     #[serde(skip)]
     pub(crate) sequence: Option<Sequence>,
 }
@@ -93,14 +93,14 @@ impl Action {
 }
 
 impl Plan {
-    /// Whether a campaign spends this seed on a life cycle: one in four.
+    /// Whether a campaign uses this seed for a life-cycle run. One seed in four does.
     #[must_use]
     pub const fn is_due(seed: u64) -> bool {
         seed % 4 == 2
     }
 
-    /// Draws a plan. It has a random subset of the actions, so that pairs of them meet without the
-    /// noise of all others.
+    /// Draws a plan with a random subset of the actions (swarm testing), so that pairs of actions
+    /// interact without interference from all the others.
     pub fn draw(choices: &mut dyn Choose) -> Self {
         let mut actions = Action::ALL.to_vec();
         actions.retain(|_| choices.choose(3) == 1);
@@ -137,7 +137,7 @@ impl Plan {
         }
     }
 
-    /// The plan without one of its actions, if it has so many.
+    /// The plan without the action at `position`, or `None` if that is out of range.
     #[must_use]
     pub fn without_action(&self, position: usize) -> Option<Self> {
         let mut plan = self.clone();
@@ -153,17 +153,17 @@ impl Plan {
         }
 
         let reuses = self.actions.contains(&Action::ReuseAddress);
-        let foreigners = if reuses { Foreigner::Empty.hosts() } else { 0 };
+        let foreign_hosts = if reuses { ForeignNode::Empty.hosts() } else { 0 };
         let copies = if self.actions.contains(&Action::Fork) { COPY_HOSTS } else { 0 };
-        (self.initial_members + self.added_members).max(3) + SPARE_HOSTS + copies.max(foreigners)
+        (self.initial_members + self.added_members).max(3) + SPARE_HOSTS + copies.max(foreign_hosts)
     }
 
-    /// Stretches settings and their fault plan to the time scale of a life cycle.
+    /// Scales settings and their fault plan to the duration of a life-cycle run.
     pub fn adapt(settings: &mut Settings) {
         let nanos = |duration| (Time::ZERO + duration).as_nanos();
         let scale = nanos(CHAOS) / settings.chaos_ns.max(1);
         settings.chaos_ns = nanos(CHAOS);
-        // The operator reports a cluster that does not recover, with the state of each host.
+        // Let the operator time out first: its report includes the state of each host.
         settings.progress_ns = nanos(2 * RECOVERY_MAX);
 
         let plan = &mut settings.plan;
@@ -186,7 +186,7 @@ impl Plan {
     }
 }
 
-/// One of the items, of which there is at least one. The choice zero takes the first.
+/// Picks a random item of a non-empty slice. The choice zero picks the first.
 pub(crate) fn pick<T: Clone>(choices: &mut dyn Choose, items: &[T]) -> T {
     items[choices.choose(items.len() as u64) as usize].clone()
 }

@@ -1,8 +1,8 @@
-//! A running program: the runtime's [`Lifecycle`] and the application's process, joined as the
-//! runtime's event loop joins them.
+//! A running program: the runtime's [`Lifecycle`] and the application's process, wired together as
+//! in the runtime's event loop.
 //!
-//! This file decides nothing. It carries connections, writes and time to the two, and shows the
-//! results to `checks`.
+//! This module contains no policy. It passes connection events, completed writes and time to both,
+//! and reports the results to `checks`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::ErrorKind;
@@ -15,20 +15,21 @@ use transport::{Context, NodeId, RequestId, Rules, Summary, Time, Token};
 
 use crate::checks::{Sender, Watch};
 use crate::cluster::Options;
+use crate::environment::Environment;
 use crate::network::{Arrival, Socket};
 use crate::node::{Input, Message, Node, Output};
 use crate::volume::{Synced, Write};
-use crate::world::World;
 use crate::{Host, Launch, Operation, Outcome, coverage};
 
-/// How often the runtime renews its view of the process.
+/// How often the runtime refreshes its view of the process.
 const OBSERVE_INTERVAL: Duration = Duration::from_millis(20);
 const PERIODIC_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a slow start cannot resolve names. Its peers redial each second, so they call first.
+/// How long name resolution fails after a slow start. Peers redial every second, so they connect
+/// first.
 const SLOW_START: Duration = Duration::from_millis(1_100);
 
-/// How long a graceful stop may take, as the grace period of a container.
+/// How long a graceful stop may take, like the grace period of a container.
 const STOP_MAX: Duration = Duration::from_secs(3);
 const HAND_OVER: RequestId = RequestId(0);
 
@@ -39,7 +40,7 @@ pub(crate) struct Frame {
 }
 
 enum Body {
-    /// A handshake, a query or a pulse.
+    /// A handshake, a query or a keepalive.
     Control(Vec<u8>),
     Message {
         header: u64,
@@ -56,7 +57,7 @@ pub(crate) enum Stimulus {
     Request(RequestId, Operation),
 }
 
-/// The reason why a process ends.
+/// The reason why a process exits.
 enum Exit {
     Stopped,
     Runtime(Error),
@@ -65,24 +66,24 @@ enum Exit {
 }
 
 pub(crate) struct Running {
-    /// The options that it has read at its start.
+    /// The options that the process read at startup.
     pub(crate) options: Options,
     pub(crate) watch: Watch,
     pub(crate) lifecycle: Lifecycle,
     listener: String,
-    /// From when it can dial.
+    /// The time from which name resolution works.
     resolves_at: Time,
-    /// `None` while it looks for its cluster.
+    /// `None` during cluster discovery.
     node: Option<Box<dyn Node>>,
     has_begun: bool,
     rules: Rules,
     sockets: BTreeMap<ConnectionId, Socket>,
     connections: BTreeMap<Socket, ConnectionId>,
-    /// Messages that wait for the first handshake with their receiver.
+    /// Outgoing messages that wait for the first handshake with their receiver.
     held: Vec<(NodeId, Body)>,
-    /// Messages that wait while the runtime compares its peers.
+    /// Incoming messages that wait while the runtime compares its peers.
     unread: VecDeque<(Socket, Frame)>,
-    /// Records that wait for room on the disk.
+    /// Records that wait for free disk space.
     unwritten: Vec<Write>,
     /// Whether the node has stepped since the runtime's last view of it, and the time of that view.
     is_changed: bool,
@@ -90,14 +91,14 @@ pub(crate) struct Running {
     /// Whether the node has stepped since the last checks.
     is_unchecked: bool,
     periodic_at: Time,
-    /// The latest end of a graceful stop, and whether its request for a handover has ended.
+    /// The deadline of a graceful stop, and whether its leadership transfer request has completed.
     stop_at: Option<Time>,
     may_stop: bool,
 }
 
 /// One step of a host.
 pub(crate) struct Step<'a, 'b> {
-    pub(crate) world: &'a mut World,
+    pub(crate) env: &'a mut Environment,
     pub(crate) host: NodeId,
     pub(crate) cx: &'a mut Context<'b, Host>,
 }
@@ -162,7 +163,7 @@ impl Running {
         self.connections.insert(socket, connection);
     }
 
-    /// Renews the runtime's view of the node, if that has stepped.
+    /// Refreshes the runtime's view of the node, if the node has stepped.
     fn observe(&mut self, now: Time) {
         if let Some(node) = self.node.as_ref().filter(|_| self.is_changed) {
             self.lifecycle.observe(node.standing(), node.founding(), node.peers());
@@ -173,23 +174,24 @@ impl Running {
 }
 
 impl Step<'_, '_> {
-    /// Starts the program, if the operator wants that.
+    /// Starts the program, if the operator allows it.
     pub(crate) fn start(mut self) {
-        if !self.world.may_start(self.host) {
+        if !self.env.may_start(self.host) {
             return;
         }
 
-        // The first caller decides what a node learns before a rejection, so both orders occur.
-        let machine = self.world.machine(self.host);
+        // What a node learns before a rejection depends on which side dials first, so cover both
+        // orders.
+        let machine = self.env.machine(self.host);
         let is_empty = machine.volume.members.is_none();
         let is_slow = is_empty && (machine.exit.is_some() || self.cx.choose(4) == 1);
 
-        let history = &self.world.clusters[self.world.cluster_of(self.host)];
+        let history = &self.env.clusters[self.env.cluster_of(self.host)];
         let mut process = Running {
             options: history.options.clone(),
             watch: Watch::new(history.commit, self.cx.now()),
             lifecycle: Lifecycle::new(self.settings(), self.cx.choose(u64::MAX), self.cx.now()),
-            listener: self.world.program.peer_address()(&self.world.machine(self.host).address),
+            listener: self.env.program.peer_address()(&self.env.machine(self.host).address),
             resolves_at: if is_slow { self.cx.now() + SLOW_START } else { Time::ZERO },
             node: None,
             has_begun: false,
@@ -206,7 +208,7 @@ impl Step<'_, '_> {
             stop_at: None,
             may_stop: false,
         };
-        self.world.note(format!("{} starts", self.world.name(self.host)));
+        self.env.note(format!("{} starts", self.env.name(self.host)));
 
         process.lifecycle.tick(self.cx.now(), self.cx.wall());
         let started = self.open_directory(&mut process);
@@ -215,29 +217,29 @@ impl Step<'_, '_> {
 
     /// Passes the inputs of a step to the program, if it runs.
     pub(crate) fn run(mut self, stimulus: Stimulus, arrivals: VecDeque<(Socket, Arrival<Frame>)>) {
-        let Some(mut process) = self.world.machine_mut(self.host).process.take() else {
+        let Some(mut process) = self.env.machine_mut(self.host).process.take() else {
             for (socket, _) in arrivals {
-                self.world.network.close(socket);
+                self.env.network.close(socket);
             }
             return;
         };
-        let result = self.take_inputs(&mut process, stimulus, arrivals);
+        let result = self.handle_inputs(&mut process, stimulus, arrivals);
         self.finish(process, result);
     }
 
     fn settings(&self) -> Settings {
-        let machine = self.world.machine(self.host);
-        let cluster = &self.world.clusters[self.world.cluster_of(self.host)];
+        let machine = self.env.machine(self.host);
+        let cluster = &self.env.clusters[self.env.cluster_of(self.host)];
         let mut settings = Settings::new("simulated");
-        settings.supported_version = self.world.program.supported_version();
+        settings.supported_version = self.env.program.supported_version();
         settings.cluster_id = cluster.options.cluster_id;
         settings.origin = match machine.restore {
-            Some(backup) => self.world.program.origin(backup, cluster.options.list.len()),
+            Some(backup) => self.env.program.origin(backup, cluster.options.list.len()),
             None => u64::from(self.imports()),
         };
 
         if !cluster.options.by_name {
-            let peer_address = self.world.program.peer_address();
+            let peer_address = self.env.program.peer_address();
             let peers = machine.joined_members.as_ref().unwrap_or(&cluster.options.list);
             settings.address = Some(peer_address(&machine.address));
             settings.peers = peers.iter().map(|(id, it)| (*id, peer_address(it))).collect();
@@ -246,13 +248,13 @@ impl Step<'_, '_> {
     }
 
     fn imports(&self) -> bool {
-        let cluster = &self.world.clusters[self.world.cluster_of(self.host)];
-        cluster.imports && cluster.options.lists(&self.world.machine(self.host).address)
+        let cluster = &self.env.clusters[self.env.cluster_of(self.host)];
+        cluster.imports && cluster.options.lists(&self.env.machine(self.host).address)
     }
 
     fn open_directory(&mut self, process: &mut Running) -> Result<(), Exit> {
-        let peer_address = self.world.program.peer_address();
-        let machine = self.world.machine_mut(self.host);
+        let peer_address = self.env.program.peer_address();
+        let machine = self.env.machine_mut(self.host);
         if let Some(id) = machine.id {
             let list: Vec<NodeId> = process.options.list.iter().map(|(id, _)| *id).collect();
             return self.recover(process, id, &list);
@@ -271,13 +273,13 @@ impl Step<'_, '_> {
         id: NodeId,
         initial_members: &[NodeId],
     ) -> Result<(), Exit> {
-        let timeout = Duration::from_millis(self.world.plan.election_timeout_ms);
+        let timeout = Duration::from_millis(self.env.plan.election_timeout_ms);
         let raft = raft_config(id, initial_members, timeout);
         let raft = raft.map_err(|error| Exit::Failed(error.to_string()))?;
-        self.world.on_assignment(self.host, process, id, initial_members);
+        self.env.on_assignment(self.host, process, id, initial_members);
 
-        let (program, imports) = (self.world.program.clone(), self.imports());
-        let machine = self.world.machine_mut(self.host);
+        let (program, imports) = (self.env.program.clone(), self.imports());
+        let machine = self.env.machine_mut(self.host);
         let volume = &mut machine.volume;
         let restore = machine.restore.filter(|_| initial_members.contains(&id));
         let launch =
@@ -298,7 +300,7 @@ impl Step<'_, '_> {
         Ok(())
     }
 
-    fn take_inputs(
+    fn handle_inputs(
         &mut self,
         process: &mut Running,
         stimulus: Stimulus,
@@ -308,14 +310,14 @@ impl Step<'_, '_> {
         process.lifecycle.tick(now, self.cx.wall());
         self.settle(process)?;
         for (socket, arrival) in arrivals {
-            self.take_arrival(process, socket, arrival)?;
+            self.handle_arrival(process, socket, arrival)?;
             self.settle(process)?;
         }
 
         match stimulus {
             Stimulus::None => {}
             Stimulus::Wake => self.wake(process)?,
-            Stimulus::Synced(token) => self.take_synced(process, token)?,
+            Stimulus::Synced(token) => self.handle_synced(process, token)?,
             Stimulus::Stop if process.stop_at.is_none() => {
                 process.stop_at = Some(now + STOP_MAX);
                 let request = Input::Request(HAND_OVER, &Operation::HandOver);
@@ -324,7 +326,7 @@ impl Step<'_, '_> {
             Stimulus::Stop => {}
             Stimulus::Request(id, operation) => {
                 if let Err(reason) = self.step_node(process, Input::Request(id, &operation)) {
-                    self.world.end_request(id, &Outcome::NotExecuted(reason));
+                    self.env.end_request(id, &Outcome::NotExecuted(reason));
                 }
             }
         }
@@ -341,8 +343,9 @@ impl Step<'_, '_> {
         }
         if process.periodic_at <= now {
             process.periodic_at = now + PERIODIC_INTERVAL;
-            let address = self.world.machine(self.host).address.clone();
-            // Most programs have none, and the next one comes soon.
+            let address = self.env.machine(self.host).address.clone();
+            // Ignore errors: most programs have no periodic request, and a rejected one is retried
+            // soon.
             let _ = self.step_node(process, Input::Periodic(&address));
         }
         if process.node.as_ref().and_then(|node| node.deadline()).is_some_and(|at| at <= now) {
@@ -351,9 +354,9 @@ impl Step<'_, '_> {
         Ok(())
     }
 
-    fn take_synced(&mut self, process: &mut Running, synced_to: Token) -> Result<(), Exit> {
+    fn handle_synced(&mut self, process: &mut Running, synced_to: Token) -> Result<(), Exit> {
         let mut durable = None;
-        while let Some(synced) = self.world.machine_mut(self.host).volume.sync_next(synced_to) {
+        while let Some(synced) = self.env.machine_mut(self.host).volume.sync_next(synced_to) {
             match synced {
                 Synced::Record(token) => durable = Some(token),
                 Synced::File(file) => process.lifecycle.stored(file, Ok(())),
@@ -366,7 +369,7 @@ impl Step<'_, '_> {
         Ok(())
     }
 
-    fn take_arrival(
+    fn handle_arrival(
         &mut self,
         process: &mut Running,
         socket: Socket,
@@ -391,7 +394,7 @@ impl Step<'_, '_> {
                 process.lifecycle.closed(connection, "the connection was closed");
             }
             Arrival::Frame(Frame { sender, body: Body::Control(bytes) }) => {
-                self.world.on_control(self.host, process, socket, &sender, &bytes);
+                self.env.on_control(self.host, process, socket, &sender, &bytes);
                 let mut rest = &bytes[..];
                 while let used @ 1.. = process.lifecycle.received(connection, rest) {
                     rest = &rest[used..];
@@ -405,7 +408,7 @@ impl Step<'_, '_> {
             }
             Arrival::Frame(Frame { sender, body: Body::Message { header, message } }) => {
                 if let Some(from) = process.lifecycle.accept(connection, header) {
-                    self.world.on_message(self.host, process, from, &sender);
+                    self.env.on_message(self.host, process, from, &sender);
                     self.step_node(process, Input::Message(from, message)).map_err(Exit::Failed)?;
                 }
             }
@@ -413,7 +416,7 @@ impl Step<'_, '_> {
         Ok(())
     }
 
-    /// An error says why the node does not take the input.
+    /// Steps the node. Returns the reason as an error if the input is rejected.
     fn step_node(&mut self, process: &mut Running, input: Input<'_>) -> Result<(), String> {
         let node = process.node.as_mut().filter(|_| process.has_begun);
         let node = node.ok_or("the node has not started")?;
@@ -422,10 +425,10 @@ impl Step<'_, '_> {
         node.step(input, Now { monotonic: self.cx.now(), wall: self.cx.wall() })
     }
 
-    /// Carries out the outputs of the runtime and of the node, until neither has more.
+    /// Executes the outputs of the runtime and of the node until none remain.
     fn settle(&mut self, process: &mut Running) -> Result<(), Exit> {
         loop {
-            self.take_outputs(process)?;
+            self.handle_outputs(process)?;
             if process.observed_at + OBSERVE_INTERVAL <= self.cx.now() {
                 process.observe(self.cx.now());
             }
@@ -437,7 +440,8 @@ impl Step<'_, '_> {
         }
     }
 
-    /// Passes on the messages that need not wait any longer. Returns whether the node may have stepped.
+    /// Forwards the queued messages that are no longer blocked. Returns whether the node may have
+    /// stepped.
     fn release(&mut self, process: &mut Running) -> Result<bool, Exit> {
         for (peer, body) in std::mem::take(&mut process.held) {
             self.route(process, peer, body);
@@ -447,7 +451,7 @@ impl Step<'_, '_> {
             && process.takes_messages()
             && let Some((socket, frame)) = process.unread.pop_front()
         {
-            self.take_arrival(process, socket, Arrival::Frame(frame))?;
+            self.handle_arrival(process, socket, Arrival::Frame(frame))?;
             return Ok(true);
         }
         Ok(false)
@@ -472,29 +476,26 @@ impl Step<'_, '_> {
             return Ok(true);
         }
 
-        let volume = &mut self.world.machine_mut(self.host).volume;
+        let volume = &mut self.env.machine_mut(self.host).volume;
         if process.has_begun || !process.lifecycle.begin(volume)? {
             return Ok(false);
         }
         process.has_begun = true;
-        self.world.on_begin(self.host);
+        self.env.on_begin(self.host);
         self.step_node(process, Input::Wake).map_err(Exit::Failed)?;
         Ok(true)
     }
 
-    fn take_outputs(&mut self, process: &mut Running) -> Result<(), Exit> {
+    fn handle_outputs(&mut self, process: &mut Running) -> Result<(), Exit> {
         let Some(node) = process.node.as_ref().filter(|_| process.has_begun) else {
             return Ok(());
         };
         if node.rules() != process.rules {
             process.rules = node.rules();
-            process
-                .lifecycle
-                .raise(process.rules, &mut self.world.machine_mut(self.host).volume)?;
+            process.lifecycle.raise(process.rules, &mut self.env.machine_mut(self.host).volume)?;
         }
-        if std::mem::take(&mut process.is_unchecked) || self.world.machine(self.host).volume.is_full
-        {
-            self.world.on_step(self.host, &mut process.watch, &process.options, &**node);
+        if std::mem::take(&mut process.is_unchecked) || self.env.machine(self.host).volume.is_full {
+            self.env.on_step(self.host, &mut process.watch, &process.options, &**node);
         }
 
         while let Some(output) = process.node.as_mut().and_then(|node| node.next_output()) {
@@ -507,7 +508,7 @@ impl Step<'_, '_> {
                     process.unwritten.push(Write::Record { token, record, keep_from });
                 }
                 Output::Ended(HAND_OVER, _) => process.may_stop = true,
-                Output::Ended(id, outcome) => self.world.end_request(id, &outcome),
+                Output::Ended(id, outcome) => self.env.end_request(id, &outcome),
                 Output::Changed(outcome) => {
                     process.observe(self.cx.now());
                     process.lifecycle.changed(outcome);
@@ -516,7 +517,7 @@ impl Step<'_, '_> {
             }
         }
 
-        let volume = &mut self.world.machine_mut(self.host).volume;
+        let volume = &mut self.env.machine_mut(self.host).volume;
         if !volume.is_full {
             process.unwritten.drain(..).for_each(|write| volume.write(self.cx.persist(()), write));
         }
@@ -533,7 +534,7 @@ impl Step<'_, '_> {
             }
             Action::Close(connection) => self.close(process, connection),
             Action::Store(file, contents) => {
-                let volume = &mut self.world.machine_mut(self.host).volume;
+                let volume = &mut self.env.machine_mut(self.host).volume;
                 if volume.is_full {
                     process.lifecycle.stored(file, Err(ErrorKind::StorageFull.into()));
                 } else {
@@ -541,13 +542,13 @@ impl Step<'_, '_> {
                 }
             }
             Action::Change(change) => {
-                self.world.on_change(self.host, &change);
+                self.env.on_change(self.host, &change);
                 if let Err(reason) = self.step_node(process, Input::Change(&change)) {
                     process.lifecycle.changed(Err(reason));
                 }
             }
-            Action::Warn(warning) => self.world.note(format!("{} warns: {warning}", self.host)),
-            Action::Rejected(error) => self.world.note(format!("{} rejects: {error}", self.host)),
+            Action::Warn(warning) => self.env.note(format!("{} warns: {warning}", self.host)),
+            Action::Rejected(error) => self.env.note(format!("{} rejects: {error}", self.host)),
             Action::Exit(error) => return Err(Exit::Runtime(error)),
         }
         Ok(())
@@ -555,61 +556,61 @@ impl Step<'_, '_> {
 
     fn dial(&mut self, process: &mut Running, connection: ConnectionId, address: &str) {
         if process.watch.leads() {
-            self.world.on_dial(self.host, address);
+            self.env.on_dial(self.host, address);
         }
         if process.watch.has_missed_own_list(self.cx.now()) {
-            let volume = &mut self.world.machine_mut(self.host).volume;
-            volume.has_sought_foreigner |= volume.has_met_foreigner && volume.owner.is_none();
+            let volume = &mut self.env.machine_mut(self.host).volume;
+            volume.has_dialled_foreign |= volume.has_foreign_contact && volume.owner.is_none();
         }
 
-        match self.world.resolve(address).filter(|_| process.resolves_at <= self.cx.now()) {
+        match self.env.resolve(address).filter(|_| process.resolves_at <= self.cx.now()) {
             Some(target) => {
-                process.attach(connection, self.world.network.dial(self.host, target, address));
+                process.attach(connection, self.env.network.dial(self.host, target, address));
             }
             None => process.lifecycle.closed(connection, "the name does not resolve"),
         }
     }
 
     fn send(&mut self, socket: Socket, body: Body) {
-        let sender = self.world.sender(self.host);
-        self.world.network.send(socket, Frame { sender, body });
+        let sender = self.env.sender(self.host);
+        self.env.network.send(socket, Frame { sender, body });
     }
 
     fn close(&mut self, process: &mut Running, connection: ConnectionId) {
         if let Some(socket) = process.sockets.remove(&connection) {
             process.connections.remove(&socket);
-            self.world.network.close(socket);
+            self.env.network.close(socket);
         }
     }
 
-    /// Ends the step, and with an error also the process.
+    /// Completes the step. On an error, also terminates the process.
     fn finish(&mut self, mut process: Running, result: Result<(), Exit>) {
         let Err(exit) = result else {
-            let volume = &mut self.world.machine_mut(self.host).volume;
-            process.watch.store_knowledge(volume, self.cx.now());
-            self.world.machine_mut(self.host).process = Some(process);
+            let volume = &mut self.env.machine_mut(self.host).volume;
+            process.watch.record_persisted(volume, self.cx.now());
+            self.env.machine_mut(self.host).process = Some(process);
             return;
         };
 
         // The runtime closes the log before the process and the identity.
-        self.world.machine_mut(self.host).volume.settle(Token(u64::MAX));
+        self.env.machine_mut(self.host).volume.settle(Token(u64::MAX));
         let now = Now { monotonic: self.cx.now(), wall: self.cx.wall() };
         for output in process.node.take().map(|node| node.shut_down(now)).unwrap_or_default() {
             if let Output::Ended(id, outcome) = output {
-                self.world.end_request(id, &outcome);
+                self.env.end_request(id, &outcome);
             }
         }
-        process.lifecycle.close(&mut self.world.machine_mut(self.host).volume);
-        self.world.clean_up(self.host);
+        process.lifecycle.close(&mut self.env.machine_mut(self.host).volume);
+        self.env.clean_up(self.host);
 
-        let name = self.world.name(self.host);
+        let name = self.env.name(self.host);
         match exit {
             Exit::Stopped => {
-                self.world.coverage.count(coverage::GRACEFUL_STOP);
-                self.world.note(format!("{name} has stopped"));
+                self.env.coverage.count(coverage::GRACEFUL_STOP);
+                self.env.note(format!("{name} has stopped"));
             }
-            Exit::Runtime(error) => self.world.on_exit(self.host, &process.watch, error),
-            Exit::Failed(reason) => self.world.on_failure(self.host, &reason),
+            Exit::Runtime(error) => self.env.on_exit(self.host, &process.watch, error),
+            Exit::Failed(reason) => self.env.on_failure(self.host, &reason),
         }
     }
 }
@@ -630,7 +631,7 @@ fn raft_config(
     } else {
         raft_core::Config::joining(id)?
     };
-    // Without kept entries, a follower that lags behind a snapshot receives it.
+    // Retain no entries behind a snapshot, so that a lagging follower must receive the snapshot.
     let config = config.members_change().kept_bytes_max(0).election_timeout(election_timeout)?;
     config.heartbeat_interval(election_timeout / 5)
 }

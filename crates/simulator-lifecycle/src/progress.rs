@@ -1,22 +1,23 @@
-//! Progress under continuing load, between the end of the faults and the operator's repairs.
+//! A liveness check under sustained load, between the end of the faults and the operator's repairs.
 //!
-//! A pause of the clients, a restart or a membership change ends many stalls, and would hide them.
-//! So the leader gets reads more often than it sends heartbeats, and writes too, until:
+//! A pause in client traffic, a restart or a membership change resolves many stalls, and would hide
+//! them. The leader therefore receives writes, and reads more often than it sends heartbeats,
+//! throughout these stages:
 //!
-//! | stage | ends when | otherwise |
+//! | stage | ends when | violation otherwise |
 //! |---|---|---|
 //! | electing | a leader has committed an entry of its term, and its membership | `progress` |
 //! | catching up | every member has applied what was committed then, and has completed a request of each kind | `progress` |
 //! | compacting | every member has compacted what was committed at the end of the previous stage | the log bound |
 //!
-//! All nodes run, so a quorum exists. The members are those of the leader, with its learners. A
-//! change that was requested earlier may still complete, and the check then starts again.
+//! All nodes are running, so a quorum exists. The members are those of the leader's configuration,
+//! including learners. If an earlier membership change completes, the check restarts.
 //!
 //! # The log bound
 //!
-//! Once all members have caught up, no transfer retains entries. The next snapshot begins within
-//! one interval, but may keep entries that a follower has yet to acknowledge. The one after it
-//! cannot. So an entry is gone after two intervals and the time to write a snapshot.
+//! Once all members have caught up, no snapshot transfer retains entries. The next snapshot begins
+//! within one interval, but may keep entries that a follower has yet to acknowledge. The following
+//! snapshot cannot. So an entry is compacted after two intervals plus the time to write a snapshot.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -26,17 +27,18 @@ use simulator::Violation;
 use transport::sorted::SortedMap;
 use transport::{Choose, NodeId, RequestId, Time};
 
-/// The interval between two ticks. It is below the heartbeat interval of 30 ms, also by a clock
-/// that runs fast.
+/// The interval between two ticks. It is below the heartbeat interval of 30 ms, even on a fast
+/// clock.
 pub const LOAD_TICK: Duration = Duration::from_millis(20);
 
 /// How long the check may take: twice the longest timeout that a lost message can start.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long a healthy node may take to write a snapshot.
 const SNAPSHOT_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// A longer snapshot interval is not awaited, because its writes would dominate the cost of a run.
+/// The longest snapshot interval that is checked. The writes for a longer interval would dominate
+/// the cost of a run.
 const INTERVAL_MAX: u64 = 64;
 
 /// A kind of request that every member must complete.
@@ -61,7 +63,7 @@ pub struct ProgressCheck<K> {
     stage: Stage,
     members: Vec<NodeId>,
     probes: SortedMap<(NodeId, K), Probe>,
-    /// Since when each member has had two intervals to compact.
+    /// The time at which each member had applied two snapshot intervals beyond the target.
     snapshot_due: SortedMap<NodeId, Time>,
 }
 
@@ -76,7 +78,7 @@ enum Stage {
 /// The requests of one kind at one member.
 #[derive(Debug, Default)]
 struct Probe {
-    open: Option<RequestId>,
+    pending: Option<RequestId>,
     last_error: Option<String>,
     has_succeeded: bool,
 }
@@ -86,7 +88,8 @@ struct Probe {
 pub struct NodeProgress {
     id: NodeId,
     term: Term,
-    /// The members, if it leads and has committed them and an entry of its term.
+    /// The members, if the node is the leader and has committed its configuration and an entry of
+    /// its term.
     leads: Option<Vec<NodeId>>,
     commit: Index,
     applied: Index,
@@ -95,7 +98,8 @@ pub struct NodeProgress {
 }
 
 impl NodeProgress {
-    /// `interval`: the entries after which a snapshot is due, unless the node may keep its log.
+    /// Observes a node. `interval` is the number of entries that triggers a snapshot, or `None` if
+    /// the node may keep its log.
     #[must_use]
     pub fn new<T>(raft: &Raft<T>, interval: Option<u64>) -> Self {
         let is_established = raft.role() == Role::Leader
@@ -114,11 +118,11 @@ impl NodeProgress {
 }
 
 impl<K: RequestKind> ProgressCheck<K> {
-    /// Begins the check, when the faults end.
+    /// Starts the check. Call it when the faults end.
     pub fn new(kinds: Vec<K>, now: Time, choices: &mut impl Choose) -> Self {
         Self {
             kinds,
-            deadline: now + PATIENCE,
+            deadline: now + TIMEOUT,
             ticks: 0,
             ticks_per_write: if choices.choose(4) == 3 { 1 } else { 10 },
             stage: Stage::Electing,
@@ -140,21 +144,21 @@ impl<K: RequestKind> ProgressCheck<K> {
     ) -> Result<Vec<(NodeId, K)>, Violation> {
         self.ticks += 1;
         let leader = nodes.iter().filter(|node| node.leads.is_some()).max_by_key(|node| node.term);
-        let obstacle = match leader {
+        let blocker = match leader {
             _ if self.is_done() => None,
             Some(leader) => self.advance(leader, nodes, now)?,
             None => Some("no leader has committed its first entry and its membership".to_owned()),
         };
-        if let Some(obstacle) = obstacle.filter(|_| now > self.deadline) {
-            let detail = format!("after {PATIENCE:?} of load without faults, {obstacle}");
+        if let Some(blocker) = blocker.filter(|_| now > self.deadline) {
+            let detail = format!("after {TIMEOUT:?} of load without faults, {blocker}");
             return Err(Violation::new("progress", detail));
         }
 
-        let is_idle = |probe: &Probe| !probe.has_succeeded && probe.open.is_none();
+        let is_idle = |probe: &Probe| !probe.has_succeeded && probe.pending.is_none();
         let idle = self.probes.iter().filter(|(_, probe)| is_idle(probe));
         let mut requests: Vec<(NodeId, K)> = idle.map(|(request, _)| *request).collect();
 
-        // The other nodes get the load in turn, also during an election.
+        // The other nodes receive reads in round-robin order, even during an election.
         let next = nodes.get(self.ticks as usize % nodes.len().max(1));
         let next = next.filter(|node| leader.is_none() || self.members.contains(&node.id));
         requests.extend(leader.into_iter().chain(next).map(|node| (node.id, K::READ)));
@@ -168,23 +172,23 @@ impl<K: RequestKind> ProgressCheck<K> {
         Ok(requests)
     }
 
-    /// Notes that a request of [`tick`](Self::tick) was sent with this ID.
+    /// Records that a request from [`tick`](Self::tick) was sent with this ID.
     pub fn on_request(&mut self, id: RequestId, node: NodeId, kind: K) {
         if let Some(probe) = self.probes.get_mut(&(node, kind)) {
-            probe.open.get_or_insert(id);
+            probe.pending.get_or_insert(id);
         }
     }
 
-    /// Takes the outcome of any request. One that has failed is repeated.
+    /// Records the outcome of a request. A failed request is retried.
     pub fn on_response(&mut self, id: RequestId, outcome: Result<(), String>) {
-        if let Some(probe) = self.probes.values_mut().find(|probe| probe.open == Some(id)) {
-            probe.open = None;
+        if let Some(probe) = self.probes.values_mut().find(|probe| probe.pending == Some(id)) {
+            probe.pending = None;
             probe.has_succeeded |= outcome.is_ok();
             probe.last_error = outcome.err();
         }
     }
 
-    /// Starts again, because a node has exited over an earlier fault.
+    /// Restarts the check after a node has exited because of an earlier fault.
     pub fn on_crash(&mut self) {
         self.members.clear();
     }
@@ -195,7 +199,7 @@ impl<K: RequestKind> ProgressCheck<K> {
         self.stage == Stage::Done
     }
 
-    /// Passes the stages that are complete, and returns what the next one waits for.
+    /// Advances past the completed stages, and returns what blocks the next stage.
     fn advance(
         &mut self,
         leader: &NodeProgress,
@@ -215,16 +219,16 @@ impl<K: RequestKind> ProgressCheck<K> {
         }
 
         if let Stage::CatchingUp(target) = self.stage {
-            let obstacle = lagging(&members, target, leader).or_else(|| self.unserved());
-            if obstacle.is_some() {
-                return Ok(obstacle);
+            let blocker = lagging(&members, target, leader).or_else(|| self.unserved());
+            if blocker.is_some() {
+                return Ok(blocker);
             }
             self.stage = Stage::Compacting(leader.commit);
         }
 
         if let Stage::Compacting(target) = self.stage {
-            if let Some(obstacle) = self.uncompacted(&members, target, now)? {
-                return Ok(Some(obstacle));
+            if let Some(blocker) = self.uncompacted(&members, target, now)? {
+                return Ok(Some(blocker));
             }
             self.stage = Stage::Done;
         }
@@ -253,7 +257,7 @@ impl<K: RequestKind> ProgressCheck<K> {
         target: Index,
         now: Time,
     ) -> Result<Option<String>, Violation> {
-        let mut obstacle = None;
+        let mut blocker = None;
         for node in members.iter().filter(|node| node.compacted < target) {
             let NodeProgress { id, applied, compacted, interval: Some(interval), .. } = **node
             else {
@@ -270,9 +274,9 @@ impl<K: RequestKind> ProgressCheck<K> {
                     return Err(Violation::new(K::LOG_RULE, format!("under load, {state}")));
                 }
             }
-            obstacle = Some(state);
+            blocker = Some(state);
         }
-        Ok(obstacle)
+        Ok(blocker)
     }
 }
 
@@ -329,24 +333,24 @@ mod tests {
     }
 
     #[test]
-    fn a_healthy_cluster_passes_all_stages() {
+    fn healthy_cluster_passes_all_stages() {
         assert_eq!(run(|_| {}, None), Ok(()));
     }
 
     #[test]
-    fn a_lagging_member_is_named() {
+    fn lagging_member_is_reported() {
         let violation = run(|node| node.applied = Index(3), None).unwrap_err();
         assert!(violation.detail.contains("n1 has applied only entry 3"), "{violation}");
     }
 
     #[test]
-    fn an_unserved_kind_is_named() {
+    fn unserved_request_kind_is_reported() {
         let violation = run(|_| {}, Some('x')).unwrap_err();
         assert!(violation.detail.contains("n1 has completed no `'x'` request"), "{violation}");
     }
 
     #[test]
-    fn a_growing_log_exceeds_the_bound() {
+    fn uncompacted_log_violates_bound() {
         assert_eq!(run(|node| node.compacted = Index(0), None).unwrap_err().rule, "log-bound");
     }
 }

@@ -1,14 +1,14 @@
-//! Sequences of an operator's actions, as plain data, and the lists of all short ones.
+//! Sequences of operator actions as plain data, and their enumeration up to a given depth.
 
 use std::fmt;
 
-/// The initial and the added members of the running clusters.
+/// The numbers of initial and added members, for sequences on a running cluster.
 const RUNNING_SIZES: [(u32, u32); 4] = [(1, 0), (3, 0), (1, 2), (3, 1)];
 
-/// The initial members of the clusters that are founded.
-const FOUNDING_SIZES: [u32; 2] = [1, 3];
+/// The numbers of initial members, for sequences that bootstrap a cluster.
+const BOOTSTRAP_SIZES: [u32; 2] = [1, 3];
 
-/// A cluster, and the actions that its operator takes in turn. It prints as its name.
+/// A cluster, and the actions that its operator takes in order. `Display` gives its name.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Sequence {
     pub(crate) by_name: bool,
@@ -16,14 +16,14 @@ pub(crate) struct Sequence {
     pub(crate) added_members: u32,
     pub(crate) states_cluster_id: bool,
     /// Whether the steps begin before any node has started.
-    pub(crate) is_founding: bool,
+    pub(crate) is_bootstrap: bool,
     pub(crate) steps: Vec<Step>,
 }
 
 /// The position of a node in its cluster. A replacement inherits it.
 pub(crate) type Slot = usize;
 
-/// An action, with the stop and the restart that it needs.
+/// An action, including any stop and restart that it needs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Step {
     Stop(Slot),
@@ -32,16 +32,16 @@ pub(crate) enum Step {
     LoseDisks(Slot, Slot),
     Move(Slot),
     Replace(Slot),
-    /// Gives away the address that the slot had before a move or a replacement. Without one, its
-    /// node is stopped and loses its present address.
-    GiveAddress(Slot, Foreigner),
+    /// Reassigns the address that the slot had before a move or a replacement. If there is no such
+    /// address, the slot's node is stopped and loses its current address.
+    GiveAddress(Slot, ForeignNode),
     /// Starts or restarts an initial member.
     Launch(Slot, Option<Backup>),
 }
 
 /// A node of an unrelated cluster with the same name.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Foreigner {
+pub(crate) enum ForeignNode {
     /// One of two initial members that have never run.
     Empty,
     /// A single server that has acknowledged writes.
@@ -51,19 +51,19 @@ pub(crate) enum Foreigner {
 /// A backup that an initial member can restore.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Backup {
-    /// The one with fewer writes.
+    /// The backup with fewer writes.
     Older,
-    /// The one with more writes.
+    /// The backup with more writes.
     Newer,
 }
 
 impl Backup {
-    /// The log index of both, so that only their contents tell them apart.
+    /// The log index of both backups, so that they differ only in their contents.
     pub const INDEX: u64 = 1_000;
 
     pub(crate) const CHOICES: [Option<Self>; 3] = [None, Some(Self::Older), Some(Self::Newer)];
 
-    /// The number of writes in it.
+    /// The number of writes in the backup.
     #[must_use]
     pub const fn writes(self) -> u64 {
         match self {
@@ -75,9 +75,9 @@ impl Backup {
 
 impl Sequence {
     /// All sequences of at most `depth` steps, the shortest first.
-    pub(crate) fn all(is_founding: bool, depth: usize) -> Vec<Self> {
+    pub(crate) fn all(is_bootstrap: bool, depth: usize) -> Vec<Self> {
         let mut all = Self::roots();
-        all.retain(|root| root.is_founding == is_founding);
+        all.retain(|root| root.is_bootstrap == is_bootstrap);
 
         let mut next = 0;
         while let Some(prefix) = all.get(next).filter(|it| it.steps.len() < depth) {
@@ -87,7 +87,7 @@ impl Sequence {
         all
     }
 
-    /// The sequence that prints as `name`.
+    /// Looks up a sequence by name.
     pub(crate) fn named(name: &str) -> Option<Self> {
         let terminated = format!("{name},");
         let mut candidates = Self::roots();
@@ -101,11 +101,11 @@ impl Sequence {
         }
     }
 
-    /// The hosts that its cluster and its steps need.
+    /// The number of hosts that the cluster and the steps need.
     pub(crate) fn hosts(&self) -> u32 {
         let spares = self.steps.iter().map(|step| match step {
             Step::Replace(_) => 1,
-            Step::GiveAddress(_, foreigner) => foreigner.hosts(),
+            Step::GiveAddress(_, foreign_node) => foreign_node.hosts(),
             _ => 0,
         });
         self.initial_members + self.added_members + spares.sum::<u32>()
@@ -115,18 +115,18 @@ impl Sequence {
     fn roots() -> Vec<Self> {
         let mut roots = Vec::new();
         for by_name in [false, true] {
-            let root = |(initial_members, added_members), states_cluster_id, is_founding| Self {
+            let root = |(initial_members, added_members), states_cluster_id, is_bootstrap| Self {
                 by_name,
                 initial_members,
                 added_members,
                 states_cluster_id,
-                is_founding,
+                is_bootstrap,
                 steps: Vec::new(),
             };
             for is_stated in [false, true] {
                 roots.extend(RUNNING_SIZES.map(|size| root(size, is_stated, false)));
             }
-            roots.extend(FOUNDING_SIZES.map(|size| root((size, 0), false, true)));
+            roots.extend(BOOTSTRAP_SIZES.map(|size| root((size, 0), false, true)));
         }
         roots
     }
@@ -136,7 +136,7 @@ impl Sequence {
         let slots = (self.initial_members + self.added_members) as Slot;
         let mut steps = Vec::new();
         for slot in 0..slots {
-            if self.is_founding {
+            if self.is_bootstrap {
                 steps.extend(Backup::CHOICES.map(|backup| Step::Launch(slot, backup)));
                 continue;
             }
@@ -145,8 +145,8 @@ impl Sequence {
                 Step::LoseDisk(slot),
                 Step::Move(slot),
                 Step::Replace(slot),
-                Step::GiveAddress(slot, Foreigner::Empty),
-                Step::GiveAddress(slot, Foreigner::Server),
+                Step::GiveAddress(slot, ForeignNode::Empty),
+                Step::GiveAddress(slot, ForeignNode::Server),
             ]);
             steps.extend((slot + 1..slots).map(|other| Step::LoseDisks(slot, other)));
         }
@@ -178,7 +178,7 @@ impl Sequence {
     }
 }
 
-impl Foreigner {
+impl ForeignNode {
     pub(crate) const fn hosts(self) -> u32 {
         match self {
             Self::Empty => 2,
@@ -190,7 +190,7 @@ impl Foreigner {
 impl fmt::Display for Sequence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let naming = if self.by_name { "by-name" } else { "by-id" };
-        let state = match (self.is_founding, self.states_cluster_id) {
+        let state = match (self.is_bootstrap, self.states_cluster_id) {
             (true, _) => "new",
             (false, true) => "stated",
             (false, false) => "unstated",
@@ -209,8 +209,8 @@ impl fmt::Display for Step {
             Self::LoseDisk(slot) => ("lose", slot),
             Self::Move(slot) => ("move", slot),
             Self::Replace(slot) => ("replace", slot),
-            Self::GiveAddress(slot, Foreigner::Empty) => ("foreign-node", slot),
-            Self::GiveAddress(slot, Foreigner::Server) => ("foreign-server", slot),
+            Self::GiveAddress(slot, ForeignNode::Empty) => ("foreign-node", slot),
+            Self::GiveAddress(slot, ForeignNode::Server) => ("foreign-server", slot),
             Self::Launch(slot, Some(Backup::Older)) => ("older", slot),
             Self::Launch(slot, Some(Backup::Newer)) => ("newer", slot),
         };
@@ -223,7 +223,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_lists_have_their_exact_sizes() {
+    fn enumeration_has_expected_size() {
         let up_to = |depth, steps: usize| (0..=depth).map(|it| steps.pow(it)).sum::<usize>();
         let running = up_to(2, 6) + 2 * up_to(2, 21) + up_to(2, 30);
         assert_eq!(Sequence::all(false, 2).len(), 4 * running);
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_selects_its_sequence() {
+    fn sequence_names_round_trip() {
         let all = [Sequence::all(false, 2), Sequence::all(true, 3)].concat();
         for sequence in all.into_iter().step_by(11) {
             assert_eq!(Sequence::named(&sequence.to_string()), Some(sequence));

@@ -1,4 +1,4 @@
-//! One simulated life cycle, as the parts that the simulator takes.
+//! The entry point: host configurations and a workload for one simulated life cycle.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -7,26 +7,26 @@ use std::rc::Rc;
 use simulator::{FaultPlan, FaultSet, Outcome, Settings, SimulatorError, Tape};
 use transport::NodeId;
 
+use crate::environment::Environment;
 use crate::node::Installed;
-use crate::world::World;
 use crate::{Application, Coverage, HostConfig, Operator, Plan};
 
 /// The length of the chaos phase for which [`Simulation::run`] draws its faults.
 const NOMINAL_CHAOS_NS: u64 = 4_000_000_000;
 
 /// The hosts of one run, with empty disks and the program installed.
-pub struct Simulation(Rc<RefCell<World>>);
+pub struct Simulation(Rc<RefCell<Environment>>);
 
 impl Simulation {
     /// Prepares a run.
     pub fn new<A: Application>(plan: Plan, application: A) -> Self {
-        Self(Rc::new(RefCell::new(World::new(plan, Rc::new(Installed(application))))))
+        Self(Rc::new(RefCell::new(Environment::new(plan, Rc::new(Installed(application))))))
     }
 
-    /// The configuration of a host below [`Plan::hosts`].
+    /// The configuration of a host. `id` must be less than [`Plan::hosts`].
     #[must_use]
     pub fn host(&self, id: NodeId) -> HostConfig {
-        HostConfig { id, world: Rc::clone(&self.0) }
+        HostConfig { id, env: Rc::clone(&self.0) }
     }
 
     /// The workload, which also reports the violations.
@@ -35,15 +35,15 @@ impl Simulation {
         Operator::new(Rc::clone(&self.0))
     }
 
-    /// The present state of each host.
+    /// The current state of each host.
     #[must_use]
     pub fn host_states(&self) -> Vec<String> {
-        let world = self.0.borrow();
-        (0..world.plan.hosts()).map(|host| world.describe_host(NodeId(host))).collect()
+        let env = self.0.borrow();
+        (0..env.plan.hosts()).map(|host| env.describe_host(NodeId(host))).collect()
     }
 
-    /// Runs with the faults of a seed, for a caller that needs no other settings. A sequence of
-    /// the enumeration has no faults.
+    /// Runs with default settings and the faults that `seed` selects. An enumerated sequence runs
+    /// without faults.
     ///
     /// # Errors
     ///

@@ -14,10 +14,10 @@ use transport::{NodeId, Token};
 use crate::Backup;
 use crate::node::Record;
 
-/// A data directory, and what the checks know of it.
+/// A data directory, with the ground truth that the checks need.
 #[derive(Clone, Default)]
 pub(crate) struct Volume {
-    /// Unique in a run, also among copies.
+    /// An ID that is unique within a run, even among copies.
     pub(crate) number: u32,
     pub(crate) log: Disk<Record>,
     /// The node to which the log belongs.
@@ -29,27 +29,27 @@ pub(crate) struct Volume {
 
     /// The newest members in the log.
     pub(crate) members: Option<Members>,
-    /// Whether it was created after its cluster had committed an entry.
+    /// Whether the volume was created after its cluster had committed an entry.
     pub(crate) is_late: bool,
-    /// Whether it was empty when a member spoke to it, with time enough to store that.
+    /// Whether a member contacted the empty node, and the node had time to persist that fact.
     pub(crate) has_seen_cluster: bool,
-    /// Whether a frame of another cluster has reached its node.
-    pub(crate) has_met_foreigner: bool,
-    /// Whether its node has dialled after that, and had heard no member with its own list.
-    pub(crate) has_sought_foreigner: bool,
-    /// The backup in the options of the process that began its log.
+    /// Whether a frame from another cluster has reached the node.
+    pub(crate) has_foreign_contact: bool,
+    /// Whether the node then dialled, without any contact from a member with the same member list.
+    pub(crate) has_dialled_foreign: bool,
+    /// The backup that was configured when the log was created.
     pub(crate) origin: Option<Backup>,
-    /// Whether its log began with its backup, or before its cluster had committed an entry.
-    pub(crate) is_founder: bool,
-    /// Whether its node has been configured with a backup, and then with another one or none.
+    /// Whether the log began with a restore, or before the cluster had committed an entry.
+    pub(crate) is_initial_log: bool,
+    /// Whether the node's configured backup was later changed or removed.
     pub(crate) has_changed_backup: bool,
-    /// The newest durable record of each peer that it has had time enough to store.
-    pub(crate) marks: BTreeMap<NodeId, Token>,
-    /// Set if it stands in for a directory that had more under the same node ID.
+    /// For each peer, the newest durable token that the node has had time to persist.
+    pub(crate) watermarks: BTreeMap<NodeId, Token>,
+    /// Set if the volume replaces a directory that held more data under the same node ID.
     pub(crate) loss: Option<Loss>,
-    /// Whether it has founded a second cluster, as a sole initial member.
-    pub(crate) is_rival: bool,
-    /// The error with which its node must exit at each start.
+    /// Whether the node bootstrapped a second cluster as the sole initial member.
+    pub(crate) is_second_cluster: bool,
+    /// The error with which the node must exit at each start.
     pub(crate) verdict: Option<runtime::Error>,
 }
 
@@ -57,7 +57,7 @@ pub(crate) struct Volume {
 #[derive(Clone, Debug)]
 pub(crate) struct Loss {
     pub(crate) has_lost_records: bool,
-    /// The volumes that know of a lost record.
+    /// The volumes whose nodes have seen a lost record.
     pub(crate) witnesses: Vec<u32>,
 }
 
@@ -68,7 +68,7 @@ pub(crate) enum Write {
         record: Record,
         keep_from: Option<Token>,
     },
-    /// Without contents, a blocking write has overtaken it.
+    /// A file write. The contents are `None` if a later blocking write has superseded it.
     File(File, Option<Vec<u8>>),
 }
 
@@ -110,7 +110,7 @@ impl Volume {
         })
     }
 
-    /// Keeps the writes up to a token of the simulator's disk, and loses the others.
+    /// Keeps the writes up to a token of the simulator's disk, and discards the others.
     pub(crate) fn settle(&mut self, synced_to: Token) {
         while self.sync_next(synced_to).is_some() {}
         self.unsynced.clear();
@@ -120,20 +120,20 @@ impl Volume {
         self.unsynced.iter().any(|(_, write)| matches!(write, Write::File(..)))
     }
 
-    /// Whether it has all that its node has ever stored.
+    /// Whether the volume contains everything that its node ever stored.
     pub(crate) const fn is_intact(&self) -> bool {
         self.loss.is_none()
     }
 
-    /// Whether that volume knows of a record that this one has lost.
+    /// Whether the node of volume `number` has seen a record that this volume has lost.
     pub(crate) fn has_witness(&self, number: u32) -> bool {
         self.loss.as_ref().is_some_and(|loss| loss.witnesses.contains(&number))
     }
 
-    fn overtake(&mut self, overtaken: File) {
+    fn supersede(&mut self, superseded: File) {
         for (_, write) in &mut self.unsynced {
             if let Write::File(file, contents) = write
-                && *file == overtaken
+                && *file == superseded
             {
                 *contents = None;
             }
@@ -150,12 +150,12 @@ impl Files for Volume {
         if self.is_full {
             return Err(ErrorKind::StorageFull.into());
         }
-        self.overtake(file);
+        self.supersede(file);
         Files::replace(&mut self.files, file, bytes)
     }
 
     fn remove(&mut self, file: File) -> io::Result<()> {
-        self.overtake(file);
+        self.supersede(file);
         Files::remove(&mut self.files, file)
     }
 }

@@ -1,4 +1,4 @@
-//! The invariants on founding, membership changes and readiness, which follow each step of a node.
+//! Invariants on bootstrap, membership changes and readiness, checked after each step of a node.
 
 use std::mem;
 use std::time::Duration;
@@ -11,13 +11,13 @@ use super::Watch;
 use crate::Backup;
 use crate::cluster::{Options, is_majority};
 use crate::coverage::{self, Undetectable};
+use crate::environment::Environment;
 use crate::node::{Node, Progress};
-use crate::world::World;
 
-/// A voter that a leader has not heard for so long is down.
+/// A voter counts as down if the leader has received no message from it for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
-impl World {
+impl Environment {
     pub(crate) fn on_step(
         &mut self,
         host: NodeId,
@@ -31,27 +31,29 @@ impl World {
         let volume = &mut self.machine_mut(host).volume;
         watch.is_ready = node.is_ready(volume.is_full);
 
-        // By name, founding is a step of its own. Otherwise it is an election or a restore without a log.
+        // With configuration by name, bootstrap is a separate step. Otherwise a node bootstraps by
+        // winning an election, or restoring a backup, while its log is empty.
         let has_only_backup = volume.origin.is_some() && progress.commit == Index(Backup::INDEX);
         let restores = has_only_backup && progress.leader.is_none();
-        let founds = volume.members.is_none() && (watch.leads() || restores) && !options.by_name;
+        let bootstraps =
+            volume.members.is_none() && (watch.leads() || restores) && !options.by_name;
         let has_new_members = progress.members_since != before.members_since;
         if progress.last > Index(0) && (has_new_members || volume.members.is_none()) {
-            volume.is_founder |= volume.members.is_none() && (restores || !is_founded);
+            volume.is_initial_log |= volume.members.is_none() && (restores || !is_founded);
             volume.members = node.members_at(progress.last).cloned();
         }
         if watch.is_ready {
             let cluster = self.cluster_of(host);
             self.clusters[cluster].imports = false;
         }
-        if founds {
-            self.on_founding(host, watch, options);
+        if bootstraps {
+            self.on_bootstrap(host, watch, options);
         }
 
         // A node that is its own majority needs no peer that could detect its loss.
         let volume = &self.machine(host).volume;
         let has_lost_records = volume.loss.as_ref().is_some_and(|loss| loss.has_lost_records);
-        if has_lost_records && watch.leads() && !volume.is_rival {
+        if has_lost_records && watch.leads() && !volume.is_second_cluster {
             self.exempt(self.cluster_of(host), Undetectable::LostRecords);
         }
 
@@ -66,15 +68,17 @@ impl World {
         }
     }
 
-    /// An empty node founds a cluster. That is a second one if its directory is younger than the first.
-    pub(super) fn on_founding(&mut self, host: NodeId, watch: &Watch, options: &Options) {
+    /// Called when an empty node bootstraps a cluster. If its data directory was created after the
+    /// first bootstrap, this is a second cluster.
+    pub(super) fn on_bootstrap(&mut self, host: NodeId, watch: &Watch, options: &Options) {
         let (cluster, volume) = (self.cluster_of(host), &self.machine(host).volume);
         if !volume.is_late || !self.is_checked(host) {
             return;
         }
 
-        // That member vouches for the others, so the node takes itself for a late initial member.
-        if watch.has_met_unaware_member && !volume.has_seen_cluster && options.list.len() > 1 {
+        // A member that is unaware of the loss vouches for the others, so the node cannot
+        // distinguish itself from an initial member that starts late.
+        if watch.has_seen_unaware_member && !volume.has_seen_cluster && options.list.len() > 1 {
             return self.exempt(cluster, Undetectable::LostRecords);
         }
 
@@ -83,9 +87,9 @@ impl World {
             other.is_some_and(|other| volume.has_witness(other.number))
         };
         let evidence = if options.cluster_id.is_some() {
-            Some("its options state a cluster ID")
+            Some("it is configured with a cluster ID")
         } else if watch.has_seen_cluster || volume.has_seen_cluster {
-            Some("a member has spoken to it")
+            Some("a member has contacted it")
         } else {
             options.list.iter().any(is_initial_witness).then_some("an initial member has its data")
         };
@@ -98,12 +102,12 @@ impl World {
             return self.exempt(cluster, Undetectable::SecondCluster);
         }
 
-        // It must exit once the members reach it, which the operator checks at the end.
+        // The node must exit once the members reach it, which the operator checks at the end.
         self.note(format!("{host} founds a second cluster, as the sole initial member"));
-        self.coverage.count(coverage::RIVAL);
+        self.coverage.count(coverage::SECOND_CLUSTER);
         let loss = self.loss(cluster, options.list[0].0, Token::NONE, true);
         let volume = &mut self.machine_mut(host).volume;
-        volume.is_rival = true;
+        volume.is_second_cluster = true;
         volume.loss = Some(loss);
     }
 
@@ -111,7 +115,7 @@ impl World {
     fn follow_commits(&mut self, host: NodeId, node: &dyn Node, commit: Index) {
         let cluster = self.cluster_of(host);
 
-        // The first leader decides what the counter begins with.
+        // The first leader's backup determines the initial value of the counter.
         let is_first = self.clusters[cluster].commit == Index(0) && commit > Index(0);
         if let Some(backup) = self.machine(host).volume.origin.filter(|_| is_first) {
             self.coverage.count(coverage::RESTORE);
@@ -150,16 +154,17 @@ impl World {
             if let Some(retired) = &mut self.clusters[cluster].retired {
                 retired.insert(node);
             }
-            self.check_orders(cluster, node);
+            self.check_change_was_requested(cluster, node);
         }
         for &node in after.iter().filter(|node| !before.contains(node)) {
             self.coverage.count(coverage::MEMBER_ADDED);
-            self.check_orders(cluster, node);
+            self.check_change_was_requested(cluster, node);
 
-            // An operator who chooses the IDs may add one again, also by a request that is late.
-            let orders = self.clusters[cluster].orders(node);
+            // An operator who chooses the IDs may add a removed ID again, even through a delayed
+            // request.
+            let changes = self.clusters[cluster].changes(node);
             let is_requested =
-                !self.program.assigns_ids() && orders.additions > orders.completed_additions;
+                !self.program.assigns_ids() && changes.additions > changes.completed_additions;
             let retired = self.clusters[cluster].retired.as_ref();
             if retired.is_some_and(|retired| retired.contains(&node)) && !is_requested {
                 let detail = format!("entry {index} adds node {}, which was removed", node.0);
@@ -168,11 +173,12 @@ impl World {
         }
     }
 
-    /// Checks that the addition or removal of a node has a request that may have been executed. By
-    /// name, a node joins on its own, and replaces one whose data directory is gone.
-    pub(super) fn check_orders(&mut self, cluster: usize, node: NodeId) {
+    /// Checks that the addition or removal of a node is explained by a request that may have been
+    /// executed. With configuration by name, a node needs no request to join, or to replace a
+    /// member that lost its data directory.
+    pub(super) fn check_change_was_requested(&mut self, cluster: usize, node: NodeId) {
         let history = &self.clusters[cluster];
-        let (orders, by_name) = (history.orders(node), history.options.by_name);
+        let (changes, by_name) = (history.changes(node), history.options.by_name);
         let is_replaced = by_name
             && self
                 .host_of(cluster, node)
@@ -180,21 +186,24 @@ impl World {
         let is_initial = history.options.list.iter().any(|(id, _)| *id == node);
 
         let change = if history.removed.contains(&node) {
-            (orders.removals == 0 && !is_replaced).then_some("removed")
+            (changes.removals == 0 && !is_replaced).then_some("removed")
         } else {
             let is_added = history.has_member(node) && !is_initial && !by_name;
-            (orders.additions == 0 && is_added).then_some("added")
+            (changes.additions == 0 && is_added).then_some("added")
         };
         if let Some(change) = change.filter(|_| history.exemption.is_none()) {
             let (node, state) = (node.0, self.describe(cluster));
-            let why = "nobody has requested that, or the answer was \"not executed\"";
-            self.violate("not-executed", format!("node {node} was {change}, but {why}\n{state}"));
+            let reason = "there was no such request, or its outcome was \"not executed\"";
+            self.violate(
+                "not-executed",
+                format!("node {node} was {change}, but {reason}\n{state}"),
+            );
         }
     }
 
     fn check_readiness(&mut self, host: NodeId, watch: &Watch) {
         let (applied, due) = (watch.progress.applied.0, watch.commit_at_start.0);
-        let why = if !watch.is_ready {
+        let reason = if !watch.is_ready {
             return;
         } else if self.machine(host).volume.is_full {
             "its disk is full".to_owned()
@@ -203,10 +212,10 @@ impl World {
         } else {
             return;
         };
-        self.violate("readiness", format!("{} is ready, but {why}", self.name(host)));
+        self.violate("readiness", format!("{} is ready, but {reason}", self.name(host)));
     }
 
-    /// A leader has appended a membership.
+    /// Checks that a configuration entry that a leader has just appended keeps a live majority.
     fn check_live_majority(&mut self, host: NodeId, watch: &Watch, node: &dyn Node) {
         let Progress { members_since, .. } = watch.progress;
         let previous = Index(members_since.0.saturating_sub(1));
@@ -216,8 +225,8 @@ impl World {
         let is_live = |voter| Some(voter) == watch.node || watch.silence(voter) < SILENCE_MAX;
         if old.voters() != new.voters() && is_majority(old, is_live) && !is_majority(new, is_live) {
             let (name, state) = (self.name(host), self.describe(self.cluster_of(host)));
-            let why = "it has not heard a majority of them for seconds";
-            let detail = format!("{name} changes the members to {new}, although {why}\n{state}");
+            let reason = "it has had no contact with a majority of them for seconds";
+            let detail = format!("{name} changes the members to {new}, although {reason}\n{state}");
             self.violate("live-majority", detail);
         }
     }
@@ -236,22 +245,27 @@ impl World {
             && health::problems(&members, report_of).is_empty()
     }
 
-    /// Checks that a cluster is not healthy between the removal of a replaced voter and the
-    /// promotion of its successor. The runbook replaces the next volume then.
+    /// Checks that a cluster does not report as healthy between the removal of a replaced voter and
+    /// the promotion of its successor. The runbook replaces the next volume once the cluster is
+    /// healthy.
     pub(crate) fn check_replacements(&mut self, cluster: usize) {
         for host in self.hosts_of(cluster) {
             let (history, machine) = (&self.clusters[cluster], self.machine(host));
             let Some(old) = machine.predecessor else {
                 continue;
             };
-            let is_over = machine.node().is_some_and(|it| it != old && history.has_voter(it));
-            let is_ordered = history.orders.iter().any(|(&id, it)| id >= old && it.removals > 0);
-            if is_over || is_ordered {
+            let is_complete = machine.node().is_some_and(|it| it != old && history.has_voter(it));
+            let is_removal_requested =
+                history.changes.iter().any(|(&id, it)| id >= old && it.removals > 0);
+            if is_complete || is_removal_requested {
                 self.machine_mut(host).predecessor = None;
             } else if history.removed.contains(&old) && self.is_healthy(cluster) {
                 let (old, name, state) = (old.0, self.name(host), self.describe(cluster));
-                let why = format!("node {old} is gone, and its successor {name} does not vote");
-                self.violate("replacement", format!("the status is healthy, but {why}\n{state}"));
+                let reason = format!("node {old} is gone, and its successor {name} does not vote");
+                self.violate(
+                    "replacement",
+                    format!("the status is healthy, but {reason}\n{state}"),
+                );
             }
         }
     }

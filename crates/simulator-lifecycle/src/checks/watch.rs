@@ -1,7 +1,7 @@
-//! Observations of one process: its state after its last step, and what it has heard.
+//! Observations of one process: its state after its last step, and the frames it has received.
 //!
-//! A node stores what it hears within a second or so. The checks rely on that only after the process
-//! has run for a whole [`STORE_TIME`] longer, with a disk that has room and keeps up.
+//! A node persists information about its peers within about a second. The checks rely on this only
+//! after the process has run for a further [`STORE_TIME`], on a disk that is neither full nor slow.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -17,13 +17,13 @@ use crate::volume::Volume;
 
 const STORE_TIME: Duration = Duration::from_secs(3);
 
-/// An empty node waits for so long before it joins a cluster with another list.
+/// How long an empty node waits before it joins a cluster with a different member list.
 const LISTEN_TIME: Duration = Duration::from_secs(2);
 
-/// A handshake has at most so many frames in one direction. Later ones are the pulses of a link.
+/// The maximum number of handshake frames in one direction. Later control frames are keepalives.
 const HANDSHAKE_FRAMES_MAX: u32 = 2;
 
-/// A longer time between two steps is a pause of the host.
+/// A longer interval between two steps means that the host was paused.
 const STEP_INTERVAL_MAX: Duration = Duration::from_millis(300);
 
 #[derive(Default)]
@@ -31,34 +31,34 @@ pub(crate) struct Watch {
     pub(crate) node: Option<NodeId>,
     pub(crate) progress: Progress,
     pub(crate) is_ready: bool,
-    /// The commit index of its cluster when it started.
+    /// The cluster's commit index when the process started.
     pub(super) commit_at_start: Index,
-    /// Whether a member has spoken to it while it was empty.
+    /// Whether a member contacted the node while the node was empty.
     pub(super) has_seen_cluster: bool,
-    /// Whether a member that knows nothing of its lost disk has spoken to it while it was empty.
-    pub(super) has_met_unaware_member: bool,
-    /// Whether a member with the same list has spoken to it while it was empty.
-    pub(super) has_heard_own_list: bool,
+    /// The same, for a member that is unaware that the node lost its disk.
+    pub(super) has_seen_unaware_member: bool,
+    /// The same, for a member with the same member list.
+    pub(super) has_seen_own_list: bool,
 
     started_at: Time,
-    /// The time for which it has run, without pauses, and its clock at its last step.
+    /// The running time without pauses, and the clock at the last step.
     uptime: Duration,
     stepped_at: Time,
     /// The uptime at the last message of each peer.
-    heard: BTreeMap<NodeId, Duration>,
+    last_received: BTreeMap<NodeId, Duration>,
     /// The number of control frames that each socket has delivered.
     control_frames: BTreeMap<Socket, u32>,
 
-    /// The knowledge since `rotated`, and that of the period before.
-    recent: Knowledge,
-    older: Knowledge,
+    /// The information received since `rotated`, and in the period before.
+    recent: PeerInfo,
+    older: PeerInfo,
     rotated: Duration,
 }
 
 #[derive(Default)]
-struct Knowledge {
+struct PeerInfo {
     has_seen_cluster: bool,
-    marks: BTreeMap<NodeId, Token>,
+    watermarks: BTreeMap<NodeId, Token>,
 }
 
 impl Watch {
@@ -66,22 +66,23 @@ impl Watch {
         Self { commit_at_start, started_at: now, stepped_at: now, ..Self::default() }
     }
 
-    pub(super) const fn on_call_of_member(&mut self) {
+    pub(super) const fn on_member_contact(&mut self) {
         self.has_seen_cluster = true;
         self.recent.has_seen_cluster = true;
     }
 
-    /// Whether it has listened for a member with its list in vain.
+    /// Whether the wait for a member with the same member list has timed out.
     pub(crate) fn has_missed_own_list(&self, now: Time) -> bool {
-        !self.has_heard_own_list && self.started_at + LISTEN_TIME <= now
+        !self.has_seen_own_list && self.started_at + LISTEN_TIME <= now
     }
 
-    /// Two followers exchange no messages, but their link shows each that the other is not empty.
+    /// Counts a control frame. Two followers exchange no messages, but their keepalives show that
+    /// the peer is not empty.
     pub(super) fn on_control(&mut self, socket: Socket, sender: &Sender) {
         let frames = self.control_frames.entry(socket).or_default();
         *frames += 1;
         if let Some(from) = sender.member.filter(|_| *frames > HANDSHAKE_FRAMES_MAX) {
-            self.recent.marks.entry(from).or_insert(sender.newest.min(Token::NONE.next()));
+            self.recent.watermarks.entry(from).or_insert(sender.newest.min(Token::NONE.next()));
         }
     }
 
@@ -90,13 +91,13 @@ impl Watch {
     }
 
     pub(super) fn on_message(&mut self, from: NodeId, sender: &Sender) {
-        self.heard.insert(from, self.uptime);
-        let mark = self.recent.marks.entry(from).or_default();
+        self.last_received.insert(from, self.uptime);
+        let mark = self.recent.watermarks.entry(from).or_default();
         *mark = sender.newest.max(*mark);
     }
 
-    /// Notes in the volume what the node must have stored by now. It is called after each step.
-    pub(crate) fn store_knowledge(&mut self, volume: &mut Volume, now: Time) {
+    /// Records in the volume what the node must have persisted by now. Called after each step.
+    pub(crate) fn record_persisted(&mut self, volume: &mut Volume, now: Time) {
         self.uptime += now.since(mem::replace(&mut self.stepped_at, now)).min(STEP_INTERVAL_MAX);
         if volume.is_full {
             self.rotated = self.uptime;
@@ -108,15 +109,15 @@ impl Watch {
         self.rotated = self.uptime;
         let stored = mem::replace(&mut self.older, mem::take(&mut self.recent));
         volume.has_seen_cluster |= stored.has_seen_cluster;
-        for (peer, newest) in stored.marks {
-            let mark = volume.marks.entry(peer).or_default();
+        for (peer, newest) in stored.watermarks {
+            let mark = volume.watermarks.entry(peer).or_default();
             *mark = newest.max(*mark);
         }
     }
 
-    /// For how long it has run without a message of a peer.
+    /// The running time since the last message from `peer`.
     pub(super) fn silence(&self, peer: NodeId) -> Duration {
-        self.uptime - self.heard.get(&peer).copied().unwrap_or_default()
+        self.uptime - self.last_received.get(&peer).copied().unwrap_or_default()
     }
 
     pub(crate) fn leads(&self) -> bool {

@@ -1,35 +1,36 @@
-//! The end of a run: every cluster must serve, and all its nodes must show one history.
+//! The recovery phase: every cluster must serve requests, and its nodes must agree on the history.
 //!
-//! | a cluster | the operator |
+//! | if a cluster | then the operator |
 //! |---|---|
-//! | has lost its majority, is in an undetectable situation, or has a node that exited or stored another backup before the founding | abandons it, and founds a new one at its addresses |
-//! | has a node that is no ready voter | waits for the [repairs](super::repairs) |
+//! | has lost its majority, is in an undetectable situation, or has a node that exited or stored a different backup before the bootstrap | abandons it, and bootstraps a new one at its addresses |
+//! | has a node that is not a ready voter | waits for the [repairs](super::repairs) |
 //! | is settled | writes once more, and then reads that write at each node |
 
 use std::time::Duration;
 
 use transport::NodeId;
 
-use super::Shift;
+use super::OperatorContext;
 use crate::cluster::Cluster;
+use crate::environment::Machine;
 use crate::plan::RECOVERY_MAX;
-use crate::world::Machine;
 use crate::{Backup, Operation, coverage};
 
-/// How long a cluster runs before it is abandoned, for the invariants that still apply.
-const AFTERMATH: Duration = Duration::from_secs(3);
+/// How long a cluster runs before it is abandoned, to exercise the invariants that still apply.
+const ABANDON_DELAY: Duration = Duration::from_secs(3);
 
-/// The most initial members of a cluster that replaces an abandoned one.
+/// The maximum number of initial members of a cluster that replaces an abandoned cluster.
 const SUCCESSOR_SIZE_MAX: usize = 3;
 
-impl Shift<'_, '_> {
-    /// Ends the run once all clusters serve.
+impl OperatorContext<'_, '_> {
+    /// Ends the run once all clusters serve requests.
     pub(super) fn check_recovery(&mut self) {
         let mut pending = None;
         for cluster in self.live_clusters() {
-            // A foreign cluster would only exit again while the original one calls it.
-            let is_next = pending.is_none() || self.world.clusters[cluster].is_merged;
-            let may_abandon = is_next && self.has_waited(AFTERMATH);
+            // Abandon clusters in order: a foreign cluster would exit again while the original
+            // dials it.
+            let is_next = pending.is_none() || self.env.clusters[cluster].is_merged;
+            let may_abandon = is_next && self.has_waited(ABANDON_DELAY);
             if !self.is_beyond_repair(cluster) {
                 if self.is_settled(cluster) && self.probe(cluster) {
                     continue;
@@ -42,9 +43,9 @@ impl Shift<'_, '_> {
 
         match pending {
             None => {
-                self.notebook.is_done = true;
-                if !self.world.coverage.situations.contains_key(coverage::ABANDONED) {
-                    self.world.coverage.count(coverage::RECOVERED);
+                self.state.is_done = true;
+                if !self.env.coverage.situations.contains_key(coverage::ABANDONED) {
+                    self.env.coverage.count(coverage::RECOVERED);
                 }
             }
             Some(cluster) if self.has_waited(RECOVERY_MAX) => self.report_failure(cluster),
@@ -54,41 +55,44 @@ impl Shift<'_, '_> {
 
     /// Whether the nodes of a cluster are its members, and all are ready voters.
     pub(super) fn is_settled(&self, cluster: usize) -> bool {
-        let history = &self.world.clusters[cluster];
+        let history = &self.env.clusters[cluster];
         let votes = |host| {
-            let machine = self.world.machine(host);
+            let machine = self.env.machine(host);
             let is_current =
                 machine.process.as_ref().is_some_and(|it| it.options == history.options);
             let is_voter = machine.node().is_some_and(|node| history.has_voter(node));
-            is_current && is_voter && machine.successor.is_none() && !machine.volume.is_rival
+            is_current
+                && is_voter
+                && machine.successor.is_none()
+                && !machine.volume.is_second_cluster
         };
         history.exemption.is_none()
-            && self.world.hosts_of(cluster).into_iter().all(votes)
-            && self.world.is_healthy(cluster)
+            && self.env.hosts_of(cluster).into_iter().all(votes)
+            && self.env.is_healthy(cluster)
     }
 
     fn is_beyond_repair(&self, cluster: usize) -> bool {
-        let history = &self.world.clusters[cluster];
+        let history = &self.env.clusters[cluster];
         let is_obstacle = |host| {
-            let Machine { volume, exit, .. } = self.world.machine(host);
+            let Machine { volume, exit, .. } = self.env.machine(host);
             exit.is_some() || !volume.log.durable().is_empty() && volume.origin != history.restore
         };
         history.exemption.is_some()
-            || !self.world.has_intact_majority(cluster, &[])
-            || !history.is_founded() && self.world.hosts_of(cluster).into_iter().any(is_obstacle)
+            || !self.env.has_intact_majority(cluster, &[])
+            || !history.is_founded() && self.env.hosts_of(cluster).into_iter().any(is_obstacle)
     }
 
-    /// Sends the last requests. Returns whether all have succeeded.
+    /// Sends the final write and reads. Returns whether all have succeeded.
     fn probe(&mut self, cluster: usize) -> bool {
-        let writes = &self.world.clusters[cluster].writes;
-        let before = *self.notebook.final_counts.entry(cluster).or_insert(writes.newest);
+        let writes = &self.env.clusters[cluster].writes;
+        let before = *self.state.final_counts.entry(cluster).or_insert(writes.newest);
         if writes.acknowledged.range(before + 1..).next().is_none() {
-            self.order(cluster, Operation::Write);
+            self.request_once(cluster, Operation::Write);
             return false;
         }
 
         let is_unread = |it: &Machine| it.cluster == Some(cluster) && it.last_read <= Some(before);
-        let unread = self.world.hosts_where(is_unread);
+        let unread = self.env.hosts_where(is_unread);
         for &host in &unread {
             self.request_at(host, Operation::Read);
         }
@@ -98,32 +102,33 @@ impl Shift<'_, '_> {
     /// Stops all nodes, empties their directories, and starts them without a cluster ID. They
     /// restore a backup if the program can.
     fn abandon(&mut self, cluster: usize) {
-        let Cluster { domain, is_foreign, exemption, .. } = self.world.clusters[cluster];
-        self.world.coverage.count(coverage::ABANDONED);
-        if exemption.is_none() && !self.world.has_intact_majority(cluster, &[]) {
-            self.world.coverage.count(coverage::QUORUM_LOST);
+        let Cluster { domain, is_foreign, exemption, .. } = self.env.clusters[cluster];
+        self.env.coverage.count(coverage::ABANDONED);
+        if exemption.is_none() && !self.env.has_intact_majority(cluster, &[]) {
+            self.env.coverage.count(coverage::QUORUM_LOST);
         }
-        self.world.note(format!("the operator abandons the cluster in `{domain}`"));
+        self.env.note(format!("the operator abandons the cluster in `{domain}`"));
 
-        let mut hosts = self.world.hosts_of(cluster);
-        let addresses = hosts.iter().map(|&host| self.world.machine(host).address.clone());
+        let mut hosts = self.env.hosts_of(cluster);
+        let addresses = hosts.iter().map(|&host| self.env.machine(host).address.clone());
         let list = (1..).map(NodeId).zip(addresses).take(SUCCESSOR_SIZE_MAX).collect();
         hosts.iter().for_each(|&host| self.retire(host));
         hosts.truncate(SUCCESSOR_SIZE_MAX);
 
-        let restore = self.world.program.restores().then_some(Backup::Newer);
-        self.world.clusters.push(Cluster { domain, is_foreign, restore, ..Cluster::default() });
-        self.set_up(self.world.clusters.len() - 1, &hosts, list);
+        let restore = self.env.program.restores().then_some(Backup::Newer);
+        self.env.clusters.push(Cluster { domain, is_foreign, restore, ..Cluster::default() });
+        self.set_up(self.env.clusters.len() - 1, &hosts, list);
     }
 
     fn report_failure(&mut self, cluster: usize) {
-        let rivals = self.world.hosts_where(|it| it.cluster == Some(cluster) && it.volume.is_rival);
-        let (rule, what) = match rivals.first() {
+        let split_hosts =
+            self.env.hosts_where(|it| it.cluster == Some(cluster) && it.volume.is_second_cluster);
+        let (rule, what) = match split_hosts.first() {
             Some(host) => ("second-cluster", format!("{host} still runs a second cluster")),
             None if self.is_settled(cluster) => ("rejoin", "not every node serves".to_owned()),
             None => ("rejoin", "not every node is a ready and linked voter".to_owned()),
         };
-        let (seconds, state) = (RECOVERY_MAX.as_secs(), self.world.describe(cluster));
-        self.world.violate(rule, format!("{seconds} s after the last fault, {what}\n{state}"));
+        let (seconds, state) = (RECOVERY_MAX.as_secs(), self.env.describe(cluster));
+        self.env.violate(rule, format!("{seconds} s after the last fault, {what}\n{state}"));
     }
 }

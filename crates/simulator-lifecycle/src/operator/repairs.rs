@@ -1,22 +1,22 @@
-//! The steps that the guides ask of an operator. A cluster must recover with these alone.
+//! Repair procedures from the runbooks. A cluster must recover with these alone.
 //!
-//! | the operator sees | and |
+//! | observation | repair |
 //! |---|---|
-//! | that every voter shows a cluster ID | states it in the options, in some runs |
-//! | a node with outdated options | restarts it, one node at a time |
-//! | a new node, with IDs | adds it, and repeats that after any error |
-//! | a node that was removed | retires its host; a listed one, by name, gets an empty directory |
-//! | a node that has exited because of a conflict, or waits without its data | gives it an empty directory, and with IDs a new ID |
-//! | a node that has joined after the loss of an empty disk, and that a member rejects | the same |
-//! | a member without a host | removes it; by name only if no new node has its address, or that node asks for it |
-//! | a removed node that a late request has added again | removes it again |
-//! | initial members that wait with different backups | restarts them in turn with the one chosen last |
-//! | an initial member that waits with another backup than its cluster | deletes its database, and restarts it with the right one |
-//! | an initial member that is kept out, because its log began with another backup | replaces it |
-//! | a listed address that is outdated, or leads into another cluster | corrects it |
-//! | a single server that another cluster has stopped | states its cluster ID, and deletes its `verdict` |
-//! | a node at a new address whose list names no node, by name | appends a member |
-//! | an unlisted node that has moved, while all members that it knows have moved too or are gone | returns it to its old address |
+//! | every voter reports a cluster ID | configure that ID, in some runs |
+//! | a node has outdated options | restart it, one node at a time |
+//! | a new node is configured by ID | add it, and retry after any error |
+//! | a node was removed | retire its host, or wipe its data directory if it is listed by name |
+//! | a node exited because of a conflict, or waits without its data | wipe its data directory, and assign a new ID if it is configured by ID |
+//! | a member rejects a node that joined after losing an empty disk | the same |
+//! | a member has no host | remove it; with configuration by name, only if no new node has its address, or that node's status advises the removal |
+//! | a delayed request added a removed node again | remove it again |
+//! | initial members wait with different backups | restart them in turn with the most recently chosen backup |
+//! | an initial member waits with a backup that differs from its cluster's | delete its database, and restart it with the right backup |
+//! | an initial member is rejected because its log began with a different backup | replace it |
+//! | a listed address is outdated, or points to another cluster | correct it |
+//! | a single server exited because of another cluster | configure its cluster ID, and delete its `verdict` file |
+//! | a node at a new address is configured by name, and its list contains no current node | append a member to the list |
+//! | an unlisted node moved, and all members in its log have also moved or are gone | return it to its former address |
 
 use std::time::Duration;
 
@@ -25,24 +25,24 @@ use runtime::bootstrap::Waiting;
 use runtime::lifecycle::{File, Files, cluster_id_in};
 use transport::NodeId;
 
-use super::Shift;
+use super::OperatorContext;
 use crate::coverage::Undetectable;
+use crate::environment::{Environment, Machine};
 use crate::volume::Loss;
-use crate::world::{Machine, World};
 use crate::{Command, Operation};
 
-/// How long a node that was removed keeps running after the faults, so that it could return.
+/// How long a removed node keeps running after the faults, to give it a chance to rejoin wrongly.
 const REMOVED_RUNS_FOR: Duration = Duration::from_secs(2);
 
 /// How long the operator waits for the exit of a node that has lost its disk.
 const LOST_WAITS_FOR: Duration = Duration::from_secs(5);
 
-/// How long the operator waits for all members to link with a node that has lost an empty disk.
+/// How long the operator waits for all members to connect to a node that lost an empty disk.
 const DISPUTED_FOR: Duration = Duration::from_secs(20);
 
-impl Shift<'_, '_> {
+impl OperatorContext<'_, '_> {
     pub(super) fn repair(&mut self, cluster: usize) {
-        for host in self.world.hosts_of(cluster) {
+        for host in self.env.hosts_of(cluster) {
             self.repair_origin(cluster, host);
             self.repair_host(cluster, host);
         }
@@ -52,11 +52,10 @@ impl Shift<'_, '_> {
         self.roll_out(cluster);
     }
 
-    pub(super) fn repair_founding(&mut self, cluster: usize) {
-        let backup = self.world.clusters[cluster].restore;
-        let others =
-            self.world.hosts_where(|it| it.cluster == Some(cluster) && it.restore != backup);
-        // The nodes get time to meet between two restarts.
+    pub(super) fn repair_bootstrap(&mut self, cluster: usize) {
+        let backup = self.env.clusters[cluster].restore;
+        let others = self.env.hosts_where(|it| it.cluster == Some(cluster) && it.restore != backup);
+        // Leave the nodes time to connect between two restarts.
         if let Some(&host) =
             others.first().filter(|_| !self.cx.is_healed() || self.cx.choose(10) == 0)
         {
@@ -66,42 +65,42 @@ impl Shift<'_, '_> {
         self.roll_out(cluster);
     }
 
-    pub(super) fn state_cluster_id(&mut self, cluster: usize) {
-        if self.world.plan.states_cluster_id {
-            self.world.state_cluster_id(cluster);
+    pub(super) fn configure_cluster_id(&mut self, cluster: usize) {
+        if self.env.plan.states_cluster_id {
+            self.env.configure_cluster_id(cluster);
         }
     }
 
-    /// Takes the next step of each join with IDs.
+    /// Takes the next step of each join, in a cluster that is configured by ID.
     pub(super) fn admit_nodes(&mut self, cluster: usize) {
-        if self.world.clusters[cluster].options.by_name {
+        if self.env.clusters[cluster].options.by_name {
             return;
         }
-        for host in self.world.hosts_of(cluster) {
-            let (machine, history) = (self.world.machine(host), &self.world.clusters[cluster]);
+        for host in self.env.hosts_of(cluster) {
+            let (machine, history) = (self.env.machine(host), &self.env.clusters[cluster]);
             let address = machine.address.clone();
             let operation = match machine.id {
-                None if self.world.program.assigns_ids() => Operation::Reserve(address),
+                None if self.env.program.assigns_ids() => Operation::Reserve(address),
                 None => {
-                    self.world.assign(&address, NodeId(history.last_id + 1));
+                    self.env.assign(&address, NodeId(history.last_id + 1));
                     continue;
                 }
                 Some(_) if history.imports && history.options.lists(&address) => continue,
                 Some(node) if history.has_voter(node) || history.removed.contains(&node) => {
                     continue;
                 }
-                Some(node) if history.orders(node).removals > 0 && history.has_member(node) => {
+                Some(node) if history.changes(node).removals > 0 && history.has_member(node) => {
                     Operation::Remove(node)
                 }
                 Some(node) if history.has_member(node) => Operation::Promote(node, address),
                 Some(node) => Operation::Add(node, address),
             };
-            self.order(cluster, operation);
+            self.request_once(cluster, operation);
         }
     }
 
     fn repair_origin(&mut self, cluster: usize, host: NodeId) {
-        let (machine, origin) = (self.world.machine(host), self.world.clusters[cluster].origin);
+        let (machine, origin) = (self.env.machine(host), self.env.clusters[cluster].origin);
         let volume = &machine.volume;
         let has_failed =
             volume.has_changed_backup && matches!(machine.exit, Some(Error::Recover { .. }));
@@ -114,45 +113,46 @@ impl Shift<'_, '_> {
         if volume.log.durable().is_empty() {
             if has_failed || machine.restore.is_some() && machine.restore != origin {
                 self.launch(host, origin);
-                self.world.delete_database(host);
-                self.world.machine_mut(host).exit = None;
+                self.env.delete_database(host);
+                self.env.machine_mut(host).exit = None;
             }
-        } else if (has_failed || volume.is_founder && volume.origin != origin) && volume.is_intact()
+        } else if (has_failed || volume.is_initial_log && volume.origin != origin)
+            && volume.is_intact()
         {
-            // Its data is of no use to the cluster, so it counts as a lost disk.
-            self.world.machine_mut(host).volume.loss =
+            // The node's data is useless to the cluster, so it counts as a lost disk.
+            self.env.machine_mut(host).volume.loss =
                 Some(Loss { has_lost_records: false, witnesses: Vec::new() });
-            self.empty(cluster, host);
+            self.wipe(cluster, host);
         }
     }
 
     fn repair_host(&mut self, cluster: usize, host: NodeId) {
-        let (machine, history) = (self.world.machine(host), &self.world.clusters[cluster]);
+        let (machine, history) = (self.env.machine(host), &self.env.clusters[cluster]);
         if history.is_foreign && history.options.list.len() == 1 && machine.exit.is_some() {
             return self.clear_verdict(cluster, host);
         }
 
-        let is_rival = machine.volume.is_rival;
-        if is_rival && machine.exit.is_none() {
-            if self.cx.is_healed() && !self.world.can_detect_rival(host) {
-                self.world.exempt(cluster, Undetectable::SecondCluster);
+        let is_second_cluster = machine.volume.is_second_cluster;
+        if is_second_cluster && machine.exit.is_none() {
+            if self.cx.is_healed() && !self.env.can_detect_second_cluster(host) {
+                self.env.exempt(cluster, Undetectable::SecondCluster);
             }
             return;
         }
 
         let is_removed =
-            !is_rival && machine.node().is_some_and(|it| history.removed.contains(&it));
+            !is_second_cluster && machine.node().is_some_and(|it| history.removed.contains(&it));
         if is_removed && machine.node().is_some_and(|node| history.has_member(node)) {
             return;
         }
-        let waited = self.notebook.healed_at.map(|at| self.cx.now().since(at));
+        let waited = self.state.healed_at.map(|at| self.cx.now().since(at));
         let is_due = if is_removed {
             waited.is_none_or(|waited| waited > REMOVED_RUNS_FOR)
         } else {
             // An empty node exits only if it reaches a member, and its list may have none.
             let is_lost = machine.id.is_some() && !machine.volume.is_intact();
             let is_empty = machine.volume.members.is_none();
-            // A member may have met its former directory before that had a record, and no other has.
+            // One member alone may have seen the former data directory while that was still empty.
             let is_disputed = machine.volume.loss.as_ref().is_some_and(|it| !it.has_lost_records);
             is_lost
                 && (is_empty && self.has_waited(LOST_WAITS_FOR)
@@ -166,62 +166,63 @@ impl Shift<'_, '_> {
             return self.retire(host);
         }
 
-        self.empty(cluster, host);
+        self.wipe(cluster, host);
     }
 
-    fn empty(&mut self, cluster: usize, host: NodeId) {
-        // Without a majority, the guides say to keep the directory.
-        if !self.world.has_intact_majority(cluster, &[host]) {
+    fn wipe(&mut self, cluster: usize, host: NodeId) {
+        // The runbooks keep the directory unless the other nodes have an intact majority.
+        if !self.env.has_intact_majority(cluster, &[host]) {
             return;
         }
-        self.world.note(format!("the operator empties {}", self.world.name(host)));
-        if self.world.machine(host).volume.is_rival {
-            self.world.state_cluster_id(cluster);
+        self.env.note(format!("the operator empties {}", self.env.name(host)));
+        if self.env.machine(host).volume.is_second_cluster {
+            self.env.configure_cluster_id(cluster);
         }
-        self.world.machine_mut(host).id = None;
-        let volume = self.world.empty_volume(cluster);
+        self.env.machine_mut(host).id = None;
+        let volume = self.env.empty_volume(cluster);
         self.replace_volume(host, volume);
     }
 
     fn remove_orphans(&mut self, cluster: usize) {
-        for node in self.world.clusters[cluster].member_ids() {
-            let history = &self.world.clusters[cluster];
+        for node in self.env.clusters[cluster].member_ids() {
+            let history = &self.env.clusters[cluster];
             let is_joining = |host| {
-                let machine = self.world.machine(host);
+                let machine = self.env.machine(host);
                 let votes = machine.node().is_some_and(|it| history.has_voter(it));
                 let waiting = machine.process.as_ref().and_then(|it| it.lifecycle.waiting());
                 let advice = waiting.map(Waiting::to_string).unwrap_or_default();
                 let is_blocked = advice.ends_with("has no known address: start or remove it");
-                history.home(node) == Some(&machine.address) && !votes && !is_blocked
+                history.fixed_address(node) == Some(&machine.address) && !votes && !is_blocked
             };
             let has_successor =
-                history.options.by_name && self.world.hosts_of(cluster).into_iter().any(is_joining);
-            // An initial member gets its ID after the others have founded the cluster with it.
-            let is_late = history.options.by_name && !history.homes.contains_key(&node);
-            let has_founder = is_late && self.world.has_waiting_founder(cluster, node);
+                history.options.by_name && self.env.hosts_of(cluster).into_iter().any(is_joining);
+            // A late initial member learns its ID only after the others have bootstrapped the
+            // cluster.
+            let is_late = history.options.by_name && !history.fixed_addresses.contains_key(&node);
+            let is_expected = is_late && self.env.has_waiting_initial_member(cluster, node);
 
-            let is_orphan = self.world.host_of(cluster, node).is_none();
-            if is_orphan && !has_successor && !has_founder || history.removed.contains(&node) {
-                self.order(cluster, Operation::Remove(node));
+            let is_orphan = self.env.host_of(cluster, node).is_none();
+            if is_orphan && !has_successor && !is_expected || history.removed.contains(&node) {
+                self.request_once(cluster, Operation::Remove(node));
             }
         }
     }
 
     /// Restarts a single server that has exited with its data intact.
     fn clear_verdict(&mut self, cluster: usize, host: NodeId) {
-        self.world.note(format!("the operator states the ID of {host}, and deletes its verdict"));
-        let machine = self.world.machine_mut(host);
+        self.env.note(format!("the operator states the ID of {host}, and deletes its verdict"));
+        let machine = self.env.machine_mut(host);
         machine.exit = None;
         machine.volume.remove(File::Verdict).expect("the files are in memory");
         let id = cluster_id_in(&mut machine.volume).expect("the files are in memory");
-        self.world.clusters[cluster].options.cluster_id = id;
+        self.env.clusters[cluster].options.cluster_id = id;
     }
 
     pub(super) fn roll_out(&mut self, cluster: usize) {
-        let options = &self.world.clusters[cluster].options;
-        let outdated = self.world.hosts_where(|machine| {
+        let options = &self.env.clusters[cluster].options;
+        let outdated = self.env.hosts_where(|machine| {
             let is_outdated = machine.process.as_ref().is_some_and(|it| it.options != *options);
-            machine.cluster == Some(cluster) && is_outdated && !machine.volume.is_rival
+            machine.cluster == Some(cluster) && is_outdated && !machine.volume.is_second_cluster
         });
         if let Some(&host) = outdated.first() {
             self.cx.request(host, Command::Stop);
@@ -229,8 +230,8 @@ impl Shift<'_, '_> {
     }
 }
 
-impl World {
-    /// Configures the ID of a new node, unless its host has one by now.
+impl Environment {
+    /// Configures the ID of a new node, unless its host already has one.
     pub(crate) fn assign(&mut self, address: &str, node: NodeId) {
         let Some(&host) = self.hosts_where(|it| it.address == address && it.id.is_none()).first()
         else {
@@ -248,7 +249,7 @@ impl World {
         machine.joined_members = members;
     }
 
-    fn state_cluster_id(&mut self, cluster: usize) {
+    fn configure_cluster_id(&mut self, cluster: usize) {
         if self.clusters[cluster].options.cluster_id.is_some() {
             return;
         }
@@ -264,12 +265,13 @@ impl World {
         }
     }
 
-    /// Whether a member knows the ID and the address of a rival with another data directory.
-    fn can_detect_rival(&self, host: NodeId) -> bool {
+    /// Whether a member can detect that this host runs a second cluster. The member must have seen
+    /// the same ID and address with a different data directory.
+    fn can_detect_second_cluster(&self, host: NodeId) -> bool {
         let (cluster, machine) = (self.cluster_of(host), self.machine(host));
         let history = &self.clusters[cluster];
         let is_known =
-            |node| history.has_voter(node) && history.home(node) == Some(&machine.address);
+            |node| history.has_voter(node) && history.fixed_address(node) == Some(&machine.address);
         let witnesses = machine.volume.loss.as_ref().map_or(&[][..], |loss| &loss.witnesses);
         let is_witness = |host| {
             let volume = &self.machine(host).volume;
@@ -279,7 +281,7 @@ impl World {
         machine.node().is_some_and(is_known) && self.hosts_of(cluster).into_iter().any(is_witness)
     }
 
-    fn has_waiting_founder(&self, cluster: usize, node: NodeId) -> bool {
+    fn has_waiting_initial_member(&self, cluster: usize, node: NodeId) -> bool {
         let list = &self.clusters[cluster].options.list;
         let is_waiting = |address: &String| {
             self.machines.iter().any(|it| it.address == *address && it.node().is_none())

@@ -1,4 +1,4 @@
-//! The state that hosts and operator share: machines, clusters, connections and open requests.
+//! The state shared by hosts and operator: machines, clusters, connections and pending requests.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -14,7 +14,7 @@ use crate::process::{Frame, Running};
 use crate::volume::{Loss, Volume};
 use crate::{Backup, Operation, Outcome, Plan};
 
-pub(crate) struct World {
+pub(crate) struct Environment {
     pub(crate) plan: Plan,
     pub(crate) program: Rc<dyn Program>,
     pub(crate) machines: Vec<Machine>,
@@ -23,52 +23,52 @@ pub(crate) struct World {
     pub(crate) requests: BTreeMap<RequestId, Request>,
     pub(crate) volume_count: u32,
     pub(crate) coverage: Coverage,
-    /// Lines for the timeline, and the first violation, until the simulator has taken them.
+    /// Timeline lines and the first violation, buffered for the simulator.
     pub(crate) notes: Vec<String>,
     pub(crate) violation: Option<Violation>,
 }
 
-/// A host with its data directory. The simulator's node IDs name hosts, not the nodes on them.
+/// A host with its data directory. The simulator's node IDs identify hosts, not the nodes on them.
 #[derive(Default)]
 pub(crate) struct Machine {
-    /// The position of its cluster. `None`: it is a spare.
+    /// The index of the host's cluster, or `None` for a spare.
     pub(crate) cluster: Option<usize>,
     pub(crate) address: String,
-    /// Its address before the moves that no healthy cluster has had time to record.
+    /// The address before any moves that a healthy cluster has not yet had time to record.
     pub(crate) former_address: Option<String>,
-    /// The backup in its options.
+    /// The configured backup.
     pub(crate) restore: Option<Backup>,
-    /// The host that the operator has set up to replace it.
+    /// The host that the operator has set up as a replacement.
     pub(crate) successor: Option<NodeId>,
     /// The configured ID, unless the cluster is configured by name.
     pub(crate) id: Option<NodeId>,
-    /// The members at the time of its join, if the cluster has assigned that ID.
+    /// The members at the time of the join, if the cluster assigned `id`.
     pub(crate) joined_members: Option<Vec<(NodeId, String)>>,
     pub(crate) volume: Volume,
     pub(crate) backup: Option<Volume>,
-    /// The voter at its address that it has to replace, by name.
+    /// The voter at the same address that this node must replace, with configuration by name.
     pub(crate) predecessor: Option<NodeId>,
     pub(crate) process: Option<Running>,
-    /// The ticks of the operator for which it stays without a process.
+    /// The remaining downtime, in operator ticks.
     pub(crate) idle_ticks: u64,
-    /// Why its last process has exited.
+    /// The error with which the last process exited.
     pub(crate) exit: Option<runtime::Error>,
-    /// The count that its last read has returned, if it has since run or stopped without a fault.
+    /// The result of the last read. A fault clears it, but a graceful stop does not.
     pub(crate) last_read: Option<u64>,
 }
 
-/// An open request.
+/// A pending request.
 pub(crate) struct Request {
     pub(crate) host: NodeId,
     pub(crate) cluster: usize,
     pub(crate) operation: Operation,
     pub(crate) sent: Time,
-    /// The greatest count that a response had before it was sent.
+    /// The highest count in any response before the request was sent.
     pub(crate) count_before: u64,
 }
 
 impl Machine {
-    /// The node that it runs, once that has an ID.
+    /// The ID of the host's node, once it is known.
     pub(crate) fn node(&self) -> Option<NodeId> {
         self.id.or(self.volume.owner)
     }
@@ -78,7 +78,7 @@ impl Machine {
     }
 }
 
-impl World {
+impl Environment {
     pub(crate) fn new(plan: Plan, program: Rc<dyn Program>) -> Self {
         let hosts = plan.hosts() as usize;
         Self {
@@ -103,7 +103,7 @@ impl World {
         &mut self.machines[host.0 as usize]
     }
 
-    /// The position of the cluster of a host that is no spare.
+    /// The index of a host's cluster. The host must not be a spare.
     pub(crate) fn cluster_of(&self, host: NodeId) -> usize {
         self.machine(host).cluster.expect("a spare host runs nothing")
     }
@@ -146,15 +146,15 @@ impl World {
         })
     }
 
-    /// Whether every membership that may come into force has a majority of intact disks, without
-    /// those of `victims`.
+    /// Whether every configuration that may still take effect has a majority of intact disks, not
+    /// counting those of `victims`.
     pub(crate) fn has_intact_majority(&self, cluster: usize, victims: &[NodeId]) -> bool {
         let mut hosts = self.hosts_of(cluster);
         hosts.retain(|host| !victims.contains(host) && self.machine(*host).volume.is_intact());
         let volumes = || hosts.iter().map(|&host| &self.machine(host).volume);
         let is_intact = |node| volumes().any(|volume| volume.owner == Some(node));
 
-        // A log that has a membership with a removed node is behind the committed one.
+        // A logged configuration that contains a removed node is older than the committed one.
         let history = &self.clusters[cluster];
         let logged = volumes().filter_map(|volume| volume.members.as_ref());
         let pending = logged.filter(|it| it.ids().iter().all(|id| !history.removed.contains(id)));
@@ -173,7 +173,7 @@ impl World {
         self.machine(host).volume.snapshot(self.volume_count)
     }
 
-    /// Gives a volume without a log a new number, under which no database exists.
+    /// Deletes the database of a volume without a log, by giving the volume an unused number.
     pub(crate) fn delete_database(&mut self, host: NodeId) {
         self.volume_count += 1;
         self.machine_mut(host).volume.number = self.volume_count;
@@ -183,7 +183,7 @@ impl World {
         self.program.copy_database(source, target).expect("the temporary directory is writable");
     }
 
-    /// The loss of a node that has its records only up to `newest`.
+    /// Describes the loss of a node's records after `newest`.
     pub(crate) fn loss(
         &self,
         cluster: usize,
@@ -193,11 +193,12 @@ impl World {
     ) -> Loss {
         let machines = self.machines.iter().filter(|machine| machine.cluster == Some(cluster));
         let volumes = machines.map(|machine| &machine.volume);
-        let witnesses = volumes.filter(|it| it.marks.get(&node).is_some_and(|&mark| mark > newest));
+        let witnesses =
+            volumes.filter(|it| it.watermarks.get(&node).is_some_and(|&mark| mark > newest));
         Loss { has_lost_records, witnesses: witnesses.map(|volume| volume.number).collect() }
     }
 
-    /// Ends the process of a host, as `kill -9` does: the kernel completes its writes, and closes
+    /// Terminates the process of a host like `kill -9`: the kernel completes its writes and closes
     /// its sockets.
     pub(crate) fn kill(&mut self, host: NodeId) {
         if self.machine_mut(host).process.take().is_some() {
@@ -206,14 +207,14 @@ impl World {
         }
     }
 
-    /// Does the kernel's part after a process has ended.
+    /// Performs the kernel's cleanup after a process exits.
     pub(crate) fn clean_up(&mut self, host: NodeId) {
         self.machine_mut(host).volume.settle(Token(u64::MAX));
         self.network.close_all(host);
         self.abandon_requests(|request| request.host == host);
     }
 
-    /// Cuts the power of a host. Its restart shows which writes were durable.
+    /// Simulates a power failure. Recovery later determines which writes were durable.
     pub(crate) fn crash(&mut self, host: NodeId) {
         let machine = self.machine_mut(host);
         if machine.process.take().is_some() {
@@ -238,7 +239,7 @@ impl World {
         self.violation.get_or_insert_with(|| Violation::new(rule, detail));
     }
 
-    /// A host, with its address and its node.
+    /// Formats a host with its address and node ID.
     pub(crate) fn name(&self, host: NodeId) -> String {
         let machine = self.machine(host);
         match machine.node() {
@@ -247,7 +248,7 @@ impl World {
         }
     }
 
-    /// The members of a cluster, and a line for each of its hosts.
+    /// Formats the members of a cluster, and a line for each of its hosts.
     pub(crate) fn describe(&self, cluster: usize) -> String {
         let Cluster { commit, members, options, .. } = &self.clusters[cluster];
         let mut text = match members {
