@@ -49,7 +49,7 @@ impl Device {
         Ok(())
     }
 
-    /// Asks a peer for everything that this device lacks.
+    /// Requests everything that this device lacks from a peer.
     fn pull(&mut self, peer: &Self) -> Result {
         let request = serde_json::to_string(&self.cart.summary())?;
         match peer.cart.diff(&serde_json::from_str(&request)?) {
@@ -95,7 +95,7 @@ fn main() -> Result {
     laptop.cart.0.clear_observed(&laptop.id, &paid)?;
     phone.pull(&laptop)?;
 
-    // The phone now knows that its milk was removed, so the marker of that removal can go.
+    // The phone has received the removal of its milk, so the removal marker can be dropped.
     phone.cart.0.compact(&phone.id);
     laptop.pull(&phone)?;
     laptop.show();

@@ -50,7 +50,7 @@ pub struct ReadContext<A> {
 /// A sum for each series of additions to a counter, by the first dot of the series.
 pub(crate) type Sums<A> = BTreeMap<Dot<A>, Sum>;
 
-/// The sum of a series of additions, up to one of them. The default is the sum of none.
+/// The running total of a series of additions. The default is the empty sum.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Sum {
@@ -109,8 +109,8 @@ impl<A: Ord + Clone> ReadContext<A> {
         Self { seen: self.seen.without(&lacking), sums }
     }
 
-    /// Checks that a replica which has seen these dots can cancel everything that was read. A dot
-    /// does not tell which element or key it belongs to, so one that is missing cannot be cancelled.
+    /// Checks that a replica that has seen these dots can cancel everything that was read. A dot
+    /// does not identify its element or key, so a missing dot cannot be cancelled.
     pub(crate) fn check_within(&self, seen: &DotRuns<A>) -> Result<(), UpdateError> {
         if !self.seen.without(seen).is_empty() {
             return Err(UpdateError::Behind);
@@ -127,7 +127,7 @@ impl<A: Ord + Clone> ReadContext<A> {
     }
 }
 
-/// What either client has read.
+/// The union of the two contexts.
 impl<A: Ord + Clone> Merge for ReadContext<A> {
     fn merge(&mut self, other: &Self) -> bool {
         let mut has_changed = self.seen.merge(&other.seen);

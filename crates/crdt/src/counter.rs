@@ -107,8 +107,8 @@ impl<A: Ord + Clone> Diff for Counter<A> {
     fn diff(&self, peer: &Self) -> Option<Self> {
         let increments = Diff::diff(&self.increments, &peer.increments).unwrap_or_default();
         let decrements = Diff::diff(&self.decrements, &peer.decrements).unwrap_or_default();
-        let has_news = !increments.is_empty() || !decrements.is_empty();
-        has_news.then_some(Self { increments, decrements })
+        let has_changes = !increments.is_empty() || !decrements.is_empty();
+        has_changes.then_some(Self { increments, decrements })
     }
 }
 

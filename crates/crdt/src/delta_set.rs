@@ -207,7 +207,7 @@ impl<T: Ord + Clone, A: Ord + Clone> Diff for DeltaSet<T, A> {
     }
 }
 
-/// Keeps the history, so replicas can convert independently and go on merging.
+/// Keeps the history, so replicas can convert independently and continue to merge.
 impl<T: Ord, A: Ord + Clone> From<OrSet<T, A>> for DeltaSet<T, A> {
     fn from(set: OrSet<T, A>) -> Self {
         let elements = set.elements.into_iter().map(|(element, dots)| {

@@ -11,8 +11,8 @@ use crate::causal::DotRuns;
 /// A CRDT that can compute what a peer lacks, for example after deltas were lost.
 ///
 /// The peer sends its [`summary`](Self::summary), and merges the [`diff`](Self::diff) that it gets
-/// back. It is then equal to what a merge of the whole state would have made it. Neither side keeps
-/// a log of deltas, or any state for the other.
+/// back. The result is the same as merging the whole state. Neither side keeps a log of deltas, or
+/// any per-peer state.
 ///
 /// ```
 /// use crdt::{DeltaSet, Diff, Merge};
@@ -30,7 +30,7 @@ use crate::causal::DotRuns;
 /// ```
 #[doc(alias = "Delta", alias = "sync")]
 pub trait Diff: Merge + Sized {
-    /// What a replica has, without its elements and values.
+    /// A description of a replica's updates, without its elements and values.
     type Summary;
 
     /// Describes this replica for a peer's [`diff`](Self::diff).
@@ -63,14 +63,14 @@ impl<A: Ord + Clone> Summary<A> {
         Self { cancelled: seen.without(&DotRuns::from_dots(live)), seen }
     }
 
-    /// The dots that `peer` has not seen, or does not know to be cancelled.
-    pub(crate) fn news_for(&self, peer: &Self) -> DotRuns<A> {
+    /// The dots that `peer` has not seen, or whose cancellation it has not received.
+    pub(crate) fn missing_from(&self, peer: &Self) -> DotRuns<A> {
         if self == peer {
             return DotRuns::new();
         }
-        let mut news = self.seen.without(&peer.seen);
-        news.merge(&self.cancelled.without(&peer.cancelled));
-        news
+        let mut missing = self.seen.without(&peer.seen);
+        missing.merge(&self.cancelled.without(&peer.cancelled));
+        missing
     }
 }
 
@@ -122,8 +122,8 @@ macro_rules! diff_fields {
 
             fn diff(&self, peer: &Self::Summary) -> Option<Self> {
                 let deltas = ($(self.$index.diff(&peer.$index),)+);
-                let has_news = $(deltas.$index.is_some())||+;
-                has_news.then(|| ($(deltas.$index.unwrap_or_default(),)+))
+                let has_changes = $(deltas.$index.is_some())||+;
+                has_changes.then(|| ($(deltas.$index.unwrap_or_default(),)+))
             }
         }
     };

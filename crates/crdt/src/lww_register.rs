@@ -66,7 +66,7 @@ impl<T, A: Ord + Clone> LwwRegister<T, A> {
     ///
     /// # Errors
     ///
-    /// Those of [`Hlc::receive`] for the timestamp of the present value.
+    /// Those of [`Hlc::receive`] for the timestamp of the current value.
     /// [`ClockError::TooFarAhead`] also if the clock's policy clamps that timestamp, because the
     /// write would lose. The register is then unchanged.
     pub fn set(
@@ -123,16 +123,16 @@ impl<T, A: Ord> Write<T, A> {
     }
 }
 
-/// The timestamp for a write that must win over the `present` one.
+/// The timestamp for a write that must win over the `current` one.
 pub(crate) fn stamp_after(
-    present: Option<HlcStamp>,
+    current: Option<HlcStamp>,
     clock: &mut Hlc,
     now_ms: u64,
 ) -> Result<HlcStamp, ClockError> {
-    let present = present.unwrap_or(HlcStamp::MIN);
-    let stamp = clock.receive(now_ms, present)?;
-    if stamp <= present {
-        let ahead_ms = present.physical_ms().saturating_sub(now_ms);
+    let current = current.unwrap_or(HlcStamp::MIN);
+    let stamp = clock.receive(now_ms, current)?;
+    if stamp <= current {
+        let ahead_ms = current.physical_ms().saturating_sub(now_ms);
         let ahead_max_ms = stamp.physical_ms().saturating_sub(now_ms);
         return Err(ClockError::TooFarAhead { ahead_ms, ahead_max_ms });
     }

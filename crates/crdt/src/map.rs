@@ -54,8 +54,8 @@ pub struct View<'a, V: MapValue> {
     pub(crate) store: &'a V::Store,
 }
 
-/// The right to make one update of a value in a map. To send several updates as one delta, merge
-/// their deltas.
+/// A handle for one update of a value in a map. To send several updates as one delta, merge their
+/// deltas.
 pub struct Edit<'a, V: MapValue> {
     pub(crate) store: &'a V::Store,
     pub(crate) transaction: Transaction<'a, V::Actor>,
@@ -71,7 +71,7 @@ pub struct Change<V: MapValue> {
 mod sealed {
     use super::{Dot, DotStore, Sums, Transaction, Vec};
 
-    /// How a kind of value is kept in a map. The defaults suit every kind without counters.
+    /// The representation of a value type inside a map. The defaults suit types without counters.
     pub trait Embed {
         /// The type that identifies a replica.
         type Actor: Ord + Clone;
@@ -96,7 +96,7 @@ mod sealed {
             Self::Store::default()
         }
 
-        /// Collects the dots of those series of `actor` that were removed whole.
+        /// Collects the dots of the series of `actor` that were completely removed.
         fn find_closed(
             _store: &Self::Store,
             _actor: &Self::Actor,

@@ -81,7 +81,7 @@ macro_rules! impl_merge {
 ///
 /// **Never remove a key: `remove` makes replicas diverge**, and so do `clear`, `retain` and
 /// replacing a value. They discard the value's history. The next merge restores the key, and if it
-/// was written again in between, updates are lost or the replicas differ for ever. Use
+/// was written again in between, updates are lost or the replicas differ forever. Use
 /// [`OrMap`](crate::OrMap), which supports removal.
 ///
 /// </div>
@@ -94,7 +94,7 @@ impl<K: Ord + Clone, V: Merge + Clone> Merge for BTreeMap<K, V> {
             None => missing.push((key.clone(), theirs.clone())),
         };
 
-        if other.len() <= self.len() / FEW {
+        if other.len() <= self.len() / LOOKUP_RATIO {
             other.iter().for_each(|(key, theirs)| merge_entry(self.get_mut(key), key, theirs));
         } else {
             let mut ours = self.iter_mut().peekable();
@@ -111,13 +111,13 @@ impl<K: Ord + Clone, V: Merge + Clone> Merge for BTreeMap<K, V> {
     }
 }
 
-/// Entries are looked up one by one in a map that has at least this many times as many.
-pub(crate) const FEW: usize = 8;
+/// If one map is at least this many times larger than the other, keys are looked up individually.
+pub(crate) const LOOKUP_RATIO: usize = 8;
 
 /// Inserts entries with ascending keys: one by one if they are few, else by rebuilding the tree in
 /// linear time.
 pub(crate) fn insert_sorted<K: Ord, V>(map: &mut BTreeMap<K, V>, entries: Vec<(K, V)>) {
-    if entries.len() <= map.len() / FEW {
+    if entries.len() <= map.len() / LOOKUP_RATIO {
         map.extend(entries);
     } else {
         map.append(&mut entries.into_iter().collect());

@@ -161,7 +161,7 @@ impl<T: Clone, A: Ord + Clone> Diff for MvRegister<T, A> {
     }
 
     fn diff(&self, peer: &Summary<A>) -> Option<Self> {
-        (!self.summary().news_for(peer).is_empty()).then(|| self.clone())
+        (!self.summary().missing_from(peer).is_empty()).then(|| self.clone())
     }
 }
 

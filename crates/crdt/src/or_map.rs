@@ -42,7 +42,7 @@ use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateErro
 ///
 /// # What a removal leaves behind
 ///
-/// The map keeps one range of sequence numbers per actor for ever, and one more for each gap until
+/// The map keeps one range of sequence numbers per actor forever, and one more for each gap until
 /// the missing deltas arrive. Removed sets, registers and maps leave nothing else.
 ///
 /// A counter holds one running total per actor, not each addition. So its removal leaves the key
@@ -177,7 +177,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     /// after a sync or on a timer. A map without counters never needs it.
     ///
     /// `actor` must be this replica's own, or a retired one whose updates have all arrived here.
-    /// Otherwise an addition that is still on its way would bring back the removed amount.
+    /// Otherwise an addition that is still in flight would bring back the removed amount.
     ///
     /// ```
     /// use crdt::{Counter, Merge, OrMap};

@@ -1,4 +1,4 @@
-//! The observed-remove set without tombstones (Bieniusa and others, "An optimized conflict-free
+//! The observed-remove set without tombstones (Bieniusa et al., "An optimized conflict-free
 //! replicated set", 2012).
 //!
 //! Each insert gets a *dot*: its actor and a sequence number. The state is a version vector of all
@@ -28,11 +28,12 @@ use crate::merge::insert_sorted;
 use crate::try_merge::check_values;
 use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateError};
 
-/// An observed-remove set that is replicated whole: a remove cancels only the inserts that its
-/// replica has seen, so a concurrent insert wins.
+/// The state-based predecessor of [`DeltaSet`](crate::DeltaSet): an observed-remove set that is
+/// replicated as a whole. A remove cancels only the inserts that its replica has seen, so a
+/// concurrent insert wins.
 ///
-/// Its version vector cannot describe a single update. Prefer [`DeltaSet`](crate::DeltaSet), which
-/// behaves the same, has deltas, can be a value in a map, and converts from this type.
+/// Its version vector cannot describe a single update. Prefer `DeltaSet`, which behaves the same,
+/// has deltas, can be a value in a map, and converts from this type.
 ///
 /// A removed element leaves no metadata behind. The size is O(actors + present elements × their
 /// concurrent inserts).
@@ -193,6 +194,7 @@ impl<T: Ord + Clone, A: Ord + Clone> Merge for OrSet<T, A> {
                 missing.push((element.clone(), adopted));
             }
         };
+
         let mut theirs = other.elements.iter().peekable();
         self.elements.retain(|element, dots| {
             while let Some(entry) = theirs.next_if(|(their, _)| *their < element) {
@@ -207,6 +209,7 @@ impl<T: Ord + Clone, A: Ord + Clone> Merge for OrSet<T, A> {
         });
         theirs.for_each(adopt);
         insert_sorted(&mut self.elements, missing);
+
         // An adopted element has a dot that was not seen, so the vector changes with it.
         self.seen.merge(&other.seen) || has_changed
     }
@@ -229,22 +232,22 @@ impl<T: Ord + Clone, A: Ord + Clone> Diff for OrSet<T, A> {
     }
 
     fn diff(&self, peer: &Summary<A>) -> Option<Self> {
-        (!self.summary().news_for(peer).is_empty()).then(|| self.clone())
+        (!self.summary().missing_from(peer).is_empty()).then(|| self.clone())
     }
 }
 
 /// Merges two lists that ascend by dot, each with the dots that its replica has seen. Returns
 /// whether `ours` changed.
 pub(crate) fn merge_dotted<E: Clone, A: Ord + Clone>(
-    (ours, we_saw): (&mut Vec<E>, &VersionVector<A>),
-    (theirs, they_saw): (&[E], &VersionVector<A>),
+    (ours, our_seen): (&mut Vec<E>, &VersionVector<A>),
+    (theirs, their_seen): (&[E], &VersionVector<A>),
     dot: impl Fn(&E) -> &Dot<A>,
 ) -> bool {
     let they_hold = |entry: &E| theirs.binary_search_by(|it| dot(it).cmp(dot(entry))).is_ok();
     let before = ours.len();
-    ours.retain(|entry| they_hold(entry) || !they_saw.contains(dot(entry)));
+    ours.retain(|entry| they_hold(entry) || !their_seen.contains(dot(entry)));
     let kept = ours.len();
-    ours.extend(theirs.iter().filter(|entry| !we_saw.contains(dot(entry))).cloned());
+    ours.extend(theirs.iter().filter(|entry| !our_seen.contains(dot(entry))).cloned());
     if ours.len() > kept {
         ours.sort_unstable_by(|a, b| dot(a).cmp(dot(b)));
     }

@@ -122,8 +122,8 @@ macro_rules! record {
                 let $crate::__record!(list $([$field])+) = peer;
                 $(let $field = $crate::Diff::diff(&self.$field, $field);)+
 
-                let has_news = $($field.is_some())||+;
-                has_news.then(|| Self { $($field: $field.unwrap_or_default()),+ })
+                let has_changes = $($field.is_some())||+;
+                has_changes.then(|| Self { $($field: $field.unwrap_or_default()),+ })
             }
         }
     )+};

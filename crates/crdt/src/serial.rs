@@ -1,4 +1,4 @@
-//! The serde forms of the CRDTs that have invariants to check.
+//! Serde support for the CRDTs whose invariants are validated on deserialization.
 //!
 //! Each is a pair of sequences. Maps are avoided, because JSON allows only strings as their keys.
 

@@ -120,16 +120,16 @@ impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
     }
 
     fn join(&mut self, other: &Self, sides: &Sides<'_, A>) -> bool {
-        // Most leaves of two replicas are equal, and need no search in what was seen.
+        // Fast path: most leaves of two replicas are equal, and need no lookup of seen dots.
         let our_dots = self.entries().iter().map(|(dot, _)| dot);
         if our_dots.eq(other.entries().iter().map(|(dot, _)| dot)) {
             return false;
         }
 
         let mut has_changed =
-            self.drop_if(|dot| other.get(dot).is_none() && sides.they_saw.contains(dot));
+            self.drop_if(|dot| other.get(dot).is_none() && sides.their_seen.contains(dot));
         for (dot, value) in other.entries() {
-            if sides.news.contains(dot) {
+            if sides.unseen.contains(dot) {
                 self.push(dot.clone(), value.clone());
                 has_changed = true;
             }

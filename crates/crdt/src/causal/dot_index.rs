@@ -3,8 +3,8 @@
 //! A cancelled dot does not name its key, so without the index each removal would search the whole
 //! store. The index is derived state: it is neither serialized nor compared.
 //!
-//! Each level of a nested map has its own. One index of whole paths would need an associated type,
-//! and generic code could not require that to be `Send`.
+//! Each level of a nested map has its own index. A single index of full paths would need an
+//! associated type, which generic code could not require to be `Send`.
 //!
 //! Invariants: each actor has a dot, and its `edges` describe exactly the numbers in its `keys`.
 
@@ -27,8 +27,8 @@ struct Row<K> {
     edges: Edges,
 }
 
-/// The starts and ends of runs, as the non-zero words of a bitmap. Unlike a list of runs, it
-/// changes in logarithmic time. Unlike `Row::keys`, it is read in the time of its runs.
+/// The starts and ends of runs, stored as the non-zero words of a bitmap. Unlike a list of runs, it
+/// is updated in logarithmic time. Unlike `Row::keys`, it can be read in O(runs).
 #[derive(Clone, Default)]
 struct Edges(BTreeMap<u64, u64>);
 
@@ -61,7 +61,7 @@ impl<A: Ord + Clone, K> DotIndex<A, K> {
         Some(key)
     }
 
-    /// Those of `dots` that it has, each with its key.
+    /// The indexed dots that are in `dots`, each with its key.
     pub(super) fn within<'a>(
         &self,
         dots: &'a DotRuns<A>,
@@ -79,7 +79,7 @@ impl<A: Ord + Clone, K> DotIndex<A, K> {
         self.0.get(&dot.actor).is_some_and(|row| row.keys.contains_key(&dot.number()))
     }
 
-    /// All its dots. O(runs).
+    /// All indexed dots. O(runs).
     pub(super) fn dots(&self) -> DotRuns<A> {
         let rows = self.0.iter().map(|(actor, row)| (actor.clone(), row.edges.runs()));
         DotRuns { rows: rows.collect() }
@@ -87,7 +87,7 @@ impl<A: Ord + Clone, K> DotIndex<A, K> {
 }
 
 impl Edges {
-    /// Adds an absent number, or removes a present one. Either flips both edges of its own run.
+    /// Adds an absent number, or removes a present one, by flipping the edges on both sides of it.
     fn toggle(&mut self, number: u64) {
         let word = number / 64;
         match number % 64 {

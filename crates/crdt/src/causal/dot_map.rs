@@ -3,8 +3,8 @@
 //! Invariants:
 //! - no key has an empty store;
 //! - an index has exactly the dots under the map, at any depth;
-//! - a map gets an index when it has more than [`UNINDEXED_MAX`] dots, and keeps it. So a map
-//!   without one contains no map with one.
+//! - a map gets an index when it has more than [`UNINDEXED_MAX`] dots, and keeps it. So an
+//!   unindexed map never contains an indexed one.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -16,9 +16,9 @@ use core::hash::{Hash, Hasher};
 use clocks::Dot;
 
 use super::{DotIndex, DotRuns, DotStore, Sides};
-use crate::merge::{FEW, insert_sorted};
+use crate::merge::{LOOKUP_RATIO, insert_sorted};
 
-/// Up to this many dots are searched about as fast as an index is maintained.
+/// Up to this many dots, a linear search costs about as much as maintaining an index.
 const UNINDEXED_MAX: usize = 64;
 
 /// A map from keys to dot stores.
@@ -137,7 +137,7 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
     }
 
     fn join(&mut self, other: &Self, sides: &Sides<'_, A>) -> bool {
-        let may_cancel = !sides.they_saw.is_empty();
+        let may_cancel = !sides.their_seen.is_empty();
         debug_assert!(!may_cancel || self.index.is_none(), "only `cancel` updates an index");
 
         let mut has_changed = false;
@@ -145,11 +145,11 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
         let mut join_entry = |ours: Option<&mut S>, key: &K, theirs: &S| {
             let is_new = match ours {
                 Some(ours) => ours.join(theirs, sides),
-                None => part_of((key, theirs), sides.news).map(|it| adopted.push(it)).is_some(),
+                None => part_of((key, theirs), sides.unseen).map(|it| adopted.push(it)).is_some(),
             };
             if let Some(index) = self.index.as_mut().filter(|_| is_new) {
                 theirs.for_each_dot(&mut |dot| {
-                    if sides.news.contains(dot) {
+                    if sides.unseen.contains(dot) {
                         index.insert(dot, key.clone());
                     }
                 });
@@ -158,7 +158,7 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
         };
 
         let mut theirs = other.entries.iter().peekable();
-        if may_cancel || theirs.len() > self.entries.len() / FEW {
+        if may_cancel || theirs.len() > self.entries.len() / LOOKUP_RATIO {
             // One pass over both maps.
             self.entries.retain(|our_key, ours| {
                 while let Some((key, store)) = theirs.next_if(|(key, _)| *key < our_key) {
@@ -166,7 +166,7 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
                 }
                 has_changed |= match theirs.next_if(|(key, _)| *key == our_key) {
                     Some((key, store)) => join_entry(Some(ours), key, store),
-                    None => may_cancel && ours.cancel(sides.they_saw),
+                    None => may_cancel && ours.cancel(sides.their_seen),
                 };
                 !ours.is_empty()
             });
@@ -198,7 +198,7 @@ impl<K, S, A> Default for DotMap<K, S, A> {
     }
 }
 
-// A map that has shrunk keeps its index, so equal maps can differ in that.
+// These ignore the index: a map that has shrunk keeps it, while an equal map may have none.
 
 impl<K: PartialEq, S: PartialEq, A> PartialEq for DotMap<K, S, A> {
     fn eq(&self, other: &Self) -> bool {

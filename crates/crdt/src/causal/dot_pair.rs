@@ -6,7 +6,7 @@ use clocks::Dot;
 
 use super::{DotRuns, DotStore, Sides};
 
-/// The store of one field, and those of the later ones.
+/// The store of one field, followed by the stores of the remaining fields.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct DotPair<H, T> {
     pub(crate) head: H,

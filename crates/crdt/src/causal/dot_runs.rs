@@ -3,8 +3,8 @@
 //! `clocks::DotContext` limits its runs, and so its union can fail. Here a merge must not fail, and
 //! the cancelled dots of a large set have as many runs as it has elements.
 //!
-//! Invariants: the actors ascend, and each has a run; its runs ascend, are not empty and do not
-//! touch. So equal sets are equal values.
+//! Invariants: the actors are sorted, and each has at least one run. An actor's runs are sorted,
+//! non-empty and non-adjacent. So the representation is canonical.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -17,7 +17,8 @@ use crate::Merge;
 /// The dots numbered `start + 1..=end`.
 pub(crate) type Run = Range<u64>;
 
-/// Up to this many runs or actors are inserted one by one. More are sorted in, in linear time.
+/// Up to this many runs or actors are inserted one by one. Larger batches are merged in linear
+/// time.
 const INSERTS_MAX: usize = 8;
 
 /// A set of dots.
@@ -102,21 +103,21 @@ impl<A: Ord + Clone> DotRuns<A> {
 impl<A: Ord + Clone> Merge for DotRuns<A> {
     fn merge(&mut self, other: &Self) -> bool {
         let mut has_changed = false;
-        let mut newcomers = Vec::new();
+        let mut new_rows = Vec::new();
         for row @ (actor, theirs) in &other.rows {
             match self.position(actor) {
-                Ok(index) => has_changed |= unite(&mut self.rows[index].1, theirs),
-                Err(_) => newcomers.push(row.clone()),
+                Ok(index) => has_changed |= merge_runs(&mut self.rows[index].1, theirs),
+                Err(_) => new_rows.push(row.clone()),
             }
         }
-        has_changed |= !newcomers.is_empty();
+        has_changed |= !new_rows.is_empty();
 
-        if newcomers.len() <= INSERTS_MAX {
-            for row in newcomers {
+        if new_rows.len() <= INSERTS_MAX {
+            for row in new_rows {
                 self.rows.insert(self.rows.partition_point(|own| own.0 < row.0), row);
             }
         } else {
-            self.rows.append(&mut newcomers);
+            self.rows.append(&mut new_rows);
             self.rows.sort_by(|left, right| left.0.cmp(&right.0));
         }
         has_changed
@@ -146,18 +147,18 @@ fn coalesce(runs: &mut Vec<Run>) {
 }
 
 /// Adds runs, and returns whether one had a new dot.
-fn unite(ours: &mut Vec<Run>, theirs: &[Run]) -> bool {
+fn merge_runs(ours: &mut Vec<Run>, theirs: &[Run]) -> bool {
     if theirs.len() <= INSERTS_MAX {
         return theirs
             .iter()
             .fold(false, |has_changed, run| insert(ours, run.clone()) | has_changed);
     }
 
-    let news = subtract(theirs, ours);
-    ours.extend_from_slice(&news);
+    let added = subtract(theirs, ours);
+    ours.extend_from_slice(&added);
     ours.sort_by_key(|run| run.start);
     coalesce(ours);
-    !news.is_empty()
+    !added.is_empty()
 }
 
 /// Adds a run, and returns whether it had a new dot.
@@ -169,9 +170,9 @@ fn insert(runs: &mut Vec<Run>, run: Run) -> bool {
         return true;
     }
 
-    let united = runs[from].start.min(run.start)..runs[to - 1].end.max(run.end);
-    let is_new = runs[from] != united;
-    runs[from] = united;
+    let merged = runs[from].start.min(run.start)..runs[to - 1].end.max(run.end);
+    let is_new = runs[from] != merged;
+    runs[from] = merged;
     runs.drain(from + 1..to);
     is_new
 }
@@ -227,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn the_operations_agree_with_a_bit_set() {
+    fn operations_match_bit_set() {
         fn property(left: u128, right: u128, shift: u8) {
             // A shifted operand has few runs, and perhaps only one actor.
             let right = right >> (shift % 128);

@@ -8,15 +8,15 @@ use clocks::{ClockError, Dot};
 use super::{DotRuns, DotStore};
 use crate::{ReadContext, UpdateError};
 
-/// The greatest sequence number with which an update may begin. An update needs at most one dot
-/// for each that is in memory, so it cannot run out of them half way.
+/// The greatest sequence number at which an update may begin. An update creates at most one dot per
+/// dot in memory, so it cannot run out of sequence numbers partway through.
 const NUMBER_MAX: u64 = u64::MAX / 2;
 
 /// An update in progress.
 #[derive(Debug)]
 pub struct Transaction<'a, A> {
     pub(crate) actor: &'a A,
-    /// What the client has read; `None` for everything that the replica has seen.
+    /// The client's read context. `None` stands for everything that the replica has seen.
     pub(crate) context: Option<&'a ReadContext<A>>,
     /// Whether a removed counter gets a marker of its amount.
     pub(crate) creates_markers: bool,

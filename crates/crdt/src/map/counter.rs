@@ -135,7 +135,7 @@ impl<A: Ord + Clone> Embed for Counter<A> {
             }
             last_read.insert(borrowed(name), read.last);
 
-            // Only the actor of a series knows that no later addition exists.
+            // Only the actor of a series can rule out a later addition.
             let has_ended = name.actor == *transaction.actor && read.last >= series.added.last;
             if !has_ended {
                 let marker = Tally::Removed { series: name.clone(), sum: read };
@@ -143,7 +143,7 @@ impl<A: Ord + Clone> Embed for Counter<A> {
             }
         }
 
-        // Those series lose their earlier markers, and the totals that were read.
+        // For those series, cancel the earlier markers and the totals that were read.
         for (dot, tally) in store.entries() {
             if let Some(last) = last_read.get(&series_of(dot, tally))
                 && (matches!(tally, Tally::Removed { .. }) || dot.number() <= *last)

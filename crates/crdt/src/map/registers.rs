@@ -1,7 +1,7 @@
 //! Registers in a map. Both kinds keep all concurrent writes.
 //!
-//! The last-writer-wins register picks the winner when it is read. A write that lost must remain:
-//! it is the value again if a concurrent removal has seen only the winner.
+//! The last-writer-wins register picks the winner at read time. A losing write must be kept,
+//! because it becomes the value if a concurrent removal has seen only the winner.
 
 use clocks::{Dot, Hlc, HlcStamp};
 
@@ -47,7 +47,7 @@ impl<'a, T: Clone + PartialEq, A: Ord + Clone> View<'a, LwwRegister<T, A>> {
     fn winner(self) -> &'a (HlcStamp, T) {
         let rank = |(dot, (stamp, _)): &'a (Dot<A>, (HlcStamp, T))| (*stamp, dot);
 
-        // A map has no view of a value without an entry.
+        // A view exists only for a value with at least one entry.
         let entries = self.store.entries();
         let best = |best, next| if rank(next) > rank(best) { next } else { best };
         &entries.iter().fold(&entries[0], best).1
@@ -67,8 +67,8 @@ impl<T: Clone + PartialEq, A: Ord + Clone> Edit<'_, LwwRegister<T, A>> {
         clock: &mut Hlc,
         now_ms: u64,
     ) -> Result<Change<LwwRegister<T, A>>, UpdateError> {
-        let present = self.store.entries().iter().map(|(_, (stamp, _))| *stamp).max();
-        self.set_at(value, stamp_after(present, clock, now_ms)?)
+        let current = self.store.entries().iter().map(|(_, (stamp, _))| *stamp).max();
+        self.set_at(value, stamp_after(current, clock, now_ms)?)
     }
 
     /// Replaces all writes at this replica, whatever their timestamps. `stamp` decides only between

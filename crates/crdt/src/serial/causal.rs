@@ -1,4 +1,4 @@
-//! The serde forms of the causal CRDTs, read contexts and summaries.
+//! Serde representations of the causal CRDTs, read contexts and summaries.
 //!
 //! | type | form |
 //! |---|---|
@@ -23,8 +23,8 @@ use crate::context::Sum;
 use crate::map::MapValue;
 use crate::{DeltaSet, OrMap, ReadContext, Summary};
 
-fn require<E: Error>(holds: bool, otherwise: &str) -> Result<(), E> {
-    if holds { Ok(()) } else { Err(E::custom(otherwise)) }
+fn require<E: Error>(holds: bool, message: &str) -> Result<(), E> {
+    if holds { Ok(()) } else { Err(E::custom(message)) }
 }
 
 impl<A: Serialize> Serialize for DotRuns<A> {
@@ -38,11 +38,11 @@ impl<A: Serialize> Serialize for DotRuns<A> {
 
 impl<'de, A: Deserialize<'de> + Ord> Deserialize<'de> for DotRuns<A> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let forms = Vec::<(A, Vec<(NonZeroU64, u64)>)>::deserialize(deserializer)?;
-        require(forms.is_sorted_by(|a, b| a.0 < b.0), "the actors are not in ascending order")?;
+        let raw = Vec::<(A, Vec<(NonZeroU64, u64)>)>::deserialize(deserializer)?;
+        require(raw.is_sorted_by(|a, b| a.0 < b.0), "the actors are not in ascending order")?;
 
-        let mut rows = Vec::with_capacity(forms.len());
-        for (actor, runs) in forms {
+        let mut rows = Vec::with_capacity(raw.len());
+        for (actor, runs) in raw {
             let runs: Vec<_> = runs.iter().map(|(first, last)| first.get() - 1..*last).collect();
             require(!runs.is_empty(), "an actor has no run")?;
             require(runs.iter().all(|run| !run.is_empty()), "a run has no dot")?;
@@ -62,9 +62,9 @@ impl<T: Serialize, A: Serialize> Serialize for DotFun<T, A> {
 
 impl<'de, T: Deserialize<'de>, A: Deserialize<'de> + Ord> Deserialize<'de> for DotFun<T, A> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let forms = Vec::<(A, NonZeroU64, T)>::deserialize(deserializer)?.into_iter();
+        let raw = Vec::<(A, NonZeroU64, T)>::deserialize(deserializer)?.into_iter();
         let entries: Vec<_> =
-            forms.map(|(actor, counter, value)| (Dot { actor, counter }, value)).collect();
+            raw.map(|(actor, counter, value)| (Dot { actor, counter }, value)).collect();
         require(!entries.is_empty(), "an element or a value has no dot")?;
         require(entries.is_sorted_by(|a, b| a.0 < b.0), "the dots are not in ascending order")?;
         Ok(<[_; 1]>::try_from(entries).map_or_else(Self::Many, |[entry]| Self::One(entry)))

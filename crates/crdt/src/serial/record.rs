@@ -1,4 +1,4 @@
-//! The serde form of a record in a map: a sequence with an `Option` of each field's store.
+//! Serde representation of a record in a map: a sequence with an `Option` of each field's store.
 //!
 //! An empty field is `None`, and those at the end are omitted. So a record can gain fields without
 //! a change to its earlier data.

@@ -3,7 +3,7 @@
 use crdt::{ClockError, Counter, DriftPolicy, Hlc, HlcStamp, LwwRegister, Merge, OrSet};
 
 #[test]
-fn a_counter_rejects_an_overflow_and_sums_beyond_64_bits() {
+fn counter_overflows_per_actor_not_in_total() {
     let mut counter = Counter::new();
     for actor in [1, 1, 2, 2] {
         counter.add(&actor, i64::MAX).unwrap();
@@ -22,7 +22,7 @@ fn adding_zero_changes_nothing() {
 }
 
 #[test]
-fn a_write_wins_over_a_value_from_the_future_or_fails() {
+fn write_over_future_timestamp_wins_or_fails() {
     let mut future = LwwRegister::new();
     future.set_at(&2, "old", HlcStamp::new(9_000, 0).unwrap());
     let ahead_max_ms = 100;
@@ -32,6 +32,7 @@ fn a_write_wins_over_a_value_from_the_future_or_fails() {
         assert_eq!(result, Err(ClockError::TooFarAhead { ahead_ms: 8_000, ahead_max_ms }));
         assert_eq!(register, future);
     }
+
     let mut register = future.clone();
     let stamp = register.set(&1, "new", &mut Hlc::new(DriftPolicy::Off), 1_000);
     assert_eq!(stamp, HlcStamp::new(9_000, 1));
@@ -40,7 +41,7 @@ fn a_write_wins_over_a_value_from_the_future_or_fails() {
 }
 
 #[test]
-fn display_shows_the_value_without_metadata() {
+fn display_omits_metadata() {
     let mut set = OrSet::new();
     assert_eq!(set.to_string(), "{}");
     set.insert(&1, "b").unwrap();

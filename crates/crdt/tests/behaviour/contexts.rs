@@ -6,7 +6,7 @@ type Cart = OrMap<&'static str, Counter<char>>;
 
 /// <https://github.com/basho/riak/issues/354>
 #[test]
-fn a_checkout_clears_only_what_it_has_read() {
+fn clear_observed_keeps_unread_updates() {
     let mut cart = Cart::new();
     cart.update(&'s', "milk", |quantity| quantity.add(2)).unwrap();
     cart.update(&'s', "tea", |quantity| quantity.add(1)).unwrap();
@@ -22,7 +22,7 @@ fn a_checkout_clears_only_what_it_has_read() {
 }
 
 #[test]
-fn a_replica_that_is_behind_the_client_rejects_its_removal() {
+fn lagging_replica_rejects_observed_removal() {
     let mut ahead = DeltaSet::new();
     let mut behind = ahead.insert(&'a', "milk").unwrap();
     ahead.insert(&'a', "eggs").unwrap();
@@ -40,7 +40,7 @@ fn a_replica_that_is_behind_the_client_rejects_its_removal() {
 }
 
 #[test]
-fn a_client_that_has_read_nothing_cancels_nothing() {
+fn empty_context_cancels_nothing() {
     let mut register = MvRegister::new();
     register.set(&'s', 1).unwrap();
     register.set_observed(&'s', 2, &ReadContext::new()).unwrap();
@@ -53,7 +53,7 @@ fn a_client_that_has_read_nothing_cancels_nothing() {
 }
 
 #[test]
-fn merged_contexts_cancel_the_later_of_two_amounts() {
+fn merged_contexts_cancel_latest_amount() {
     let mut cart = Cart::new();
     let mut reads = [2, 3].map(|amount| {
         cart.update(&'s', "milk", |quantity| quantity.add(amount)).unwrap();
@@ -68,7 +68,7 @@ fn merged_contexts_cancel_the_later_of_two_amounts() {
 }
 
 #[test]
-fn values_that_number_their_updates_together_share_a_context() {
+fn skip_to_lets_values_share_context() {
     let (mut tags, mut cart) = (OrSet::new(), Cart::new());
     tags.insert(&'s', "old").unwrap();
     cart.skip_to(&'s', tags.context().last(&'s'));

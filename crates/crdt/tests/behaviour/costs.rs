@@ -37,8 +37,8 @@ impl Clone for Id {
     }
 }
 
-/// Requires that 20 times the size takes less than `factor` times the steps. `run` resets the count
-/// after its setup.
+/// Asserts that a 20 times larger input takes fewer than `factor` times as many steps. `run` resets
+/// the count after its setup.
 fn assert_growth_below(factor: u64, run: impl Fn(u64)) {
     let [small, large] = [100, 2_000].map(|size| {
         run(size);

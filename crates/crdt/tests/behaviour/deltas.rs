@@ -7,7 +7,7 @@ use crdt::{Counter, DeltaSet, Diff, Merge, MvRegister, OrMap, OrSet};
 use quickcheck::{Arbitrary, Gen};
 
 #[test]
-fn a_diff_has_only_what_the_peer_lacks() {
+fn diff_contains_only_missing_updates() {
     let mut here = DeltaSet::new();
     for element in 0..100 {
         here.insert(&'a', element).unwrap();
@@ -22,14 +22,14 @@ fn a_diff_has_only_what_the_peer_lacks() {
 }
 
 #[test]
-fn a_small_delta_changes_a_large_set_like_the_whole_state() {
+fn small_deltas_keep_large_set_in_sync() {
     let mut here = DeltaSet::new();
     for element in 0..100 {
         here.insert(&'a', element).unwrap();
     }
     let mut there = here.clone();
 
-    // The inserts are found by their keys, and the removal is not.
+    // The delta contains the keys of its inserts, but not the key of its removal.
     let mut mixed = here.insert(&'b', 5).unwrap();
     mixed.merge(&here.remove(&6));
     for delta in [mixed, here.insert(&'b', 7).unwrap(), here.insert(&'b', 100).unwrap()] {
@@ -40,7 +40,7 @@ fn a_small_delta_changes_a_large_set_like_the_whole_state() {
 }
 
 #[test]
-fn an_insert_that_arrives_after_its_removal_still_cancels_the_one_before() {
+fn late_insert_cancels_previous_insert() {
     let mut here = DeltaSet::new();
     for element in 0..100 {
         here.insert(&'a', element).unwrap();
@@ -54,7 +54,7 @@ fn an_insert_that_arrives_after_its_removal_still_cancels_the_one_before() {
 }
 
 #[test]
-fn the_number_of_gaps_is_not_limited() {
+fn gap_count_is_unlimited() {
     let gaps = DotSet::<char>::RUNS_MAX + 1;
     let (mut here, mut there) = (DeltaSet::new(), DeltaSet::new());
     for element in 0..2 * gaps {
@@ -72,7 +72,7 @@ fn the_number_of_gaps_is_not_limited() {
 }
 
 #[test]
-fn tuples_and_btree_maps_send_only_the_parts_that_differ() {
+fn composite_diff_omits_unchanged_parts() {
     type Pages = BTreeMap<u8, (Counter<char>, MvRegister<u8, char>)>;
     let mut here = Pages::new();
     for page in [1, 2] {
@@ -92,7 +92,7 @@ fn tuples_and_btree_maps_send_only_the_parts_that_differ() {
 }
 
 #[test]
-fn sets_that_convert_independently_keep_their_history() {
+fn conversion_to_delta_set_keeps_history() {
     let mut here = OrSet::new();
     here.insert(&'a', "milk").unwrap();
     here.insert(&'a', "eggs").unwrap();

@@ -1,4 +1,4 @@
-//! Observed removal in maps: known bugs of other maps, and what a removal leaves behind.
+//! Observed removal in maps: known bugs of other implementations, and leftover metadata.
 
 use crdt::map::MapValue;
 use crdt::{
@@ -21,14 +21,14 @@ fn sync<T: Merge>(left: &mut T, right: &mut T) {
     right.merge(left);
 }
 
-/// Whether the milk has neither a total nor a marker.
+/// Whether the key `milk` has neither a total nor a marker.
 fn holds_nothing(cart: &Cart) -> bool {
     cart.context_of("milk").is_empty()
 }
 
 /// <https://github.com/basho/riak_dt/issues/98>
 #[test]
-fn add_2_remove_add_1_gives_1() {
+fn removed_counter_restarts_from_zero() {
     let (mut phone, mut laptop) = (Cart::new(), Cart::new());
     laptop.merge(&add(&mut phone, 'p', 2));
     phone.remove(&'p', "milk").unwrap();
@@ -51,7 +51,7 @@ fn two_concurrent_removals_subtract_once() {
 
 /// <https://github.com/akka/akka-core/pull/27429>
 #[test]
-fn a_key_that_is_removed_and_written_again_has_only_the_new_value() {
+fn rewritten_key_has_only_new_value() {
     let mut phone = OrMap::<&str, MvRegister<&str, char>>::new();
     let mut laptop = phone.update(&'p', "note", |note| note.set("old")).unwrap();
     phone.remove(&'p', "note").unwrap();
@@ -62,7 +62,7 @@ fn a_key_that_is_removed_and_written_again_has_only_the_new_value() {
 }
 
 #[test]
-fn a_write_that_lost_is_the_value_if_only_the_winner_is_removed() {
+fn removing_winner_exposes_losing_write() {
     type Titles = OrMap<u8, LwwRegister<&'static str, char>>;
     let stamp = HlcStamp::from_u64;
     let (mut here, mut there) = (Titles::new(), Titles::new());
@@ -75,7 +75,7 @@ fn a_write_that_lost_is_the_value_if_only_the_winner_is_removed() {
 }
 
 #[test]
-fn a_marker_lasts_until_the_actor_that_added_compacts() {
+fn marker_remains_until_adding_actor_compacts() {
     let (mut phone, mut laptop) = (Cart::new(), Cart::new());
     laptop.merge(&add(&mut phone, 'p', 2));
     phone.merge(&laptop.remove(&'l', "milk").unwrap());
@@ -87,7 +87,7 @@ fn a_marker_lasts_until_the_actor_that_added_compacts() {
 }
 
 #[test]
-fn removing_ones_own_additions_leaves_no_marker() {
+fn removing_own_additions_leaves_no_marker() {
     let mut cart = Cart::new();
     add(&mut cart, 'p', 2);
     cart.remove(&'p', "milk").unwrap();
@@ -95,7 +95,7 @@ fn removing_ones_own_additions_leaves_no_marker() {
 }
 
 #[test]
-fn a_counter_in_a_map_exceeds_64_bits() {
+fn map_counter_can_exceed_64_bits() {
     let mut phone = Cart::new();
     add(&mut phone, 'p', i64::MAX);
     let mut laptop = phone.clone();
@@ -108,7 +108,7 @@ fn a_counter_in_a_map_exceeds_64_bits() {
 }
 
 #[test]
-fn a_counter_at_zero_is_present_and_an_emptied_value_is_not() {
+fn zero_counter_is_present_unlike_empty_value() {
     let mut cart = Cart::new();
     add(&mut cart, 'p', 0);
     assert_eq!(milk(&cart), Some(0));
@@ -126,7 +126,7 @@ fn a_counter_at_zero_is_present_and_an_emptied_value_is_not() {
 }
 
 #[test]
-fn a_failed_update_changes_nothing() {
+fn failed_update_changes_nothing() {
     let mut map = OrMap::<u8, OrMap<u8, LwwRegister<u8, char>>>::new();
     let clock = &mut Hlc::new(DriftPolicy::Off);
     let result = map.update(&'a', 1, |inner| inner.update(2, |it| it.set(3, clock, u64::MAX)));

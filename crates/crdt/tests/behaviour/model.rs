@@ -1,4 +1,4 @@
-//! Every type against a model that keeps each update with its causal past.
+//! Model-based tests: every type is compared with a log of all updates and their causal pasts.
 //!
 //! Three replicas make random updates, some for clients that read earlier and elsewhere. Deltas are
 //! delivered at random, so some never arrive, some repeatedly, and most out of order.
@@ -6,9 +6,9 @@
 //! | when | check |
 //! |---|---|
 //! | an update | merging its delta into the old state gives the new one |
-//! | a delivery | `merge` tells whether it changed anything, and `try_merge` raises no false alarm |
+//! | a delivery | `merge` reports whether it changed anything, and `try_merge` raises no false alarm |
 //! | a sync | the `diff` has the effect of the whole state, and is `None` if that has none |
-//! | a replica has the past of all its updates | its value is that of the model |
+//! | a replica's updates are causally closed | its value is that of the model |
 //! | the end | a state is the merge of its deltas in any order; with all deltas, replicas are equal |
 
 mod history;
@@ -32,7 +32,7 @@ struct Replica<T> {
     received: Ids,
 }
 
-/// What a client has read.
+/// The result of a client's read.
 #[derive(Clone)]
 struct Read {
     context: ReadContext<u8>,
@@ -41,7 +41,7 @@ struct Read {
     past: Ids,
 }
 
-pub(crate) struct World<T> {
+pub(crate) struct Simulation<T> {
     random: Gen,
     replicas: Vec<Replica<T>>,
     history: History,
@@ -51,11 +51,11 @@ pub(crate) struct World<T> {
     comparisons: usize,
 }
 
-impl<T: Subject> World<T> {
+impl<T: Subject> Simulation<T> {
     pub(crate) fn run(seed: u64) -> Self {
         let start = if seed % 2 == 1 && T::DEPTH > 0 { emptied() } else { T::default() };
         let replica = Replica { state: start.clone(), received: Ids::default() };
-        let mut world = Self {
+        let mut simulation = Self {
             random: Gen::from_size_and_seed(100, seed),
             replicas: vec![replica; REPLICAS.into()],
             history: History::new(T::leaf),
@@ -63,18 +63,20 @@ impl<T: Subject> World<T> {
             reads: Vec::new(),
             comparisons: 0,
         };
+
         for _ in 0..STEPS {
-            let at = world.below(REPLICAS.into());
-            match world.below(12) {
-                0..5 => world.update(at),
-                5..9 => world.deliver_any(at),
-                9 => world.read(at),
-                _ => world.sync(at),
+            let at = simulation.below(REPLICAS.into());
+            match simulation.below(12) {
+                0..5 => simulation.update(at),
+                5..9 => simulation.deliver_any(at),
+                9 => simulation.read(at),
+                _ => simulation.sync(at),
             }
-            world.compare(at, seed);
+            simulation.compare(at, seed);
         }
-        world.finish(&start, seed);
-        world
+
+        simulation.finish(&start, seed);
+        simulation
     }
 
     pub(crate) fn state(&self) -> &T {
@@ -144,7 +146,7 @@ impl<T: Subject> World<T> {
     }
 
     fn deliver_any(&mut self, at: usize) {
-        // Mostly a recent delta, which is more often new.
+        // Prefer recent deltas, which are less likely to be duplicates.
         let count = self.deltas.len();
         if count > 0 {
             let window = if self.below(4) == 0 { count } else { count.min(4) };
@@ -168,10 +170,10 @@ impl<T: Subject> World<T> {
         let peer = self.replicas[from].clone();
         let Replica { state, received } = &mut self.replicas[at];
         let mut whole = state.clone();
-        let has_news = whole.try_merge(&peer.state).unwrap();
+        let has_changed = whole.try_merge(&peer.state).unwrap();
 
         let delta = peer.state.diff(&state.summary());
-        assert_eq!(delta.is_some(), has_news);
+        assert_eq!(delta.is_some(), has_changed);
         if let Some(delta) = delta {
             state.merge(&delta);
         }
@@ -230,55 +232,55 @@ fn emptied<T: Subject>() -> T {
 }
 
 fn check<T: Subject>() {
-    let comparisons: usize = (0..RUNS).map(|seed| World::<T>::run(seed).comparisons).sum();
+    let comparisons: usize = (0..RUNS).map(|seed| Simulation::<T>::run(seed).comparisons).sum();
     assert!(comparisons > RUNS as usize * STEPS / 3, "only {comparisons} states were compared");
 }
 
 #[test]
-fn a_counter_is_the_sum_of_the_updates_received() {
+fn counter_matches_model() {
     check::<Counter<u8>>();
 }
 
 #[test]
-fn a_delta_set_holds_the_inserts_that_no_remove_has_seen() {
+fn delta_set_matches_model() {
     check::<DeltaSet<u8, u8>>();
 }
 
 #[test]
-fn an_or_set_holds_the_inserts_that_no_remove_has_seen() {
+fn or_set_matches_model() {
     check::<OrSet<u8, u8>>();
 }
 
 #[test]
-fn a_multi_value_register_holds_the_writes_that_no_write_has_seen() {
+fn mv_register_matches_model() {
     check::<MvRegister<i64, u8>>();
 }
 
 #[test]
-fn a_last_writer_wins_register_holds_the_greatest_stamp_and_actor() {
+fn lww_register_matches_model() {
     check::<LwwRegister<i64, u8>>();
 }
 
 #[test]
-fn a_map_of_counters_sums_the_additions_that_no_removal_has_seen() {
+fn maps_of_counters_match_model() {
     check::<OrMap<u8, Counter<u8>>>();
     check::<OrMap<u8, OrMap<u8, Counter<u8>>>>();
 }
 
 #[test]
-fn a_map_of_sets_holds_the_inserts_that_no_removal_has_seen() {
+fn maps_of_sets_match_model() {
     check::<OrMap<u8, DeltaSet<u8, u8>>>();
     check::<OrMap<u8, OrMap<u8, DeltaSet<u8, u8>>>>();
 }
 
 #[test]
-fn a_map_of_registers_holds_the_writes_that_no_write_or_removal_has_seen() {
+fn maps_of_registers_match_model() {
     check::<OrMap<u8, MvRegister<i64, u8>>>();
     check::<OrMap<u8, LwwRegister<i64, u8>>>();
 }
 
 #[test]
-fn maps_of_records_match_the_model() {
+fn maps_of_records_match_model() {
     check::<OrMap<u8, Todo>>();
     check::<OrMap<u8, OrMap<u8, Todo>>>();
 }

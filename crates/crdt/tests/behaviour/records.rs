@@ -1,11 +1,11 @@
-//! Records on their own, and the serialized form of those in a map.
+//! Stand-alone records, and the serialization of records in a map.
 
 use std::collections::BTreeMap;
 
 use crdt::{Counter, DeltaSet, Diff, Merge, MvRegister, OrMap, OrSet, TryMerge};
 
 crdt::record! {
-    /// Its last fields cannot be in a map, and have the names of the macro's variables.
+    /// `peer` and `other` cannot be map values, and share their names with variables of the macro.
     #[derive(Clone, Debug, Default, PartialEq)]
     struct Board {
         cards: OrMap<u8, Card>,

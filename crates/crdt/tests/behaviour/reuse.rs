@@ -1,4 +1,4 @@
-//! `try_merge`: the reuses of an actor that it reports, and those that its page says it misses.
+//! Detection of actor reuse by `try_merge`, including its documented limitations.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -28,7 +28,7 @@ where
 
 /// <https://github.com/nteract/nteract/pull/1905>
 #[test]
-fn one_dot_with_two_values_is_reported_and_nothing_is_merged() {
+fn reused_dot_fails_merge() {
     assert_reported(|set: &mut OrSet<_, _>, value| _ = set.insert(&'a', value));
     assert_reported(|set: &mut DeltaSet<_, _>, value| _ = set.insert(&'a', value));
     assert_reported(|register: &mut MvRegister<_, _>, value| _ = register.set(&'a', value));
@@ -38,7 +38,7 @@ fn one_dot_with_two_values_is_reported_and_nothing_is_merged() {
 }
 
 #[test]
-fn a_map_reports_two_keys_and_two_values_of_one_key() {
+fn map_detects_reuse_at_every_depth() {
     type Counters = OrMap<u8, OrMap<u8, Counter<char>>>;
     let add = |map: &mut Counters, outer, inner, amount: u8| {
         map.update(&'a', outer, |it| it.update(inner, |it| it.add(amount.into()))).unwrap();
@@ -49,7 +49,7 @@ fn a_map_reports_two_keys_and_two_values_of_one_key() {
 }
 
 #[test]
-fn no_field_is_merged_if_a_later_one_fails() {
+fn failed_check_merges_no_field() {
     assert_reported(|map: &mut BTreeMap<u8, (Counter<char>, OrSet<u8, char>)>, value| {
         let (counter, set) = map.entry(0).or_default();
         counter.add(&'a', value.into()).unwrap();
@@ -58,7 +58,7 @@ fn no_field_is_merged_if_a_later_one_fails() {
 }
 
 #[test]
-fn a_reuse_is_missed_after_a_removal_and_in_a_plain_counter() {
+fn removal_and_plain_counter_hide_reuse() {
     let [mut left, right] = copies(|set: &mut DeltaSet<_, _>, value| _ = set.insert(&'a', value));
     left.remove(&1);
     assert_eq!(left.try_merge(&right), Ok(false));

@@ -1,4 +1,4 @@
-//! The serialized forms: their sizes, their stability, and the rejection of invalid ones.
+//! Serialization: encoded sizes, format stability, and rejection of invalid input.
 
 use std::fmt::Debug;
 
@@ -9,7 +9,7 @@ use crdt::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::model::{Subject, Todo, World};
+use crate::model::{Simulation, Subject, Todo};
 
 fn bincode(value: &impl Serialize) -> Vec<u8> {
     bincode::serde::encode_to_vec(value, bincode::config::standard()).unwrap()
@@ -25,14 +25,14 @@ fn round_trip<T: Debug + DeserializeOwned + PartialEq + Serialize>(value: &T) {
     assert_eq!(decoded.map(|(decoded, _): (T, _)| decoded).unwrap(), *value);
 }
 
-fn assert_form<T: Debug + DeserializeOwned + PartialEq + Serialize>(value: &T, form: &str) {
-    assert_eq!(json(value), form);
+fn assert_encoding<T: Debug + DeserializeOwned + PartialEq + Serialize>(value: &T, encoded: &str) {
+    assert_eq!(json(value), encoded);
     round_trip(value);
 }
 
-fn assert_rejected<T: Debug + DeserializeOwned>(form: &str, reason: &str) {
-    let error = serde_json::from_str::<T>(form).unwrap_err().to_string();
-    assert!(error.contains(reason), "{form}: {error}");
+fn assert_rejected<T: Debug + DeserializeOwned>(encoded: &str, reason: &str) {
+    let error = serde_json::from_str::<T>(encoded).unwrap_err().to_string();
+    assert!(error.contains(reason), "{encoded}: {error}");
 }
 
 #[test]
@@ -42,14 +42,15 @@ fn states_deltas_summaries_and_contexts_round_trip() {
         T: Subject<Summary: Debug + DeserializeOwned + PartialEq + Serialize>,
         T: DeserializeOwned + Serialize,
     {
-        for world in (0..10).map(World::<T>::run) {
-            for value in world.deltas.iter().chain([world.state(), &T::default()]) {
+        for simulation in (0..10).map(Simulation::<T>::run) {
+            for value in simulation.deltas.iter().chain([simulation.state(), &T::default()]) {
                 round_trip(value);
                 round_trip(&value.summary());
                 round_trip(&value.context());
             }
         }
     }
+
     check::<Counter<u8>>();
     check::<OrSet<u8, u8>>();
     check::<DeltaSet<u8, u8>>();
@@ -60,34 +61,34 @@ fn states_deltas_summaries_and_contexts_round_trip() {
     check::<OrMap<u8, Todo>>();
 }
 
-/// Users keep these forms on disk. The tests of `stores` have those of the other types.
+/// Users store these formats on disk. The tests of `stores` cover the other types.
 #[test]
-fn the_forms_of_sets_and_maps_are_stable() {
+fn set_and_map_formats_are_stable() {
     let mut set = DeltaSet::new();
     set.insert(&'a', 7).unwrap();
     set.insert(&'a', 7).unwrap();
-    assert_form(&set, r#"[[["a",[[1,2]]]],[[7,[["a",2,null]]]]]"#);
-    assert_form(&set.summary(), r#"[[["a",[[1,2]]]],[["a",[[1,1]]]]]"#);
+    assert_encoding(&set, r#"[[["a",[[1,2]]]],[[7,[["a",2,null]]]]]"#);
+    assert_encoding(&set.summary(), r#"[[["a",[[1,2]]]],[["a",[[1,1]]]]]"#);
 
     let mut titles = OrMap::<u8, LwwRegister<u8, char>>::new();
     titles.update(&'a', 7, |title| title.set_at(8, HlcStamp::from_u64(9))).unwrap();
-    assert_form(&titles, r#"[[["a",[[1,1]]]],[[7,[["a",1,[9,8]]]]]]"#);
+    assert_encoding(&titles, r#"[[["a",[[1,1]]]],[[7,[["a",1,[9,8]]]]]]"#);
 
     let mut cart = OrMap::<u8, Counter<u8>>::new();
     cart.update(&1, 7, |quantity| quantity.add(5)).unwrap();
     let sum = r#"{"last":1,"total":5}"#;
     let series = r#"{"actor":1,"counter":1}"#;
-    assert_form(&cart, r#"[[[1,[[1,1]]]],[[7,[[1,1,{"Added":{"first":1,"total":5}}]]]]]"#);
+    assert_encoding(&cart, r#"[[[1,[[1,1]]]],[[7,[[1,1,{"Added":{"first":1,"total":5}}]]]]]"#);
     assert_eq!(bincode(&cart), [1, 1, 1, 1, 1, 1, 7, 1, 1, 1, 0, 1, 10]);
-    assert_form(&cart.context(), &format!("[[[1,[[1,1]]]],[[{series},{sum}]]]"));
+    assert_encoding(&cart.context(), &format!("[[[1,[[1,1]]]],[[{series},{sum}]]]"));
 
     cart.remove(&2, &7).unwrap();
     let marker = format!(r#"{{"Removed":{{"series":{series},"sum":{sum}}}}}"#);
-    assert_form(&cart, &format!("[[[1,[[1,1]]],[2,[[1,1]]]],[[7,[[2,1,{marker}]]]]]"));
+    assert_encoding(&cart, &format!("[[[1,[[1,1]]],[2,[[1,1]]]],[[7,[[2,1,{marker}]]]]]"));
 }
 
 #[test]
-fn one_change_to_a_set_of_1000_sends_under_100_bytes() {
+fn large_set_delta_is_under_100_bytes() {
     let actors = ["phone", "laptop", "tablet"].map(|name| Actor::new(name, 1));
     let mut set = DeltaSet::new();
     for (number, actor) in (0..1_500).zip(actors.iter().cycle()) {
@@ -107,7 +108,7 @@ fn one_change_to_a_set_of_1000_sends_under_100_bytes() {
 }
 
 #[test]
-fn a_counter_in_a_map_does_not_grow_with_its_additions() {
+fn additions_do_not_grow_map_counter() {
     let mut views = OrMap::<u8, Counter<u8>>::new();
     for _ in 0..10_000 {
         views.update(&1, 7, |count| count.add(1)).unwrap();
@@ -128,7 +129,7 @@ fn removed_keys_leave_one_range_per_actor() {
 }
 
 #[test]
-fn forms_that_break_an_invariant_are_rejected() {
+fn invalid_encodings_are_rejected() {
     for (seen, reason) in [
         ("[[2,[[1,1]]],[1,[[1,1]]]]", "actors are not in ascending order"),
         ("[[1,[]]]", "no run"),
@@ -138,6 +139,7 @@ fn forms_that_break_an_invariant_are_rejected() {
     ] {
         assert_rejected::<DeltaSet<u8, u8>>(&format!("[{seen},[]]"), reason);
     }
+
     for (store, reason) in [
         ("[[7,[]]]", "no dot"),
         ("[[7,[[1,3,null]]]]", "not seen"),
@@ -147,6 +149,7 @@ fn forms_that_break_an_invariant_are_rejected() {
     ] {
         assert_rejected::<DeltaSet<u8, u8>>(&format!("[[[1,[[1,2]]]],{store}]"), reason);
     }
+
     assert_rejected::<OrMap<u8, DeltaSet<u8, u8>>>("[[],[[7,[]]]]", "empty value");
     assert_rejected::<Summary<u8>>("[[],[[1,[[1,1]]]]]", "not seen");
 

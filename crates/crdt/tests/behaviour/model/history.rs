@@ -1,14 +1,15 @@
 //! The model: a list of all updates, from which a value is computed by definition. It has no dots
 //! and no merge.
 //!
-//! Every type is a tree of one depth. A *path* is a list of keys; a set element counts as a key.
+//! Every type is a tree of uniform depth. A *path* is a list of keys; a set element counts as a
+//! key.
 
 use std::collections::BTreeMap;
 
 /// The visible value: each leaf's path, with its sum or one of its values. A set element has 0.
 pub(crate) type Value = Vec<(Vec<u8>, i128)>;
 
-/// What is at the end of a path.
+/// The kind of value at the end of a path.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Leaf {
     Counter,
@@ -126,7 +127,7 @@ impl History {
         times.max().unwrap_or(0)
     }
 
-    /// The delta of an addition is a running total, so it shows its actor's earlier ones too.
+    /// The delta of an addition is a running total, so it includes its actor's earlier additions.
     fn with_earlier_additions(&self, writes: Ids) -> Ids {
         let origin = |id: usize| (self.updates[id].actor, self.updates[id].written_path());
         let earlier = |later| (0..=later).filter(move |id| origin(*id) == origin(later));

@@ -27,7 +27,7 @@ pub(crate) trait Subject:
     /// Whether a sum of zero looks like no update.
     const HIDES_ZERO: bool = false;
 
-    /// The leaf at a path. Only a record has others than `LEAF`.
+    /// The leaf at a path. It differs from `LEAF` only for records.
     fn leaf(_path: &[u8]) -> Leaf {
         Self::LEAF
     }
@@ -250,7 +250,7 @@ pub(crate) trait Nested: MapValue<Actor = u8, Store: Debug> + Sized + 'static {
     const LEAF: Leaf;
     const DEPTH: usize = 0;
 
-    /// The leaf at a path. Only a record has others than `LEAF`.
+    /// The leaf at a path. It differs from `LEAF` only for records.
     fn leaf(_path: &[u8]) -> Leaf {
         Self::LEAF
     }
