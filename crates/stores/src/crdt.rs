@@ -50,7 +50,8 @@ pub use update::{ActorId, Crdt, Writer};
 /// A counter that goes up and down.
 pub type Counter<A = ActorId> = ::crdt::Counter<A>;
 
-/// An observed-remove set that is replicated whole.
+/// The state-based predecessor of [`DeltaSet`]: an observed-remove set that is replicated as a
+/// whole.
 pub type OrSet<T, A = ActorId> = ::crdt::OrSet<T, A>;
 
 /// An observed-remove set with deltas, which can also be a value in an [`OrMap`].

@@ -27,10 +27,10 @@
 //! let nodes = [0, 1].map(NodeId);
 //! let config = |id| Config::new(id, nodes).unwrap();
 //! let mut cluster = Cluster::<EventualStore>::new(nodes, config).start().unwrap();
-//! let mut ask = |place: usize, request: Request| -> Reply {
-//!     cluster.request(nodes[place], request).unwrap();
+//! let mut call = |index: usize, request: Request| -> Reply {
+//!     cluster.request(nodes[index], request).unwrap();
 //!     cluster.settle().unwrap();
-//!     match cluster.take_events(nodes[place]).pop() {
+//!     match cluster.take_events(nodes[index]).pop() {
 //!         Some(Event::Done { reply, .. }) => reply,
 //!         other => panic!("{other:?}"),
 //!     }
@@ -39,14 +39,14 @@
 //! let put = |value: &str, context| Request::Put { id, key: key(), value: value.into(), context };
 //!
 //! // Two clients write at two nodes, both with an empty context.
-//! ask(0, put("apple", Default::default()));
-//! ask(1, put("pear", Default::default()));
-//! let found = ask(0, Request::Get { id, key: key() });
+//! call(0, put("apple", Default::default()));
+//! call(1, put("pear", Default::default()));
+//! let found = call(0, Request::Get { id, key: key() });
 //! assert_eq!(found.versions().siblings().len(), 2);
 //!
 //! // A client that has seen both siblings replaces both.
-//! ask(1, put("fruit salad", found.context()));
-//! let found = ask(0, Request::Get { id, key: key() });
+//! call(1, put("fruit salad", found.context()));
+//! let found = call(0, Request::Get { id, key: key() });
 //! assert!(found.versions().values().eq([&"fruit salad".into()]));
 //! ```
 //!
@@ -76,11 +76,11 @@
 //! record, nobody has seen it.
 //!
 //! A node whose disk was *wiped* must return under a new ID in a new cluster, because peers still
-//! hold its old dots. If it returns under its old ID, it rejects writes as soon as it receives a
-//! write of its own that it does not know, or another value under one of its dots. A peer that sees
-//! one dot with two values warns (`dot-reused`), and sends its value to that node. Writes that the
-//! node accepts before this may be lost, or replace its earlier ones. The loss stays undetected if
-//! the node overwrites all of those before its first exchange.
+//! hold its old dots. If it returns under its old ID, it rejects writes as soon as it receives one
+//! of its own writes that it has no record of, or a different value for one of its dots. A peer
+//! that sees one dot with two values logs a warning (`dot-reused`), and sends its value to that
+//! node. Writes that the node accepts before this may be lost, or replace its earlier ones. The
+//! loss stays undetected if the node overwrites all its earlier writes before its first exchange.
 //!
 //! # Deletes
 //!

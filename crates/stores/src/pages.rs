@@ -5,11 +5,13 @@
 //! records from the first page on contain the whole state. The closing record allows older ones to
 //! be deleted.
 //!
-//! Clients could add keys ahead of the pages faster than one page per fsync. So a page does not wait
-//! while the pages amount to less than twice the changes since the first. They cannot exceed the
-//! initial state plus those changes, so the checkpoint ends before the changes exceed that state.
+//! Clients could add keys faster than one page per fsync covers them. So the next page is written
+//! without waiting while the pages total less than twice the changes since the first page. The
+//! pages cannot exceed the initial state plus those changes, so the checkpoint completes before the
+//! changes exceed the initial state.
 //!
-//! An environment may keep them, so recovery skips what the latest complete checkpoint replaces.
+//! An environment may keep the older records, so recovery skips those that the latest complete
+//! checkpoint replaces.
 
 use transport::{Bytes, Token};
 
@@ -31,14 +33,14 @@ impl Pages {
     }
 }
 
-/// The part that a record plays in checkpoints.
+/// A record's role in checkpointing.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Role {
     /// A checkpoint in one record.
     Whole,
     Page,
     Closing,
-    /// No part of a checkpoint.
+    /// Not part of a checkpoint.
     Change,
 }
 

@@ -45,7 +45,7 @@
 //! 1. *Timestamps are unique.* The counter exceeds every counter that the node has received, for
 //!    any key. The coordinator stores the version in the same step and sends it once it is durable,
 //!    so no peer sees a timestamp that a crash erases.
-//! 2. *Only replicas that were asked count.*
+//! 2. *Only responses from contacted replicas count.*
 //! 3. *A write that has started is never rejected.* On timeout its outcome is unknown, whereas a
 //!    read is rejected.
 //! 4. *Repair has the lowest priority.* Operations whose client has a response use spare capacity.

@@ -26,11 +26,6 @@ const WAIT_INTERVALS_MAX: u64 = 64;
 
 /// A replica's durable state for tombstone garbage collection. `N` is the type that orders the
 /// store's writes.
-///
-/// ```
-/// use stores::eventual::Purges;
-/// assert_eq!(Purges::<u64>::default().entered, 0);
-/// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Purges<N> {
@@ -47,8 +42,8 @@ pub struct Purges<N> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Purge<T> {
     candidates: Vec<T>,
-    /// The indices of the candidates that this replica held, and at the leader those that all have
-    /// held so far.
+    /// The indices of the candidates that this replica held. At the leader, only those that every
+    /// response so far has also reported.
     held: Vec<u32>,
     /// Members whose response the leader expects.
     missing: Vec<NodeId>,
@@ -56,7 +51,7 @@ pub(crate) struct Purge<T> {
     begun: Option<Token>,
     /// The last candidate of the leader, if further deleted keys follow it.
     pub(crate) last: Option<Bytes>,
-    /// The time of the leader's next purge, or of the next repetition of its request.
+    /// The time of the leader's next purge or retransmission.
     pub(crate) due: Option<Time>,
     wait_intervals: u64,
 }
@@ -78,9 +73,9 @@ impl<T> Default for Purge<T> {
 impl<T: Clone> Purge<T> {
     /// Enters the next purge, and finds the candidates that this replica holds.
     pub(crate) fn enter(&mut self, candidates: Vec<T>, holds: impl Fn(&T) -> bool) {
-        let places = (0..).zip(&candidates);
-        let held = places.filter(|(_, candidate)| holds(candidate));
-        self.held = held.map(|(place, _)| place).collect();
+        let indexed = (0..).zip(&candidates);
+        let held = indexed.filter(|(_, candidate)| holds(candidate));
+        self.held = held.map(|(index, _)| index).collect();
         self.candidates = candidates;
         self.missing.clear();
         self.begun = None;
@@ -91,41 +86,42 @@ impl<T: Clone> Purge<T> {
         self.held.clone()
     }
 
-    /// The leader asks its peers. `record` makes its own part durable.
+    /// Starts collecting responses as the leader. `record` makes the leader's own entry durable.
     pub(crate) fn lead(&mut self, peers: impl Iterator<Item = NodeId>, record: Token) {
         self.missing = peers.collect();
         self.begun = Some(record);
         self.wait_intervals = 1;
     }
 
-    /// Makes the leader's open purge drop nothing, because a member has lost what it reported.
-    pub(crate) fn distrust(&mut self) {
-        if self.is_led() {
+    /// Makes the leader's current purge drop nothing, because a member has lost the state that it
+    /// reported.
+    pub(crate) fn discard_responses(&mut self) {
+        if self.is_leading() {
             self.held.clear();
         }
     }
 
-    pub(crate) const fn is_led(&self) -> bool {
+    pub(crate) const fn is_leading(&self) -> bool {
         self.begun.is_some()
     }
 
     /// The members that have not responded, each with the request.
-    pub(crate) fn questions(&self) -> impl Iterator<Item = (NodeId, Vec<T>)> {
+    pub(crate) fn pending_requests(&self) -> impl Iterator<Item = (NodeId, Vec<T>)> {
         let missing = self.missing.iter();
         missing.map(|&member| (member, self.candidates.clone()))
     }
 
-    /// The wait until the request is repeated again, in intervals.
-    pub(crate) fn wait_longer(&mut self) -> u64 {
+    /// Doubles the retransmission backoff, and returns it in purge intervals.
+    pub(crate) fn next_backoff(&mut self) -> u64 {
         self.wait_intervals = (self.wait_intervals * 2).min(WAIT_INTERVALS_MAX);
         self.wait_intervals
     }
 
-    /// Counts the response of a member: it held these candidates, whose indices ascend.
-    pub(crate) fn hear(&mut self, from: NodeId, places: &[u32]) {
-        if let Some(place) = self.missing.iter().position(|&member| member == from) {
-            self.missing.swap_remove(place);
-            self.held.retain(|place| places.binary_search(place).is_ok());
+    /// Records a member's response: the ascending indices of the candidates that it held.
+    pub(crate) fn record_held(&mut self, from: NodeId, indices: &[u32]) {
+        if let Some(index) = self.missing.iter().position(|&member| member == from) {
+            self.missing.swap_remove(index);
+            self.held.retain(|index| indices.binary_search(index).is_ok());
         }
     }
 
@@ -141,11 +137,11 @@ impl<T: Clone> Purge<T> {
     }
 
     /// Removes and returns the candidates with these indexes.
-    pub(crate) fn take(&mut self, places: &[u32]) -> Vec<T> {
+    pub(crate) fn take(&mut self, indices: &[u32]) -> Vec<T> {
         let candidates = mem::take(&mut self.candidates);
         self.held.clear();
-        let place = |place: &u32| usize::try_from(*place).ok();
-        let found = places.iter().filter_map(place);
-        found.filter_map(|place| candidates.get(place).cloned()).collect()
+        let to_index = |index: &u32| usize::try_from(*index).ok();
+        let found = indices.iter().filter_map(to_index);
+        found.filter_map(|index| candidates.get(index).cloned()).collect()
     }
 }

@@ -48,6 +48,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod accessors;
+pub(crate) use accessors::store_accessors;
+
 mod config;
 pub(crate) use config::positive_ns;
 pub use config::{Config, ConfigError, MEMBERS_MAX};
@@ -72,4 +75,4 @@ mod version;
 pub use version::{Timestamp, Version};
 
 mod versions;
-pub(crate) use versions::Kept;
+pub(crate) use versions::StoreOutcome;

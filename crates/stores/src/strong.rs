@@ -55,7 +55,7 @@
 //!
 //! # Full replicas
 //!
-//! A member with `keys_max` keys admits no new one, and says so in phase 1 of a write. If the
+//! A member with `keys_max` keys admits no new one, and reports that in phase 1 of a write. If the
 //! members with room are not a write quorum, the write is rejected before anything is stored.
 //!
 //! Every member stores versions that others have admitted, even beyond `keys_max`. A read can

@@ -33,7 +33,7 @@ impl<K: Ord + Clone, V: Crdt + Clone> Crdt for BTreeMap<K, V> {
     }
 
     fn reset(&mut self, context: &ReadContext, mut writer: Writer) -> Result<(), ClockError> {
-        // Empty entries stay visible, so they are dropped where `repeat_reset` does their work.
+        // Empty entries would stay visible, so drop them if `repeat_reset` makes them redundant.
         self.retain(|_, value| V::OUTLIVES_RESET || !covers(context, &value.read_context()));
         self.values_mut().try_for_each(|value| {
             writer.write_part(value, |value, writer| value.reset(context, writer))

@@ -106,6 +106,7 @@ impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
         let actor = &writer.actor;
         let context = context.restricted_to(&self.context());
         self.skip_to(actor, writer.last);
+
         applied(match update {
             MapUpdate::Update(key, update) => {
                 let edit = |value: Edit<'_, V>| V::edit(value, update, writer.stamp);
@@ -118,7 +119,7 @@ impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
             MapUpdate::Clear => self.clear_observed(actor, &context),
         })?;
 
-        // The state has all updates of this actor, so the markers of its removed counters can go.
+        // The state has all updates of this actor, so the markers of its removed counters can be dropped.
         self.compact(actor);
         Ok(())
     }

@@ -2,7 +2,7 @@
 //!
 //! # One context for all parts
 //!
-//! Each field of a tuple and each value of a `BTreeMap` counts the dots of an actor by itself. A store's
+//! Each field of a tuple and each value of a `BTreeMap` counts the dots of an actor independently. A store's
 //! [`Writer`] makes a part continue above the actor's last dot in *any* part. The union of their
 //! read contexts then covers, in each part, exactly the updates that were read.
 
@@ -32,7 +32,7 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// A writer with these fields.
+    /// Creates a writer from an actor and a timestamp.
     #[must_use]
     pub const fn new(actor: ActorId, stamp: HlcStamp) -> Self {
         Self { actor, stamp, renewed: None, last: 0, creates_markers: true }
@@ -57,7 +57,7 @@ impl Writer {
         }
     }
 
-    /// Runs an update of one part, so that in a store those of further parts get later dots.
+    /// Updates one part of a value. In a store, later parts then get higher dots.
     pub(super) fn write_part<P: Crdt>(
         &mut self,
         part: &mut P,
@@ -123,9 +123,9 @@ pub trait Crdt: Merge + Default {
     /// value by discarding it.
     const OBSERVES: bool = false;
 
-    /// Whether a state must be kept after its [`reset`](Self::reset), because
-    /// [`repeat_reset`](Self::repeat_reset) cannot replace what it remembers, such as the amounts
-    /// that were removed from a map. A `BTreeMap` then empties its entries instead of dropping them.
+    /// Whether a state must be kept after its [`reset`](Self::reset), because it holds metadata
+    /// that [`repeat_reset`](Self::repeat_reset) cannot reconstruct, such as the amounts that were
+    /// removed from a map. A `BTreeMap` then empties its entries instead of dropping them.
     const OUTLIVES_RESET: bool = Self::OBSERVES;
 
     /// Applies an update that has seen the whole state.
@@ -170,14 +170,14 @@ pub trait Crdt: Merge + Default {
         Ok(())
     }
 
-    /// Cancels again, after a merge, the updates of earlier resets. It matters inside a `BTreeMap`,
-    /// whose reset may drop entries together with what they remember.
+    /// Reapplies earlier resets after a merge. This is needed inside a `BTreeMap`, whose reset may
+    /// drop entries together with their metadata.
     fn repeat_reset(&mut self, cancelled: &ReadContext) {
         let _ = cancelled;
     }
 
-    /// Whether this state, which was reset, remembers amounts that were removed from a map. A delete
-    /// without room for all entries of a `BTreeMap` keeps only those that do.
+    /// Whether this state, after a reset, holds markers of amounts that were removed from a map. A
+    /// delete without room for all entries of a `BTreeMap` keeps only the entries with markers.
     fn has_markers(&self) -> bool {
         Self::OUTLIVES_RESET
     }

@@ -122,9 +122,11 @@ impl Config {
             let count = members.len();
             return Err(ConfigError::TooManyMembers { count });
         }
+
         let Ok(slot) = members.binary_search(&id) else {
             return Err(ConfigError::NotAMember { id });
         };
+
         Ok(Self {
             id,
             members,
@@ -150,7 +152,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The interval is zero.
     pub fn exchange_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
         self.exchange_interval_ns = positive_ns(interval, "exchange_interval")?;
         Ok(self)
@@ -161,7 +163,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn keys_max(mut self, keys_max: usize) -> Result<Self, ConfigError> {
         self.keys_max = positive(keys_max, "keys_max")?;
         Ok(self)
@@ -171,7 +173,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn siblings_max(mut self, siblings_max: usize) -> Result<Self, ConfigError> {
         self.siblings_max = positive(siblings_max, "siblings_max")?;
         Ok(self)
@@ -181,7 +183,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn key_bytes_max(mut self, bytes_max: usize) -> Result<Self, ConfigError> {
         self.key_bytes_max = positive(bytes_max, "key_bytes_max")?;
         Ok(self)
@@ -192,7 +194,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn value_bytes_max(mut self, bytes_max: usize) -> Result<Self, ConfigError> {
         self.value_bytes_max = positive(bytes_max, "value_bytes_max")?;
         Ok(self)
@@ -202,7 +204,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn page_keys_max(mut self, keys_max: usize) -> Result<Self, ConfigError> {
         self.page_keys_max = positive(keys_max, "page_keys_max")?;
         Ok(self)
@@ -213,7 +215,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn page_bytes_max(mut self, bytes_max: usize) -> Result<Self, ConfigError> {
         self.page_bytes_max = positive(bytes_max, "page_bytes_max")?;
         Ok(self)
@@ -225,7 +227,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn requests_max(mut self, requests_max: usize) -> Result<Self, ConfigError> {
         self.requests_max = positive(requests_max, "requests_max")?;
         Ok(self)
@@ -236,7 +238,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// `changes` is zero.
     pub fn checkpoint_changes(mut self, changes: usize) -> Result<Self, ConfigError> {
         self.checkpoint_changes = positive(changes, "checkpoint_changes")?;
         Ok(self)
@@ -256,7 +258,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The interval is zero.
     pub fn purge_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
         self.purge_interval_ns = Some(positive_ns(interval, "purge_interval")?);
         Ok(self)
@@ -296,6 +298,7 @@ impl Config {
         let clock = members.saturating_mul(NUMBER_BYTES_MAX);
         let item = [values, siblings, clock, writes.key_bytes_max, OVERHEAD_BYTES];
         let item = item.into_iter().fold(0, usize::saturating_add);
+
         // A page ends when its estimated size reaches the limit. Small items can encode to twice
         // their estimate.
         item.max(self.page_bytes_max.saturating_mul(2)).saturating_add(OVERHEAD_BYTES)
@@ -339,9 +342,9 @@ impl Config {
         self.slot
     }
 
-    /// The `number`th of the other members.
-    pub(super) fn peer(&self, number: usize) -> Option<NodeId> {
-        self.peers().nth(number)
+    /// The peer at this index among the other members.
+    pub(super) fn peer(&self, index: usize) -> Option<NodeId> {
+        self.peers().nth(index)
     }
 
     /// The other members, in order.

@@ -18,9 +18,9 @@ impl Describe for EventualStore {
         match message {
             Message::Versions { items, is_answer_wanted }
             | Message::VersionsSince { items, is_answer_wanted, .. } => {
-                let question = if *is_answer_wanted { ". And yours?" } else { "" };
+                let suffix = if *is_answer_wanted { ". And yours?" } else { "" };
                 let items = items.iter().map(|KeyVersions { key, versions }| (key, versions));
-                format!("versions  {}{question}", keys_text(items))
+                format!("versions  {}{suffix}", keys_text(items))
             }
             Message::Compare { parts } => match parts.len() {
                 1 => "compare   1 part of the keys".into(),

@@ -15,7 +15,7 @@
 //! [`PAGES_MAX`] pages of versions, with the bytes of [`PAGES_BYTES_MAX`] full pages. Its last part
 //! is the sum of the remaining range, and the reply to that requests the next pages. So at most two
 //! responses are in flight. The first part always makes progress, so the exchange terminates.
-//! A response that exceeds the environment's size limit is cut in the same way.
+//! A response that exceeds the environment's size limit is truncated in the same way.
 //!
 //! Traffic is O(difference · log keys). Work is O(log keys) for each part and each key of a
 //! response.
@@ -55,7 +55,7 @@ pub(super) const COMPARISON_BYTES_MIN: usize = 3 * PART_BYTES_MAX + LISTED_BYTES
 
 /// The response to a comparison.
 #[derive(Debug, Default)]
-pub(super) struct Answer {
+pub(super) struct Response {
     pub(super) parts: Vec<Part>,
     pub(super) pages: Vec<Page>,
     keys_listed: usize,
@@ -69,12 +69,13 @@ pub(super) fn is_opening(parts: &[Part]) -> bool {
 
 /// Whether the ranges are sorted and disjoint, and their keys sorted and within range. This bounds
 /// the work of a response.
-pub(super) fn is_sound(parts: &[Part]) -> bool {
-    let apart = parts.windows(2).all(|pair| match pair {
+pub(super) fn is_well_formed(parts: &[Part]) -> bool {
+    let is_disjoint = parts.windows(2).all(|pair| match pair {
         [a, b] => a.span.to.as_ref().is_some_and(|to| *to <= b.span.from),
         _ => true,
     });
-    apart
+
+    is_disjoint
         && parts.iter().all(|part| match &part.content {
             Content::Sum(_) => !part.span.is_empty(),
             Content::Keys(keys) => {
@@ -85,39 +86,43 @@ pub(super) fn is_sound(parts: &[Part]) -> bool {
         })
 }
 
-/// The response to a sound comparison.
-pub(super) fn answer(table: &Table, config: &Config, parts: &[Part]) -> Answer {
-    let mut answer = Answer::default();
+/// The response to a well-formed comparison.
+pub(super) fn respond(table: &Table, config: &Config, parts: &[Part]) -> Response {
+    let mut response = Response::default();
     let end = parts.last().and_then(|part| part.span.to.clone());
     let leaf_keys_max = if is_dense(table, parts) { DENSE_LEAF_KEYS_MAX } else { LEAF_KEYS_MAX };
+
     for part in parts {
-        let is_full = answer.parts.len() + SPLIT > PARTS_MAX
-            || answer.keys_listed >= KEYS_LISTED_MAX
-            || answer.bytes_listed >= config.page_bytes_max;
+        let is_full = response.parts.len() + SPLIT > PARTS_MAX
+            || response.keys_listed >= KEYS_LISTED_MAX
+            || response.bytes_listed >= config.page_bytes_max;
         let stopped_at = if is_full {
             Some(part.span.from.clone())
         } else {
             match &part.content {
                 Content::Sum(sum) => {
-                    answer.narrow(table, &part.span, *sum, leaf_keys_max);
+                    response.narrow(table, &part.span, *sum, leaf_keys_max);
                     None
                 }
-                Content::Keys(keys) => answer.repair(table, config, &part.span, keys),
+                Content::Keys(keys) => response.repair(table, config, &part.span, keys),
             }
         };
+
+        // The response is full, so summarize the remainder. The peer's reply resumes there.
         if let Some(from) = stopped_at {
             let rest = Span { from, to: end };
             let sum = Content::Sum(table.sum(&rest).fingerprint);
-            answer.parts.push(Part { span: rest, content: sum });
+            response.parts.push(Part { span: rest, content: sum });
             break;
         }
     }
-    cut(table, &mut answer.parts, config.bytes_max);
-    answer
+
+    truncate_comparison(table, &mut response.parts, config.bytes_max);
+    response
 }
 
-/// Replaces the end of a comparison that exceeds `bytes_max` by the sum of its range.
-fn cut(table: &Table, parts: &mut Vec<Part>, bytes_max: usize) {
+/// If a comparison exceeds `bytes_max`, replaces its tail with a single sum over that range.
+fn truncate_comparison(table: &Table, parts: &mut Vec<Part>, bytes_max: usize) {
     let key_bytes = |key: Option<&Bytes>| key.map_or(0, |key| key.len());
     let listed_bytes = |(key, _): &(Bytes, u64)| key.len() + LISTED_BYTES_MAX;
     let part_bytes = |Part { span, content }: &Part| {
@@ -131,7 +136,7 @@ fn cut(table: &Table, parts: &mut Vec<Part>, bytes_max: usize) {
         return;
     }
 
-    // The header and the remainder are sent in any case.
+    // Reserve space for the header and the remainder, which are always sent.
     let end = parts.last().and_then(|part| part.span.to.clone());
     let room = bytes_max.saturating_sub(2 * PART_BYTES_MAX + key_bytes(end.as_ref()));
     let mut used = 0;
@@ -158,6 +163,7 @@ fn cut(table: &Table, parts: &mut Vec<Part>, bytes_max: usize) {
                 }
                 used += listed_bytes(listed);
             }
+
             span.to = keys.get(kept).map(|(key, _)| key.clone()).or(span.to.take());
             keys.truncate(kept);
             let from = span.to.clone();
@@ -170,6 +176,7 @@ fn cut(table: &Table, parts: &mut Vec<Part>, bytes_max: usize) {
         // Only a key from before the limits were fitted can be this long.
         (None, _) => return,
     };
+
     let span = Span { from, to: end };
     if !span.is_empty() {
         let content = Content::Sum(table.sum(&span).fingerprint);
@@ -177,8 +184,8 @@ fn cut(table: &Table, parts: &mut Vec<Part>, bytes_max: usize) {
     }
 }
 
-/// Whether most of many ranges differ. Listing keys then takes fewer round trips than narrowing the
-/// ranges.
+/// Whether there are many ranges and most of them differ. Listing keys then takes fewer round trips
+/// than narrowing the ranges.
 fn is_dense(table: &Table, parts: &[Part]) -> bool {
     let differs = |part: &&Part| match &part.content {
         Content::Sum(sum) => table.sum(&part.span).fingerprint != *sum,
@@ -187,7 +194,7 @@ fn is_dense(table: &Table, parts: &[Part]) -> bool {
     parts.len() >= SPLIT && parts.iter().filter(differs).count() > parts.len() * 3 / 4
 }
 
-/// Splits a range with these keys into [`SPLIT`] parts of as many keys each.
+/// Splits a range, whose local sum is `ours`, into [`SPLIT`] parts with equal key counts.
 fn split(table: &Table, span: &Span, ours: Sum, parts: &mut Vec<Part>) {
     let share = ours.keys.div_ceil(SPLIT);
     let first = table.below(Some(&span.from));
@@ -196,8 +203,9 @@ fn split(table: &Table, span: &Span, ours: Sum, parts: &mut Vec<Part>) {
         let (span, content) = (Span { from, to }, Content::Sum(sum.fingerprint));
         parts.push(Part { span, content });
     };
-    for place in (share..ours.keys).step_by(share) {
-        let Some((key, sum)) = table.nth(first.keys.saturating_add(place)) else {
+
+    for index in (share..ours.keys).step_by(share) {
+        let Some((key, sum)) = table.nth(first.keys.saturating_add(index)) else {
             break;
         };
         push(from, Some(key.clone()), sum.minus(below));
@@ -206,8 +214,8 @@ fn split(table: &Table, span: &Span, ours: Sum, parts: &mut Vec<Part>) {
     push(from, span.to.clone(), first.plus(ours).minus(below));
 }
 
-impl Answer {
-    /// Compares a range more closely. `theirs` is its sum at the peer.
+impl Response {
+    /// Narrows down a range if its local sum differs from the peer's sum, `theirs`.
     fn narrow(&mut self, table: &Table, span: &Span, theirs: u64, leaf_keys_max: usize) {
         let ours = table.sum(span);
         if ours.fingerprint == theirs {
@@ -216,12 +224,14 @@ impl Answer {
         if ours.keys > leaf_keys_max {
             return split(table, span, ours, &mut self.parts);
         }
+
         let keys = table.span(span);
         let keys = keys.map(|(key, fingerprint)| (key.clone(), fingerprint));
         let keys: Vec<(Bytes, u64)> = keys.collect();
         self.keys_listed = self.keys_listed.saturating_add(keys.len());
         let bytes = keys.iter().map(|(key, _)| key.len().saturating_add(FINGERPRINT_BYTES));
         self.bytes_listed = bytes.fold(self.bytes_listed, usize::saturating_add);
+
         let (span, content) = (span.clone(), Content::Keys(keys));
         self.parts.push(Part { span, content });
     }
@@ -248,12 +258,13 @@ impl Answer {
             if differs && !self.push(table, config, key) {
                 return Some(key.clone());
             }
+
             let _ = ours.next_if(|(our_key, _)| *our_key == key);
             let _ = theirs.next_if(|(their_key, _)| their_key == key);
         }
     }
 
-    /// Returns `false` when the pages are full.
+    /// Adds a key's versions to the response. Returns `false` if the pages are full.
     fn push(&mut self, table: &Table, config: &Config, key: &Bytes) -> bool {
         let versions = match table.get(key) {
             Some(versions) => versions.clone(),
@@ -264,6 +275,7 @@ impl Answer {
         };
         let key = key.clone();
         let item = KeyVersions { key, versions };
+
         let Some(page) = self.pages.last_mut() else {
             let mut page = Page::default();
             let _ = page.push(item, config);
@@ -273,11 +285,14 @@ impl Answer {
         let Err(item) = page.push(item, config) else {
             return true;
         };
+
+        // The last page is full. Start another if the limits allow it.
         let bytes = self.pages.iter().map(|page| page.bytes);
         let bytes_max = config.page_bytes_max.saturating_mul(PAGES_BYTES_MAX);
         if self.pages.len() >= PAGES_MAX || bytes.fold(0, usize::saturating_add) >= bytes_max {
             return false;
         }
+
         let mut page = Page::default();
         let _ = page.push(item, config);
         self.pages.push(page);
@@ -296,7 +311,7 @@ impl Page {
     /// Appends `item`, or returns it when the page is full. The first item always fits.
     #[expect(clippy::result_large_err, reason = "the item is returned")]
     pub(super) fn push(&mut self, item: KeyVersions, config: &Config) -> Result<(), KeyVersions> {
-        let bytes = self.bytes.saturating_add(weight_bytes(&item));
+        let bytes = self.bytes.saturating_add(estimated_bytes(&item));
         let is_full = self.items.len() >= config.page_keys_max || bytes > config.page_bytes_max;
         if is_full && !self.items.is_empty() {
             return Err(item);
@@ -312,7 +327,7 @@ impl Page {
 }
 
 /// The approximate encoded size of a key and its versions.
-pub(super) fn weight_bytes(item: &KeyVersions) -> usize {
+pub(super) fn estimated_bytes(item: &KeyVersions) -> usize {
     const DOT_BYTES: usize = 16;
     let clock = item.versions.context().slots().saturating_mul(8);
     let values = item.versions.values();

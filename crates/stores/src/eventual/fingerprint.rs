@@ -1,7 +1,7 @@
-//! Fingerprints: 64 bits that represent the state of a key.
+//! Fingerprints: 64-bit hashes of the state of a key.
 //!
-//! A tombstone has one like any other state, so a deleted key takes part in every comparison.
-//! (scylladb#3561 and topgun pull request 54 describe failures without that.)
+//! Tombstones have fingerprints too, so deleted keys take part in every comparison. (scylladb#3561
+//! and topgun pull request 54 describe bugs caused by omitting them.)
 //!
 //! Two different states share a fingerprint by chance once in 2^64 comparisons, and the next change
 //! of the key makes them differ. Members do not forge fingerprints, so no stronger hash is needed.
@@ -12,12 +12,14 @@ use super::{Content, Part, Versions};
 pub(super) fn of(key: &[u8], versions: &Versions) -> u64 {
     let mut mixer = Mixer(0x6A09_E667_F3BC_C908);
     mixer.bytes(key);
+
     let counters = versions.context().iter().filter(|&(_, counter)| counter > 0);
     for (slot, counter) in counters {
         mixer.number(slot as u64);
         mixer.number(counter);
     }
-    // Separates counters from siblings, so that one cannot be taken for the other.
+
+    // A separator, so that counters cannot be mistaken for siblings.
     mixer.number(u64::MAX);
     for sibling in versions.siblings() {
         mixer.number(sibling.dot.actor as u64);
@@ -65,7 +67,7 @@ impl Mixer {
         self.0 = (word ^ (word >> 31)).wrapping_add(self.0.rotate_left(23));
     }
 
-    /// The length precedes the bytes, so the boundary of two strings is unique.
+    /// Hashes the bytes with a length prefix, so that string boundaries are unambiguous.
     fn bytes(&mut self, bytes: &[u8]) {
         self.number(bytes.len() as u64);
 
@@ -94,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn every_part_of_a_state_shows_in_its_fingerprint() {
+    fn distinct_states_have_distinct_fingerprints() {
         let mut deleted = state(&[(0, "a")]);
         deleted.delete(&deleted.context().clone()).unwrap();
         let states = [
@@ -109,6 +111,7 @@ mod tests {
             // clock.
             (b"k", deleted),
         ];
+
         let mut seen: Vec<u64> = states.iter().map(|(key, state)| of(key, state)).collect();
         seen.sort_unstable();
         seen.dedup();

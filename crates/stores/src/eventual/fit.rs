@@ -1,8 +1,8 @@
-//! The limits of local writes, fitted to the size limit of the environment.
+//! Lowers the limits on local writes to fit the environment's maximum message size.
 //!
-//! A key travels with all its siblings, and each member may contribute as much as a local write
+//! A key is sent with all its siblings, and each member may contribute as much as a local write
 //! allows. So each member gets an equal share of a message. Only local writes are restricted:
-//! versions from the log or from a peer are judged by the configured limits.
+//! versions from the log or from a peer are checked against the configured limits.
 
 use transport::{LimitError, Limits};
 
@@ -11,7 +11,7 @@ use super::exchange::{COMPARISON_BYTES_MIN, COMPARISON_KEYS_MIN};
 use super::forms::Values;
 use super::{Config, EventualStore};
 
-/// What a local write may store.
+/// The size limits on a local write.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct WriteLimits {
     pub(super) key_bytes_max: usize,
@@ -56,12 +56,12 @@ impl Config {
         let share =
             room.saturating_sub(OVERHEAD_BYTES + list_bytes + writes.key_bytes_max) / members;
 
-        // Dots may take what the values leave, and at least a quarter.
+        // Dots get the space that the values do not need, and at least a quarter of the share.
         let dots_room = share.saturating_sub(writes.value_bytes_max).max(share / 4);
         writes.siblings_max = writes.siblings_max.min(dots_room / DOT_BYTES_MAX).max(1);
         let value_room = share.saturating_sub(writes.siblings_max * DOT_BYTES_MAX);
 
-        // A limit that fits stays, even if it leaves less room for merged CRDTs.
+        // Keep a value limit that already fits, even if it leaves less room for merged CRDTs.
         config.fitted = Some(writes);
         if config.frame_bytes_with(writes.value_bytes_max) > bytes_max {
             let merges = if self.values == Values::Crdts { members } else { 1 };
@@ -86,6 +86,7 @@ impl Config {
                 config.page_bytes_max,
             ]
         };
+
         let names = ["value_bytes_max", "key_bytes_max", "siblings_max", "page_bytes_max"];
         let limits = names.into_iter().zip(sizes(self)).zip(sizes(&defaults)).zip(sizes(fitted));
         let mut overridden =

@@ -1,6 +1,8 @@
-//! The leading bytes of the CRDT store's values, which decide their limit and their purge.
+//! Format prefixes of the CRDT store's values. The prefix determines a value's size limit, and
+//! whether it can be purged.
 //!
-//! `typed/value.rs` describes the forms. They have no meaning in a store of opaque values.
+//! `typed/value.rs` describes the formats. The prefixes have no meaning in a store of opaque
+//! values.
 
 use super::Versions;
 
@@ -12,17 +14,17 @@ pub(super) const EXTENDED: [u8; 2] = [2, 0];
 /// A deleted value of cluster version 1.
 pub(super) const DELETED: [u8; 2] = [2, 1];
 
-/// Whether the value has a form of cluster version 1.
+/// Whether the value's format requires cluster version 1.
 pub(super) fn needs_upgrade(value: &[u8]) -> bool {
     value.starts_with(&EXTENDED) || value.starts_with(&DELETED)
 }
 
-/// Whether the key has been written, and has no sibling but deleted values.
+/// Whether the key has been written, and all its siblings are deleted values.
 pub(super) fn is_deleted(versions: &Versions) -> bool {
     !versions.is_unwritten() && versions.values().all(|value| value.starts_with(&DELETED))
 }
 
-/// What the values of a store are.
+/// The kind of values that a store holds.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) enum Values {
     #[default]

@@ -34,7 +34,7 @@ pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};
 #[non_exhaustive]
 pub enum InvariantViolation {
     /// A replica forgot a write that it had seen: its clock for a key decreased.
-    #[error("monotone clock: the clock of {key:?} at {node} went back")]
+    #[error("the clock of {key:?} decreased at {node}")]
     ClockWentBack {
         /// The replica.
         node: NodeId,
@@ -42,7 +42,7 @@ pub enum InvariantViolation {
         key: Bytes,
     },
     /// Two different values have the same dot.
-    #[error("one value a dot: {dot} of {key:?} names another value at {node} than before")]
+    #[error("dot {dot} of {key:?} has a different value at {node}")]
     DotNamesTwo {
         /// The replica that shows the second value.
         node: NodeId,
@@ -52,7 +52,7 @@ pub enum InvariantViolation {
         dot: Dot<usize>,
     },
     /// A value that was replaced or deleted at a replica is present again.
-    #[error("no resurrection: {dot} of {key:?} was gone at {node} and is back")]
+    #[error("removed write {dot} of {key:?} reappeared at {node}")]
     Resurrected {
         /// The replica.
         node: NodeId,
@@ -62,9 +62,7 @@ pub enum InvariantViolation {
         dot: Dot<usize>,
     },
     /// A replica removed a value that no put or delete had replaced.
-    #[error(
-        "nothing dropped: {node} has seen {dot} of {key:?} and lost it, and nobody replaced it"
-    )]
+    #[error("{node} lost write {dot} of {key:?}, which no request had replaced")]
     Dropped {
         /// The replica.
         node: NodeId,
@@ -74,9 +72,7 @@ pub enum InvariantViolation {
         dot: Dot<usize>,
     },
     /// A replica has seen a write and still shows a value that this write replaced.
-    #[error(
-        "replaced stays gone: {node} has seen {by} of {key:?} and still shows {dot}, which it replaced"
-    )]
+    #[error("{node} still has write {dot} of {key:?} after seeing its replacement {by}")]
     NotReplaced {
         /// The replica.
         node: NodeId,
@@ -89,7 +85,7 @@ pub enum InvariantViolation {
     },
     /// A write that was acknowledged, or shown to a client, would be lost if every node crashed
     /// now.
-    #[error("acknowledged is durable: no disk knows {dot} of {key:?}")]
+    #[error("acknowledged write {dot} of {key:?} is not durable on any node")]
     WriteNotDurable {
         /// The key.
         key: Bytes,
@@ -97,7 +93,7 @@ pub enum InvariantViolation {
         dot: Dot<usize>,
     },
     /// An acknowledged delete would be lost if every node crashed now.
-    #[error("acknowledged is durable: no disk knows that {context} of {key:?} was deleted")]
+    #[error("acknowledged delete {context} of {key:?} is not durable on any node")]
     DeleteNotDurable {
         /// The key.
         key: Bytes,
@@ -122,8 +118,8 @@ impl InvariantViolation {
     /// ```
     /// use stores::eventual::invariants::InvariantViolation;
     /// use transport::NodeId;
-    /// let broken = InvariantViolation::ClockWentBack { node: NodeId(1), key: "fruit".into() };
-    /// assert_eq!(broken.rule(), "monotone-clock");
+    /// let violation = InvariantViolation::ClockWentBack { node: NodeId(1), key: "fruit".into() };
+    /// assert_eq!(violation.rule(), "monotone-clock");
     /// ```
     #[must_use]
     pub const fn rule(&self) -> &'static str {
@@ -155,6 +151,7 @@ pub fn converged<'a>(
     let Some(first) = replicas.next() else {
         return Ok(());
     };
+
     for second in replicas {
         let is_kept = |other: &'a EventualStore| {
             move |(key, versions): &(&Bytes, &Versions)| {
@@ -164,6 +161,7 @@ pub fn converged<'a>(
         };
         let mut ours = first.iter().filter(is_kept(second));
         let mut theirs = second.iter().filter(is_kept(first));
+
         loop {
             let key = match (ours.next(), theirs.next()) {
                 (None, None) => break,
@@ -197,7 +195,7 @@ pub fn converged<'a>(
 /// let store = EventualStore::recover(&config, vec![Stored { token: Token(1), record }]).unwrap();
 /// let mut checker = InvariantChecker::new();
 /// checker.observe(&store).unwrap();
-/// // A replica that forgets, without a crash:
+/// // A replica that loses state without a crash:
 /// let empty = EventualStore::recover(&config, vec![]).unwrap();
 /// let (node, key) = (NodeId(0), "fruit".into());
 /// assert_eq!(checker.observe(&empty), Err(InvariantViolation::ClockWentBack { node, key }));
@@ -205,26 +203,26 @@ pub fn converged<'a>(
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct InvariantChecker {
-    keys: BTreeMap<Bytes, Known>,
-    seen: SortedMap<NodeId, Seen>,
+    keys: BTreeMap<Bytes, KeyHistory>,
+    seen: SortedMap<NodeId, ObservedReplica>,
     keys_dropped: u64,
 }
 
 /// A replica as it was last observed.
 #[derive(Clone, Debug)]
-struct Seen {
+struct ObservedReplica {
     slot: usize,
     keys: BTreeMap<Bytes, Versions>,
 }
 
 /// The history of one key.
 #[derive(Clone, Debug, Default)]
-struct Known {
+struct KeyHistory {
     /// Every write that was ever visible.
     writes: BTreeMap<Dot<usize>, Write>,
     /// The contexts of all puts and deletes that were requested and not rejected, whether executed
     /// or not, each with the number of requests.
-    asked: Vec<(VectorClock, u64)>,
+    requested: Vec<(VectorClock, u64)>,
     /// For each acknowledged write the context that it replaced.
     replaced: BTreeMap<Dot<usize>, VectorClock>,
     /// The writes that were acknowledged or shown to a client.
@@ -239,21 +237,21 @@ struct Known {
 #[derive(Clone, Debug)]
 struct Write {
     value: Bytes,
-    /// Whether a request is known that may have replaced it, so that it may be gone.
-    is_excused: bool,
+    /// Whether a recorded request may have replaced the write, so that it is allowed to disappear.
+    may_be_replaced: bool,
 }
 
-impl Known {
+impl KeyHistory {
     /// The first write that this state has seen and dropped although no request replaced it.
-    fn dropped(&mut self, now: &Versions) -> Option<Dot<usize>> {
+    fn dropped(&mut self, current: &Versions) -> Option<Dot<usize>> {
         for (&dot, write) in &mut self.writes {
-            if write.is_excused || !now.has_seen(dot) || now.sibling(dot).is_some() {
+            if write.may_be_replaced || !current.has_seen(dot) || current.sibling(dot).is_some() {
                 continue;
             }
-            if !self.asked.iter().any(|(context, _)| context.contains(dot)) {
+            if !self.requested.iter().any(|(context, _)| context.contains(dot)) {
                 return Some(dot);
             }
-            write.is_excused = true;
+            write.may_be_replaced = true;
         }
         None
     }
@@ -271,25 +269,25 @@ impl Known {
         }
     }
 
-    fn asked(&mut self, context: &VectorClock) {
-        match self.asked.iter_mut().find(|(known, _)| known == context) {
+    fn requested(&mut self, context: &VectorClock) {
+        match self.requested.iter_mut().find(|(other, _)| other == context) {
             Some((_, count)) => *count = count.saturating_add(1),
-            None => self.asked.push((context.clone(), 1)),
+            None => self.requested.push((context.clone(), 1)),
         }
     }
 
-    /// Records that a request was rejected. It was certainly not executed, so it explains no
-    /// missing write.
-    fn refused(&mut self, context: &VectorClock) {
-        if let Some(place) = self.asked.iter().position(|(known, _)| known == context) {
-            if let Some((_, count)) = self.asked.get_mut(place) {
+    /// Records that a request was rejected. It was not executed, so it cannot account for a missing
+    /// write.
+    fn rejected(&mut self, context: &VectorClock) {
+        if let Some(index) = self.requested.iter().position(|(other, _)| other == context) {
+            if let Some((_, count)) = self.requested.get_mut(index) {
                 *count = count.saturating_sub(1);
                 if *count > 0 {
                     return;
                 }
             }
-            self.asked.swap_remove(place);
-            self.writes.values_mut().for_each(|write| write.is_excused = false);
+            self.requested.swap_remove(index);
+            self.writes.values_mut().for_each(|write| write.may_be_replaced = false);
         }
     }
 }
@@ -317,30 +315,32 @@ impl InvariantChecker {
     /// request.
     pub fn asked(&mut self, request: &Request) {
         if let Some(context) = clock_of(request) {
-            let known = self.keys.entry(request.key().clone()).or_default();
-            known.asked(context);
+            let history = self.keys.entry(request.key().clone()).or_default();
+            history.requested(context);
         }
     }
 
     /// Records the result of `request`. Call it when the event is released.
     pub fn answered(&mut self, request: &Request, event: &Event) {
-        let known = self.keys.entry(request.key().clone()).or_default();
+        let history = self.keys.entry(request.key().clone()).or_default();
         let reply = match (event, clock_of(request)) {
             (Event::Done { reply, .. }, _) => reply,
-            (Event::Refused { .. }, Some(context)) => return known.refused(context),
+            (Event::Refused { .. }, Some(context)) => return history.rejected(context),
             (Event::Refused { .. }, None)
             | (Event::LimitsDiffer { .. } | Event::DiskLost { .. }, _) => return,
         };
+
         let siblings = reply.versions().siblings().iter();
-        known.shown.extend(siblings.map(|sibling| sibling.dot));
+        history.shown.extend(siblings.map(|sibling| sibling.dot));
+
         match (reply, clock_of(request)) {
             (Reply::Written { dot, .. }, Some(context)) => {
-                known.replaced.insert(*dot, context.clone());
+                history.replaced.insert(*dot, context.clone());
             }
             (Reply::Deleted { .. }, Some(context))
-                if !fits(context, 0) && !known.deleted.contains(context) =>
+                if !fits(context, 0) && !history.deleted.contains(context) =>
             {
-                known.deleted.push(context.clone());
+                history.deleted.push(context.clone());
             }
             _ => {}
         }
@@ -355,7 +355,10 @@ impl InvariantChecker {
     pub fn observe(&mut self, replica: &EventualStore) -> Result<(), InvariantViolation> {
         let node = replica.config().id();
         let slot = replica.config().slot();
-        let seen = self.seen.entry(node).or_insert_with(|| Seen { slot, keys: BTreeMap::new() });
+        let seen = self
+            .seen
+            .entry(node)
+            .or_insert_with(|| ObservedReplica { slot, keys: BTreeMap::new() });
         let before = &mut seen.keys;
 
         // Most steps change nothing, which one pass over both tables shows without a lookup.
@@ -363,9 +366,9 @@ impl InvariantChecker {
             return Ok(());
         }
 
-        let gone = before.keys().filter(|key| replica.versions(key).is_none());
-        let gone: Vec<Bytes> = gone.cloned().collect();
-        for key in gone {
+        let removed = before.keys().filter(|key| replica.versions(key).is_none());
+        let removed: Vec<Bytes> = removed.cloned().collect();
+        for key in removed {
             // Only a purge drops a key, and only a deleted one.
             let last = before
                 .remove(&key)
@@ -376,17 +379,19 @@ impl InvariantChecker {
             self.keys.entry(key).or_default().purge(&last);
             self.keys_dropped = self.keys_dropped.saturating_add(1);
         }
-        for (key, now) in replica.iter() {
+
+        for (key, current) in replica.iter() {
             let last = before.get(key);
-            if last == Some(now) {
+            if last == Some(current) {
                 continue;
             }
-            let known = self.keys.entry(key.clone()).or_default();
+
+            let history = self.keys.entry(key.clone()).or_default();
             if let Some(last) = last {
-                went_back(node, key, last, now)?;
+                check_monotonic(node, key, last, current)?;
             }
-            check_versions(node, key, known, now)?;
-            before.insert(key.clone(), now.clone());
+            check_versions(node, key, history, current)?;
+            before.insert(key.clone(), current.clone());
         }
         Ok(())
     }
@@ -394,14 +399,15 @@ impl InvariantChecker {
     /// Records that the node crashed, so that its state may revert to what was durable. The dot of
     /// a write that no peer or client saw may then be reused.
     pub fn forget(&mut self, node: NodeId) {
-        let Some(Seen { slot, .. }) = self.seen.remove(&node) else {
+        let Some(ObservedReplica { slot, .. }) = self.seen.remove(&node) else {
             return;
         };
+
         let others = &self.seen;
-        for (key, known) in &mut self.keys {
+        for (key, history) in &mut self.keys {
             let states = || others.values().filter_map(|seen| seen.keys.get(key));
-            let shown = &known.shown;
-            known.writes.retain(|dot, _| {
+            let shown = &history.shown;
+            history.writes.retain(|dot, _| {
                 dot.actor != slot
                     || shown.contains(dot)
                     || states().any(|versions| versions.has_seen(*dot))
@@ -424,32 +430,36 @@ impl InvariantChecker {
         recovered: impl IntoIterator<Item = &'a EventualStore>,
     ) -> Result<(), InvariantViolation> {
         let recovered: Vec<&EventualStore> = recovered.into_iter().collect();
-        for (key, known) in &mut self.keys {
+        for (key, history) in &mut self.keys {
             let states =
                 recovered.iter().filter_map(|replica| Some((replica, replica.versions(key)?)));
             let states: Vec<_> = states.collect();
             for (replica, versions) in &states {
-                check_versions(replica.config().id(), key, known, versions)?;
+                check_versions(replica.config().id(), key, history, versions)?;
             }
+
+            // Every write that a client has seen must be on some disk, or purged.
             let is_known =
                 |dot: &Dot<usize>| states.iter().any(|(_, versions)| versions.has_seen(*dot));
             let is_purged = |dot: &Dot<usize>| {
-                known.purged.as_ref().is_some_and(|purged| purged.contains(*dot))
+                history.purged.as_ref().is_some_and(|purged| purged.contains(*dot))
             };
-            let mut lost = known.shown.iter().filter(|dot| !is_known(dot));
+            let mut lost = history.shown.iter().filter(|dot| !is_known(dot));
             if let Some(&dot) = lost.find(|dot| !is_purged(dot)) {
                 let key = key.clone();
                 return Err(InvariantViolation::WriteNotDurable { key, dot });
             }
+
+            // The same holds for every acknowledged delete.
             let holds = |context: &VectorClock, versions: &Versions| {
                 context <= versions.context()
                     && versions.siblings().iter().all(|sibling| !context.contains(sibling.dot))
             };
             let is_held = |context: &&VectorClock| {
-                known.is_purged(context)
+                history.is_purged(context)
                     || states.iter().any(|(_, versions)| holds(context, versions))
             };
-            if let Some(context) = known.deleted.iter().find(|context| !is_held(context)) {
+            if let Some(context) = history.deleted.iter().find(|context| !is_held(context)) {
                 return Err(InvariantViolation::DeleteNotDurable {
                     key: key.clone(),
                     context: context.clone(),
@@ -460,28 +470,28 @@ impl InvariantChecker {
     }
 }
 
-/// The clock on which a request is based. A context of another key gives no information about this
-/// one, and explains no missing write.
+/// The clock of a request's context. A context of another key is ignored, because it cannot account
+/// for a missing write of this key.
 fn clock_of(request: &Request) -> Option<&VectorClock> {
     let context = request.context()?;
     context.is_of(request.key()).then(|| context.clock())
 }
 
-/// A replica only adds knowledge: its clock does not decrease, and a replaced value does not
-/// return.
-fn went_back(
+/// Checks that a key's clock has not decreased, and that no replaced value has reappeared.
+fn check_monotonic(
     node: NodeId,
     key: &Bytes,
     last: &Versions,
-    now: &Versions,
+    current: &Versions,
 ) -> Result<(), InvariantViolation> {
-    let is_remembered = last.context() <= now.context();
-    if !is_remembered {
+    let is_monotonic = last.context() <= current.context();
+    if !is_monotonic {
         let key = key.clone();
         return Err(InvariantViolation::ClockWentBack { node, key });
     }
-    let is_back = |dot: Dot<usize>| last.has_seen(dot) && last.sibling(dot).is_none();
-    match now.siblings().iter().find(|sibling| is_back(sibling.dot)) {
+
+    let is_resurrected = |dot: Dot<usize>| last.has_seen(dot) && last.sibling(dot).is_none();
+    match current.siblings().iter().find(|sibling| is_resurrected(sibling.dot)) {
         None => Ok(()),
         Some(sibling) => {
             Err(InvariantViolation::Resurrected { node, key: key.clone(), dot: sibling.dot })
@@ -493,29 +503,32 @@ fn went_back(
 fn check_versions(
     node: NodeId,
     key: &Bytes,
-    known: &mut Known,
-    now: &Versions,
+    history: &mut KeyHistory,
+    current: &Versions,
 ) -> Result<(), InvariantViolation> {
-    for sibling in now.siblings() {
+    for sibling in current.siblings() {
         let dot = sibling.dot;
-        if known.purged.as_ref().is_some_and(|purged| purged.contains(dot)) {
+        if history.purged.as_ref().is_some_and(|purged| purged.contains(dot)) {
             let key = key.clone();
             return Err(InvariantViolation::Resurrected { node, key, dot });
         }
-        let write = || Write { value: sibling.value.clone(), is_excused: false };
-        if known.writes.entry(dot).or_insert_with(write).value != sibling.value {
+
+        let write = || Write { value: sibling.value.clone(), may_be_replaced: false };
+        if history.writes.entry(dot).or_insert_with(write).value != sibling.value {
             let key = key.clone();
             return Err(InvariantViolation::DotNamesTwo { node, key, dot });
         }
+
         let replaces = |(by, context): &(&Dot<usize>, &VectorClock)| {
-            context.contains(dot) && now.has_seen(**by)
+            context.contains(dot) && current.has_seen(**by)
         };
-        if let Some((&by, _)) = known.replaced.iter().find(replaces) {
+        if let Some((&by, _)) = history.replaced.iter().find(replaces) {
             let key = key.clone();
             return Err(InvariantViolation::NotReplaced { node, key, dot, by });
         }
     }
-    match known.dropped(now) {
+
+    match history.dropped(current) {
         None => Ok(()),
         Some(dot) => {
             let key = key.clone();

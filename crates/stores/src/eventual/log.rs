@@ -8,11 +8,11 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Context, Token};
 
-use super::exchange::weight_bytes;
+use super::exchange::estimated_bytes;
 use super::{EventualStore, KeyVersions, Purges, Record};
 use crate::pages::Pages;
 
-/// Keys of the table, in the form of a record.
+/// One page of the table's keys, ready to be written to a record.
 #[derive(Default)]
 struct Keys {
     written: Vec<KeyVersions>,
@@ -22,15 +22,16 @@ struct Keys {
 }
 
 impl EventualStore {
-    /// Persists a change of the table. The first record names the members.
+    /// Persists a change to the table. The first record of a log lists the members.
     pub(super) fn persist(&mut self, record: Record, count: usize, cx: &mut Context<'_, Self>) {
         if self.newest == Token::NONE {
             let keys = self.page(None);
             if self.fits_one_record(&keys) {
-                return self.write_whole(keys, cx);
+                return self.write_single_record(keys, cx);
             }
             cx.persist(self.closing());
         }
+
         self.changes = self.changes.saturating_add(count);
         self.newest = cx.persist(record);
     }
@@ -39,13 +40,13 @@ impl EventualStore {
     #[cfg(feature = "codec")]
     pub(super) fn upgrade(&mut self, cx: &mut Context<'_, Self>) {
         if self.newest == Token::NONE {
-            self.write_whole(self.page(None), cx);
+            self.write_single_record(self.page(None), cx);
         }
         self.is_upgraded = true;
         self.newest = cx.persist(Record::Changed(Vec::new()));
     }
 
-    /// A checkpoint has no field for the cluster version, so it keeps a record that precedes it.
+    /// Logs the cluster version again just before a checkpoint, which has no field for it.
     fn repeat_upgrade(&self, cx: &mut Context<'_, Self>) {
         if self.is_upgraded {
             cx.persist(Record::Changed(Vec::new()));
@@ -68,9 +69,10 @@ impl EventualStore {
         if self.changes < due {
             return;
         }
+
         let keys = self.page(None);
         if self.fits_one_record(&keys) {
-            return self.write_whole(keys, cx);
+            return self.write_single_record(keys, cx);
         }
         self.changes = 0;
         self.write_page(cx.last_token().next(), keys, cx);
@@ -81,13 +83,14 @@ impl EventualStore {
         !keys.has_more && self.purges == Purges::default() && !self.is_disk_lost
     }
 
-    fn write_whole(&mut self, keys: Keys, cx: &mut Context<'_, Self>) {
+    fn write_single_record(&mut self, keys: Keys, cx: &mut Context<'_, Self>) {
         self.changes = 0;
         let record = Record::Checkpoint {
             members: self.config.members().to_vec(),
             written: keys.written,
             learned: keys.learned,
         };
+
         let keep_from = cx.last_token().next();
         self.repeat_upgrade(cx);
         self.newest = cx.checkpoint(record, keep_from);
@@ -117,15 +120,16 @@ impl EventualStore {
         }
     }
 
-    /// The keys after `last`, as many as a page holds.
+    /// One page of the keys after `last`.
     fn page(&self, last: Option<&Bytes>) -> Keys {
         let (mut keys, mut bytes) = (Keys::default(), 0_usize);
         for (item, is_written) in self.table.after(last) {
-            bytes = bytes.saturating_add(weight_bytes(&item));
+            bytes = bytes.saturating_add(estimated_bytes(&item));
             if bytes > self.config.page_bytes_max && keys.last.is_some() {
                 keys.has_more = true;
                 break;
             }
+
             keys.last = Some(item.key.clone());
             if is_written {
                 keys.written.push(item);

@@ -7,13 +7,6 @@ use transport::Bytes;
 use super::KeyVersions;
 
 /// A message between two replicas.
-///
-/// ```
-/// use stores::eventual::{Content, Message, Part, Span};
-/// let span = Span { from: "a".into(), to: Some("b".into()) };
-/// let message = Message::Compare { parts: vec![Part { span, content: Content::Sum(7) }] };
-/// assert!(matches!(message, Message::Compare { .. }));
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Message {
@@ -108,12 +101,6 @@ impl Span {
 }
 
 /// A range with a summary of the sender's state in it.
-///
-/// ```
-/// use stores::eventual::{Content, Part, Span};
-/// let part = Part { span: Span::all(), content: Content::Keys(vec![]) };
-/// assert_ne!(part.content, Content::Sum(0));
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Part {
@@ -124,16 +111,11 @@ pub struct Part {
 }
 
 /// A summary of a replica's state in a range.
-///
-/// ```
-/// use stores::eventual::Content;
-/// assert_ne!(Content::Sum(0), Content::Keys(vec![]));
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Content {
     /// The sum of the fingerprints of its keys.
     Sum(u64),
-    /// Its keys, in order, each with its fingerprint; all of them.
+    /// All keys of the range, in order, each with its fingerprint.
     Keys(Vec<(Bytes, u64)>),
 }

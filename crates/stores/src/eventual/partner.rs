@@ -25,15 +25,15 @@
 //!
 //! If a peer holds versions that exceed a local limit, every exchange would resend them
 //! (freenet/river#485). The replica then suspends anti-entropy with exponential backoff, from 1 to
-//! 64 intervals. Only the partner's versions suspend it, or a stream of oversized writes would leave
-//! no time between two pauses.
+//! 64 intervals. Only versions from the partner suspend it; otherwise a stream of oversized writes
+//! would keep it suspended.
 
 use core::mem;
 
 use transport::{NodeId, Time};
 
-const PAUSES_DOUBLED: u32 = 6;
-const ANSWER_INTERVALS_MAX: u64 = 8;
+const BACKOFF_DOUBLINGS_MAX: u32 = 6;
+const RESPONSE_INTERVALS_MAX: u64 = 8;
 const TURN_TIMEOUTS: u64 = 16;
 /// More than two, so that some exchanges compare the first keys even if both partners jump.
 const INTERRUPTIONS_PER_JUMP: u32 = 3;
@@ -43,27 +43,27 @@ pub(super) struct Partner {
     node: Option<NodeId>,
     /// The start of the partner's turn.
     since: Time,
-    /// The end of a turn has interrupted an exchange since this replica last responded in one.
+    /// Whether the end of a turn has interrupted an exchange since this replica's last response.
     is_interrupted: bool,
     /// The interrupted exchanges since the last jump to a random key.
     interruptions: u32,
     /// The time of the last message from or to the partner.
     last: Time,
     /// The longest time that a partner took for a response.
-    answer_ns: u64,
-    /// The fingerprint of the last comparison that was answered.
-    answered: u64,
-    /// The last exchange that this replica opened, until it is answered.
+    response_ns: u64,
+    /// The fingerprint of the last comparison that this replica responded to.
+    last_fingerprint: u64,
+    /// The last exchange that this replica opened, until the peer responds.
     opened: Option<(NodeId, Time)>,
     /// The number of consecutive exchanges with oversized versions, and the end of the current
     /// backoff.
-    refusals: u32,
+    backoffs: u32,
     backoff_end: Time,
     /// Anti-entropy is suspended until this time.
     pause_end: Time,
 }
 
-/// A comparison that arrived.
+/// A received comparison.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Comparison {
     pub(super) from: NodeId,
@@ -73,22 +73,23 @@ pub(super) struct Comparison {
 }
 
 impl Partner {
-    /// Whether the replica opens no exchange at this time.
+    /// Whether the replica must not start an exchange now.
     pub(super) fn is_busy(&self, now: Time, interval_ns: u64) -> bool {
         now < self.pause_end || self.is_set(now, interval_ns)
     }
 
     /// Backs off because a peer's versions exceed a limit. Returns `false` if a backoff is already
     /// running.
-    pub(super) fn refuse(&mut self, peer: NodeId, now: Time, interval_ns: u64) -> bool {
+    pub(super) fn back_off(&mut self, peer: NodeId, now: Time, interval_ns: u64) -> bool {
         let is_new = now >= self.backoff_end;
         if is_new {
-            let longest_ns = interval_ns.saturating_mul(1 << PAUSES_DOUBLED);
+            let longest_ns = interval_ns.saturating_mul(1 << BACKOFF_DOUBLINGS_MAX);
             if now >= self.backoff_end.plus_nanos(longest_ns) {
-                self.refusals = 0;
+                self.backoffs = 0;
             }
-            let pause_ns = interval_ns.saturating_mul(1 << self.refusals.min(PAUSES_DOUBLED));
-            self.refusals = self.refusals.saturating_add(1);
+            let pause_ns =
+                interval_ns.saturating_mul(1 << self.backoffs.min(BACKOFF_DOUBLINGS_MAX));
+            self.backoffs = self.backoffs.saturating_add(1);
             self.backoff_end = now.plus_nanos(pause_ns);
         }
 
@@ -100,24 +101,24 @@ impl Partner {
 
     /// Whether there is a partner at this time.
     fn is_set(&self, now: Time, interval_ns: u64) -> bool {
-        self.node.is_some() && now < self.last.plus_nanos(self.patience_ns(interval_ns))
+        self.node.is_some() && now < self.last.plus_nanos(self.timeout_ns(interval_ns))
     }
 
     fn is_turn_over(&self, now: Time, interval_ns: u64) -> bool {
-        now >= self.since.plus_nanos(self.patience_ns(interval_ns).saturating_mul(TURN_TIMEOUTS))
+        now >= self.since.plus_nanos(self.timeout_ns(interval_ns).saturating_mul(TURN_TIMEOUTS))
     }
 
     /// Whether the response that this replica sends now should jump to a random key.
-    pub(super) fn takes_jump(&mut self) -> bool {
+    pub(super) fn should_jump(&mut self) -> bool {
         self.interruptions += u32::from(mem::take(&mut self.is_interrupted));
         let is_due = self.interruptions == INTERRUPTIONS_PER_JUMP;
         self.interruptions %= INTERRUPTIONS_PER_JUMP;
         is_due
     }
 
-    const fn patience_ns(&self, interval_ns: u64) -> u64 {
-        let answer_ns = self.answer_ns.saturating_mul(2);
-        if answer_ns > interval_ns { answer_ns } else { interval_ns }
+    const fn timeout_ns(&self, interval_ns: u64) -> u64 {
+        let response_ns = self.response_ns.saturating_mul(2);
+        if response_ns > interval_ns { response_ns } else { interval_ns }
     }
 
     pub(super) const fn open(&mut self, peer: NodeId, now: Time) {
@@ -125,9 +126,9 @@ impl Partner {
     }
 
     /// Whether this replica should respond to the comparison if it shows a difference.
-    pub(super) fn takes(
+    pub(super) fn should_respond(
         &mut self,
-        heard: Comparison,
+        comparison: Comparison,
         node: NodeId,
         now: Time,
         interval_ns: u64,
@@ -135,42 +136,50 @@ impl Partner {
         if now < self.pause_end {
             return false;
         }
+
         if self.is_set(now, interval_ns) {
             if self.is_turn_over(now, interval_ns) {
-                self.is_interrupted |= self.node == Some(heard.from) && !heard.is_opening;
+                self.is_interrupted |= self.node == Some(comparison.from) && !comparison.is_opening;
                 return false;
             }
-            return self.node == Some(heard.from) && self.answered != heard.fingerprint;
+            return self.node == Some(comparison.from)
+                && self.last_fingerprint != comparison.fingerprint;
         }
+
+        // If both replicas opened an exchange at once, only that of the lower node ID continues.
         let has_crossed = self.opened.is_some_and(|(peer, at)| {
-            let is_waiting = now < at.plus_nanos(self.patience_ns(interval_ns));
-            heard.is_opening && peer == heard.from && node < peer && is_waiting
+            let is_waiting = now < at.plus_nanos(self.timeout_ns(interval_ns));
+            comparison.is_opening && peer == comparison.from && node < peer && is_waiting
         });
         !has_crossed
     }
 
-    /// The comparison showed a difference, and is answered now.
-    pub(super) fn answer(&mut self, heard: Comparison, now: Time, interval_ns: u64) {
+    /// Records a response to a comparison that showed a difference. The sender becomes the partner.
+    pub(super) fn record_response(&mut self, comparison: Comparison, now: Time, interval_ns: u64) {
         if !self.is_set(now, interval_ns) {
             self.since = now;
         }
-        if !heard.is_opening {
-            let asked = match self.opened {
-                Some((peer, at)) if peer == heard.from => at,
+
+        // Any comparison but an opening is a response, so it yields a round-trip time.
+        if !comparison.is_opening {
+            let sent_at = match self.opened {
+                Some((peer, at)) if peer == comparison.from => at,
                 _ => self.last,
             };
-            let taken_ns = u64::try_from(now.since(asked).as_nanos()).unwrap_or(u64::MAX);
-            let longest_ns = interval_ns.saturating_mul(ANSWER_INTERVALS_MAX);
-            if taken_ns <= longest_ns {
-                self.answer_ns = self.answer_ns.max(taken_ns);
+            let elapsed_ns = u64::try_from(now.since(sent_at).as_nanos()).unwrap_or(u64::MAX);
+            let longest_ns = interval_ns.saturating_mul(RESPONSE_INTERVALS_MAX);
+            if elapsed_ns <= longest_ns {
+                self.response_ns = self.response_ns.max(elapsed_ns);
             }
         }
-        (self.node, self.last, self.answered) = (Some(heard.from), now, heard.fingerprint);
+
+        (self.node, self.last, self.last_fingerprint) =
+            (Some(comparison.from), now, comparison.fingerprint);
         self.opened = None;
     }
 
-    /// A page of the exchange arrived.
-    pub(super) fn hear_page(&mut self, from: NodeId, now: Time, interval_ns: u64) {
+    /// Extends the partner's timeout when a page of the exchange arrives.
+    pub(super) fn on_page(&mut self, from: NodeId, now: Time, interval_ns: u64) {
         if self.node == Some(from) && !self.is_turn_over(now, interval_ns) {
             self.last = self.last.max(now);
         }
@@ -183,20 +192,20 @@ mod tests {
 
     const INTERVAL_NS: u64 = 100;
 
-    /// Whether a replica still has its partner so many intervals after a response that took
-    /// `taken`.
-    fn is_busy_after(taken: u64, later: u64) -> bool {
+    /// Whether the partner is still set `later` intervals after a response that took `latency`
+    /// intervals.
+    fn is_busy_after(latency: u64, later: u64) -> bool {
         let at = |intervals: u64| Time::ZERO.plus_nanos(intervals * INTERVAL_NS);
-        let heard = Comparison { from: NodeId(1), fingerprint: 7, is_opening: false };
+        let comparison = Comparison { from: NodeId(1), fingerprint: 7, is_opening: false };
         let mut partner = Partner::default();
         partner.open(NodeId(1), at(0));
-        partner.answer(heard, at(taken), INTERVAL_NS);
-        partner.is_busy(at(taken + later), INTERVAL_NS)
+        partner.record_response(comparison, at(latency), INTERVAL_NS);
+        partner.is_busy(at(latency + later), INTERVAL_NS)
     }
 
     #[test]
-    fn a_slow_partner_has_time_and_a_silent_one_does_not_delay_the_others() {
+    fn timeout_adapts_to_latency_but_ignores_outliers() {
         assert!(is_busy_after(8, 15) && !is_busy_after(8, 16));
-        assert!(!is_busy_after(9, 1), "the silence was a pause or a partition");
+        assert!(!is_busy_after(9, 1), "a pause or partition must not raise the timeout");
     }
 }

@@ -20,12 +20,12 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Context, NodeId};
 
-use super::exchange::weight_bytes;
+use super::exchange::estimated_bytes;
 use super::{EventualStore, KeyVersions, Message, Record};
 use crate::purge::{KEYS_MAX, NUMBER_MAX};
 
 impl EventualStore {
-    /// Sends versions with the number of the purge that this replica has entered.
+    /// Builds a versions message, tagged with the last purge that this replica has entered.
     pub(super) fn versions_message(
         &self,
         items: Vec<KeyVersions>,
@@ -54,17 +54,20 @@ impl EventualStore {
         if self.purge.due.is_none_or(|due| cx.now() < due) {
             return;
         }
-        if self.purge.is_led() {
-            let intervals = self.purge.wait_longer();
+
+        // A purge is still in progress, so retransmit its request with backoff.
+        if self.purge.is_leading() {
+            let intervals = self.purge.next_backoff();
             self.schedule_purge(intervals, cx);
-            return self.ask_missing(cx);
+            return self.send_purge_requests(cx);
         }
+
         self.schedule_purge(1, cx);
         let candidates = self.next_candidates();
         if !candidates.is_empty() && self.purges.entered < NUMBER_MAX {
             self.enter(self.purges.entered + 1, candidates, cx);
             self.purge.lead(self.config.peers(), self.newest);
-            self.ask_missing(cx);
+            self.send_purge_requests(cx);
         }
     }
 
@@ -72,7 +75,7 @@ impl EventualStore {
     fn next_candidates(&mut self) -> Vec<KeyVersions> {
         let (mut candidates, mut bytes, mut has_more) = (Vec::new(), 0_usize, false);
         for item in self.table.deleted(self.purge.last.as_ref()) {
-            bytes = bytes.saturating_add(weight_bytes(&item));
+            bytes = bytes.saturating_add(estimated_bytes(&item));
             has_more = candidates.len() >= KEYS_MAX
                 || bytes > self.config.page_bytes_max && !candidates.is_empty();
             if has_more {
@@ -80,6 +83,7 @@ impl EventualStore {
             }
             candidates.push(item);
         }
+
         let last = candidates.last().map(|item| item.key.clone());
         self.purge.last = last.filter(|_| has_more);
         candidates
@@ -97,14 +101,14 @@ impl EventualStore {
         self.persist(Record::Purged { purges, keys }, count, cx);
     }
 
-    fn ask_missing(&self, cx: &mut Context<'_, Self>) {
+    fn send_purge_requests(&self, cx: &mut Context<'_, Self>) {
         let purge = self.purges.entered;
-        for (peer, items) in self.purge.questions() {
+        for (peer, items) in self.purge.pending_requests() {
             cx.send_after(peer, Message::Purge { purge, items }, self.newest);
         }
     }
 
-    /// Takes part in a purge of the leader.
+    /// Handles the leader's request to enter a purge.
     pub(super) fn on_purge(
         &mut self,
         from: NodeId,
@@ -112,50 +116,53 @@ impl EventualStore {
         items: Vec<KeyVersions>,
         cx: &mut Context<'_, Self>,
     ) {
-        let is_sound = |item: &KeyVersions| {
+        let is_valid = |item: &KeyVersions| {
             self.config.values.is_deleted(&item.versions)
                 && self.config.allows(&item.key, &item.versions)
         };
-        if self.leader() != Some(from) || purge > NUMBER_MAX || !items.iter().all(is_sound) {
+        if self.leader() != Some(from) || purge > NUMBER_MAX || !items.iter().all(is_valid) {
             self.messages_refused = self.messages_refused.saturating_add(1);
             return;
         }
+
         if purge > self.purges.entered {
             self.enter(purge, items, cx);
         }
+
         // A duplicate request gets the original response, because this replica has sent versions
         // since.
-        let is_this = purge == self.purges.entered;
-        let places = if is_this { self.purge.held() } else { Vec::new() };
+        let is_current = purge == self.purges.entered;
+        let places = if is_current { self.purge.held() } else { Vec::new() };
         let purge = self.purges.entered;
         cx.send_after(from, Message::PurgeHeld { purge, places }, self.newest);
     }
 
-    /// Counts the response of a member.
+    /// Records a member's response to the purge.
     pub(super) fn on_purge_held(
         &mut self,
         from: NodeId,
         purge: u64,
-        places: &[u32],
+        indices: &[u32],
         cx: &mut Context<'_, Self>,
     ) {
-        if self.leader() != Some(self.config.id()) || purge > NUMBER_MAX || !places.is_sorted() {
+        if self.leader() != Some(self.config.id()) || purge > NUMBER_MAX || !indices.is_sorted() {
             self.messages_refused = self.messages_refused.saturating_add(1);
         } else if purge > self.purges.entered {
-            // This node led further purges before it lost its disk.
+            // This node led later purges before it lost its disk.
             self.enter(purge, Vec::new(), cx);
         } else if purge == self.purges.entered {
-            self.purge.hear(from, places);
-            self.end_if_all_hold(cx);
+            self.purge.record_held(from, indices);
+            self.try_complete_purge(cx);
         }
     }
 
     /// Completes the leader's purge when all peers have responded and its own tombstones are
     /// durable.
-    pub(super) fn end_if_all_hold(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn try_complete_purge(&mut self, cx: &mut Context<'_, Self>) {
         let Some(places) = self.purge.end(self.durable) else {
             return;
         };
+
         self.drop_candidates(&places, cx);
         if !places.is_empty() {
             let purge = self.purges.entered;
@@ -164,6 +171,8 @@ impl EventualStore {
                 cx.send_after(peer, Message::PurgeEnd { purge, places }, self.newest);
             }
         }
+
+        // Start the next purge immediately if candidates remain.
         let has_more = self.purge.last.is_some();
         self.schedule_purge(u64::from(!has_more), cx);
     }
@@ -173,20 +182,20 @@ impl EventualStore {
         &mut self,
         from: NodeId,
         purge: u64,
-        places: &[u32],
+        indices: &[u32],
         cx: &mut Context<'_, Self>,
     ) {
         if self.leader() != Some(from) {
             self.messages_refused = self.messages_refused.saturating_add(1);
         } else if purge == self.purges.entered {
-            self.drop_candidates(places, cx);
+            self.drop_candidates(indices, cx);
         }
     }
 
     /// Drops the candidates with these indexes, unless they were written again.
-    fn drop_candidates(&mut self, places: &[u32], cx: &mut Context<'_, Self>) {
+    fn drop_candidates(&mut self, indices: &[u32], cx: &mut Context<'_, Self>) {
         let mut keys = Vec::new();
-        for KeyVersions { key, versions } in self.purge.take(places) {
+        for KeyVersions { key, versions } in self.purge.take(indices) {
             if self.table.get(&key) == Some(&versions) {
                 let number = versions.context().get(self.config.slot());
                 self.purges.floor = self.purges.floor.max(number);
@@ -194,6 +203,7 @@ impl EventualStore {
                 keys.push(key);
             }
         }
+
         if !keys.is_empty() {
             self.purges.dropped = self.purges.entered;
             self.persist_purges(keys, cx);

@@ -40,14 +40,14 @@ pub enum Record {
         members: Vec<NodeId>,
         /// The keys for which this node has assigned a dot.
         written: Vec<KeyVersions>,
-        /// The keys that it knows only from other nodes.
+        /// The keys that only other nodes have written.
         learned: Vec<KeyVersions>,
     },
     /// One page of a checkpoint that is too large for one record.
     Page {
         /// Keys for which this node has assigned a dot.
         written: Vec<KeyVersions>,
-        /// Keys that it knows only from other nodes.
+        /// Keys that only other nodes have written.
         learned: Vec<KeyVersions>,
     },
     /// Completes a paged checkpoint: the records from the first page on contain the whole replica.
@@ -147,7 +147,7 @@ pub enum RecoverError {
 impl Config {
     /// Whether a replica with this configuration could hold these versions.
     pub(super) fn allows(&self, key: &[u8], versions: &Versions) -> bool {
-        self.exceeded(key, versions).is_none() && versions.is_sound(self.members().len())
+        self.exceeded(key, versions).is_none() && versions.is_well_formed(self.members().len())
     }
 
     /// The limit that these versions exceed, if any.
@@ -159,6 +159,7 @@ impl Config {
             }
             _ => self.value_bytes_max,
         };
+
         let mut values = versions.values();
         if key.len() > self.key_bytes_max {
             Some("key_bytes_max")
@@ -173,12 +174,12 @@ impl Config {
 
     /// The maximum number of keys on a replica.
     pub(super) fn all_keys_max(&self) -> usize {
-        self.places_of_a_member().saturating_mul(self.members().len())
+        self.capacity_per_member().saturating_mul(self.members().len())
     }
 
-    /// Each member writes at most `keys_max` keys. As many purged tombstones can reappear, from a
-    /// peer that has not yet completed the purge.
-    pub(super) const fn places_of_a_member(&self) -> usize {
+    /// The table capacity per member. Each member writes at most `keys_max` keys, and as many
+    /// purged tombstones can reappear from a peer that has not yet completed the purge.
+    pub(super) const fn capacity_per_member(&self) -> usize {
         self.keys_max.saturating_mul(2)
     }
 }
@@ -194,7 +195,7 @@ pub(super) struct Durable {
     pub(super) changes: usize,
 }
 
-/// Combines the records, oldest first.
+/// Replays the records, oldest first.
 pub(super) fn fold(
     config: &Config,
     mut records: Vec<Stored<Record>>,
@@ -213,14 +214,15 @@ pub(super) fn fold(
         changes: records.len(),
     };
     let Durable { table, purges, is_disk_lost, .. } = &mut durable;
+
     for stored in records {
         match stored.record {
             Record::Changed(items) => {
                 for item in items {
-                    take(config, table, item, false)?;
+                    restore_key(config, table, item, false)?;
                 }
             }
-            Record::Written(item) => take(config, table, item, true)?,
+            Record::Written(item) => restore_key(config, table, item, true)?,
             Record::Checkpoint { members, .. } | Record::Closing { members, .. }
                 if members != config.members() =>
             {
@@ -232,7 +234,7 @@ pub(super) fn fold(
                         if table.get(&item.key).is_some() {
                             return Err(RecoverError::RepeatedKey { key: item.key });
                         }
-                        take(config, table, item, has_own_dot)?;
+                        restore_key(config, table, item, has_own_dot)?;
                     }
                 }
                 check_complete(table, &replaced)?;
@@ -240,16 +242,16 @@ pub(super) fn fold(
             Record::Page { written, learned } => {
                 for (items, has_own_dot) in [(written, true), (learned, false)] {
                     for item in items {
-                        take(config, table, item, has_own_dot)?;
+                        restore_key(config, table, item, has_own_dot)?;
                     }
                 }
             }
-            Record::Closing { purges: now, is_disk_lost: is_lost, .. } => {
-                *purges = now;
+            Record::Closing { purges: latest, is_disk_lost: is_lost, .. } => {
+                *purges = latest;
                 *is_disk_lost |= is_lost;
             }
-            Record::Purged { purges: now, keys } => {
-                *purges = now;
+            Record::Purged { purges: latest, keys } => {
+                *purges = latest;
                 keys.iter().for_each(|key| table.remove(key));
             }
             Record::DiskLost => *is_disk_lost = true,
@@ -258,7 +260,8 @@ pub(super) fn fold(
     Ok(durable)
 }
 
-/// A checkpoint in one record is written only before the first purge, so it has every earlier key.
+/// Checks that a single-record checkpoint contains every earlier key. It must, because it is only
+/// written before the first purge.
 fn check_complete(checkpoint: &Table, replaced: &[Stored<Record>]) -> Result<(), RecoverError> {
     let mut items = replaced.iter().flat_map(|stored| match &stored.record {
         Record::Changed(items) => items.as_slice(),
@@ -272,7 +275,7 @@ fn check_complete(checkpoint: &Table, replaced: &[Stored<Record>]) -> Result<(),
 }
 
 /// Adds a key of a record to the table.
-fn take(
+fn restore_key(
     config: &Config,
     table: &mut Table,
     item: KeyVersions,
@@ -285,12 +288,15 @@ fn take(
     if !config.allows(&key, &versions) || versions.is_unwritten() {
         return Err(RecoverError::Unsound { key });
     }
+
+    // A key's versions only grow, so a later record must include the earlier state.
     if let Some(before) = table.get(&key) {
         let mut merged = before.clone();
         if merged.merge(&versions).is_err() || merged != versions {
             return Err(RecoverError::WentBack { key });
         }
     }
+
     table.set(key, versions, has_own_dot);
     if table.len() > config.all_keys_max() {
         let keys_max = config.all_keys_max();

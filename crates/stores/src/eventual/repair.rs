@@ -7,7 +7,7 @@ use core::mem;
 use clocks::Dot;
 use transport::{Bytes, Context, NodeId, Warning};
 
-use super::exchange::{self, Page, weight_bytes};
+use super::exchange::{self, Page, estimated_bytes};
 use super::forms::Values;
 use super::partner::Comparison;
 use super::{
@@ -15,7 +15,7 @@ use super::{
 };
 
 impl EventualStore {
-    /// Sends the versions to every peer as soon as they are durable. Repair replaces lost messages.
+    /// Sends the versions to every peer as soon as they are durable. Anti-entropy repairs lost messages.
     pub(super) fn replicate(&self, item: &KeyVersions, cx: &mut Context<'_, Self>) {
         for peer in self.config.peers() {
             let message = self.versions_message(vec![item.clone()], false);
@@ -37,13 +37,15 @@ impl EventualStore {
             return;
         }
         self.schedule(cx);
+
         let interval_ns = self.config.exchange_interval_ns;
         if self.partner.is_busy(cx.now(), interval_ns) {
             return;
         }
+
         let peers = self.config.members().len().saturating_sub(1);
-        let number = usize::try_from(cx.choose(peers as u64)).unwrap_or(0);
-        if let Some(peer) = self.config.peer(number) {
+        let index = usize::try_from(cx.choose(peers as u64)).unwrap_or(0);
+        if let Some(peer) = self.config.peer(index) {
             self.partner.open(peer, cx.now());
             let span = Span::all();
             let content = Content::Sum(self.table.total());
@@ -52,7 +54,8 @@ impl EventualStore {
         }
     }
 
-    /// The sum of the keys from a random one on, but not of all: that would open an exchange.
+    /// The sum of the keys from a random key onwards. Never covers all keys, because the peer would
+    /// take that for the start of a new exchange.
     fn random_suffix(&self, cx: &mut Context<'_, Self>) -> Option<Part> {
         let index = usize::try_from(cx.choose(self.table.len().max(1) as u64)).ok()?;
         let (key, _) = self.table.nth(index)?;
@@ -71,12 +74,14 @@ impl EventualStore {
             self.messages_refused = self.messages_refused.saturating_add(1);
             return;
         }
+
         // Records and waiting responses must stay bounded when the disk hangs.
         let behind = self.newest.0.saturating_sub(self.durable.0);
         if behind > self.config.requests_max as u64 {
             self.messages_shed = self.messages_shed.saturating_add(1);
             return;
         }
+
         match message {
             Message::Versions { items, is_answer_wanted } => {
                 self.on_versions(from, 0, items, is_answer_wanted, cx)
@@ -99,43 +104,47 @@ impl EventualStore {
         is_answer_wanted: bool,
         cx: &mut Context<'_, Self>,
     ) {
-        // It could bring back values of keys that this replica has dropped since.
+        // A message from before the last purge could resurrect values of the purged keys.
         if purge < self.purges.dropped {
             self.messages_outdated = self.messages_outdated.saturating_add(1);
             return;
         }
         if is_answer_wanted {
-            self.partner.hear_page(from, cx.now(), self.config.exchange_interval_ns);
+            self.partner.on_page(from, cx.now(), self.config.exchange_interval_ns);
         }
+
         let mut changed = Vec::new();
         let mut changed_bytes = 0_usize;
-        let mut answer = Page::default();
+        let mut response = Page::default();
         for item in items {
             let Some(merged) = self.merged(&item) else {
-                self.refuse(from, item, cx);
+                self.reject_versions(from, item, cx);
                 continue;
             };
-            self.notice_lost_disk(from, &item, cx);
+            self.detect_lost_disk(from, &item, cx);
+
             let key = item.key.clone();
             let ours = KeyVersions { key, versions: merged.versions };
             if is_answer_wanted && ours.versions != item.versions {
                 // The next exchange finds the keys that do not fit.
-                let _ = answer.push(ours.clone(), &self.config);
+                let _ = response.push(ours.clone(), &self.config);
             }
+
             if merged.has_changed {
                 // With the local siblings, the keys of one message can exceed one record.
-                let bytes = weight_bytes(&ours);
+                let bytes = estimated_bytes(&ours);
                 if changed_bytes.saturating_add(bytes) > self.config.page_bytes_max {
                     self.persist_changed(mem::take(&mut changed), cx);
                     changed_bytes = 0;
                 }
                 changed_bytes = changed_bytes.saturating_add(bytes);
-                self.hold(&ours, false);
+                self.set_versions(&ours, false);
                 changed.push(ours);
             }
         }
+
         self.persist_changed(changed, cx);
-        self.send_versions(from, answer, false, cx);
+        self.send_versions(from, response, false, cx);
     }
 
     fn persist_changed(&mut self, changed: Vec<KeyVersions>, cx: &mut Context<'_, Self>) {
@@ -145,9 +154,9 @@ impl EventualStore {
         }
     }
 
-    /// Detects storage loss: a peer has a write of this node that the node does not know, or one dot
+    /// Detects storage loss: a peer has one of this node's writes that is missing here, or one dot
     /// has two values.
-    fn notice_lost_disk(&mut self, peer: NodeId, item: &KeyVersions, cx: &mut Context<'_, Self>) {
+    fn detect_lost_disk(&mut self, peer: NodeId, item: &KeyVersions, cx: &mut Context<'_, Self>) {
         let slot = self.config.slot();
         let held = self.table.get(&item.key);
         let known = held.map_or(0, |versions| versions.context().get(slot)).max(self.purges.floor);
@@ -176,13 +185,14 @@ impl EventualStore {
         }
     }
 
-    /// Warns of a dot with two values, and shows this replica's value to the node that reused the
+    /// Warns of a dot with two values, and sends this replica's value to the node that reused the
     /// dot. The merge keeps only one of them, so that node might never see the conflict.
     fn report_reuse(&self, key: &Bytes, dot: Dot<usize>, cx: &mut Context<'_, Self>) {
         let Some((&node, versions)) = self.config.members().get(dot.actor).zip(self.table.get(key))
         else {
             return;
         };
+
         let text = format_args!(
             "write {} of {node} to the key \"{}\" has two values, and one is lost: the storage of {node} was wiped or rolled back",
             dot.number(),
@@ -196,12 +206,12 @@ impl EventualStore {
         }
     }
 
-    fn refuse(&mut self, peer: NodeId, item: KeyVersions, cx: &mut Context<'_, Self>) {
+    fn reject_versions(&mut self, peer: NodeId, item: KeyVersions, cx: &mut Context<'_, Self>) {
         self.messages_refused = self.messages_refused.saturating_add(1);
         let KeyVersions { key, versions } = item;
         let interval_ns = self.config.exchange_interval_ns;
         if self.config.exceeded(&key, &versions).is_some()
-            && self.partner.refuse(peer, cx.now(), interval_ns)
+            && self.partner.back_off(peer, cx.now(), interval_ns)
         {
             cx.emit_early(Event::LimitsDiffer { peer, key });
         }
@@ -213,13 +223,15 @@ impl EventualStore {
         if !self.config.allows(key, theirs) {
             return None;
         }
+
         let held = self.table.get(key);
         let mut versions = match held {
             Some(versions) => versions.clone(),
             None => Versions::new(self.config.members().len()).ok()?,
         };
         let has_changed = versions.merge(theirs).ok()?;
-        // Two states of members never merge to more siblings than the limit. Two forged ones may.
+
+        // Valid states never merge to more siblings than the limit, but forged ones may.
         if has_changed && !self.config.allows(key, &versions) {
             return None;
         }
@@ -232,40 +244,43 @@ impl EventualStore {
     /// Whether the table has room for a new key, excluding the capacity reserved for local writes.
     fn has_room(&self) -> bool {
         let all_keys_max = self.config.all_keys_max();
-        let others_max = all_keys_max.saturating_sub(self.config.places_of_a_member());
+        let others_max = all_keys_max.saturating_sub(self.config.capacity_per_member());
         let others = self.table.len().saturating_sub(self.keys_written());
         self.table.len() < all_keys_max && others < others_max
     }
 
     fn on_compare(&mut self, from: NodeId, parts: &[Part], cx: &mut Context<'_, Self>) {
-        if !exchange::is_sound(parts) {
+        if !exchange::is_well_formed(parts) {
             self.messages_refused = self.messages_refused.saturating_add(1);
             return;
         }
-        let heard = Comparison {
+
+        let comparison = Comparison {
             from,
             fingerprint: fingerprint::of_parts(parts),
             is_opening: exchange::is_opening(parts),
         };
         let (id, now) = (self.config.id(), cx.now());
         let interval_ns = self.config.exchange_interval_ns;
-        if !self.partner.takes(heard, id, now, interval_ns) {
+        if !self.partner.should_respond(comparison, id, now, interval_ns) {
             return;
         }
-        let exchange::Answer { mut parts, pages, .. } =
-            exchange::answer(&self.table, &self.config, parts);
+
+        let exchange::Response { mut parts, pages, .. } =
+            exchange::respond(&self.table, &self.config, parts);
         if parts.is_empty() && pages.is_empty() {
             return;
         }
 
-        // The jump is a response, because a peer times every comparison but an opening as one.
-        if self.partner.takes_jump()
+        // Jump within a response, because the peer measures a round trip from every comparison
+        // except an opening.
+        if self.partner.should_jump()
             && let Some(suffix) = self.random_suffix(cx)
         {
             parts = vec![suffix];
         }
 
-        self.partner.answer(heard, now, interval_ns);
+        self.partner.record_response(comparison, now, interval_ns);
         for page in pages {
             self.send_versions(from, page, true, cx);
         }

@@ -115,8 +115,8 @@ pub enum Event {
         /// One of the keys.
         key: Bytes,
     },
-    /// A warning, emitted once: a peer has a write of this node that the node does not know, or
-    /// knows with another value, so its storage was lost or rolled back. The node rejects writes
+    /// A warning, emitted once: a peer has one of this node's writes that is missing here or has a
+    /// different value, so this node's storage was lost or rolled back. The node rejects writes
     /// from now on, because it could reuse dots.
     DiskLost {
         /// The peer.
@@ -215,7 +215,7 @@ pub enum Refusal {
         /// The limit.
         bytes_max: usize,
     },
-    /// The context is neither empty nor has the width of the cluster.
+    /// The context is not empty, and its width differs from the cluster size.
     #[error("the context has {slots} slots, and the cluster has {members} members")]
     ContextWidth {
         /// The width of the context.

@@ -45,7 +45,7 @@ pub struct EventualStore {
     pub(super) purge: Purge<KeyVersions>,
     /// This node has detected that it lost its storage.
     pub(super) is_disk_lost: bool,
-    /// The log says that the CRDT store's cluster version 1 is in force.
+    /// Whether the log records that the CRDT store's cluster version 1 is in force.
     pub(super) is_upgraded: bool,
     /// Keys changed since the last checkpoint.
     pub(super) changes: usize,
@@ -66,7 +66,7 @@ pub struct EventualStore {
 
 impl EventualStore {
     /// The versions of a key at this replica, including those that are not durable yet; `None` if
-    /// the replica knows no write of it. O(log keys).
+    /// the replica has seen no write of it. O(log keys).
     #[must_use]
     pub fn versions(&self, key: &[u8]) -> Option<&Versions> {
         self.table.get(key)
@@ -151,15 +151,20 @@ impl Process for EventualStore {
             Input::Request(request) => self.on_request(request, cx),
             Input::Durable(token) => {
                 self.on_durable(token);
-                self.end_if_all_hold(cx);
+                self.try_complete_purge(cx);
             }
             Input::Wake => {
                 self.on_wake(cx);
                 self.purge_if_due(cx);
             }
         }
+
         self.checkpoint(cx);
-        debug_assert_eq!(self.waiting.len(), self.waiting_ids.len(), "one name each");
+        debug_assert_eq!(
+            self.waiting.len(),
+            self.waiting_ids.len(),
+            "each waiting request has one ID"
+        );
         debug_assert!(self.keys_written() <= self.table.len(), "written keys are held");
     }
 
@@ -179,7 +184,7 @@ impl Process for EventualStore {
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum Deletes {
     Plain,
-    /// It gets a dot like a put, so that a session can wait for it.
+    /// A delete gets a dot like a put, so that a session can wait for it.
     Numbered,
 }
 
@@ -204,12 +209,14 @@ impl EventualStore {
         cx: &mut Context<'_, Self>,
     ) -> Result<Reply, Refusal> {
         self.check(request)?;
+
         let (slot, key) = (self.config.slot(), request.key());
         let held = self.table.get(key);
         let mut versions = match held {
             Some(versions) => versions.clone(),
             None => Versions::new(self.config.members().len()).map_err(refusal)?,
         };
+
         let first_above = self.first_above(key);
         let delete_has_dot = held.is_none() || deletes == Deletes::Numbered;
         let (dot, has_changed) = match request {
@@ -233,10 +240,11 @@ impl EventualStore {
                 (None, has_changed.map_err(refusal)?)
             }
         };
+
         let key = key.clone();
         let item = KeyVersions { key, versions };
         if has_changed {
-            self.hold(&item, dot.is_some());
+            self.set_versions(&item, dot.is_some());
             let record = match dot {
                 Some(_) => Record::Written(item.clone()),
                 None => Record::Changed(vec![item.clone()]),
@@ -244,6 +252,7 @@ impl EventualStore {
             self.persist(record, 1, cx);
             self.replicate(&item, cx);
         }
+
         Ok(match (request, dot) {
             (Request::Get { .. }, _) => Reply::Found { item },
             (Request::Put { .. }, Some(dot)) => Reply::Written { dot, item },
@@ -251,7 +260,8 @@ impl EventualStore {
         })
     }
 
-    /// This node's first write of a key is numbered above all its writes of purged keys.
+    /// The number that this node's next write of the key must exceed. Its first write of a key is
+    /// numbered above all its writes of purged keys.
     pub(super) fn first_above(&self, key: &[u8]) -> u64 {
         match self.table.is_written(key) {
             true => 0,
@@ -259,7 +269,7 @@ impl EventualStore {
         }
     }
 
-    /// The reason to reject a request without trying it.
+    /// Validates a request before it is executed.
     pub(super) fn check(&self, request: &Request) -> Result<(), Refusal> {
         let config = &self.config;
         if self.waiting_ids.contains(&request.id()) {
@@ -269,12 +279,14 @@ impl EventualStore {
             let requests_max = config.requests_max;
             return Err(Refusal::Overloaded { requests_max });
         }
+
         // A key from before the limits were fitted stays accessible.
         let writes = config.write_limits();
         if request.key().len() > writes.key_bytes_max && self.table.get(request.key()).is_none() {
             let bytes_max = writes.key_bytes_max;
             return Err(Refusal::KeyTooLong { bytes_max });
         }
+
         if self.is_disk_lost && request.context().is_some() {
             return Err(Refusal::DiskLost);
         }
@@ -291,6 +303,7 @@ impl EventualStore {
         {
             return Err(Refusal::EmptyContext);
         }
+
         request.context().map_or(Ok(()), |context| self.check_context(request.key(), context))
     }
 
@@ -299,6 +312,7 @@ impl EventualStore {
         if !context.is_of(key) {
             return Err(Refusal::ContextOfAnotherKey);
         }
+
         let context = context.clock();
         if context.epoch() != 0 {
             let epoch = context.epoch();
@@ -308,6 +322,7 @@ impl EventualStore {
         if slots != 0 && slots != members {
             return Err(Refusal::ContextWidth { slots, members });
         }
+
         let held = self.table.get(key).map(Versions::context);
         for (slot, claimed) in context.iter() {
             let known = held.map_or(0, |clock| clock.get(slot));
@@ -337,6 +352,7 @@ impl EventualStore {
         if siblings().count() >= siblings_max {
             return Err(Refusal::TooManySiblings { siblings_max });
         }
+
         let bytes = siblings().map(|sibling| sibling.value.len());
         if bytes.fold(value.len(), usize::saturating_add) > bytes_max {
             return Err(Refusal::SiblingsTooLong { bytes_max });
@@ -387,7 +403,7 @@ const fn refusal(error: ClockError) -> Refusal {
 
 impl EventualStore {
     /// Stores new versions of a key in the table.
-    pub(super) fn hold(&mut self, item: &KeyVersions, has_own_dot: bool) {
+    pub(super) fn set_versions(&mut self, item: &KeyVersions, has_own_dot: bool) {
         let (key, versions) = (item.key.clone(), item.versions.clone());
         self.table.set(key, versions, has_own_dot);
     }
@@ -398,10 +414,11 @@ impl Recover for EventualStore {
     type Error = RecoverError;
 
     fn recover(config: &Config, records: Vec<Stored<Record>>) -> Result<Self, RecoverError> {
-        // The records of a recovery are durable without an acknowledgement.
+        // Recovered records are already durable, and are not acknowledged again.
         let tokens = records.iter().map(|stored| stored.token);
         let newest = tokens.max().unwrap_or(Token::NONE);
         let durable = record::fold(config, records)?;
+
         Ok(Self {
             config: config.clone(),
             table: durable.table,

@@ -10,9 +10,8 @@
 //! - The first key of a block is that of a block, or of a key, of the level below.
 //! - The top level has at most `BLOCK_MAX` blocks.
 //!
-//! A block whose keys were removed stays, because another block of its level would otherwise
-//! receive keys that belong to it in the level above. When more keys were removed than are left,
-//! all levels are built again.
+//! An emptied block is kept. Otherwise its neighbour would receive keys that belong to a different
+//! parent block. All levels are rebuilt when more keys have been removed than remain.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -55,7 +54,7 @@ impl Sum {
 #[derive(Clone, Copy, Debug, Default)]
 struct Block {
     sum: Sum,
-    /// Its parts in the level below.
+    /// The number of its children in the level below.
     parts: usize,
 }
 
@@ -94,13 +93,21 @@ impl Level for BTreeMap<Bytes, Block> {
 }
 
 impl Sums {
-    /// Records that a key, which `keys` already holds, is new or has another fingerprint.
-    pub(super) fn change(&mut self, keys: &impl Level, key: &[u8], before: Option<u64>, now: u64) {
+    /// Updates the sums after a key was inserted into `keys`, or its fingerprint changed.
+    pub(super) fn change(
+        &mut self,
+        keys: &impl Level,
+        key: &[u8],
+        before: Option<u64>,
+        after: u64,
+    ) {
         let removed = before.map_or(Sum::default(), Sum::of_key);
-        let change = Sum::of_key(now).minus(removed);
+        let change = Sum::of_key(after).minus(removed);
         if self.levels.is_empty() {
             self.levels.push(BTreeMap::from([Default::default()]));
         }
+
+        // Update the enclosing block at each level. A split adds a child to the level above.
         let mut has_new_part = before.is_none();
         for height in 0..self.levels.len() {
             let (below, level) = self.levels.split_at_mut(height);
@@ -111,6 +118,7 @@ impl Sums {
             let Some((first, block)) = level.range_mut::<[u8], _>(up_to).next_back() else {
                 return;
             };
+
             block.sum = block.sum.plus(change);
             block.parts += usize::from(has_new_part);
             has_new_part = block.parts > BLOCK_MAX;
@@ -122,10 +130,11 @@ impl Sums {
                 }
             }
         }
+
         self.grow();
     }
 
-    /// Records that a key is gone, which `keys` no longer holds. O(log keys) on average.
+    /// Updates the sums after a key was removed from `keys`. Amortized O(log keys).
     pub(super) fn remove(&mut self, keys: &impl Level, key: &[u8], before: u64) {
         for (height, level) in self.levels.iter_mut().enumerate() {
             let up_to = (Bound::Unbounded, Bound::Included(key));
@@ -134,6 +143,7 @@ impl Sums {
                 block.parts -= usize::from(height == 0);
             }
         }
+
         self.removed += 1;
         let top = self.levels.last().into_iter().flat_map(BTreeMap::values);
         let left: usize = top.map(|block| block.sum.keys).sum();
@@ -175,30 +185,31 @@ impl Sums {
                 (from, last) = (first, part);
             }
         }
+
         let parts = keys.parts(from).take_while(|(key, _)| &***key < end);
         parts.fold(sum, |sum, (_, part)| sum.plus(part))
     }
 
-    /// The key with this many keys before it, and their sum. O(log keys).
-    pub(super) fn nth<'a>(&self, keys: &'a impl Level, place: usize) -> Option<(&'a Bytes, Sum)> {
+    /// The key at `index`, and the sum of the keys before it. O(log keys).
+    pub(super) fn nth<'a>(&self, keys: &'a impl Level, index: usize) -> Option<(&'a Bytes, Sum)> {
         let (mut sum, mut from) = (Sum::default(), &[][..]);
         for level in self.levels.iter().rev() {
-            from = pass(level.parts(from), place, &mut sum)?;
+            from = seek(level.parts(from), index, &mut sum)?;
         }
-        let key = pass(keys.parts(from), place, &mut sum)?;
+        let key = seek(keys.parts(from), index, &mut sum)?;
         Some((key, sum))
     }
 }
 
-/// Adds the parts before the one that contains the key at `place`, and returns where that one
-/// begins.
-fn pass<'a>(
+/// Finds the part that contains the key at `index`, and returns its first key. Adds the skipped
+/// parts to `sum`.
+fn seek<'a>(
     mut parts: impl Iterator<Item = (&'a Bytes, Sum)>,
-    place: usize,
+    index: usize,
     sum: &mut Sum,
 ) -> Option<&'a Bytes> {
     let found = parts.find(|(_, part)| {
-        let is_here = sum.keys.saturating_add(part.keys) > place;
+        let is_here = sum.keys.saturating_add(part.keys) > index;
         if !is_here {
             *sum = sum.plus(*part);
         }
@@ -207,7 +218,7 @@ fn pass<'a>(
     found.map(|(first, _)| first)
 }
 
-/// Half full blocks over all parts of the level below.
+/// Groups all parts of the level below into half-full blocks.
 fn blocks(below: &impl Level) -> BTreeMap<Bytes, Block> {
     let (mut level, mut first, mut block) = (BTreeMap::new(), Bytes::default(), Block::default());
     for (key, sum) in below.parts(&[]) {
@@ -221,11 +232,12 @@ fn blocks(below: &impl Level) -> BTreeMap<Bytes, Block> {
     level
 }
 
-/// Cuts the block that begins with `first` in the middle.
+/// Splits the block that begins with `first` in half.
 fn split(level: &mut BTreeMap<Bytes, Block>, first: &Bytes, below: &impl Level) {
     let Some(block) = level.get_mut(first) else {
         return;
     };
+
     let half = block.parts / 2;
     let mut sum = Sum::default();
     let mut parts = below.parts(first);
@@ -235,6 +247,7 @@ fn split(level: &mut BTreeMap<Bytes, Block>, first: &Bytes, below: &impl Level) 
     let Some((middle, _)) = parts.next() else {
         return;
     };
+
     let upper = Block { sum: block.sum.minus(sum), parts: block.parts - half };
     (block.sum, block.parts) = (sum, half);
     level.insert(middle.clone(), upper);
@@ -253,28 +266,31 @@ mod tests {
     }
 
     #[test]
-    fn every_prefix_and_place_is_what_counting_says() {
+    fn prefix_sums_and_nth_match_linear_scan() {
         for (seed, keys_max) in [(1, 300), (2, 30_000), (3, u64::MAX)] {
             let mut random = Seeded::new(seed);
             let (mut keys, mut sums) = (BTreeMap::new(), Sums::default());
             for step in 0..20_000_u64 {
                 let number = match seed {
-                    3 => step, // in order, as many clients write
+                    3 => step, // Sequential keys, a common write pattern.
                     _ => random.choose(keys_max),
                 };
                 let key = Bytes::from(number.to_be_bytes().as_slice());
-                // Half of the keys live briefly; of those in order, all but the newest.
+
+                // Remove about half of the keys. With sequential keys, spare the newest 500.
                 let old = Bytes::from(step.saturating_sub(500).to_be_bytes().as_slice());
-                let gone = if seed == 3 { old } else { key.clone() };
+                let removed_key = if seed == 3 { old } else { key.clone() };
                 if random.choose(2) == 0
-                    && let Some(before) = keys.remove(&gone)
+                    && let Some(before) = keys.remove(&removed_key)
                 {
-                    sums.remove(&keys, &gone, before);
+                    sums.remove(&keys, &removed_key, before);
                 }
-                let now = random.choose(u64::MAX);
-                let before = keys.insert(key.clone(), now);
-                sums.change(&keys, &key, before, now);
+
+                let after = random.choose(u64::MAX);
+                let before = keys.insert(key.clone(), after);
+                sums.change(&keys, &key, before, after);
             }
+
             assert!(sums.levels.len() > 1 || keys.len() <= 300);
             for level in &sums.levels {
                 assert!(level.values().all(|block| block.parts <= BLOCK_MAX));
@@ -282,11 +298,12 @@ mod tests {
             assert!(sums.levels.last().is_some_and(|top| top.len() <= BLOCK_MAX));
             let blocks: usize = sums.levels.iter().map(BTreeMap::len).sum();
             assert!(blocks <= 4 + keys.len() / 8, "{blocks} blocks of {} keys", keys.len());
+
             let mut expected = Sum::default();
-            for (place, (key, fingerprint)) in keys.iter().enumerate() {
-                if place % 7 == 0 {
+            for (index, (key, fingerprint)) in keys.iter().enumerate() {
+                if index % 7 == 0 {
                     assert_eq!(sums.below(&keys, key), expected);
-                    assert_eq!(sums.nth(&keys, place), Some((key, expected)));
+                    assert_eq!(sums.nth(&keys, index), Some((key, expected)));
                 }
                 expected = expected.plus(Sum::of_key(*fingerprint));
             }

@@ -89,7 +89,7 @@ impl Table {
         self.written += usize::from(is_written && !was_written);
     }
 
-    /// Drops a key with everything that is known about it. O(log keys) on average.
+    /// Removes a key and all its metadata. Amortized O(log keys).
     pub(super) fn remove(&mut self, key: &[u8]) {
         let Some(entry) = self.entries.remove(key) else {
             return;
@@ -137,6 +137,7 @@ impl Table {
             Some(to) => Bound::Excluded(&**to),
             None => Bound::Unbounded,
         };
+
         // The map would panic on an empty range.
         let is_empty = span.is_empty();
         let from = if is_empty { Bound::Unbounded } else { Bound::Included(&*span.from) };
@@ -163,9 +164,9 @@ impl Table {
         }
     }
 
-    /// The key with this many keys before it, and their sum. O(log keys).
-    pub(super) fn nth(&self, place: usize) -> Option<(&Bytes, Sum)> {
-        self.sums.nth(&self.entries, place)
+    /// The key at `index`, and the sum of the keys before it. O(log keys).
+    pub(super) fn nth(&self, index: usize) -> Option<(&Bytes, Sum)> {
+        self.sums.nth(&self.entries, index)
     }
 
     /// The fingerprint of the whole table. O(1).
@@ -186,19 +187,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_is_left_of_a_removed_key() {
+    fn remove_leaves_no_metadata() {
         let (mut table, key) = (Table::default(), Bytes::from("a"));
         let mut versions = Versions::new(1).unwrap();
         versions.put(0, &clocks::VectorClock::default(), "b".into()).unwrap();
         versions.delete(&versions.context().clone()).unwrap();
         table.set(key.clone(), versions, true);
         assert_eq!((table.deleted_len(), table.written_len()), (1, 1));
+
         table.remove(&key);
         assert_eq!(table, Table::default());
     }
 
     #[test]
-    fn the_total_is_the_sum_over_the_keys() {
+    fn total_equals_sum_over_keys() {
         let mut table = Table::default();
         for number in 0..200_u8 {
             let key = Bytes::from([number % 50].as_slice());
@@ -207,10 +209,12 @@ mod tests {
                 .put(0, &clocks::VectorClock::default(), Bytes::from([number].as_slice()))
                 .unwrap();
             table.set(key, versions, number % 3 == 0);
+
             let almost_all = Span { from: Bytes::default(), to: Some([255].as_slice().into()) };
             let sum = table.sum(&almost_all);
             assert_eq!((sum.keys, sum.fingerprint), (table.len(), table.total()));
         }
+
         assert_eq!(table.len(), 50);
         let written = table.after(None).filter(|(_, is_written)| *is_written);
         assert_eq!(table.written_len(), written.count());

@@ -70,7 +70,7 @@
 //! # Sessions
 //!
 //! A [`Session`] names, for each key, the versions in the client's causal past. Sessions get
-//! read-your-writes, monotonic reads, monotonic writes and writes-follow-reads (Terry and others
+//! read-your-writes, monotonic reads, monotonic writes and writes-follow-reads (Terry et al.
 //! 1994), across keys and nodes. With last-writer-wins registers the result is causal consistency
 //! with convergence.
 //!
@@ -81,12 +81,12 @@
 //!    therefore transitively closed, and a request need not wait for any other key. A register
 //!    stores those of the writers of its values; a counter, set or map those of all its writers.
 //! 3. A write's hybrid timestamp exceeds every timestamp in the token and in the value that it
-//!    replaces, whatever the wall clocks say.
+//!    replaces, regardless of wall clocks.
 //! 4. A dependency is dropped once every member has confirmed that it holds it durably, as in COPS
-//!    (Lloyd and others 2011). Nodes ask in the background, in batches of 16 writes, so a token in
+//!    (Lloyd et al. 2011). Nodes query in the background, in batches of 16 writes, so a token in
 //!    a healthy cluster names a few dozen keys, however long its causal past is.
 //!
-//! **While a member is down or cut off, nothing is confirmed**, and a token grows with each key
+//! **While a member is down or unreachable, nothing is confirmed**, and a token grows with each key
 //! that it touches. A request whose token would depend on more than [`Config::session_keys_max`]
 //! keys waits for up to `wait_max`, and is then rejected without effect, with
 //! [`Refusal::SessionTooLarge`]. The session can still use keys that add no dependency, and
@@ -114,7 +114,7 @@
 //! |---|---|
 //! | sets, `MvRegister`, `OrMap` | only that update: what the delete saw stays cancelled, and so do earlier removes |
 //! | `Counter`, `LwwRegister`, your own type without a reset | the whole state that the update's node had seen: a counter at 10 that is deleted and concurrently incremented ends at 11 |
-//! | a tuple or `BTreeMap` | each part as its type says |
+//! | a tuple or `BTreeMap` | each part according to its type |
 //!
 //! A deleted key keeps the version vector of its reset until the purge, and a map its markers of
 //! removed counters. If the key has updates that the session has not read, it stays, and the
@@ -149,17 +149,17 @@
 //! amounts. Try a node that added to those counters, or raise the limits.
 //!
 //! If all members write such a value at once, a message has members² × `value_bytes_max` bytes.
-//! [`Process::fit`](transport::Process::fit) keeps a `value_bytes_max` of which a message holds one
-//! per member, and allows oversized values up to a member's share of the message; a larger one can
-//! only be cleared or deleted. Otherwise it lowers the limit so that every merged value can shrink:
-//! with three members and 65,000 bytes, to about 7,000.
+//! [`Process::fit`](transport::Process::fit) keeps `value_bytes_max` if a message can hold one
+//! value of that size per member. It then allows oversized values up to a member's share of the
+//! message; a larger value can only be cleared or deleted. Otherwise it lowers the limit so that
+//! every merged value can shrink: with three members and 65,000 bytes, to about 7,000.
 //!
 //! # Lost storage
 //!
 //! A node whose storage was wiped or rolled back cannot rejoin. It emits
 //! [`DiskLost`](super::Event::DiskLost) and rejects writes when a peer's versions show
 //!
-//! - more writes of a key by this node than it knows, or
+//! - more writes of a key by this node than it has recorded, or
 //! - another value for one of its writes. A peer that sees this first warns (`dot-reused`).
 //!
 //! That usually takes one exchange. Until then the node acknowledges updates that may be lost, or
@@ -172,7 +172,7 @@
 //! # Upgrades
 //!
 //! *Cluster version 1* has read contexts, resets, oversized values and the dropping of dependencies.
-//! It takes effect by itself once a node has heard from every member that it supports the
+//! It takes effect automatically once every member has announced that it supports the
 //! version, which in a new cluster takes one round trip, and stays in force across restarts and
 //! outages. Until then the store writes and sends only what nodes of version 0 can read: updates
 //! have no context, every type is deleted as if it had no reset, and tokens only grow.

@@ -58,7 +58,10 @@ pub struct Sibling {
     pub value: Bytes,
 }
 
-/// The state of one key: a version vector and its siblings. A non-zero vector without siblings is a
+/// The state of one key in the store's own format; for a general-purpose dotted version vector set,
+/// see [`DvvSet`](clocks::dots::DvvSet).
+///
+/// It consists of a version vector and its siblings. A non-zero vector without siblings is a
 /// tombstone.
 ///
 /// ```
@@ -146,8 +149,8 @@ impl Versions {
     /// The sibling that this write stored, if it was not replaced. O(log siblings).
     #[must_use]
     pub fn sibling(&self, dot: Dot<usize>) -> Option<&Sibling> {
-        let place = self.place(dot).ok()?;
-        self.siblings.get(place)
+        let index = self.position(dot).ok()?;
+        self.siblings.get(index)
     }
 
     /// Stores `value` as a write of the node in `slot`, and replaces the siblings that `context`
@@ -168,8 +171,8 @@ impl Versions {
     ) -> Result<Dot<usize>, ClockError> {
         let dot = self.delete_with_dot(slot, context)?;
         let sibling = Sibling { dot, value };
-        let place = self.place(dot).unwrap_or_else(|place| place);
-        self.siblings.insert(place, sibling);
+        let index = self.position(dot).unwrap_or_else(|index| index);
+        self.siblings.insert(index, sibling);
         Ok(dot)
     }
 
@@ -185,8 +188,8 @@ impl Versions {
         Ok(self.drop_covered(context) || has_advanced)
     }
 
-    /// Makes the next write of the node in `slot` have a number above `floor`. All writes up to it
-    /// are known to be gone.
+    /// Ensures that the next write of the node in `slot` is numbered above `floor`. All its writes
+    /// up to `floor` are known to be deleted.
     pub(super) fn begin_above(&mut self, slot: usize, floor: u64) -> Result<(), ClockError> {
         let mut counters = self.clock.as_slice().to_vec();
         if let Some(counter) = counters.get_mut(slot).filter(|counter| **counter < floor) {
@@ -209,6 +212,7 @@ impl Versions {
         if dot.number() > COUNTER_MAX {
             return Err(ClockError::CounterExhausted);
         }
+
         self.clock = clock;
         self.drop_covered(context);
         Ok(dot)
@@ -226,22 +230,26 @@ impl Versions {
     pub fn merge(&mut self, other: &Self) -> Result<bool, ClockError> {
         let seen_before = self.clock.clone();
         let mut has_changed = self.clock.merge(&other.clock)?;
+
+        // Drop our siblings that the other side has seen and replaced.
         let count = self.siblings.len();
         self.siblings
             .retain(|sibling| other.sibling(sibling.dot).is_some() || !other.has_seen(sibling.dot));
         has_changed |= self.siblings.len() != count;
+
+        // Adopt their siblings that we had not seen.
         for theirs in &other.siblings {
-            match self.place(theirs.dot) {
-                Ok(place) => {
-                    if let Some(ours) = self.siblings.get_mut(place)
+            match self.position(theirs.dot) {
+                Ok(index) => {
+                    if let Some(ours) = self.siblings.get_mut(index)
                         && ours.value < theirs.value
                     {
                         ours.value = theirs.value.clone();
                         has_changed = true;
                     }
                 }
-                Err(place) if !seen_before.contains(theirs.dot) => {
-                    self.siblings.insert(place, theirs.clone());
+                Err(index) if !seen_before.contains(theirs.dot) => {
+                    self.siblings.insert(index, theirs.clone());
                     has_changed = true;
                 }
                 Err(_) => {}
@@ -250,7 +258,7 @@ impl Versions {
         Ok(has_changed)
     }
 
-    /// The siblings that would remain beside a write with this context.
+    /// The siblings that a write with this context would not replace.
     pub(super) fn unseen_by(&self, context: &VectorClock) -> impl Iterator<Item = &Sibling> {
         let siblings = self.siblings.iter();
         siblings.filter(|sibling| !context.contains(sibling.dot))
@@ -258,11 +266,11 @@ impl Versions {
 
     /// Whether this state is well-formed: the right width, counters within range, and siblings
     /// sorted, distinct and covered.
-    pub(super) fn is_sound(&self, slots: usize) -> bool {
+    pub(super) fn is_well_formed(&self, slots: usize) -> bool {
         let in_order = self.siblings.windows(2).all(|pair| matches!(pair, [a, b] if a.dot < b.dot));
         let covered = self.siblings.iter().all(|sibling| self.has_seen(sibling.dot));
-        let counted = self.clock.iter().all(|(_, counter)| counter <= COUNTER_MAX);
-        in_order && covered && counted && self.clock.slots() == slots && self.clock.epoch() == 0
+        let in_range = self.clock.iter().all(|(_, counter)| counter <= COUNTER_MAX);
+        in_order && covered && in_range && self.clock.slots() == slots && self.clock.epoch() == 0
     }
 
     fn drop_covered(&mut self, context: &VectorClock) -> bool {
@@ -271,7 +279,7 @@ impl Versions {
         self.siblings.len() != count
     }
 
-    fn place(&self, dot: Dot<usize>) -> Result<usize, usize> {
+    fn position(&self, dot: Dot<usize>) -> Result<usize, usize> {
         self.siblings.binary_search_by_key(&dot, |sibling| sibling.dot)
     }
 }

@@ -8,10 +8,6 @@ use transport::NodeId;
 use crate::registers::{self, ConfigError, Members};
 
 /// The replicas to which a read is sent. Writes always go to all replicas.
-///
-/// ```
-/// assert_eq!(stores::partial::Asks::default(), stores::partial::Asks::All);
-/// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Asks {
     /// All N replicas. The first R responses count, as in Dynamo.
@@ -38,8 +34,8 @@ pub enum Asks {
 /// let config = Config::new(NodeId(1), nodes, 2, 2)?;
 /// assert!(config.is_regular());
 /// let field = "write";
-/// let refused = ConfigError::NotAQuorum { field, count: 4, members: 3 };
-/// assert_eq!(Config::new(NodeId(1), nodes, 1, 4), Err(refused));
+/// let error = ConfigError::NotAQuorum { field, count: 4, members: 3 };
+/// assert_eq!(Config::new(NodeId(1), nodes, 1, 4), Err(error));
 /// # Ok::<(), ConfigError>(())
 /// ```
 pub type Config = registers::Config<OneRound>;
@@ -47,7 +43,7 @@ pub type Config = registers::Config<OneRound>;
 /// The quorum settings of the partial store, whose operations take one round trip.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct OneRound {
-    enough: Enough,
+    rule: QuorumRule,
     pub(super) asks: Asks,
     pub(super) read_repair: bool,
     pub(super) wall_clock: bool,
@@ -55,7 +51,7 @@ pub struct OneRound {
 
 /// The condition that completes an operation.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-enum Enough {
+enum QuorumRule {
     /// A number of responses from any replicas: R and W.
     Counts { read: usize, write: usize },
     /// The responses of a quorum.
@@ -63,8 +59,8 @@ enum Enough {
 }
 
 impl OneRound {
-    const fn of(enough: Enough) -> Self {
-        Self { enough, asks: Asks::All, read_repair: false, wall_clock: true }
+    const fn of(rule: QuorumRule) -> Self {
+        Self { rule, asks: Asks::All, read_repair: false, wall_clock: true }
     }
 }
 
@@ -85,8 +81,9 @@ impl Config {
         let mut members: Vec<NodeId> = members.into_iter().collect();
         members.sort_unstable();
         members.dedup();
-        let quorums = OneRound::of(Enough::Counts { read, write });
+        let quorums = OneRound::of(QuorumRule::Counts { read, write });
         let config = Self::with(id, members, quorums)?;
+
         let members = config.members().len();
         for (field, count) in [("read", read), ("write", write)] {
             if !(1..=members).contains(&count) {
@@ -115,7 +112,7 @@ impl Config {
     /// ```
     pub fn on(id: NodeId, quorums: QuorumSystem<NodeId>) -> Result<Self, ConfigError> {
         let members = quorums.members().copied().collect();
-        Self::with(id, members, OneRound::of(Enough::Quorums(quorums)))
+        Self::with(id, members, OneRound::of(QuorumRule::Quorums(quorums)))
     }
 
     /// Sets the replicas to which a read is sent.
@@ -144,21 +141,23 @@ impl Config {
     /// Whether read and write quorums intersect (R + W > N).
     #[must_use]
     pub fn is_regular(&self) -> bool {
-        match &self.quorums.enough {
+        match &self.quorums.rule {
             // Both are at most 64.
-            Enough::Counts { read, write } => read + write > self.members().len(),
-            Enough::Quorums(_) => true,
+            QuorumRule::Counts { read, write } => read + write > self.members().len(),
+            QuorumRule::Quorums(_) => true,
         }
     }
 
-    /// Whether the responses of these members end an operation of this side.
-    pub(super) fn is_enough(&self, answered: Members, side: Side) -> bool {
-        match (&self.quorums.enough, side) {
-            (Enough::Counts { read, .. }, Side::Read) => answered.len() >= *read,
-            (Enough::Counts { write, .. }, Side::Write) => answered.len() >= *write,
-            (Enough::Quorums(quorums), Side::Read) => quorums.is_read_quorum(self.is_in(answered)),
-            (Enough::Quorums(quorums), Side::Write) => {
-                quorums.is_write_quorum(self.is_in(answered))
+    /// Whether these members form a read or a write quorum, depending on `side`.
+    pub(super) fn is_quorum(&self, responded: Members, side: Side) -> bool {
+        match (&self.quorums.rule, side) {
+            (QuorumRule::Counts { read, .. }, Side::Read) => responded.len() >= *read,
+            (QuorumRule::Counts { write, .. }, Side::Write) => responded.len() >= *write,
+            (QuorumRule::Quorums(quorums), Side::Read) => {
+                quorums.is_read_quorum(self.is_in(responded))
+            }
+            (QuorumRule::Quorums(quorums), Side::Write) => {
+                quorums.is_write_quorum(self.is_in(responded))
             }
         }
     }

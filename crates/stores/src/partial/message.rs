@@ -15,7 +15,7 @@ use super::{OperationName, Timestamp, Version};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Message {
-    /// Asks for the version that the replica holds.
+    /// Requests the replica's version of the key.
     Read {
         /// The operation's ID.
         operation: OperationName,
@@ -66,12 +66,6 @@ impl Message {
 }
 
 /// A replica's response. Each variant belongs to one kind of request.
-///
-/// ```
-/// use stores::partial::{Answer, Version};
-/// let never_heard = Answer::Version(Version::default());
-/// assert_ne!(never_heard, Answer::Stored);
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Answer {

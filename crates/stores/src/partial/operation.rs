@@ -8,9 +8,9 @@ pub(super) type Operation = registers::Operation<Progress>;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Progress {
-    pub(super) asked: Members,
-    /// Whether its client has its response. The rest of the operation is repair.
-    pub(super) is_told: bool,
+    pub(super) contacted: Members,
+    /// Whether the client has its response. The rest of the operation is repair.
+    pub(super) has_replied: bool,
 }
 
 impl Operation {
@@ -18,12 +18,12 @@ impl Operation {
         matches!(self.request, Request::Write { .. })
     }
 
-    pub(super) const fn has_answered(&self, place: usize) -> bool {
-        self.answered.contains(place) || self.full.contains(place)
+    pub(super) const fn has_responded(&self, index: usize) -> bool {
+        self.responded.contains(index) || self.full.contains(index)
     }
 
-    /// Whether all members that were asked have responded.
+    /// Whether all contacted members have responded.
     pub(super) fn is_complete(&self) -> bool {
-        self.answered.len().saturating_add(self.full.len()) >= self.state.asked.len()
+        self.responded.len().saturating_add(self.full.len()) >= self.state.contacted.len()
     }
 }

@@ -25,7 +25,7 @@ use super::{
     Answer, Asks, Config, Event, Message, Record, RecoverError, Refusal, Request, Timestamp,
     Version,
 };
-use crate::registers::{Kept, Members, Operations, Replica};
+use crate::registers::{Members, Operations, Replica, StoreOutcome, store_accessors};
 
 /// The wall time of one counter step. The counters last until the year 2192, and keep pace with the
 /// wall clock up to 40,000 writes a second.
@@ -59,39 +59,18 @@ pub struct Store {
     counter: u64,
     operations: Operations<Progress, Answer>,
     /// The operations whose client has its response.
-    told: BTreeSet<u64>,
+    repairing: BTreeSet<u64>,
     ignored: u64,
 }
 
 impl Store {
-    /// The configuration.
-    #[must_use]
-    pub const fn config(&self) -> &Config {
-        &self.config
-    }
-
-    /// The version that this node's replica holds. It may not be durable yet.
-    #[must_use]
-    pub fn version(&self, key: &[u8]) -> Option<&Version> {
-        self.replica.versions.get(key)
-    }
-
-    /// All versions of this node's replica, by key.
-    pub fn versions(&self) -> impl ExactSizeIterator<Item = (&Bytes, &Version)> {
-        self.replica.versions.iter()
-    }
+    store_accessors!();
 
     /// The number of operations, including those whose client has its response. It never exceeds
     /// `operations_max`.
     #[must_use]
     pub fn operations_len(&self) -> usize {
         self.operations.len()
-    }
-
-    /// The number of messages ignored because no correct member could have sent them.
-    #[must_use]
-    pub const fn ignored(&self) -> u64 {
-        self.ignored
     }
 }
 
@@ -110,14 +89,17 @@ impl Process for Store {
             Input::Durable(token) => self.replica.durable = self.replica.durable.max(token),
             Input::Wake => self.on_wake(cx),
         }
-        while let Some((number, answer)) = self.operations.own_answer(self.replica.durable) {
-            self.on_answer(self.config.own_place(), number, answer, cx);
+
+        while let Some((number, answer)) = self.operations.pop_local_response(self.replica.durable)
+        {
+            self.on_response(self.config.own_index(), number, answer, cx);
         }
         self.replica.checkpoint_if_due(&self.config, cx);
+
         debug_assert_eq!(
             self.operations.len(),
-            self.operations.waiting_len() + self.told.len(),
-            "a client waits, or was answered"
+            self.operations.waiting_len() + self.repairing.len(),
+            "each operation has a waiting client or is repairing"
         );
     }
 
@@ -130,24 +112,26 @@ impl Process for Store {
     }
 }
 
-/// The replica.
+/// The replica role.
 impl Store {
     fn on_message(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Self>) {
-        let place = self.config.place(from);
-        let Some(place) = place.filter(|_| from != self.config.id()) else {
+        let index = self.config.index_of(from);
+        let Some(index) = index.filter(|_| from != self.config.id()) else {
             return self.ignore();
         };
+
         // One huge counter would otherwise exhaust the timestamps of every writer.
         if !message.is_in_range() {
             return self.ignore();
         }
+
         let (operation, answer) = match message {
             Message::Reply { operation, answer } => {
-                // An operation of a former incarnation, for which no client waits.
+                // No client waits for an operation of an earlier incarnation.
                 if operation.incarnation != self.replica.incarnation {
                     return;
                 }
-                return self.on_answer(place, operation.number, answer, cx);
+                return self.on_response(index, operation.number, answer, cx);
             }
             Message::Read { operation, key } => {
                 if key.len() > self.config.limits.key_bytes_max {
@@ -156,15 +140,16 @@ impl Store {
                 (operation, self.look_up(&key))
             }
             Message::Write { operation, key, version } => {
-                if !self.config.is_possible(&key, &version) {
+                if !self.config.is_valid(&key, &version) {
                     return self.ignore();
                 }
-                let Some(answer) = self.keep(&key, &version, cx) else {
+                let Some(answer) = self.store_version(&key, &version, cx) else {
                     return self.ignore();
                 };
                 (operation, answer)
             }
         };
+
         // The reply waits for the disk, so the state that it reports survives a crash.
         cx.send(from, Message::Reply { operation, answer });
     }
@@ -173,8 +158,8 @@ impl Store {
         Answer::Version(self.replica.versions.get(key).cloned().unwrap_or_default())
     }
 
-    /// Stores a version. `None`: another value has its timestamp.
-    fn keep(
+    /// Stores a version. Returns `None` if a different value has the same timestamp.
+    fn store_version(
         &mut self,
         key: &Bytes,
         version: &Version,
@@ -182,38 +167,39 @@ impl Store {
     ) -> Option<Answer> {
         self.counter = self.counter.max(version.timestamp.counter);
         match self.replica.store(key, version, cx) {
-            Kept::Now | Kept::Before => Some(Answer::Stored),
-            Kept::Full => Some(Answer::Full),
-            Kept::Conflict => None,
+            StoreOutcome::New | StoreOutcome::AlreadyHeld => Some(Answer::Stored),
+            StoreOutcome::Full => Some(Answer::Full),
+            StoreOutcome::Conflict => None,
         }
-    }
-
-    const fn ignore(&mut self) {
-        self.ignored = self.ignored.saturating_add(1);
     }
 }
 
-/// The operations.
+/// The coordinator role.
 impl Store {
     fn on_request(&mut self, request: Request, cx: &mut Context<'_, Self>) {
         let versions = &self.replica.versions;
         if let Some(refusal) = self.operations.refusal(&request, &self.config, versions) {
             return cx.emit_early(Event::Refused { request, refusal });
         }
+
+        // Repair has the lowest priority, so evict the oldest repair to make room.
         if self.operations.len() >= self.config.operations_max
-            && let Some(&oldest) = self.told.first()
+            && let Some(&oldest) = self.repairing.first()
         {
             self.take(oldest);
         }
+
         let (version, answer, gate) = match &request {
-            Request::Read { key, .. } => (Version::default(), self.look_up(key), self.replica.born),
+            Request::Read { key, .. } => {
+                (Version::default(), self.look_up(key), self.replica.incarnation_token)
+            }
             Request::Write { key, value, .. } => {
                 let counter = self.counter.max(self.wall_ticks(cx.wall()));
-                let heard = Timestamp { counter, ..Timestamp::ZERO };
-                let version = heard
+                let highest = Timestamp { counter, ..Timestamp::ZERO };
+                let version = highest
                     .above(self.config.id())
                     .map(|timestamp| Version { timestamp, value: value.clone() });
-                let stored = version.and_then(|it| Some((self.keep(key, &it, cx)?, it)));
+                let stored = version.and_then(|it| Some((self.store_version(key, &it, cx)?, it)));
                 let Some((answer, version)) = stored else {
                     let refusal = Refusal::TimestampsUsedUp;
                     return cx.emit_early(Event::Refused { request, refusal });
@@ -222,15 +208,17 @@ impl Store {
                 (version, answer, cx.last_token())
             }
         };
-        let asked = self.first_asked(&request, cx);
-        let is_told = false;
-        let mut operation = Operation::new(request, Progress { asked, is_told }, gate);
+
+        let contacted = self.initial_targets(&request, cx);
+        let has_replied = false;
+        let mut operation = Operation::new(request, Progress { contacted, has_replied }, gate);
         operation.best = version;
         let number = self.operations.begin(operation, cx.now(), &self.config);
-        if asked.contains(self.config.own_place()) {
-            self.operations.answer_when_durable(cx.last_token(), number, answer);
+
+        if contacted.contains(self.config.own_index()) {
+            self.operations.respond_when_durable(cx.last_token(), number, answer);
         }
-        self.ask(number, cx);
+        self.send_requests(number, cx);
     }
 
     /// The wall clock in ticks. An out-of-range clock is ignored, so that it cannot exhaust the
@@ -240,112 +228,127 @@ impl Store {
         if self.config.quorums.wall_clock && ticks < Timestamp::COUNTER_MAX { ticks } else { 0 }
     }
 
-    /// The members that an operation asks at first.
-    fn first_asked(&self, request: &Request, cx: &mut Context<'_, Self>) -> Members {
+    /// The members to which an operation is first sent.
+    fn initial_targets(&self, request: &Request, cx: &mut Context<'_, Self>) -> Members {
         let all = Members::first(self.config.members().len());
         let is_write = matches!(request, Request::Write { .. });
         if is_write || self.config.quorums.asks == Asks::All {
             return all;
         }
-        let mut asked = Members::NONE;
-        // All members together suffice.
-        while !self.config.is_enough(asked, Side::Read) {
-            let others = all.without(asked);
+
+        let mut contacted = Members::NONE;
+        // This terminates, because the set of all members is a quorum.
+        while !self.config.is_quorum(contacted, Side::Read) {
+            let others = all.without(contacted);
             let drawn = cx.choose(others.len() as u64) as usize;
-            match others.places().nth(drawn) {
-                Some(place) => asked.insert(place),
+            match others.indices().nth(drawn) {
+                Some(index) => contacted.insert(index),
                 None => return all,
             }
         }
-        asked
+        contacted
     }
 
-    /// Counts the first response of each member that was asked, if it matches the request.
-    fn on_answer(&mut self, place: usize, number: u64, answer: Answer, cx: &mut Context<'_, Self>) {
+    /// Counts the first response of each contacted member, if it matches the request.
+    fn on_response(
+        &mut self,
+        index: usize,
+        number: u64,
+        answer: Answer,
+        cx: &mut Context<'_, Self>,
+    ) {
         let Some(operation) = self.operations.get_mut(number) else {
             return;
         };
-        if !operation.state.asked.contains(place) || operation.has_answered(place) {
+        if !operation.state.contacted.contains(index) || operation.has_responded(index) {
             return;
         }
+
         match answer {
             Answer::Version(version)
                 if !operation.is_write()
                     && (version == Version::default()
-                        || self.config.is_possible(operation.request.key(), &version)) =>
+                        || self.config.is_valid(operation.request.key(), &version)) =>
             {
                 self.counter = self.counter.max(version.timestamp.counter);
-                operation.hear_version(place, version);
+                operation.record_version(index, version);
             }
-            Answer::Stored if operation.is_write() => operation.answered.insert(place),
-            Answer::Full if operation.is_write() => operation.full.insert(place),
+            Answer::Stored if operation.is_write() => operation.responded.insert(index),
+            Answer::Full if operation.is_write() => operation.full.insert(index),
             // The response does not match the request.
             _ => return,
         }
+
         self.advance(number, cx);
     }
 
-    /// Ends an operation if its responses suffice, for its client or completely.
+    /// Responds to the client once a quorum has responded, and ends the operation if no repair
+    /// remains.
     fn advance(&mut self, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get_mut(number) else {
             return;
         };
+
         let is_write = operation.is_write();
         let side = if is_write { Side::Write } else { Side::Read };
-        let roomy = Members::first(self.config.members().len()).without(operation.full);
-        if !operation.state.is_told && self.config.is_enough(operation.answered, side) {
-            operation.state.is_told = true;
+        let with_room = Members::first(self.config.members().len()).without(operation.full);
+        if !operation.state.has_replied && self.config.is_quorum(operation.responded, side) {
+            operation.state.has_replied = true;
             let event = Event::done(operation.request.clone(), operation.best.clone());
             self.operations.release_client(number);
-            self.told.insert(number);
+            self.repairing.insert(number);
             cx.emit_early(event);
-        } else if !operation.state.is_told && !self.config.is_enough(roomy, side) {
+        } else if !operation.state.has_replied && !self.config.is_quorum(with_room, side) {
             return self.give_up(number, cx);
         }
+
         let Some(operation) = self.operations.get(number) else {
             return;
         };
-        let goes_on = is_write || self.config.quorums.read_repair;
-        if operation.state.is_told && (operation.is_complete() || !goes_on) {
+        let continues = is_write || self.config.quorums.read_repair;
+        if operation.state.has_replied && (operation.is_complete() || !continues) {
             self.repair_and_end(number, cx);
         }
     }
 
-    /// The end of an operation whose client has its response. A read may send its result to the
-    /// replicas that lack it. No operation waits for their responses.
+    /// Ends an operation whose client has its response. With read repair, a read sends its result
+    /// to the stale replicas, without waiting for their responses.
     fn repair_and_end(&mut self, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.take(number) else {
             return;
         };
-        let stale = operation.answered.without(operation.holders);
+        let stale = operation.responded.without(operation.holders);
         if operation.is_write() || !self.config.quorums.read_repair || stale.len() == 0 {
             return;
         }
+
         let (key, version) = (operation.request.key().clone(), operation.best);
         let operation = self.replica.name(number);
-        if stale.contains(self.config.own_place()) {
-            self.keep(&key, &version, cx);
+        if stale.contains(self.config.own_index()) {
+            self.store_version(&key, &version, cx);
         }
-        for (place, to) in self.config.others() {
-            if stale.contains(place) {
+        for (index, to) in self.config.others() {
+            if stale.contains(index) {
                 let (key, version) = (key.clone(), version.clone());
                 let message = Message::Write { operation, key, version };
                 // The version is durable at the replica that reported it.
-                cx.send_after(to, message, self.replica.born);
+                cx.send_after(to, message, self.replica.incarnation_token);
             }
         }
     }
 
     /// Sends the request to every chosen peer that has not responded.
-    fn ask(&self, number: u64, cx: &mut Context<'_, Self>) {
+    fn send_requests(&self, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get(number) else {
             return;
         };
+
         let name = self.replica.name(number);
-        for (place, to) in self.config.others() {
-            if !operation.state.asked.contains(place) || operation.has_answered(place) {
+        for (index, to) in self.config.others() {
+            if !operation.state.contacted.contains(index) || operation.has_responded(index) {
                 continue;
             }
+
             let key = operation.request.key().clone();
             let message = match operation.request {
                 Request::Read { .. } => Message::Read { operation: name, key },
@@ -360,33 +363,34 @@ impl Store {
     }
 
     fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
-        while let Some((number, is_over)) = self.operations.next_due(cx.now(), &self.config) {
+        while let Some((number, has_timed_out)) = self.operations.next_due(cx.now(), &self.config) {
             let Some(operation) = self.operations.get(number) else {
                 continue;
             };
-            if operation.state.is_told && (is_over || !operation.is_write()) {
+            if operation.state.has_replied && (has_timed_out || !operation.is_write()) {
                 self.repair_and_end(number, cx);
-            } else if is_over {
+            } else if has_timed_out {
                 self.give_up(number, cx);
             } else {
-                self.ask_everybody(number, cx);
+                self.resend_to_all(number, cx);
             }
         }
     }
 
-    /// Asks again, including the members that were not chosen at first.
-    fn ask_everybody(&mut self, number: u64, cx: &mut Context<'_, Self>) {
+    /// Retransmits the request, also to the members that were not chosen at first.
+    fn resend_to_all(&mut self, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get_mut(number) else {
             return;
         };
-        let asked_before = operation.state.asked;
-        operation.state.asked = Members::first(self.config.members().len());
-        if !asked_before.contains(self.config.own_place()) {
+
+        let contacted_before = operation.state.contacted;
+        operation.state.contacted = Members::first(self.config.members().len());
+        if !contacted_before.contains(self.config.own_index()) {
             let key = operation.request.key().clone();
             let answer = self.look_up(&key);
-            self.operations.answer_when_durable(cx.last_token(), number, answer);
+            self.operations.respond_when_durable(cx.last_token(), number, answer);
         }
-        self.ask(number, cx);
+        self.send_requests(number, cx);
     }
 
     /// Ends an operation that cannot continue, or has taken too long.
@@ -396,14 +400,14 @@ impl Store {
         };
         let refusal = Refusal::NoQuorum;
         cx.emit_early(match operation.request {
-            // It is stored here, so a later read may return it.
+            // The write is stored locally, so a later read may return it.
             Request::Write { id, .. } => Event::Unknown { id },
             request @ Request::Read { .. } => Event::Refused { request, refusal },
         });
     }
 
     fn take(&mut self, number: u64) -> Option<Operation> {
-        self.told.remove(&number);
+        self.repairing.remove(&number);
         self.operations.take(number)
     }
 }
@@ -421,7 +425,7 @@ impl Recover for Store {
             counter: counters.max().unwrap_or(0),
             replica,
             operations: Operations::new(),
-            told: BTreeSet::new(),
+            repairing: BTreeSet::new(),
             ignored: 0,
         })
     }

@@ -54,11 +54,11 @@ pub struct Config<Q> {
     id: NodeId,
     members: Vec<NodeId>,
     /// The index of this node among them.
-    own_place: usize,
+    own_index: usize,
     pub(crate) quorums: Q,
     pub(crate) resend_after_ns: u64,
     pub(crate) resend_interval_max_ns: u64,
-    pub(super) patience_ns: u64,
+    pub(super) timeout_ns: u64,
     pub(crate) operations_max: usize,
     pub(crate) limits: Limits,
     /// The environment's limit on a message or record.
@@ -114,23 +114,24 @@ pub enum ConfigError {
 }
 
 impl<Q> Config<Q> {
-    /// The defaults of the table above. The members are sorted and distinct.
+    /// Creates a configuration with the default settings. `members` must be sorted and distinct.
     pub(crate) fn with(id: NodeId, members: Vec<NodeId>, quorums: Q) -> Result<Self, ConfigError> {
-        let Ok(own_place) = members.binary_search(&id) else {
+        let Ok(own_index) = members.binary_search(&id) else {
             return Err(ConfigError::NotAMember { id });
         };
         if members.len() > MEMBERS_MAX {
             let count = members.len();
             return Err(ConfigError::TooManyMembers { count });
         }
+
         Ok(Self {
             id,
             members,
-            own_place,
+            own_index,
             quorums,
             resend_after_ns: 50_000_000,
             resend_interval_max_ns: 1_000_000_000,
-            patience_ns: 10_000_000_000,
+            timeout_ns: 10_000_000_000,
             operations_max: 1_024,
             limits: DEFAULT_LIMITS,
             bytes_max: usize::MAX,
@@ -142,7 +143,7 @@ impl<Q> Config<Q> {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The duration is zero.
     pub fn resend_after(mut self, wait: Duration) -> Result<Self, ConfigError> {
         self.resend_after_ns = positive_ns(wait, "resend_after")?;
         Ok(self)
@@ -152,7 +153,7 @@ impl<Q> Config<Q> {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The duration is zero.
     pub fn resend_interval_max(mut self, wait: Duration) -> Result<Self, ConfigError> {
         self.resend_interval_max_ns = positive_ns(wait, "resend_interval_max")?;
         Ok(self)
@@ -162,9 +163,9 @@ impl<Q> Config<Q> {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The duration is zero.
     pub fn patience(mut self, patience: Duration) -> Result<Self, ConfigError> {
-        self.patience_ns = positive_ns(patience, "patience")?;
+        self.timeout_ns = positive_ns(patience, "patience")?;
         Ok(self)
     }
 
@@ -173,7 +174,7 @@ impl<Q> Config<Q> {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn operations_max(mut self, operations_max: usize) -> Result<Self, ConfigError> {
         self.operations_max = positive(operations_max, "operations_max")?;
         Ok(self)
@@ -184,7 +185,7 @@ impl<Q> Config<Q> {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn keys_max(mut self, keys_max: usize) -> Result<Self, ConfigError> {
         self.limits.keys_max = positive(keys_max, "keys_max")?;
         Ok(self)
@@ -194,7 +195,7 @@ impl<Q> Config<Q> {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn key_bytes_max(mut self, bytes_max: usize) -> Result<Self, ConfigError> {
         self.limits.key_bytes_max = positive(bytes_max, "key_bytes_max")?;
         Ok(self)
@@ -204,7 +205,7 @@ impl<Q> Config<Q> {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The limit is zero.
     pub fn value_bytes_max(mut self, bytes_max: usize) -> Result<Self, ConfigError> {
         self.limits.value_bytes_max = positive(bytes_max, "value_bytes_max")?;
         Ok(self)
@@ -237,7 +238,7 @@ impl<Q> Config<Q> {
     /// ```
     #[must_use]
     pub const fn record_bytes_max(&self) -> usize {
-        // A page is closed when it reaches the bytes of the largest message.
+        // A page ends when it reaches the maximum message size.
         self.frame_bytes_max().saturating_mul(2)
     }
 
@@ -261,8 +262,8 @@ impl<Q> Config<Q> {
         &self.members
     }
 
-    /// Implements [`transport::Process::fit`] for a replica that holds these versions. No message
-    /// or record exceeds [`frame_bytes_max`](Self::frame_bytes_max), so it lowers that.
+    /// Implements [`transport::Process::fit`] for a replica that holds these versions, by lowering
+    /// [`frame_bytes_max`](Self::frame_bytes_max), which no message or record exceeds.
     pub(crate) fn fit<R>(
         &mut self,
         limits: &transport::Limits<R>,
@@ -275,12 +276,15 @@ impl<Q> Config<Q> {
         }
 
         let is_chosen = limits.is_chosen();
-        let has_own_values = self.limits.value_bytes_max != DEFAULT_LIMITS.value_bytes_max;
-        if bytes_max <= OVERHEAD_BYTES || is_chosen && has_own_values {
+        let has_custom_value_limit = self.limits.value_bytes_max != DEFAULT_LIMITS.value_bytes_max;
+        if bytes_max <= OVERHEAD_BYTES || is_chosen && has_custom_value_limit {
             return Err(LimitError { limit: "value_bytes_max", bytes, bytes_max });
         }
-        let has_own_keys = self.limits.key_bytes_max != DEFAULT_LIMITS.key_bytes_max;
-        if is_chosen && has_own_keys && self.limits.key_bytes_max > bytes_max - OVERHEAD_BYTES {
+        let has_custom_key_limit = self.limits.key_bytes_max != DEFAULT_LIMITS.key_bytes_max;
+        if is_chosen
+            && has_custom_key_limit
+            && self.limits.key_bytes_max > bytes_max - OVERHEAD_BYTES
+        {
             return Err(LimitError { limit: "key_bytes_max", bytes, bytes_max });
         }
 
@@ -307,13 +311,13 @@ impl<Q> Config<Q> {
     }
 
     /// The index of a member.
-    pub(crate) fn place(&self, node: NodeId) -> Option<usize> {
+    pub(crate) fn index_of(&self, node: NodeId) -> Option<usize> {
         self.members.binary_search(&node).ok()
     }
 
     /// The index of this node.
-    pub(crate) const fn own_place(&self) -> usize {
-        self.own_place
+    pub(crate) const fn own_index(&self) -> usize {
+        self.own_index
     }
 
     /// The length limit that a version exceeds, if any.
@@ -329,30 +333,30 @@ impl<Q> Config<Q> {
     }
 
     /// Whether a member could have sent this version.
-    pub(crate) fn is_possible(&self, key: &Bytes, version: &Version) -> bool {
-        self.is_possible_timestamp(version.timestamp)
+    pub(crate) fn is_valid(&self, key: &Bytes, version: &Version) -> bool {
+        self.is_valid_timestamp(version.timestamp)
             && version.timestamp != Timestamp::ZERO
             && self.exceeded(key, version).is_none()
     }
 
     /// Whether a member can assign this timestamp, or it is that of an unwritten key.
-    pub(crate) fn is_possible_timestamp(&self, timestamp: Timestamp) -> bool {
-        let is_given_out = (1..=Timestamp::COUNTER_MAX).contains(&timestamp.counter);
-        timestamp == Timestamp::ZERO || is_given_out && self.place(timestamp.node).is_some()
+    pub(crate) fn is_valid_timestamp(&self, timestamp: Timestamp) -> bool {
+        let is_in_range = (1..=Timestamp::COUNTER_MAX).contains(&timestamp.counter);
+        timestamp == Timestamp::ZERO || is_in_range && self.index_of(timestamp.node).is_some()
     }
 
     /// Returns a test for membership in this set.
     pub(crate) fn is_in(&self, members: Members) -> impl Fn(&NodeId) -> bool {
         move |node| {
-            let place = self.place(*node);
-            place.is_some_and(|place| members.contains(place))
+            let index = self.index_of(*node);
+            index.is_some_and(|index| members.contains(index))
         }
     }
 
     /// The other members, with their indices.
     pub(crate) fn others(&self) -> impl Iterator<Item = (usize, NodeId)> {
         let members = self.members.iter().copied().enumerate();
-        members.filter(|&(place, _)| place != self.own_place)
+        members.filter(|&(index, _)| index != self.own_index)
     }
 }
 

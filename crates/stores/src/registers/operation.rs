@@ -36,26 +36,26 @@ impl fmt::Display for OperationName {
     }
 }
 
-/// An open operation. `S` is its state in the store's own protocol.
+/// A pending operation. `S` is its protocol-specific state.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Operation<S> {
     pub(crate) request: Request,
     pub(crate) state: S,
     /// The members that have given the requested response.
-    pub(crate) answered: Members,
+    pub(crate) responded: Members,
     /// The members that have no room for the key.
     pub(crate) full: Members,
     /// The version to store, or the greatest one received.
     pub(crate) best: Version,
     /// The members that have responded with `best`.
     pub(crate) holders: Members,
-    /// The record that must be durable before its messages leave.
+    /// The record that must be durable before the operation's messages are sent.
     pub(crate) gate: Token,
-    /// The next wait between two attempts.
+    /// The current retransmission backoff.
     wait_ns: u64,
     /// The time of the next retransmission, or of the timeout.
-    alarm: Time,
-    give_up: Time,
+    timer: Time,
+    expires_at: Time,
 }
 
 impl<S> Operation<S> {
@@ -63,30 +63,31 @@ impl<S> Operation<S> {
         Self {
             request,
             state,
-            answered: Members::NONE,
+            responded: Members::NONE,
             full: Members::NONE,
             best: Version::default(),
             holders: Members::NONE,
             gate,
             wait_ns: 0,
-            alarm: Time::ZERO,
-            give_up: Time::ZERO,
+            timer: Time::ZERO,
+            expires_at: Time::ZERO,
         }
     }
 
     /// Records a member's response to a read. Only its first response counts.
-    pub(crate) fn hear_version(&mut self, place: usize, version: Version) {
-        if self.answered.contains(place) {
+    pub(crate) fn record_version(&mut self, index: usize, version: Version) {
+        if self.responded.contains(index) {
             return;
         }
-        self.answered.insert(place);
+
+        self.responded.insert(index);
         if version.timestamp > self.best.timestamp {
             self.best = version;
             self.holders = Members::NONE;
         } else if version.timestamp < self.best.timestamp {
             return;
         }
-        self.holders.insert(place);
+        self.holders.insert(index);
     }
 }
 
@@ -94,24 +95,24 @@ impl<S> Operation<S> {
 /// replica's response.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Operations<S, A> {
-    under_way: BTreeMap<u64, Operation<S>>,
+    pending: BTreeMap<u64, Operation<S>>,
     number_next: u64,
     /// The operation of each waiting client.
     waiting: BTreeMap<RequestId, u64>,
-    alarms: BTreeSet<(Time, u64)>,
+    timers: BTreeSet<(Time, u64)>,
     /// Responses of the node's own replica, released when their tokens are durable. The tokens are
     /// ascending.
-    own_answers: VecDeque<(Token, u64, A)>,
+    local_responses: VecDeque<(Token, u64, A)>,
 }
 
 impl<S, A> Operations<S, A> {
     pub(crate) const fn new() -> Self {
         Self {
-            under_way: BTreeMap::new(),
+            pending: BTreeMap::new(),
             number_next: 0,
             waiting: BTreeMap::new(),
-            alarms: BTreeSet::new(),
-            own_answers: VecDeque::new(),
+            timers: BTreeSet::new(),
+            local_responses: VecDeque::new(),
         }
     }
 
@@ -128,8 +129,9 @@ impl<S, A> Operations<S, A> {
             Request::Read { .. } => (false, None),
             Request::Write { value, .. } => (true, value.as_ref()),
         };
-        // A disk that hangs holds responses of operations that timed out long ago.
-        let held = self.waiting.len().max(self.own_answers.len());
+
+        // A hung disk retains the local responses of operations that timed out long ago.
+        let held = self.waiting.len().max(self.local_responses.len());
         if self.waiting.contains_key(&request.id()) {
             Some(Refusal::RepeatedId)
         } else if held >= operations_max {
@@ -157,27 +159,28 @@ impl<S, A> Operations<S, A> {
     ) -> u64 {
         let number = self.number_next;
         self.number_next = number.saturating_add(1);
-        operation.give_up = now.plus_nanos(config.patience_ns);
+        operation.expires_at = now.plus_nanos(config.timeout_ns);
+
         self.waiting.insert(operation.request.id(), number);
-        self.under_way.insert(number, operation);
-        self.wait_anew(number, now, config);
+        self.pending.insert(number, operation);
+        self.reset_backoff(number, now, config);
         number
     }
 
     /// Resets the retransmission backoff.
-    pub(crate) fn wait_anew<Q>(&mut self, number: u64, now: Time, config: &Config<Q>) {
-        if let Some(operation) = self.under_way.get_mut(&number) {
+    pub(crate) fn reset_backoff<Q>(&mut self, number: u64, now: Time, config: &Config<Q>) {
+        if let Some(operation) = self.pending.get_mut(&number) {
             operation.wait_ns = config.resend_after_ns;
-            self.wait(number, now, config);
+            self.schedule_retry(number, now, config);
         }
     }
 
-    /// Sets the alarm of the next attempt.
-    fn wait<Q>(&mut self, number: u64, now: Time, config: &Config<Q>) {
-        if let Some(operation) = self.under_way.get_mut(&number) {
-            self.alarms.remove(&(operation.alarm, number));
-            operation.alarm = now.plus_nanos(operation.wait_ns).min(operation.give_up);
-            self.alarms.insert((operation.alarm, number));
+    /// Sets the timer of the next attempt, and doubles the backoff.
+    fn schedule_retry<Q>(&mut self, number: u64, now: Time, config: &Config<Q>) {
+        if let Some(operation) = self.pending.get_mut(&number) {
+            self.timers.remove(&(operation.timer, number));
+            operation.timer = now.plus_nanos(operation.wait_ns).min(operation.expires_at);
+            self.timers.insert((operation.timer, number));
             let longest = config.resend_interval_max_ns.max(config.resend_after_ns);
             operation.wait_ns = operation.wait_ns.saturating_mul(2).min(longest);
         }
@@ -186,17 +189,17 @@ impl<S, A> Operations<S, A> {
     /// The next operation whose timer has expired, and whether it has timed out. If so, the caller
     /// removes it. Otherwise the caller retransmits, and the next timer is already set.
     pub(crate) fn next_due<Q>(&mut self, now: Time, config: &Config<Q>) -> Option<(u64, bool)> {
-        let &(_, number) = self.alarms.first().filter(|&&(alarm, _)| alarm <= now)?;
-        let is_over = self.under_way.get(&number)?.give_up <= now;
-        if !is_over {
-            self.wait(number, now, config);
+        let &(_, number) = self.timers.first().filter(|&&(timer, _)| timer <= now)?;
+        let has_timed_out = self.pending.get(&number)?.expires_at <= now;
+        if !has_timed_out {
+            self.schedule_retry(number, now, config);
         }
-        Some((number, is_over))
+        Some((number, has_timed_out))
     }
 
     /// Frees the request ID after the client has its response. The operation continues.
     pub(crate) fn release_client(&mut self, number: u64) {
-        if let Some(operation) = self.under_way.get(&number) {
+        if let Some(operation) = self.pending.get(&number) {
             let id = operation.request.id();
             if self.waiting.get(&id) == Some(&number) {
                 self.waiting.remove(&id);
@@ -206,72 +209,73 @@ impl<S, A> Operations<S, A> {
 
     pub(crate) fn take(&mut self, number: u64) -> Option<Operation<S>> {
         self.release_client(number);
-        let operation = self.under_way.remove(&number)?;
-        self.alarms.remove(&(operation.alarm, number));
-        debug_assert_eq!(self.under_way.len(), self.alarms.len(), "one alarm each");
+        let operation = self.pending.remove(&number)?;
+        self.timers.remove(&(operation.timer, number));
+        debug_assert_eq!(self.pending.len(), self.timers.len(), "each operation has one timer");
         Some(operation)
     }
 
-    /// Queues a response of the node's own replica until everything that the replica held then is
-    /// durable.
-    pub(crate) fn answer_when_durable(&mut self, last: Token, number: u64, answer: A) {
-        self.own_answers.push_back((last, number, answer));
+    /// Queues a response of the local replica until the record `last` is durable.
+    pub(crate) fn respond_when_durable(&mut self, last: Token, number: u64, answer: A) {
+        self.local_responses.push_back((last, number, answer));
     }
 
     /// The next response of the node's own replica that is durable.
-    pub(crate) fn own_answer(&mut self, durable: Token) -> Option<(u64, A)> {
-        if self.own_answers.front()?.0 > durable {
+    pub(crate) fn pop_local_response(&mut self, durable: Token) -> Option<(u64, A)> {
+        if self.local_responses.front()?.0 > durable {
             return None;
         }
-        let (_, number, answer) = self.own_answers.pop_front()?;
+        let (_, number, answer) = self.local_responses.pop_front()?;
         Some((number, answer))
     }
 
     pub(crate) fn get(&self, number: u64) -> Option<&Operation<S>> {
-        self.under_way.get(&number)
+        self.pending.get(&number)
     }
 
     pub(crate) fn get_mut(&mut self, number: u64) -> Option<&mut Operation<S>> {
-        self.under_way.get_mut(&number)
+        self.pending.get_mut(&number)
     }
 
     /// Discards the responses of a member that lost its storage. All operations are renumbered, so
     /// that its in-flight responses match none of them, and it can respond again after rejoining.
-    pub(crate) fn distrust(&mut self, place: usize) {
-        let mut distrusted = Members::NONE;
-        distrusted.insert(place);
+    pub(crate) fn discard_responses(&mut self, index: usize) {
+        let mut lost = Members::NONE;
+        lost.insert(index);
+
         let mut numbers = BTreeMap::new();
-        for (former, mut operation) in mem::take(&mut self.under_way) {
+        for (old_number, mut operation) in mem::take(&mut self.pending) {
             let number = self.number_next;
             self.number_next = number.saturating_add(1);
-            numbers.insert(former, number);
-            operation.answered = operation.answered.without(distrusted);
-            operation.full = operation.full.without(distrusted);
-            operation.holders = operation.holders.without(distrusted);
-            self.alarms.remove(&(operation.alarm, former));
-            self.alarms.insert((operation.alarm, number));
-            self.under_way.insert(number, operation);
+            numbers.insert(old_number, number);
+            operation.responded = operation.responded.without(lost);
+            operation.full = operation.full.without(lost);
+            operation.holders = operation.holders.without(lost);
+            self.timers.remove(&(operation.timer, old_number));
+            self.timers.insert((operation.timer, number));
+            self.pending.insert(number, operation);
         }
+
         let waiting = self.waiting.values_mut();
-        let own_answers = self.own_answers.iter_mut().map(|(_, number, _)| number);
-        for number in waiting.chain(own_answers) {
+        let local_responses = self.local_responses.iter_mut().map(|(_, number, _)| number);
+        for number in waiting.chain(local_responses) {
             *number = numbers.get(number).copied().unwrap_or(*number);
         }
     }
 
     /// The operations, by number.
     pub(crate) fn numbers(&self) -> Vec<u64> {
-        self.under_way.keys().copied().collect()
+        self.pending.keys().copied().collect()
     }
 
     /// The keys of all operations.
     pub(crate) fn keys(&self) -> BTreeSet<Bytes> {
-        let operations = self.under_way.values();
+        let operations = self.pending.values();
         operations.map(|operation| operation.request.key().clone()).collect()
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.under_way.len()
+        self.pending.len()
     }
 
     /// The number of operations with a waiting client.
@@ -280,7 +284,7 @@ impl<S, A> Operations<S, A> {
     }
 
     pub(crate) fn deadline(&self) -> Option<Time> {
-        self.alarms.first().map(|&(alarm, _)| alarm)
+        self.timers.first().map(|&(timer, _)| timer)
     }
 }
 
@@ -295,16 +299,16 @@ impl Members {
     /// The first `count` indices.
     pub(crate) fn first(count: usize) -> Self {
         let mut members = Self::NONE;
-        (0..count).for_each(|place| members.insert(place));
+        (0..count).for_each(|index| members.insert(index));
         members
     }
 
-    pub(crate) const fn contains(self, place: usize) -> bool {
-        self.0 & bit(place) != 0
+    pub(crate) const fn contains(self, index: usize) -> bool {
+        self.0 & bit(index) != 0
     }
 
-    pub(crate) const fn insert(&mut self, place: usize) {
-        self.0 |= bit(place);
+    pub(crate) const fn insert(&mut self, index: usize) {
+        self.0 |= bit(index);
     }
 
     pub(crate) const fn len(self) -> usize {
@@ -312,8 +316,8 @@ impl Members {
     }
 
     /// The indices in order.
-    pub(crate) fn places(self) -> impl Iterator<Item = usize> {
-        (0..64).filter(move |place| self.contains(*place))
+    pub(crate) fn indices(self) -> impl Iterator<Item = usize> {
+        (0..64).filter(move |index| self.contains(*index))
     }
 
     pub(crate) const fn without(self, others: Self) -> Self {
@@ -322,6 +326,6 @@ impl Members {
 }
 
 /// Indices are below [`MEMBERS_MAX`](super::MEMBERS_MAX), the width of the word.
-const fn bit(place: usize) -> u64 {
-    if place < 64 { 1 << place } else { 0 }
+const fn bit(index: usize) -> u64 {
+    if index < 64 { 1 << index } else { 0 }
 }

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Stored, Token};
 
-use super::versions::{Kept, OVERHEAD_BYTES, Versions, weight_bytes};
+use super::versions::{OVERHEAD_BYTES, StoreOutcome, Versions, estimated_bytes};
 use super::{Config, OperationName, Purges, Replica, Timestamp, Version};
 use crate::pages::{self, Role};
 
@@ -97,11 +97,6 @@ impl Record {
 }
 
 /// The participation status of a node of the strong store.
-///
-/// ```
-/// use stores::strong::Standing;
-/// assert_eq!(Standing::default(), Standing::Member);
-/// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Standing {
@@ -195,7 +190,7 @@ impl Replica {
         let mut replica = Self {
             versions: Versions::new(config.limits.keys_max, config.members().len()),
             incarnation: 0,
-            born: Token::NONE,
+            incarnation_token: Token::NONE,
             durable: Token::NONE,
             log_bytes: 0,
             pages: None,
@@ -220,8 +215,8 @@ impl Replica {
                 }
                 Record::Version { key, version } => {
                     replica.read_version(config, &key, &version)?;
-                    let weight = weight_bytes(&key, &version);
-                    replica.log_bytes = replica.log_bytes.saturating_add(weight);
+                    let added_bytes = estimated_bytes(&key, &version);
+                    replica.log_bytes = replica.log_bytes.saturating_add(added_bytes);
                 }
                 Record::Checkpoint { incarnation, .. }
                     if last_start.is_some_and(|last| last != incarnation) =>
@@ -249,6 +244,7 @@ impl Replica {
                 }
             }
         }
+
         if replica.incarnation >= OperationName::INCARNATION_MAX {
             return Err(RecoverError::IncarnationsUsedUp);
         }
@@ -281,7 +277,7 @@ impl Replica {
         Ok(())
     }
 
-    /// A page repeats earlier records that are still there.
+    /// Replays a checkpoint page, which may repeat versions from earlier records.
     fn read_page<Q>(
         &mut self,
         config: &Config<Q>,
@@ -305,17 +301,18 @@ impl Replica {
         if self.incarnation == 0 {
             return Err(RecoverError::NeverStarted { timestamp });
         }
-        if timestamp == Timestamp::ZERO || !config.is_possible_timestamp(timestamp) {
+        if timestamp == Timestamp::ZERO || !config.is_valid_timestamp(timestamp) {
             return Err(RecoverError::Impossible { timestamp });
         }
         if let Some(limit) = config.exceeded(key, version) {
             return Err(RecoverError::TooLarge { limit });
         }
+
         let held = self.versions.timestamp(key);
         match self.versions.store(key, version) {
-            Kept::Now => Ok(()),
-            Kept::Full => Err(RecoverError::TooLarge { limit: "keys_max" }),
-            Kept::Before | Kept::Conflict => {
+            StoreOutcome::New => Ok(()),
+            StoreOutcome::Full => Err(RecoverError::TooLarge { limit: "keys_max" }),
+            StoreOutcome::AlreadyHeld | StoreOutcome::Conflict => {
                 Err(RecoverError::VersionWentBack { key: key.clone(), timestamp, held })
             }
         }

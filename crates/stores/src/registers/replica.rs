@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Context, Process, Token};
 
-use super::versions::{Kept, OVERHEAD_BYTES, Versions, weight_bytes};
+use super::versions::{OVERHEAD_BYTES, StoreOutcome, Versions, estimated_bytes};
 use super::{Config, OperationName, Purges, Record, Standing, Timestamp, Version};
 use crate::pages::Pages;
 
@@ -14,7 +14,7 @@ pub(crate) struct Replica {
     /// The number of times the node has started, including this one.
     pub(crate) incarnation: u64,
     /// The record of this incarnation; none before the first step.
-    pub(crate) born: Token,
+    pub(crate) incarnation_token: Token,
     pub(crate) durable: Token,
     /// The approximate size of the records since the last checkpoint.
     pub(super) log_bytes: u64,
@@ -29,9 +29,9 @@ pub(crate) struct Replica {
 impl Replica {
     /// Persists the incarnation number in the first step. Operation IDs depend on it.
     pub(crate) fn start<P: Process<Record = Record>>(&mut self, cx: &mut Context<'_, P>) {
-        if self.born == Token::NONE {
+        if self.incarnation_token == Token::NONE {
             let number = self.incarnation;
-            self.born = cx.persist(Record::Incarnation { number });
+            self.incarnation_token = cx.persist(Record::Incarnation { number });
             self.log_bytes = self.log_bytes.saturating_add(OVERHEAD_BYTES);
         }
     }
@@ -42,15 +42,15 @@ impl Replica {
         key: &Bytes,
         version: &Version,
         cx: &mut Context<'_, P>,
-    ) -> Kept {
-        let kept = self.versions.store(key, version);
-        if kept == Kept::Now {
-            let weight = weight_bytes(key, version);
-            self.log_bytes = self.log_bytes.saturating_add(weight);
+    ) -> StoreOutcome {
+        let outcome = self.versions.store(key, version);
+        if outcome == StoreOutcome::New {
+            let added_bytes = estimated_bytes(key, version);
+            self.log_bytes = self.log_bytes.saturating_add(added_bytes);
             let (key, version) = (key.clone(), version.clone());
             cx.persist(Record::Version { key, version });
         }
-        kept
+        outcome
     }
 
     /// Begins a checkpoint when one is due, or continues it.
@@ -69,12 +69,13 @@ impl Replica {
             return;
         }
 
-        let state_bytes = self.versions.weight_bytes();
+        let state_bytes = self.versions.estimated_bytes();
         if self.log_bytes <= state_bytes.max(config.checkpoint_bytes_min) {
             return;
         }
         self.log_bytes = 0;
-        // The state contains everything that the records so far say, so none of them is kept.
+
+        // The state includes all earlier records, so none of them needs to be kept.
         let keep_from = cx.last_token().next();
         let page = self.page(None, config);
         let has_only_versions = self.purges == Purges::default()
@@ -83,6 +84,7 @@ impl Replica {
         if page.1 || !has_only_versions {
             return self.write_page(keep_from, page, cx);
         }
+
         let record = Record::Checkpoint { incarnation: self.incarnation, registers: page.0 };
         cx.checkpoint(record, keep_from);
     }
@@ -94,10 +96,11 @@ impl Replica {
         config: &Config<Q>,
     ) -> (Vec<(Bytes, Version)>, bool) {
         let bytes_max = u64::try_from(config.frame_bytes_max()).unwrap_or(u64::MAX);
+
         // Reserve room for the message's other fields.
         let (mut registers, mut bytes) = (Vec::new(), 2 * OVERHEAD_BYTES);
         for (key, version) in self.versions.after(last) {
-            bytes = bytes.saturating_add(weight_bytes(key, version));
+            bytes = bytes.saturating_add(estimated_bytes(key, version));
             if bytes > bytes_max && !registers.is_empty() {
                 return (registers, true);
             }
@@ -114,14 +117,14 @@ impl Replica {
     ) {
         let last = registers.last().map(|(key, _)| key.clone());
         let before = self.pages.as_ref().map_or(0, |pages| pages.size);
-        let weights = registers.iter().map(|(key, version)| weight_bytes(key, version));
-        let size = weights.fold(before, u64::saturating_add);
+        let sizes = registers.iter().map(|(key, version)| estimated_bytes(key, version));
+        let size = sizes.fold(before, u64::saturating_add);
 
         let newest = cx.persist(Record::Page { incarnation: self.incarnation, registers });
         self.pages = match last.filter(|_| has_more) {
             Some(last) => Some(Pages { first, newest, last, size }),
             None => {
-                // The closing record has no field for it.
+                // The closing record has no field for the reservation.
                 if self.reserved > 0 {
                     cx.persist(Record::reservation(self.reserved));
                 }
@@ -133,7 +136,7 @@ impl Replica {
     }
 
     /// Changes and persists the participation status.
-    pub(crate) fn stand<P: Process<Record = Record>>(
+    pub(crate) fn set_standing<P: Process<Record = Record>>(
         &mut self,
         standing: Standing,
         cx: &mut Context<'_, P>,
@@ -143,7 +146,7 @@ impl Replica {
         cx.persist(Record::Standing(standing));
     }
 
-    /// Drops deleted keys, as the end of a purge.
+    /// Drops deleted keys at the end of a purge.
     pub(crate) fn drop_deleted<P: Process<Record = Record>>(
         &mut self,
         deleted: Vec<(Bytes, Timestamp)>,
@@ -154,6 +157,7 @@ impl Replica {
             self.purges.floor = self.purges.floor.max(*timestamp);
             self.versions.remove(key);
         }
+
         let keys = deleted.into_iter().map(|(key, _)| key);
         self.persist_purges(keys.collect(), cx);
     }
@@ -170,7 +174,7 @@ impl Replica {
         cx.persist(Record::Purged { purges, keys });
     }
 
-    /// Raises the reservation by this distance above itself and all counters, durably.
+    /// Durably raises the reservation to `distance` above both its old value and all counters.
     pub(crate) fn reserve<P: Process<Record = Record>>(
         &mut self,
         distance: u64,
@@ -181,12 +185,12 @@ impl Replica {
         cx.persist(Record::reservation(self.reserved));
     }
 
-    /// The highest number that this replica may build on, for a write or a purge.
+    /// The highest counter or purge number from which this replica may derive a new one.
     pub(crate) fn counter_max(&self) -> u64 {
         self.versions.counter_max().max(self.purges.floor.counter).max(self.purges.entered)
     }
 
-    /// The timestamp above which the next write of the key must be.
+    /// The timestamp that the next write of the key must exceed.
     pub(crate) fn timestamp(&self, key: &[u8]) -> Timestamp {
         let version = self.versions.get(key);
         version.map_or(self.purges.floor, |version| version.timestamp)

@@ -20,18 +20,18 @@ pub(crate) struct Versions {
     registers: BTreeMap<Bytes, Version>,
     /// The keys among them that are deleted.
     deleted: BTreeSet<Bytes>,
-    weight_bytes: u64,
+    estimated_bytes: u64,
     /// The greatest counter that was ever stored.
     counter_max: u64,
 }
 
 /// The result of an update.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Kept {
+pub(crate) enum StoreOutcome {
     /// The version is new and needs a record.
-    Now,
+    New,
     /// The replica already held it or a greater one.
-    Before,
+    AlreadyHeld,
     /// There is no room for the key: the limits of the members differ.
     Full,
     /// The replica holds another value with the same timestamp.
@@ -45,47 +45,48 @@ impl Versions {
             all_keys_max: keys_max.saturating_mul(members),
             registers: BTreeMap::new(),
             deleted: BTreeSet::new(),
-            weight_bytes: 0,
+            estimated_bytes: 0,
             counter_max: 0,
         }
     }
 
     /// Stores the version if it is greater than the existing one. O(log keys).
-    pub(super) fn store(&mut self, key: &Bytes, version: &Version) -> Kept {
-        let weight = weight_bytes(key, version);
+    pub(super) fn store(&mut self, key: &Bytes, version: &Version) -> StoreOutcome {
+        let added_bytes = estimated_bytes(key, version);
         if let Some(held) = self.registers.get_mut(&**key) {
             let is_older = version.timestamp < held.timestamp;
             if version.timestamp <= held.timestamp
                 && !(is_older && weakness("abd-older-overwrites-newer"))
             {
                 let conflicts = version.timestamp == held.timestamp && version.value != held.value;
-                return if conflicts { Kept::Conflict } else { Kept::Before };
+                return if conflicts { StoreOutcome::Conflict } else { StoreOutcome::AlreadyHeld };
             }
-            let before = weight_bytes(key, held);
+            let before = estimated_bytes(key, held);
             *held = version.clone();
-            self.weight_bytes = self.weight_bytes.saturating_sub(before);
+            self.estimated_bytes = self.estimated_bytes.saturating_sub(before);
         } else if version.timestamp == Timestamp::ZERO {
-            return Kept::Before;
+            return StoreOutcome::AlreadyHeld;
         } else if self.registers.len() >= self.all_keys_max {
-            return Kept::Full;
+            return StoreOutcome::Full;
         } else {
             self.registers.insert(key.clone(), version.clone());
         }
-        self.weight_bytes = self.weight_bytes.saturating_add(weight);
+
+        self.estimated_bytes = self.estimated_bytes.saturating_add(added_bytes);
         self.counter_max = self.counter_max.max(version.timestamp.counter);
         if version.value.is_none() {
             self.deleted.insert(key.clone());
         } else {
             self.deleted.remove(&**key);
         }
-        Kept::Now
+        StoreOutcome::New
     }
 
     /// Drops a key with its timestamp. O(log keys).
     pub(super) fn remove(&mut self, key: &Bytes) {
         if let Some(version) = self.registers.remove(&**key) {
-            let weight = weight_bytes(key, &version);
-            self.weight_bytes = self.weight_bytes.saturating_sub(weight);
+            let added_bytes = estimated_bytes(key, &version);
+            self.estimated_bytes = self.estimated_bytes.saturating_sub(added_bytes);
             self.deleted.remove(&**key);
         }
     }
@@ -132,8 +133,8 @@ impl Versions {
     }
 
     /// The approximate size of a record of the whole state.
-    pub(super) const fn weight_bytes(&self) -> u64 {
-        self.weight_bytes
+    pub(super) const fn estimated_bytes(&self) -> u64 {
+        self.estimated_bytes
     }
 }
 
@@ -145,7 +146,7 @@ const fn after(last: Option<&Bytes>) -> Bound<&Bytes> {
 }
 
 /// The approximate size of a record of one version.
-pub(super) fn weight_bytes(key: &Bytes, version: &Version) -> u64 {
+pub(super) fn estimated_bytes(key: &Bytes, version: &Version) -> u64 {
     let value = version.value.as_ref().map_or(0, |value| value.len());
     let bytes = key.len().saturating_add(value);
     OVERHEAD_BYTES.saturating_add(u64::try_from(bytes).unwrap_or(u64::MAX))

@@ -66,7 +66,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// It is zero.
+    /// The interval is zero.
     pub fn purge_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
         self.quorums.purge_interval_ns = Some(positive_ns(interval, "purge_interval")?);
         Ok(self)
@@ -111,28 +111,28 @@ impl Config {
 
 impl Members {
     /// Adds one member, for the injected bugs that accept an incomplete quorum.
-    fn and_one_more(mut self) -> Self {
-        let missing = (0..64).find(|&place| !self.contains(place));
-        missing.into_iter().for_each(|place| self.insert(place));
+    fn with_extra_member(mut self) -> Self {
+        let missing = (0..64).find(|&index| !self.contains(index));
+        missing.into_iter().for_each(|index| self.insert(index));
         self
     }
 
     pub(super) fn is_read_quorum(self, config: &Config) -> bool {
         if weakness("abd-read-quorum-one-short") {
-            return config.quorums().is_read_quorum(config.is_in(self.and_one_more()));
+            return config.quorums().is_read_quorum(config.is_in(self.with_extra_member()));
         }
         config.quorums().is_read_quorum(config.is_in(self))
     }
 
     pub(super) fn is_write_quorum(self, config: &Config) -> bool {
         if weakness("abd-write-quorum-one-short") {
-            return config.quorums().is_write_quorum(config.is_in(self.and_one_more()));
+            return config.quorums().is_write_quorum(config.is_in(self.with_extra_member()));
         }
         config.quorums().is_write_quorum(config.is_in(self))
     }
 
     /// Whether a write quorum is possible without the members of this set.
-    pub(super) fn spares_a_write_quorum(self, config: &Config) -> bool {
+    pub(super) fn leaves_write_quorum(self, config: &Config) -> bool {
         Self::ALL.without(self).is_write_quorum(config)
     }
 }

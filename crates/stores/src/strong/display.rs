@@ -93,6 +93,7 @@ impl Describe for Store {
             Standing::Rejoining => ("rejoining", 1),
             Standing::DiskLost => ("without its disk", 1),
         };
+
         let registers = self.versions().take(KEYS_SHOWN);
         let registers = registers
             .map(|(key, version)| format!("{} = {}", key.escape_ascii(), version_text(version)));

@@ -35,7 +35,7 @@ pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};
 #[non_exhaustive]
 pub enum InvariantViolation {
     /// A replica replaced a version by a lower one, or forgot it.
-    #[error("versions rise: {node} went back from {held} to {timestamp} on key {key:?}")]
+    #[error("{node} regressed from {held} to {timestamp} on key {key:?}")]
     WentBack {
         /// The replica.
         node: NodeId,
@@ -47,7 +47,7 @@ pub enum InvariantViolation {
         timestamp: Timestamp,
     },
     /// Two values have the same timestamp.
-    #[error("one value per timestamp: key {key:?} has two at {timestamp}, one of them at {node}")]
+    #[error("key {key:?} has two values for timestamp {timestamp}, one of them at {node}")]
     TwoValues {
         /// The key.
         key: Bytes,
@@ -57,7 +57,7 @@ pub enum InvariantViolation {
         node: NodeId,
     },
     /// An acknowledged version might be lost if every node crashed now.
-    #[error("acknowledged is durable: {timestamp} of key {key:?} is not at a write quorum")]
+    #[error("acknowledged version {timestamp} of key {key:?} is not durable on a write quorum")]
     NotDurable {
         /// The key.
         key: Bytes,
@@ -65,7 +65,7 @@ pub enum InvariantViolation {
         timestamp: Timestamp,
     },
     /// Two writes were acknowledged under one timestamp.
-    #[error("a timestamp is used once: two writes of key {key:?} ended as {timestamp}")]
+    #[error("two writes of key {key:?} completed with timestamp {timestamp}")]
     WrittenTwice {
         /// The key.
         key: Bytes,
@@ -90,8 +90,8 @@ impl InvariantViolation {
     /// ```
     /// use stores::strong::Timestamp;
     /// use stores::strong::invariants::InvariantViolation;
-    /// let broken = InvariantViolation::NotDurable { key: "x".into(), timestamp: Timestamp::ZERO };
-    /// assert_eq!(broken.rule(), "acknowledged-is-durable");
+    /// let error = InvariantViolation::NotDurable { key: "x".into(), timestamp: Timestamp::ZERO };
+    /// assert_eq!(error.rule(), "acknowledged-is-durable");
     /// ```
     #[must_use]
     pub const fn rule(&self) -> &'static str {
@@ -152,27 +152,28 @@ pub fn one_value_per_timestamp<'a>(
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct InvariantChecker {
-    replicas: SortedMap<NodeId, Seen>,
-    /// Versions that left their writer, which sends them only when they are durable.
-    settled: BTreeMap<(Bytes, Timestamp), Option<Bytes>>,
+    replicas: SortedMap<NodeId, ObservedReplica>,
+    /// Versions seen at a node other than their writer, which sends them only when they are
+    /// durable.
+    replicated: BTreeMap<(Bytes, Timestamp), Option<Bytes>>,
     written: BTreeMap<(Bytes, Timestamp), ()>,
     acknowledged: BTreeMap<Bytes, Timestamp>,
     /// The greatest delete of each key that a replica has dropped: no earlier value may return.
     purged: BTreeMap<Bytes, Timestamp>,
     keys_dropped: u64,
-    pasts: SortedMap<NodeId, Past>,
+    histories: SortedMap<NodeId, NodeHistory>,
 }
 
-/// What a node has been through, on any of its disks.
+/// The history of a node across all its disks.
 #[derive(Clone, Debug, Default)]
-struct Past {
+struct NodeHistory {
     /// Its highest counter as a member.
     reached: u64,
     is_rejoining: bool,
 }
 
 #[derive(Clone, Debug)]
-struct Seen {
+struct ObservedReplica {
     changes: u64,
     /// The timestamp of each key, and whether it is deleted.
     versions: BTreeMap<Bytes, (Timestamp, bool)>,
@@ -184,12 +185,12 @@ impl InvariantChecker {
     pub const fn new() -> Self {
         Self {
             replicas: SortedMap::new(),
-            settled: BTreeMap::new(),
+            replicated: BTreeMap::new(),
             written: BTreeMap::new(),
             acknowledged: BTreeMap::new(),
             purged: BTreeMap::new(),
             keys_dropped: 0,
-            pasts: SortedMap::new(),
+            histories: SortedMap::new(),
         }
     }
 
@@ -213,24 +214,28 @@ impl InvariantChecker {
         if before.is_some_and(|seen| seen.changes == store.changes()) {
             return Ok(());
         }
+
+        // No key may regress, unless its tombstone was purged.
         if let Some(seen) = before {
             for (key, &(held, is_deleted)) in &seen.versions {
-                let now = store.version(key);
-                if now.is_none() && is_deleted && store.purges().dropped > 0 {
+                let current = store.version(key);
+                if current.is_none() && is_deleted && store.purges().dropped > 0 {
                     let purged = self.purged.entry(key.clone()).or_default();
                     *purged = held.max(*purged);
                     self.keys_dropped = self.keys_dropped.saturating_add(1);
                     continue;
                 }
-                let timestamp = now.map_or(Timestamp::ZERO, |version| version.timestamp);
+                let timestamp = current.map_or(Timestamp::ZERO, |version| version.timestamp);
                 if timestamp < held {
                     let key = key.clone();
                     return Err(InvariantViolation::WentBack { node, key, held, timestamp });
                 }
             }
         }
+
+        // No timestamp may have two values, and no purged value may reappear.
         for (key, version) in store.versions() {
-            self.settle(node, key, version)?;
+            self.check_unique_value(node, key, version)?;
             let purged = self.purged.get(key).copied().unwrap_or_default();
             if version.value.is_some() && version.timestamp <= purged {
                 return Err(InvariantViolation::WentBack {
@@ -241,11 +246,12 @@ impl InvariantChecker {
                 });
             }
         }
+
         let versions = store.versions().map(|(key, version)| {
             let state = (version.timestamp, version.value.is_none());
             (key.clone(), state)
         });
-        let seen = Seen { changes: store.changes(), versions: versions.collect() };
+        let seen = ObservedReplica { changes: store.changes(), versions: versions.collect() };
         self.replicas.insert(node, seen);
         Ok(())
     }
@@ -253,37 +259,38 @@ impl InvariantChecker {
     /// Checks the claim of `rejoin.rs` when a rejoin ends, before any timestamp is reused.
     fn check_floor(&mut self, store: &Store) -> Result<(), InvariantViolation> {
         let node = store.config().id();
-        let past = self.pasts.entry(node).or_default();
+        let history = self.histories.entry(node).or_default();
         if store.standing() != Standing::Member {
-            past.is_rejoining = store.standing() == Standing::Rejoining;
+            history.is_rejoining = store.standing() == Standing::Rejoining;
             return Ok(());
         }
 
         let floor = store.purges().floor.counter;
-        if mem::take(&mut past.is_rejoining) && floor <= past.reached {
-            return Err(InvariantViolation::FloorTooLow { node, floor, reached: past.reached });
+        if mem::take(&mut history.is_rejoining) && floor <= history.reached {
+            return Err(InvariantViolation::FloorTooLow { node, floor, reached: history.reached });
         }
-        past.reached = past.reached.max(store.replica.counter_max());
+        history.reached = history.reached.max(store.replica.counter_max());
         Ok(())
     }
 
-    fn settle(
+    fn check_unique_value(
         &mut self,
         node: NodeId,
         key: &Bytes,
         version: &Version,
     ) -> Result<(), InvariantViolation> {
         let timestamp = version.timestamp;
-        let name = (key.clone(), timestamp);
-        let is_same = match self.settled.get(&name) {
+        let version_id = (key.clone(), timestamp);
+        let is_same = match self.replicated.get(&version_id) {
             Some(value) => *value == version.value,
             // Its writer may still lose it, and use the timestamp again.
             None if node == timestamp.node => true,
             None => {
-                self.settled.insert(name, version.value.clone());
+                self.replicated.insert(version_id, version.value.clone());
                 true
             }
         };
+
         if is_same {
             return Ok(());
         }
@@ -305,8 +312,8 @@ impl InvariantChecker {
         let (key, timestamp) = match event {
             Event::Read { key, version, .. } => (key, version.timestamp),
             Event::Written { key, timestamp, .. } => {
-                let name = (key.clone(), *timestamp);
-                if self.written.insert(name, ()).is_some() {
+                let version_id = (key.clone(), *timestamp);
+                if self.written.insert(version_id, ()).is_some() {
                     let (key, timestamp) = (key.clone(), *timestamp);
                     return Err(InvariantViolation::WrittenTwice { key, timestamp });
                 }
@@ -314,6 +321,7 @@ impl InvariantChecker {
             }
             Event::Refused { .. } | Event::Unknown { .. } | Event::DiskLost { .. } => return Ok(()),
         };
+
         let greatest = self.acknowledged.entry(key.clone()).or_default();
         *greatest = timestamp.max(*greatest);
         Ok(())
@@ -339,6 +347,7 @@ impl InvariantChecker {
         let Some(any) = stores.values().next() else {
             return Ok(());
         };
+
         for (key, &timestamp) in &self.acknowledged {
             let holds = |store: &Store| {
                 let version = store.version(key);
@@ -351,6 +360,7 @@ impl InvariantChecker {
                         holds(store) || store.standing() == Standing::Rejoining
                     })
                 });
+
             let is_purged = self.purged.get(key).is_some_and(|purged| timestamp <= *purged);
             if timestamp > Timestamp::ZERO && !is_purged && !is_held {
                 let key = key.clone();

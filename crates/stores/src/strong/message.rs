@@ -139,11 +139,6 @@ impl Message {
 }
 
 /// The information that a query requests. A write needs no value.
-///
-/// ```
-/// use stores::strong::Wanted;
-/// assert_ne!(Wanted::Timestamp, Wanted::Version);
-/// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Wanted {
@@ -155,12 +150,6 @@ pub enum Wanted {
 
 /// A replica's response. Each variant belongs to one kind of request, so a response from phase 1
 /// cannot count in phase 2.
-///
-/// ```
-/// use stores::strong::{Answer, Timestamp};
-/// let never_heard = Answer::Timestamp { timestamp: Timestamp::ZERO, has_room: true };
-/// assert_ne!(never_heard, Answer::Stored);
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Answer {

@@ -11,7 +11,7 @@ use transport::Token;
 use super::{Timestamp, Version};
 use crate::registers::{self, Members};
 
-/// The query of a write returns no values, so its `best` is a timestamp alone.
+/// An ABD operation. In the query phase of a write, `best` has a timestamp but no value.
 pub(super) type Operation = registers::Operation<Phase>;
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -25,19 +25,19 @@ impl Operation {
     pub(super) fn begin_update(&mut self, version: Version, holders: Members, gate: Token) {
         self.state = Phase::Update;
         self.best = version;
-        self.answered = holders;
+        self.responded = holders;
         self.full = Members::NONE;
         self.gate = gate;
     }
 
     /// Records a member's response to the query of a write.
-    pub(super) fn hear_timestamp(&mut self, place: usize, timestamp: Timestamp, has_room: bool) {
-        if self.answered.contains(place) {
+    pub(super) fn record_timestamp(&mut self, index: usize, timestamp: Timestamp, has_room: bool) {
+        if self.responded.contains(index) {
             return;
         }
-        self.answered.insert(place);
+        self.responded.insert(index);
         if !has_room {
-            self.full.insert(place);
+            self.full.insert(index);
         }
         self.best.timestamp = self.best.timestamp.max(timestamp);
     }

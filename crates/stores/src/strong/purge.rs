@@ -32,7 +32,7 @@ use crate::purge::{KEYS_MAX, NUMBER_MAX};
 pub(super) type Deleted = (Bytes, Timestamp);
 
 impl Store {
-    /// Sends an update with the number of the purge that this replica has entered.
+    /// Builds an update message, tagged with the last purge that this replica has entered.
     pub(super) fn update_message(
         &self,
         operation: super::OperationName,
@@ -62,18 +62,21 @@ impl Store {
         if self.purge.due.is_none_or(|due| cx.now() < due) {
             return;
         }
-        if self.purge.is_led() {
-            let intervals = self.purge.wait_longer();
+
+        // A purge is still in progress, so retransmit its request with backoff.
+        if self.purge.is_leading() {
+            let intervals = self.purge.next_backoff();
             self.schedule_purge(intervals, cx);
-            return self.ask_missing(cx);
+            return self.send_purge_requests(cx);
         }
+
         self.schedule_purge(1, cx);
         let candidates = self.next_candidates();
         if !candidates.is_empty() && self.replica.purges.entered < NUMBER_MAX {
             self.enter(self.replica.purges.entered + 1, candidates, cx);
             let peers = self.config.others().map(|(_, peer)| peer);
             self.purge.lead(peers, cx.last_token());
-            self.ask_missing(cx);
+            self.send_purge_requests(cx);
         }
     }
 
@@ -89,6 +92,7 @@ impl Store {
             }
             candidates.push((key.clone(), timestamp));
         }
+
         let last = candidates.last().map(|(key, _)| key.clone());
         self.purge.last = last.filter(|_| has_more);
         candidates
@@ -104,14 +108,14 @@ impl Store {
         self.replica.persist_purges(Vec::new(), cx);
     }
 
-    fn ask_missing(&self, cx: &mut Context<'_, Self>) {
+    fn send_purge_requests(&self, cx: &mut Context<'_, Self>) {
         let purge = self.replica.purges.entered;
-        for (peer, items) in self.purge.questions() {
+        for (peer, items) in self.purge.pending_requests() {
             cx.send(peer, Message::Purge { purge, items });
         }
     }
 
-    /// Takes part in a purge of the leader.
+    /// Handles the leader's request to enter a purge.
     pub(super) fn on_purge(
         &mut self,
         from: NodeId,
@@ -122,43 +126,46 @@ impl Store {
         if self.leader() != Some(from) || purge > NUMBER_MAX {
             return self.ignore();
         }
+
         let entered = self.replica.purges.entered;
         if purge > entered {
             self.enter(purge, items, cx);
         }
+
         // A duplicate request gets the original response, because this node has sent updates since.
-        let is_this = purge >= entered;
-        let places = if is_this { self.purge.held() } else { Vec::new() };
+        let is_current = purge >= entered;
+        let places = if is_current { self.purge.held() } else { Vec::new() };
         let purge = self.replica.purges.entered;
         cx.send(from, Message::PurgeHeld { purge, places });
     }
 
-    /// Counts the response of a member.
+    /// Records a member's response to the purge.
     pub(super) fn on_purge_held(
         &mut self,
         from: NodeId,
         purge: u64,
-        places: &[u32],
+        indices: &[u32],
         cx: &mut Context<'_, Self>,
     ) {
         let entered = self.replica.purges.entered;
-        if self.leader() != Some(self.config.id()) || purge > NUMBER_MAX || !places.is_sorted() {
+        if self.leader() != Some(self.config.id()) || purge > NUMBER_MAX || !indices.is_sorted() {
             self.ignore();
         } else if purge > entered {
-            // This node led further purges before it lost its disk.
+            // This node led later purges before it lost its disk.
             self.enter(purge, Vec::new(), cx);
         } else if purge == entered {
-            self.purge.hear(from, places);
-            self.end_if_all_hold(cx);
+            self.purge.record_held(from, indices);
+            self.try_complete_purge(cx);
         }
     }
 
     /// Completes the leader's purge when all peers have responded and its own tombstones are
     /// durable.
-    pub(super) fn end_if_all_hold(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn try_complete_purge(&mut self, cx: &mut Context<'_, Self>) {
         let Some(places) = self.purge.end(self.replica.durable) else {
             return;
         };
+
         self.drop_candidates(&places, cx);
         if !places.is_empty() {
             let purge = self.replica.purges.entered;
@@ -167,6 +174,8 @@ impl Store {
                 cx.send(peer, Message::PurgeEnd { purge, places });
             }
         }
+
+        // Start the next purge immediately if candidates remain.
         let has_more = self.purge.last.is_some();
         self.schedule_purge(u64::from(!has_more), cx);
     }
@@ -176,20 +185,20 @@ impl Store {
         &mut self,
         from: NodeId,
         purge: u64,
-        places: &[u32],
+        indices: &[u32],
         cx: &mut Context<'_, Self>,
     ) {
         if self.leader() != Some(from) {
             self.ignore();
         } else if purge == self.replica.purges.entered {
-            self.drop_candidates(places, cx);
+            self.drop_candidates(indices, cx);
         }
     }
 
     /// Drops the candidates with these indexes, unless they were written again or are in use.
-    fn drop_candidates(&mut self, places: &[u32], cx: &mut Context<'_, Self>) {
+    fn drop_candidates(&mut self, indices: &[u32], cx: &mut Context<'_, Self>) {
         let busy: BTreeSet<Bytes> = self.operations.keys();
-        let mut candidates = self.purge.take(places);
+        let mut candidates = self.purge.take(indices);
         let versions = &self.replica.versions;
         candidates
             .retain(|(key, timestamp)| versions.is_deleted(key, *timestamp) && !busy.contains(key));

@@ -3,8 +3,8 @@
 //! | status | behaviour |
 //! |---|---|
 //! | `Member` | serves peers and clients |
-//! | `Rejoining` | announces the loss to every other member, then copies the versions of each; serves nobody until it has them all |
-//! | `DiskLost` | has detected an undeclared loss; serves nobody until it is restarted with [`Config::replaces_lost_disk`](super::Config::replaces_lost_disk) |
+//! | `Rejoining` | announces the loss to every other member, then copies the versions of each; serves no requests until it has them all |
+//! | `DiskLost` | has detected an undeclared loss; serves no requests until it is restarted with [`Config::replaces_lost_disk`](super::Config::replaces_lost_disk) |
 //!
 //! # Assumptions
 //!
@@ -13,17 +13,17 @@
 //! 2. The node is not a write quorum by itself. Such a node may have held the only copy of a
 //!    version, and does not start. Nothing else depends on the cluster size or the quorum system.
 //! 3. The random nonces and incarnation numbers of different rejoins differ.
-//! 4. A node makes fewer than [`GAP`] successive writes or purges of which no peer stores any.
+//! 4. A node makes fewer than [`GAP`] consecutive writes or purges that no peer stores.
 //!
 //! # No acknowledged version is lost
 //!
-//! Responses from the lost disk may still be in flight. A member that learns of the loss discards
-//! those already counted, and renumbers its operations so that no other matches. Once all members
-//! know, only completed operations depend on the lost disk. By (2), each left its version on another
-//! member. The node then copies from all members, so every write quorum that held a version holds it
-//! again before the next loss.
+//! Responses sent before the loss may still be in flight. A member that learns of the loss discards
+//! those already counted, and renumbers its operations so that late responses match none. Once all
+//! members have done so, only completed operations depend on the lost disk. By (2), each of them
+//! left its version on another member. The node then copies from all members, so every write quorum
+//! that held a version holds it again before the next loss.
 //!
-//! Likewise, the leader of purges drops nothing in the purge during which it learns of the loss. An
+//! Likewise, the purge leader drops nothing in the purge during which it learns of the loss. An
 //! earlier purge had its tombstones on every member before the copy began, and a later one waits for
 //! the node. So the node copies no value whose tombstone is purged without it.
 //!
@@ -63,7 +63,7 @@ use alloc::vec::Vec;
 use transport::{Bytes, Context, NodeId, Time, Warning};
 
 use super::{Event, Message, Store, Timestamp, Version};
-use crate::registers::{Kept, Purges, Standing};
+use crate::registers::{Purges, Standing, StoreOutcome};
 
 /// The distance between the counters before and after a loss.
 const GAP: u64 = 1 << 32;
@@ -77,8 +77,8 @@ const INCARNATIONS: u64 = 1 << 47;
 pub(super) struct Rejoin {
     /// A random nonce, so that responses to an earlier rejoin do not count.
     number: u64,
-    /// Every other member knows of the loss.
-    is_known: bool,
+    /// Whether every other member has acknowledged the loss.
+    is_acknowledged: bool,
     /// The members that have not responded, or whose versions are not complete, with the last key
     /// of each.
     missing: Vec<(NodeId, Option<Bytes>)>,
@@ -96,18 +96,19 @@ fn draw(n: u64, cx: &mut Context<'_, Store>) -> u64 {
 impl Store {
     /// Starts a rejoin, before any other record is written.
     pub(super) fn begin_rejoin(&mut self, cx: &mut Context<'_, Self>) {
-        // This record is the first: without it, a crash would leave a log that looks like that of a
-        // member.
-        self.replica.stand(Standing::Rejoining, cx);
+        // This record must come first. Otherwise a crash could leave a log that looks like that of
+        // a normal member.
+        self.replica.set_standing(Standing::Rejoining, cx);
         self.replica.incarnation = INCARNATION_MIN + draw(INCARNATIONS, cx);
     }
 
-    /// Asks every other member. Called at each start of a node that has not finished.
-    pub(super) fn ask_for_versions(&mut self, cx: &mut Context<'_, Self>) {
+    /// Announces the loss to every other member. Called at each start until the rejoin completes.
+    pub(super) fn announce_disk_loss(&mut self, cx: &mut Context<'_, Self>) {
         self.rejoin = Some(Rejoin {
-            // Four bytes: a page with the largest version must fit a frame.
+            // The nonce has only four bytes, so that a page with the largest version fits in a
+            // frame.
             number: draw(u64::from(u32::MAX), cx),
-            is_known: false,
+            is_acknowledged: false,
             missing: self.all_others(),
             purges: Purges::default(),
             wait_ns: self.config.resend_after_ns,
@@ -129,13 +130,15 @@ impl Store {
         let Some(rejoin) = self.rejoin.as_mut().filter(|rejoin| rejoin.due <= cx.now()) else {
             return;
         };
+
         rejoin.due = cx.now().plus_nanos(rejoin.wait_ns);
         let longest_ns = self.config.resend_interval_max_ns.max(self.config.resend_after_ns);
         rejoin.wait_ns = rejoin.wait_ns.saturating_mul(2).min(longest_ns);
+
         let number = rejoin.number;
         for (member, after) in &rejoin.missing {
             let after = after.clone();
-            let message = match rejoin.is_known {
+            let message = match rejoin.is_acknowledged {
                 true => Message::Copy { number, after },
                 false => Message::DiskLost { number },
             };
@@ -146,23 +149,24 @@ impl Store {
     /// Handles a peer's announcement that it lost its storage.
     pub(super) fn on_disk_lost(
         &mut self,
-        (place, from): (usize, NodeId),
+        (index, from): (usize, NodeId),
         number: u64,
         cx: &mut Context<'_, Self>,
     ) {
         // A duplicate must not discard responses sent after the rejoin.
-        if self.losses.insert(from, number) != Some(number) {
-            self.operations.distrust(place);
-            self.purge.distrust();
+        if self.loss_nonces.insert(from, number) != Some(number) {
+            self.operations.discard_responses(index);
+            self.purge.discard_responses();
             for operation in self.operations.numbers() {
-                self.ask(operation, cx);
+                self.send_requests(operation, cx);
             }
         }
+
         cx.send(from, Message::DiskLostHeard { number });
     }
 
     /// Counts a peer's acknowledgement of the loss.
-    pub(super) fn on_disk_lost_heard(
+    pub(super) fn on_disk_lost_ack(
         &mut self,
         from: NodeId,
         number: u64,
@@ -172,12 +176,14 @@ impl Store {
         let Some(rejoin) = &mut self.rejoin else {
             return;
         };
-        if rejoin.number != number || rejoin.is_known {
+        if rejoin.number != number || rejoin.is_acknowledged {
             return;
         }
+
+        // Copying starts only after every member has acknowledged the loss.
         rejoin.missing.retain(|(member, _)| *member != from);
         if rejoin.missing.is_empty() {
-            (rejoin.is_known, rejoin.missing) = (true, others);
+            (rejoin.is_acknowledged, rejoin.missing) = (true, others);
             (rejoin.due, rejoin.wait_ns) = (cx.now(), self.config.resend_after_ns);
             self.rejoin_if_due(cx);
         }
@@ -192,7 +198,7 @@ impl Store {
         cx: &mut Context<'_, Self>,
     ) {
         // One reservation for each page would soon exhaust the counters.
-        if self.returns.insert(from, number) != Some(number) {
+        if self.copy_nonces.insert(from, number) != Some(number) {
             self.replica.reserve(GAP, cx);
         }
 
@@ -214,10 +220,12 @@ impl Store {
         cx: &mut Context<'_, Self>,
     ) {
         let Some(mut rejoin) =
-            self.rejoin.take_if(|rejoin| rejoin.is_known && rejoin.number == number)
+            self.rejoin.take_if(|rejoin| rejoin.is_acknowledged && rejoin.number == number)
         else {
             return;
         };
+
+        // Ignore duplicate pages.
         let is_next = |&&mut (member, ref last): &&mut (NodeId, Option<Bytes>)| {
             member == from && registers.first().is_none_or(|(key, _)| last.as_ref() < Some(key))
         };
@@ -225,14 +233,15 @@ impl Store {
             self.rejoin = Some(rejoin);
             return;
         };
+
         let greatest = &mut rejoin.purges;
         greatest.entered = greatest.entered.max(purges.entered);
         greatest.dropped = greatest.dropped.max(purges.dropped);
         greatest.floor = greatest.floor.max(purges.floor);
 
         for (key, version) in registers {
-            let is_possible = self.config.is_possible(key, version);
-            if !is_possible || self.replica.store(key, version, cx) == Kept::Full {
+            let is_valid = self.config.is_valid(key, version);
+            if !is_valid || self.replica.store(key, version, cx) == StoreOutcome::Full {
                 // The version may be acknowledged, so the node must not participate without it.
                 let text = format_args!(
                     "the key \"{}\" of {from} does not fit this node's configuration: restart it with the members and limits of {from}",
@@ -252,6 +261,7 @@ impl Store {
         } else {
             rejoin.missing.retain(|(member, _)| *member != from);
         }
+
         if rejoin.missing.is_empty() {
             self.end_rejoin(rejoin.purges, cx);
         } else {
@@ -268,12 +278,12 @@ impl Store {
 
         self.replica.purges = purges;
         self.replica.persist_purges(Vec::new(), cx);
-        self.replica.stand(Standing::Member, cx);
+        self.replica.set_standing(Standing::Member, cx);
         self.changes = self.changes.saturating_add(1);
     }
 
     /// Detects storage loss: a peer has a version of this node that the node lacks.
-    pub(super) fn notice_lost_disk(
+    pub(super) fn detect_lost_disk(
         &mut self,
         peer: NodeId,
         key: &Bytes,
@@ -283,7 +293,7 @@ impl Store {
         let known = self.replica.timestamp(key).max(self.replica.purges.floor);
         let is_lost = version.timestamp.node == self.config.id() && version.timestamp > known;
         if is_lost {
-            self.replica.stand(Standing::DiskLost, cx);
+            self.replica.set_standing(Standing::DiskLost, cx);
             self.purge.due = None;
             let key = key.clone();
             cx.emit_early(Event::DiskLost { peer, key });

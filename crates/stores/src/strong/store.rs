@@ -28,7 +28,9 @@ use super::{
     Wanted,
 };
 use crate::purge::Purge;
-use crate::registers::{Kept, Members, Operations, Purges, Replica, Standing};
+use crate::registers::{
+    Members, Operations, Purges, Replica, Standing, StoreOutcome, store_accessors,
+};
 
 /// One node of the strong store: a replica, and the coordinator of its clients' operations.
 ///
@@ -59,34 +61,18 @@ pub struct Store {
     pub(super) operations: Operations<Phase, Answer>,
     pub(super) purge: Purge<Deleted>,
     /// The storage was lost, and the first step starts the rejoin.
-    is_returning: bool,
+    must_rejoin: bool,
     pub(super) rejoin: Option<Rejoin>,
     /// The nonce of each peer's latest announced rejoin.
-    pub(super) losses: SortedMap<NodeId, u64>,
+    pub(super) loss_nonces: SortedMap<NodeId, u64>,
     /// The nonce of each peer's latest rejoin for which this node has sent versions.
-    pub(super) returns: SortedMap<NodeId, u64>,
+    pub(super) copy_nonces: SortedMap<NodeId, u64>,
     pub(super) changes: u64,
     ignored: u64,
 }
 
 impl Store {
-    /// The configuration.
-    #[must_use]
-    pub const fn config(&self) -> &Config {
-        &self.config
-    }
-
-    /// The version that this node's replica holds. It may not be durable yet, and others may hold
-    /// greater ones. Clients read with a [`Request`].
-    #[must_use]
-    pub fn version(&self, key: &[u8]) -> Option<&Version> {
-        self.replica.versions.get(key)
-    }
-
-    /// All versions of this node's replica, by key.
-    pub fn versions(&self) -> impl ExactSizeIterator<Item = (&Bytes, &Version)> {
-        self.replica.versions.iter()
-    }
+    store_accessors!();
 
     /// The number of operations that wait for responses. It never exceeds `operations_max`.
     #[must_use]
@@ -111,12 +97,6 @@ impl Store {
     pub const fn purges(&self) -> Purges<Timestamp> {
         self.replica.purges
     }
-
-    /// The number of messages ignored because no correct member could have sent them.
-    #[must_use]
-    pub const fn ignored(&self) -> u64 {
-        self.ignored
-    }
 }
 
 impl Process for Store {
@@ -126,38 +106,42 @@ impl Process for Store {
     type Record = Record;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        if mem::take(&mut self.is_returning) {
+        if mem::take(&mut self.must_rejoin) {
             self.begin_rejoin(cx);
         }
         self.replica.start(cx);
         if self.replica.standing == Standing::Rejoining && self.rejoin.is_none() {
-            self.ask_for_versions(cx);
+            self.announce_disk_loss(cx);
         }
+
         match input {
-            input if self.replica.standing != Standing::Member => self.step_apart(input, cx),
+            input if self.replica.standing != Standing::Member => self.step_inactive(input, cx),
             Input::Start => self.schedule_purge(1, cx),
             Input::Message { from, message } => self.on_message(from, message, cx),
             Input::Request(request) => self.on_request(request, cx),
             Input::Durable(token) => {
                 self.replica.durable = self.replica.durable.max(token);
-                self.end_if_all_hold(cx);
+                self.try_complete_purge(cx);
             }
             Input::Wake => {
                 self.on_wake(cx);
                 self.purge_if_due(cx);
             }
         }
-        while let Some((number, answer)) = self.operations.own_answer(self.replica.durable) {
-            self.on_answer(self.config.own_place(), number, answer, cx);
+
+        while let Some((number, answer)) = self.operations.pop_local_response(self.replica.durable)
+        {
+            self.on_response(self.config.own_index(), number, answer, cx);
         }
         if self.replica.standing == Standing::DiskLost {
             for number in self.operations.numbers() {
                 self.give_up(number, Refusal::DiskLost, cx);
             }
         }
+
         self.replica.checkpoint_if_due(&self.config, cx);
         let waiting = self.operations.waiting_len();
-        debug_assert_eq!(self.operations.len(), waiting, "a client waits for each");
+        debug_assert_eq!(self.operations.len(), waiting, "each operation has a waiting client");
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -170,10 +154,10 @@ impl Process for Store {
     }
 }
 
-/// The replica.
+/// The replica role.
 impl Store {
     /// Handles an input while the node does not participate.
-    fn step_apart(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+    fn step_inactive(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
             Input::Request(request) => {
                 let refusal = match self.replica.standing {
@@ -183,7 +167,7 @@ impl Store {
                 cx.emit_early(Event::Refused { request, refusal });
             }
             Input::Message { from, message } => match message {
-                Message::DiskLostHeard { number } => self.on_disk_lost_heard(from, number, cx),
+                Message::DiskLostHeard { number } => self.on_disk_lost_ack(from, number, cx),
                 Message::Versions { number, registers, has_more, purges } => {
                     self.on_versions(from, number, &registers, (has_more, purges), cx)
                 }
@@ -193,36 +177,41 @@ impl Store {
             Input::Wake => self.rejoin_if_due(cx),
             Input::Start => {}
         }
+
+        // The rejoin may have completed in this step.
         if self.replica.standing == Standing::Member {
             self.schedule_purge(1, cx);
         }
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Self>) {
-        let place = self.config.place(from);
-        let Some(place) = place.filter(|_| from != self.config.id()) else {
+        let index = self.config.index_of(from);
+        let Some(index) = index.filter(|_| from != self.config.id()) else {
             return self.ignore();
         };
+
         // One huge counter would otherwise exhaust the key's timestamps.
         if !message.is_in_range() {
             return self.ignore();
         }
+
         let (operation, answer) = match message {
             Message::Reply { operation, answer } => {
-                // An operation of a former incarnation, for which no client waits.
+                // No client waits for an operation of an earlier incarnation.
                 if operation.incarnation != self.replica.incarnation {
                     return;
                 }
+
                 let number = operation.number;
                 if let Answer::Version(version) = &answer
                     && let Some(operation) = self.operations.get(number)
                 {
                     let key = operation.request.key().clone();
-                    if self.notice_lost_disk(from, &key, version, cx) {
+                    if self.detect_lost_disk(from, &key, version, cx) {
                         return;
                     }
                 }
-                return self.on_answer(place, number, answer, cx);
+                return self.on_response(index, number, answer, cx);
             }
             Message::Query { operation, key, wanted } => {
                 if key.len() > self.config.limits.key_bytes_max {
@@ -250,7 +239,7 @@ impl Store {
                 return self.on_purge_end(from, purge, &places, cx);
             }
             Message::DiskLost { number } => {
-                return self.on_disk_lost((place, from), number, cx);
+                return self.on_disk_lost((index, from), number, cx);
             }
             Message::Copy { number, after } => {
                 return self.on_copy(from, number, after.as_ref(), cx);
@@ -258,6 +247,7 @@ impl Store {
             // A late response to a completed rejoin.
             Message::DiskLostHeard { .. } | Message::Versions { .. } => return,
         };
+
         // The reply waits for the disk, so the state that it reports survives a crash.
         if weakness("abd-replica-answers-before-durable") {
             return cx.send_early(from, Message::Reply { operation, answer });
@@ -272,15 +262,16 @@ impl Store {
         (key, version): (&Bytes, &Version),
         cx: &mut Context<'_, Self>,
     ) -> Option<Answer> {
-        // It could bring back a key that this replica has dropped since. Its sender asks again.
+        // An update from before the last purge could resurrect a purged key. Its sender will retry.
         if purge < self.replica.purges.dropped {
             return None;
         }
-        let is_possible = self.config.is_possible(key, version);
-        if is_possible && self.notice_lost_disk(from, key, version, cx) {
+
+        let is_valid = self.config.is_valid(key, version);
+        if is_valid && self.detect_lost_disk(from, key, version, cx) {
             return None;
         }
-        let answer = is_possible.then(|| self.keep(key, version, cx)).flatten();
+        let answer = is_valid.then(|| self.store_version(key, version, cx)).flatten();
         if answer.is_none() {
             self.ignore();
         }
@@ -298,73 +289,78 @@ impl Store {
         }
     }
 
-    /// Stores a version. `None`: another value has its timestamp.
-    fn keep(
+    /// Stores a version. Returns `None` if a different value has the same timestamp.
+    fn store_version(
         &mut self,
         key: &Bytes,
         version: &Version,
         cx: &mut Context<'_, Self>,
     ) -> Option<Answer> {
         match self.replica.store(key, version, cx) {
-            Kept::Now => {
+            StoreOutcome::New => {
                 self.changes = self.changes.saturating_add(1);
                 Some(Answer::Stored)
             }
-            Kept::Before => Some(Answer::Stored),
-            Kept::Full => Some(Answer::Full),
-            Kept::Conflict => None,
+            StoreOutcome::AlreadyHeld => Some(Answer::Stored),
+            StoreOutcome::Full => Some(Answer::Full),
+            StoreOutcome::Conflict => None,
         }
-    }
-
-    pub(super) const fn ignore(&mut self) {
-        self.ignored = self.ignored.saturating_add(1);
     }
 }
 
-/// The operations.
+/// The coordinator role.
 impl Store {
     fn on_request(&mut self, request: Request, cx: &mut Context<'_, Self>) {
         let versions = &self.replica.versions;
         if let Some(refusal) = self.operations.refusal(&request, &self.config, versions) {
             return cx.emit_early(Event::Refused { request, refusal });
         }
+
         let answer = self.look_up(request.key(), wanted(&request));
-        let operation = Operation::new(request, Phase::Query, self.replica.born);
+        let operation = Operation::new(request, Phase::Query, self.replica.incarnation_token);
         let number = self.operations.begin(operation, cx.now(), &self.config);
-        self.operations.answer_when_durable(cx.last_token(), number, answer);
-        self.ask(number, cx);
+        self.operations.respond_when_durable(cx.last_token(), number, answer);
+        self.send_requests(number, cx);
     }
 
-    /// Counts a response if it belongs to the present phase of its operation.
-    fn on_answer(&mut self, place: usize, number: u64, answer: Answer, cx: &mut Context<'_, Self>) {
+    /// Counts a response if it belongs to the current phase of its operation.
+    fn on_response(
+        &mut self,
+        index: usize,
+        number: u64,
+        answer: Answer,
+        cx: &mut Context<'_, Self>,
+    ) {
         let Some(operation) = self.operations.get_mut(number) else {
             return;
         };
+
         match (operation.state, answer) {
             (Phase::Query, Answer::Timestamp { timestamp, has_room })
                 if wanted(&operation.request) == Wanted::Timestamp
-                    && (self.config.is_possible_timestamp(timestamp)
+                    && (self.config.is_valid_timestamp(timestamp)
                         || is_raised_floor(timestamp)) =>
             {
-                operation.hear_timestamp(place, timestamp, has_room);
+                operation.record_timestamp(index, timestamp, has_room);
             }
             (Phase::Query, Answer::Version(version))
                 if wanted(&operation.request) == Wanted::Version
                     && (version == Version::default()
-                        || self.config.is_possible(operation.request.key(), &version)) =>
+                        || self.config.is_valid(operation.request.key(), &version)) =>
             {
-                operation.hear_version(place, version);
+                operation.record_version(index, version);
             }
-            (Phase::Update, Answer::Stored) => operation.answered.insert(place),
+            (Phase::Update, Answer::Stored) => operation.responded.insert(index),
             (Phase::Update, Answer::Timestamp { .. } | Answer::Version(_))
                 if weakness("abd-answer-to-an-earlier-phase-counted") =>
             {
-                operation.answered.insert(place);
+                operation.responded.insert(index);
             }
-            (Phase::Update, Answer::Full) => operation.full.insert(place),
+            (Phase::Update, Answer::Full) => operation.full.insert(index),
             // The response belongs to the earlier phase, or does not match the request.
             _ => return,
         }
+
         self.advance(number, cx);
     }
 
@@ -373,32 +369,35 @@ impl Store {
         let (config, Some(operation)) = (&self.config, self.operations.get(number)) else {
             return;
         };
-        let Operation { answered, holders, .. } = *operation;
+
+        let Operation { responded, holders, .. } = *operation;
         if operation.state == Phase::Update {
-            if answered.is_write_quorum(config) {
-                self.end_done(number, cx);
-            } else if !operation.full.spares_a_write_quorum(config) {
+            if responded.is_write_quorum(config) {
+                self.complete(number, cx);
+            } else if !operation.full.leaves_write_quorum(config) {
                 self.give_up(number, Refusal::Full, cx);
             }
             return;
         }
+
         match &operation.request {
             Request::Write { .. } => {
-                let roomy = answered.without(operation.full);
-                if !operation.full.spares_a_write_quorum(config) {
+                let with_room = responded.without(operation.full);
+                if !operation.full.leaves_write_quorum(config) {
                     self.give_up(number, Refusal::Full, cx);
-                } else if answered.is_read_quorum(config) && roomy.is_write_quorum(config) {
+                } else if responded.is_read_quorum(config) && with_room.is_write_quorum(config) {
                     self.begin_write(number, cx);
                 }
             }
             Request::Read { .. } => {
-                if !answered.is_read_quorum(config) {
+                if !responded.is_read_quorum(config) {
                     return;
                 }
+
                 let is_unwritten = operation.best.timestamp == Timestamp::ZERO;
                 let is_held = !config.quorums.always_write_back && holders.is_write_quorum(config);
                 if is_unwritten || is_held || weakness("abd-read-without-write-back") {
-                    self.end_done(number, cx);
+                    self.complete(number, cx);
                 } else {
                     self.begin_write_back(number, cx);
                 }
@@ -414,6 +413,7 @@ impl Store {
             return;
         };
         let (key, value) = (key.clone(), value.clone());
+
         // The timestamp must also exceed this node's unreplicated writes, and those from before a
         // storage loss, which are below the floor.
         let own = self.replica.timestamp(&key).max(self.replica.purges.floor);
@@ -421,32 +421,39 @@ impl Store {
         let Some(timestamp) = highest.above(self.config.id()) else {
             return self.give_up(number, Refusal::TimestampsUsedUp, cx);
         };
+
         // Another new key may have taken the last free slot since the query.
         if !self.replica.versions.has_room(&key) {
             return self.give_up(number, Refusal::Full, cx);
         }
         let version = Version { timestamp, value };
-        let Some(Answer::Stored) = self.keep(&key, &version, cx) else {
+        let Some(Answer::Stored) = self.store_version(&key, &version, cx) else {
             return self.give_up(number, Refusal::Full, cx);
         };
+
         // No other node receives the timestamp before its record is durable.
         let gate = cx.last_token();
-        let gate =
-            if weakness("abd-timestamp-reused-after-restart") { self.replica.born } else { gate };
+        let gate = if weakness("abd-timestamp-reused-after-restart") {
+            self.replica.incarnation_token
+        } else {
+            gate
+        };
         self.begin_update(number, version, Members::NONE, gate, cx);
-        self.operations.answer_when_durable(gate, number, Answer::Stored);
-        self.ask(number, cx);
+        self.operations.respond_when_durable(gate, number, Answer::Stored);
+        self.send_requests(number, cx);
     }
 
     fn begin_write_back(&mut self, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get(number) else {
             return;
         };
+
         let (key, mut version) = (operation.request.key().clone(), operation.best.clone());
         let mut holders =
             if self.config.quorums.always_write_back { Members::NONE } else { operation.holders };
         // The version is durable at the replica that reported it, so it may be sent at once.
-        let mut gate = self.replica.born;
+        let mut gate = self.replica.incarnation_token;
+
         // Purges require that no message carries a version older than its sender's replica.
         if self.replica.purges.entered > 0
             && let Some(own) = self.replica.versions.get(&key)
@@ -454,13 +461,14 @@ impl Store {
         {
             (version, holders, gate) = (own.clone(), Members::NONE, cx.last_token());
         }
+
         self.begin_update(number, version.clone(), holders, gate, cx);
-        if !holders.contains(self.config.own_place())
-            && let Some(answer) = self.keep(&key, &version, cx)
+        if !holders.contains(self.config.own_index())
+            && let Some(answer) = self.store_version(&key, &version, cx)
         {
-            self.operations.answer_when_durable(cx.last_token(), number, answer);
+            self.operations.respond_when_durable(cx.last_token(), number, answer);
         }
-        self.ask(number, cx);
+        self.send_requests(number, cx);
     }
 
     fn begin_update(
@@ -474,19 +482,21 @@ impl Store {
         if let Some(operation) = self.operations.get_mut(number) {
             operation.begin_update(version, holders, gate);
         }
-        self.operations.wait_anew(number, cx.now(), &self.config);
+        self.operations.reset_backoff(number, cx.now(), &self.config);
     }
 
     /// Sends the request to every peer that has not responded in this phase.
-    pub(super) fn ask(&self, number: u64, cx: &mut Context<'_, Self>) {
+    pub(super) fn send_requests(&self, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get(number) else {
             return;
         };
+
         let name = self.replica.name(number);
-        for (place, to) in self.config.others() {
-            if operation.answered.contains(place) {
+        for (index, to) in self.config.others() {
+            if operation.responded.contains(index) {
                 continue;
             }
+
             let key = operation.request.key().clone();
             let message = match operation.state {
                 Phase::Query => {
@@ -501,18 +511,18 @@ impl Store {
     }
 
     fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
-        while let Some((number, is_over)) = self.operations.next_due(cx.now(), &self.config) {
-            if is_over {
+        while let Some((number, has_timed_out)) = self.operations.next_due(cx.now(), &self.config) {
+            if has_timed_out {
                 self.give_up(number, Refusal::NoQuorum, cx);
             } else {
-                self.ask(number, cx);
+                self.send_requests(number, cx);
             }
         }
     }
 
-    fn end_done(&mut self, number: u64, cx: &mut Context<'_, Self>) {
+    fn complete(&mut self, number: u64, cx: &mut Context<'_, Self>) {
         if let Some(operation) = self.operations.take(number) {
-            // Early: the version is durable at a write quorum, even if this node crashes.
+            // No need to wait for the local disk: the version is already durable at a write quorum.
             cx.emit_early(Event::done(operation.request, operation.best));
         }
     }
@@ -550,27 +560,31 @@ impl Recover for Store {
     fn recover(config: &Config, records: Vec<Stored<Record>>) -> Result<Self, RecoverError> {
         let has_records = !records.is_empty();
         let mut replica = Replica::recover(config, records)?;
+
         let is_lost = !has_records || replica.standing == Standing::DiskLost;
         // A crash may have kept only the first record of a rejoin.
-        let is_begun = replica.standing == Standing::Rejoining && replica.incarnation == 1;
-        let is_returning = config.quorums.replaces_lost_disk && is_lost || is_begun;
+        let is_interrupted = replica.standing == Standing::Rejoining && replica.incarnation == 1;
+        let must_rejoin = config.quorums.replaces_lost_disk && is_lost || is_interrupted;
+
+        // A node that is a write quorum by itself may have held the only copy of a version.
         let mut alone = Members::NONE;
-        alone.insert(config.own_place());
-        if is_returning && alone.is_write_quorum(config) {
+        alone.insert(config.own_index());
+        if must_rejoin && alone.is_write_quorum(config) {
             return Err(RecoverError::OnlyCopy);
         }
-        if is_returning {
+        if must_rejoin {
             replica.standing = Standing::Rejoining;
         }
+
         Ok(Self {
             config: config.clone(),
             replica,
             operations: Operations::new(),
             purge: Purge::default(),
-            is_returning,
+            must_rejoin,
             rejoin: None,
-            losses: SortedMap::new(),
-            returns: SortedMap::new(),
+            loss_nonces: SortedMap::new(),
+            copy_nonces: SortedMap::new(),
             changes: 0,
             ignored: 0,
         })

@@ -1,5 +1,5 @@
-//! What a user's own event loop relies on: its size limit is kept, and its log file is accepted in
-//! the order in which it was written.
+//! Support for custom event loops: the stores respect the loop's message size limit, and recover
+//! from an append-only log file.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -19,7 +19,7 @@ const ID: RequestId = RequestId(1);
 /// The payload of one Ethernet frame.
 pub(crate) const BYTES_MAX: usize = 1_400;
 
-/// A process that is fitted to [`BYTES_MAX`] at every start.
+/// A wrapper that calls `Process::fit` with [`BYTES_MAX`] at every start.
 pub(crate) struct Fitted<P>(pub(crate) P);
 
 impl<P: Process> Process for Fitted<P> {
@@ -36,6 +36,7 @@ impl<P: Process> Process for Fitted<P> {
             Input::Durable(token) => Input::Durable(token),
             Input::Wake => Input::Wake,
         };
+
         let mut effects = Effects::new();
         cx.nested(&mut effects, |cx| self.0.step(input, cx));
         effects.drain().for_each(|effect| cx.forward(effect));
@@ -83,8 +84,8 @@ where
     Cluster::new(NODES, config).with_monitor(Files(BTreeMap::new())).start().unwrap()
 }
 
-/// Recovers the first node from its file, with every possible number of replaced records deleted.
-/// Each result must equal the one from the order of our environments.
+/// Recovers the first node from its file, with every possible number of obsolete records deleted.
+/// Each result must equal a recovery from the test cluster's own disk.
 fn check_log_order<P>(cluster: &Network<P>)
 where
     P: Recover<Record: Clone> + Debug + PartialEq,
@@ -120,7 +121,7 @@ fn put(key: &str, bytes: usize) -> eventual::Request {
 }
 
 /// Runs a request, and returns its last event.
-fn ask<P>(cluster: &mut Network<P>, node: NodeId, request: P::Request) -> P::Event
+fn call<P>(cluster: &mut Network<P>, node: NodeId, request: P::Request) -> P::Event
 where
     P: Recover<Message: Serialize, Record: Clone + Serialize>,
 {
@@ -129,7 +130,8 @@ where
     cluster.take_events(node).pop().unwrap()
 }
 
-/// Checkpoints in one record come first, and paged ones when the state has grown.
+/// Runs writes and restarts on a register store. The state grows, so that both single-record and
+/// paged checkpoints occur.
 fn check_registers<P>(config: impl FnMut(NodeId) -> P::Config)
 where
     P: Recover<Request = registers::Request, Event = registers::Event, Record = registers::Record>,
@@ -139,8 +141,9 @@ where
     for step in 0..60 {
         let key = format!("key {}", step % (1 + step / 8));
         let bytes = (step % 7 != 6).then_some(step * 20);
-        let event = ask(&mut cluster, NODES[step % 3], write(&key, bytes));
+        let event = call(&mut cluster, NODES[step % 3], write(&key, bytes));
         assert!(matches!(event, registers::Event::Written { .. }), "{event:?}");
+
         cluster.run(Duration::from_millis(step as u64 / 40 * 200)).unwrap();
         if step % 9 == 8 {
             cluster.crash(NODES[0], 0).unwrap();
@@ -148,21 +151,23 @@ where
         }
         check_log_order(&cluster);
     }
+
     let file = &cluster.monitor.0[&NODES[0]];
     assert!(file.iter().any(|it| matches!(it.record, registers::Record::Checkpoint { .. })));
     assert!(file.iter().any(|it| matches!(it.record, registers::Record::Closing { .. })));
 
     let bytes_max = BYTES_MAX - 64 - 1;
-    let event = ask(&mut cluster, NODES[0], write("x", Some(bytes_max)));
+    let event = call(&mut cluster, NODES[0], write("x", Some(bytes_max)));
     assert!(matches!(event, registers::Event::Written { .. }), "{event:?}");
+
     let request = write("x", Some(bytes_max + 1));
     let refusal = registers::Refusal::ValueTooLong { bytes_max };
     let refused = registers::Event::Refused { request: request.clone(), refusal };
-    assert_eq!(ask(&mut cluster, NODES[0], request), refused);
+    assert_eq!(call(&mut cluster, NODES[0], request), refused);
 }
 
 #[test]
-fn the_strong_store_keeps_the_limit_and_recovers_in_log_order() {
+fn strong_store_respects_limit_and_recovers() {
     check_registers::<strong::Store>(|id| {
         let config = strong_config(id).checkpoint_bytes_min(0);
         config.purge_interval(Duration::from_millis(300)).unwrap()
@@ -170,18 +175,19 @@ fn the_strong_store_keeps_the_limit_and_recovers_in_log_order() {
 }
 
 #[test]
-fn the_partial_store_keeps_the_limit_and_recovers_in_log_order() {
+fn partial_store_respects_limit_and_recovers() {
     check_registers::<partial::Store>(|id| {
         partial::Config::new(id, NODES, 2, 2).unwrap().checkpoint_bytes_min(0)
     });
 }
 
 #[test]
-fn the_eventual_store_recovers_in_log_order() {
+fn eventual_store_recovers_in_log_order() {
     let mut cluster = start::<EventualStore>(|id| {
         let config = eventual_config(id).checkpoint_changes(3).unwrap();
         config.purge_interval(Duration::from_millis(300)).unwrap()
     });
+
     for step in 0..60 {
         let (node, key) = (NODES[step % 3], format!("key {}", step % (1 + step / 6)));
         let held = cluster.process(node).unwrap().0.versions(key.as_bytes());
@@ -192,21 +198,23 @@ fn the_eventual_store_recovers_in_log_order() {
             6 => eventual::Request::Delete { id: ID, key, context },
             _ => eventual::Request::Put { id: ID, key, value: vec![7; step * 3].into(), context },
         };
-        let event = ask(&mut cluster, node, request);
+
+        let event = call(&mut cluster, node, request);
         assert!(matches!(event, eventual::Event::Done { .. }), "{event:?}");
         cluster.run(Duration::from_millis(step as u64 / 40 * 200)).unwrap();
         check_log_order(&cluster);
     }
+
     let file = &cluster.monitor.0[&NODES[0]];
     assert!(file[1..].iter().any(|it| matches!(it.record, eventual::Record::Checkpoint { .. })));
     assert!(file.iter().any(|it| matches!(it.record, eventual::Record::Closing { .. })));
     assert!(cluster.process(NODES[0]).unwrap().0.purges().dropped > 0);
 }
 
-/// The limit that the eventual store names when it rejects this request.
+/// The limit that the eventual store reports when it rejects this request.
 fn limit_of(cluster: &mut Network<EventualStore>, request: eventual::Request) -> usize {
     use eventual::Refusal::{KeyTooLong, ValueTooLong};
-    match ask(cluster, NODES[0], request) {
+    match call(cluster, NODES[0], request) {
         eventual::Event::Refused {
             refusal: KeyTooLong { bytes_max } | ValueTooLong { bytes_max },
             ..
@@ -216,14 +224,14 @@ fn limit_of(cluster: &mut Network<EventualStore>, request: eventual::Request) ->
 }
 
 #[test]
-fn the_eventual_store_repairs_the_largest_keys_and_siblings_within_the_limit() {
+fn eventual_repair_respects_size_limit() {
     let mut cluster = start::<EventualStore>(eventual_config);
     let key_bytes = limit_of(&mut cluster, put(&"k".repeat(1_000), 1));
     let value_bytes = limit_of(&mut cluster, put("k", BYTES_MAX));
     assert!(key_bytes > 200 && value_bytes > 200, "{key_bytes}, {value_bytes}");
 
-    // All members write some of the same keys. Short keys with small values travel in pages, and
-    // meet large siblings at their receiver.
+    // All members write some of the same keys. Short keys with small values are batched in pages,
+    // and merge with large siblings at the receiver.
     for (a, b) in [(0, 1), (0, 2), (1, 2)] {
         cluster.cut(NODES[a], NODES[b]);
     }
@@ -232,7 +240,7 @@ fn the_eventual_store_repairs_the_largest_keys_and_siblings_within_the_limit() {
             let long = put(&format!("{number:0key_bytes$}"), value_bytes);
             let short = put(&format!("s{number}"), if index == 0 { 1 } else { value_bytes });
             for request in [long, short] {
-                assert!(matches!(ask(&mut cluster, node, request), eventual::Event::Done { .. }));
+                assert!(matches!(call(&mut cluster, node, request), eventual::Event::Done { .. }));
             }
         }
     }
@@ -245,7 +253,7 @@ fn the_eventual_store_repairs_the_largest_keys_and_siblings_within_the_limit() {
 }
 
 #[test]
-fn a_limit_that_cannot_be_kept_is_an_error() {
+fn fit_rejects_unsatisfiable_limit() {
     let strong = |config: &strong::Config| strong::Store::recover(config, vec![]).unwrap();
     let eventual = |config: &eventual::Config| EventualStore::recover(config, vec![]).unwrap();
     let limit = |result: Result<(), transport::LimitError>| result.err().map(|error| error.limit);
@@ -268,7 +276,7 @@ fn a_limit_that_cannot_be_kept_is_an_error() {
 }
 
 #[test]
-fn a_stored_value_that_cannot_be_sent_is_an_error() {
+fn fit_rejects_oversized_stored_value() {
     let mut cluster = Cluster::<EventualStore>::new(NODES, eventual_config).start().unwrap();
     cluster.request(NODES[0], put("x", 5_000)).unwrap();
     let mut store = cluster.process(NODES[0]).unwrap().clone();

@@ -1,14 +1,14 @@
 //! The eventual store: merge laws, regressions, random schedules, invalid input, recovery and cost.
 
 mod allocations;
-mod compare;
-mod hostile;
+mod anti_entropy;
+mod harness;
+mod invalid_input;
+mod invariant_checker;
 mod laws;
-mod ledger;
 mod purges;
 mod recovery;
+mod regressions;
 mod requests;
 #[cfg(feature = "serde")]
 mod serde;
-mod traps;
-mod world;

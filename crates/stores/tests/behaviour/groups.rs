@@ -18,25 +18,27 @@ where
     let (ours, other) = (GroupId(1), GroupId(2));
     let config = |id| Config::new([ours, other].map(|group| (group, config(id))));
     let mut cluster = Cluster::<Groups<P>>::new(MEMBERS, config).start().unwrap();
-    let mut ask = |group, request| {
+
+    let mut call = |group, request| {
         let request = groups::Request::Ask { group, request };
         cluster.request(MEMBERS[0], request).unwrap();
         cluster.settle().unwrap();
         cluster.partition(&[MEMBERS[1]]);
         match cluster.take_events(MEMBERS[0]).pop() {
-            Some(groups::Event::Told { group: of, event }) if of == group => Some(event),
+            Some(groups::Event::Told { group: source, event }) if source == group => Some(event),
             _ => None,
         }
     };
+
     let (id, key) = (RequestId(1), "x".into());
     let value = Some("b".into());
-    assert!(ask(other, Request::Write { id, key, value }).is_some());
+    assert!(call(other, Request::Write { id, key, value }).is_some());
     let (id, key) = (RequestId(2), "x".into());
-    ask(ours, Request::Read { id, key })
+    call(ours, Request::Read { id, key })
 }
 
 #[test]
-fn a_store_answers_although_another_one_has_written() {
+fn read_does_not_wait_for_other_group() {
     let quorums = QuorumSystem::majority(MEMBERS).unwrap();
     let strong = |id| strong::Config::new(id, quorums.clone()).unwrap();
     let partial = |id| partial::Config::new(id, MEMBERS, 2, 2).unwrap();

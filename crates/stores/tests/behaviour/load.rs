@@ -1,4 +1,5 @@
-//! Periodic duties under continuing writes: checkpoints end, and anti-entropy reaches every key.
+//! Background work under sustained writes: checkpoints complete, and anti-entropy reaches every
+//! key.
 
 use std::time::Duration;
 
@@ -66,6 +67,7 @@ fn ascending_writes_do_not_starve_repair() {
         if round == 20 {
             replicas.put_unsent(0, "early");
         }
+
         replicas.hop(|replicas| {
             for index in 0..40 {
                 replicas.put(index % 2, &format!("log {round:03} {index:02}"), "x");
@@ -80,7 +82,7 @@ fn ascending_writes_do_not_starve_repair() {
 
 /// The first keys always differ, and comparing them takes longer than a partner's turn.
 #[test]
-fn interrupted_exchanges_reach_the_last_key() {
+fn interrupted_exchanges_reach_last_key() {
     let mut replicas = Replicas::new(2, |config| config.page_bytes_max(1).unwrap());
     (0..100).for_each(|index| replicas.put_unsent(0, &format!("busy {index:02}")));
     replicas.put_unsent(0, "last");
@@ -108,6 +110,7 @@ fn oversized_writes_do_not_starve_repair() {
         if round == 5 {
             replicas.put_unsent(2, "early");
         }
+
         // The write arrives before anything else, also when a pause has just ended.
         replicas.put(0, &format!("log {round:03}"), "too long");
         replicas.0.wire.rotate_right(2);
@@ -119,7 +122,7 @@ fn oversized_writes_do_not_starve_repair() {
     panic!("the lost write was never repaired");
 }
 
-/// Writes 400 ascending keys, eight for each fsync, and checks that checkpoints keep ending.
+/// Writes 400 ascending keys, eight for each fsync, and checks that checkpoints keep completing.
 fn check_checkpoints<P: Recover>(config: &P::Config, write: impl Fn(u64, &str) -> P::Request)
 where
     P::Config: Clone,

@@ -1,8 +1,8 @@
 //! The partial store: rules, random schedules, invalid input and serialization.
 
-mod world;
+mod harness;
 
-mod hostile;
+mod invalid_input;
 mod random;
 mod rules;
 #[cfg(feature = "serde")]

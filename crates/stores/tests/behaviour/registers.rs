@@ -2,7 +2,7 @@
 //!
 //! It checks that every request completes once, on the node that received it. Each store's monitor
 //! checks its other guarantees.
-#![allow(dead_code, reason = "each test program uses its own part")]
+#![allow(dead_code, reason = "each test binary uses a subset")]
 
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
@@ -13,19 +13,19 @@ use stores::registers::{Event, OperationName, Record, Request, Timestamp, Versio
 use transport::cluster::{Cluster, Monitor, Nodes};
 use transport::{Bytes, Choose, Ends, Envelope, Input, NodeId, Recover, RequestId, Seeded, Stored};
 
-/// Draws what tests need.
-pub(crate) trait Draw: Choose {
+/// Generators of random test input.
+pub(crate) trait Generate: Choose {
     fn below(&mut self, n: usize) -> usize {
         self.choose(n as u64) as usize
     }
 
-    /// One that members give out, or not.
+    /// A boundary value for a counter, which may be out of range.
     fn counter(&mut self) -> u64 {
         let last = Timestamp::COUNTER_MAX;
         [0, 1, 2, last - 1, last, last + 1, u64::MAX][self.below(7)]
     }
 
-    /// One that a member could have sent, or not.
+    /// A version that may be invalid.
     fn version(&mut self) -> Version {
         let timestamp =
             Timestamp { counter: self.counter(), node: NodeId([0, 1, 2, 7][self.below(4)]) };
@@ -33,26 +33,26 @@ pub(crate) trait Draw: Choose {
         Version { timestamp, value }
     }
 
-    /// What a message may ask about, and in whose name.
-    fn question(&mut self) -> (OperationName, Bytes) {
+    /// An operation ID and a key, either of which may be invalid.
+    fn operation_and_key(&mut self) -> (OperationName, Bytes) {
         let operation = OperationName { incarnation: self.counter(), number: self.counter() };
         let long = Bytes::from(vec![b'k'; 2_000]);
         (operation, ["x".into(), "y".into(), long][self.below(3)].clone())
     }
 }
 
-impl Draw for Seeded {}
+impl Generate for Seeded {}
 
 /// The clients, and the store's monitor.
 pub(crate) struct Clients<P> {
-    /// The requests whose clients wait, and whom they asked.
+    /// Pending requests, each with the node that received it.
     pub(crate) open: BTreeMap<RequestId, (NodeId, OperationId)>,
     pub(crate) events: BTreeMap<RequestId, Event>,
-    /// The events that end no request.
-    pub(crate) reports: Vec<(NodeId, Event)>,
+    /// Events that do not complete a request.
+    pub(crate) warnings: Vec<(NodeId, Event)>,
     pub(crate) recorder: Recorder<KvInput, KvOutput>,
     pub(crate) messages_sent: usize,
-    pub(crate) promises: P,
+    pub(crate) checks: P,
 }
 
 impl<S, P> Monitor<S> for Clients<P>
@@ -61,22 +61,24 @@ where
     P: Monitor<S>,
 {
     fn stepped(&mut self, node: NodeId, nodes: &Nodes<S>) {
-        self.promises.stepped(node, nodes);
+        self.checks.stepped(node, nodes);
     }
 
     fn sent(&mut self, envelope: &Envelope<S::Message>, nodes: &Nodes<S>) {
         self.messages_sent += 1;
-        self.promises.sent(envelope, nodes);
+        self.checks.sent(envelope, nodes);
     }
 
     fn emitted(&mut self, node: NodeId, event: &Event, nodes: &Nodes<S>) {
-        self.promises.emitted(node, event, nodes);
+        self.checks.emitted(node, event, nodes);
         let Some(request) = event.ends() else {
-            self.reports.push((node, event.clone()));
+            self.warnings.push((node, event.clone()));
             return;
         };
-        let (holder, operation) = self.open.remove(&request).expect("a request ends once");
-        assert_eq!(holder, node, "a request ends where it was asked");
+
+        let (holder, operation) =
+            self.open.remove(&request).expect("a request completes only once");
+        assert_eq!(holder, node, "a request completes on the node that received it");
         match event {
             Event::Read { version, .. } => {
                 let value = version.value.as_ref();
@@ -87,17 +89,17 @@ where
             Event::Written { .. } => self.recorder.ok(operation, KvOutput::Done, 0).unwrap(),
             Event::Refused { .. } => self.recorder.fail(operation, 0).unwrap(),
             Event::Unknown { .. } => self.recorder.info(operation, 0).unwrap(),
-            Event::DiskLost { .. } => unreachable!("it ends no request"),
+            Event::DiskLost { .. } => unreachable!("this event completes no request"),
         }
         self.events.insert(request, event.clone());
     }
 
     fn synced(&mut self, node: NodeId, stored: &Stored<Record>) {
-        self.promises.synced(node, stored);
+        self.checks.synced(node, stored);
     }
 
     fn crashed(&mut self, node: NodeId, nodes: &Nodes<S>) {
-        self.promises.crashed(node, nodes);
+        self.checks.crashed(node, nodes);
         let recorder = &mut self.recorder;
         self.open.retain(|_, &mut (holder, operation)| {
             if holder == node {
@@ -117,10 +119,10 @@ pub(crate) fn version(counter: u64, node: u32, text: &[u8]) -> Version {
     Version { timestamp: Timestamp { counter, node }, value: Some(text.into()) }
 }
 
-/// A cluster whose verbs take short names, and panic where they cannot be done.
-pub(crate) struct World<S: Recover, P>(Cluster<S, Clients<P>>);
+/// A [`Cluster`] with convenience methods that take plain node numbers and panic on errors.
+pub(crate) struct TestCluster<S: Recover, P>(Cluster<S, Clients<P>>);
 
-impl<S: Recover, P> Deref for World<S, P> {
+impl<S: Recover, P> Deref for TestCluster<S, P> {
     type Target = Cluster<S, Clients<P>>;
 
     fn deref(&self) -> &Self::Target {
@@ -128,23 +130,27 @@ impl<S: Recover, P> Deref for World<S, P> {
     }
 }
 
-impl<S: Recover, P> DerefMut for World<S, P> {
+impl<S: Recover, P> DerefMut for TestCluster<S, P> {
     fn deref_mut(&mut self) -> &mut Self::Target {
         &mut self.0
     }
 }
 
-impl<S, P> World<S, P>
+impl<S, P> TestCluster<S, P>
 where
     S: Recover<Request = Request, Event = Event, Record = Record>,
     P: Default + Monitor<S>,
 {
-    /// The nodes from 0 to `size`, all started.
-    pub(crate) fn of(size: u32, seed: u64, config: impl FnMut(NodeId) -> S::Config) -> Self {
+    /// Starts the nodes `0..size`.
+    pub(crate) fn with_config(
+        size: u32,
+        seed: u64,
+        config: impl FnMut(NodeId) -> S::Config,
+    ) -> Self {
         Self::with_disks(size, seed, config, &[])
     }
 
-    /// The same with these records on each disk.
+    /// Starts the nodes `0..size`, with these records on each disk.
     pub(crate) fn with_disks(
         size: u32,
         seed: u64,
@@ -154,11 +160,12 @@ where
         let clients = Clients {
             open: BTreeMap::new(),
             events: BTreeMap::new(),
-            reports: Vec::new(),
+            warnings: Vec::new(),
             recorder: Recorder::new(),
             messages_sent: 0,
-            promises: P::default(),
+            checks: P::default(),
         };
+
         let cluster = Cluster::new((0..size).map(NodeId), config).with_seed(seed);
         let mut cluster = cluster.with_monitor(clients);
         for id in (0..size).filter(|_| !records.is_empty()) {
@@ -183,7 +190,7 @@ where
         self.0.restart(NodeId(id)).unwrap();
     }
 
-    /// The process dies. The disk keeps what is durable, and the first `keep` of the other records.
+    /// Crashes a node. Its disk keeps the durable records, and the first `keep` unsynced ones.
     pub(crate) fn crash(&mut self, id: u32, keep: usize) {
         self.0.crash(NodeId(id), keep).unwrap();
     }
@@ -194,20 +201,20 @@ where
 
     pub(crate) fn read(&mut self, id: u32, key: &str) -> RequestId {
         let request = |request| Request::Read { id: request, key: key.into() };
-        self.ask(id, KvInput::get(key), request)
+        self.submit(id, KvInput::get(key), request)
     }
 
     pub(crate) fn write(&mut self, id: u32, key: &str, text: &str) -> RequestId {
         let request = |request| Request::Write { id: request, key: key.into(), value: value(text) };
-        self.ask(id, KvInput::put(key, text), request)
+        self.submit(id, KvInput::put(key, text), request)
     }
 
     pub(crate) fn delete(&mut self, id: u32, key: &str) -> RequestId {
         let request = |request| Request::Write { id: request, key: key.into(), value: None };
-        self.ask(id, KvInput::delete(key), request)
+        self.submit(id, KvInput::delete(key), request)
     }
 
-    fn ask(
+    fn submit(
         &mut self,
         id: u32,
         input: KvInput,
@@ -215,42 +222,42 @@ where
     ) -> RequestId {
         let clients = &mut self.monitor;
         let number = clients.recorder.operations().len() as u64;
-        // A client of its own for each request.
+        // Each request is a separate process in the history.
         let operation = clients.recorder.invoke(ProcessId(number), input, 0);
-        let (name, node) = (RequestId(number), NodeId(id));
-        clients.open.insert(name, (node, operation.unwrap()));
-        self.request(node, request(name)).unwrap();
-        name
+        let (request_id, node) = (RequestId(number), NodeId(id));
+        clients.open.insert(request_id, (node, operation.unwrap()));
+        self.request(node, request(request_id)).unwrap();
+        request_id
     }
 
-    pub(crate) fn deliver(&mut self, place: usize) {
-        self.0.deliver(place).unwrap();
+    pub(crate) fn deliver(&mut self, index: usize) {
+        self.0.deliver(index).unwrap();
     }
 
-    /// A message that nobody sent.
-    pub(crate) fn invent(&mut self, from: u32, to: u32, message: S::Message) {
+    /// Delivers a forged message.
+    pub(crate) fn inject(&mut self, from: u32, to: u32, message: S::Message) {
         let from = NodeId(from);
         let input = Input::Message { from, message };
         self.step(NodeId(to), input).unwrap();
     }
 
-    /// The first node is asked something, or time passes, or a message arrives that nobody sent.
-    pub(crate) fn harass(&mut self, random: &mut Seeded, any: fn(&mut Seeded) -> S::Message) {
+    /// Takes one random step at node 0: a client request, a clock advance, or a forged message.
+    pub(crate) fn fuzz_step(&mut self, random: &mut Seeded, any: fn(&mut Seeded) -> S::Message) {
         match random.below(6) {
             0 => drop(self.read(0, "x")),
             1 => drop(self.write(0, "x", "w")),
-            2 => self.pass_ms(1_000),
+            2 => self.advance_ms(1_000),
             _ => {
                 let from = random.below(5) as u32;
-                self.invent(from, 0, any(random));
+                self.inject(from, 0, any(random));
             }
         }
     }
 
-    /// Delivers every message on the wire, and every one that follows, for which this is true.
+    /// Delivers all matching messages, including those sent as a result.
     pub(crate) fn deliver_where(&mut self, wanted: impl Fn(&Envelope<S::Message>) -> bool) {
-        while let Some(place) = self.wire.iter().position(&wanted) {
-            self.deliver(place);
+        while let Some(index) = self.wire.iter().position(&wanted) {
+            self.deliver(index);
         }
     }
 
@@ -258,8 +265,8 @@ where
         self.deliver_all().unwrap();
     }
 
-    /// Lets time pass; whoever is due wakes. Nothing is delivered.
-    pub(crate) fn pass_ms(&mut self, millis: u64) {
+    /// Advances the clock and fires the due timers, without delivering messages.
+    pub(crate) fn advance_ms(&mut self, millis: u64) {
         let end = self.now() + Duration::from_millis(millis);
         loop {
             let nodes = self.nodes().iter();
@@ -269,15 +276,16 @@ where
             };
             self.wake(id).unwrap();
         }
+
         let rest = end.since(self.now());
         self.advance(rest);
     }
 
     pub(crate) fn event(&self, request: RequestId) -> &Event {
-        self.monitor.events.get(&request).expect("an answer")
+        self.monitor.events.get(&request).expect("the request has completed")
     }
 
-    pub(crate) fn is_open(&self, request: RequestId) -> bool {
+    pub(crate) fn is_pending(&self, request: RequestId) -> bool {
         self.monitor.open.contains_key(&request)
     }
 
@@ -285,8 +293,8 @@ where
         matches!(self.monitor.events.get(&request), Some(Event::Written { .. }))
     }
 
-    /// What a read found.
-    pub(crate) fn found(&self, request: RequestId) -> Version {
+    /// The version that a completed read returned.
+    pub(crate) fn read_result(&self, request: RequestId) -> Version {
         match self.event(request) {
             Event::Read { version, .. } => version.clone(),
             other => panic!("not a read value: {other:?}"),

@@ -5,7 +5,7 @@ use stores::{eventual, strong};
 use testkit::fixture::assert_unchanged;
 
 #[test]
-fn everything_that_the_first_release_wrote_opens_unchanged() {
+fn first_release_formats_are_unchanged() {
     let stored = include_str!("../data/stored-strong.txt");
     assert_unchanged::<strong::Message>("message", stored);
     assert_unchanged::<strong::Record>("record", stored);

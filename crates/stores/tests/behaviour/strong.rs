@@ -1,15 +1,15 @@
 //! The strong store: the papers' rules, regressions, limits, recovery, purges and storage loss.
 
-mod world;
+mod harness;
 
 mod allocations;
-mod hostile;
+mod invalid_input;
 mod limits;
 mod log;
 mod lost_disks;
 mod paper;
 mod purges;
+mod regressions;
 mod rejoin;
 #[cfg(feature = "serde")]
 mod serde;
-mod traps;

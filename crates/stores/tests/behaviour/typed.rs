@@ -2,6 +2,7 @@
 
 mod contexts;
 mod deletes;
+mod harness;
 mod merged;
 mod oversized;
 mod random;
@@ -11,4 +12,3 @@ mod stability;
 mod updates;
 mod upgrade;
 mod wiped;
-mod world;

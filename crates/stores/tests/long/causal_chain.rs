@@ -1,4 +1,5 @@
-//! One session writes key after key at changing nodes, so each write depends on all earlier ones.
+//! Token size in a long causal chain: one session writes many keys at alternating nodes, so each
+//! write depends on all earlier ones.
 
 use stores::crdt::LwwRegister;
 use stores::eventual;
@@ -6,7 +7,7 @@ use stores::eventual::typed::{CrdtStore, Event, Request, Session};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId};
 
-/// The most keys that a token names. No time passes, so no timer helps.
+/// The largest number of keys in any token. The clock does not advance, so no timer fires.
 fn largest_token(keys: usize) -> usize {
     let nodes = [0, 1, 2].map(NodeId);
     let config = |id| eventual::Config::new(id, nodes).unwrap().keys_max(keys).unwrap().into();
@@ -31,12 +32,12 @@ fn largest_token(keys: usize) -> usize {
 }
 
 #[test]
-fn tokens_stay_small_in_a_chain_of_40_000_keys() {
+fn tokens_stay_small_over_40_000_keys() {
     assert_eq!(largest_token(40_000), 16);
 }
 
 #[test]
-#[ignore = "three replicas of a million keys need some gigabytes"]
-fn tokens_stay_small_in_a_chain_of_a_million_keys() {
+#[ignore = "three replicas of a million keys need several gigabytes"]
+fn tokens_stay_small_over_million_keys() {
     assert_eq!(largest_token(1_000_000), 16);
 }

@@ -8,21 +8,21 @@ mod causal_chain;
 #[cfg(feature = "codec")]
 mod merged_tokens;
 mod eventual {
-    #[path = "../../behaviour/eventual/world.rs"]
-    mod world;
+    #[path = "../../behaviour/eventual/harness.rs"]
+    mod harness;
 
     mod lagging;
     mod purges;
+    mod regressions;
     mod schedules;
-    mod traps;
 }
 mod short_lived;
 mod strong {
-    #[path = "../../behaviour/strong/world.rs"]
-    mod world;
+    #[path = "../../behaviour/strong/harness.rs"]
+    mod harness;
 
     mod exhaustive;
-    mod hostile;
+    mod invalid_input;
     mod random;
     mod rejoin;
 }

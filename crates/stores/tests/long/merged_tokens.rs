@@ -50,7 +50,7 @@ fn fan_out(cluster: &mut Stores, sent: &Session, keys: Range<u64>) -> Session {
 }
 
 #[test]
-fn token_of_50_000_stable_keys_comes_back_small() {
+fn token_with_50_000_stable_keys_shrinks() {
     for (waiting_max, attempts) in [(1, 1), (0, 3)] {
         let mut cluster = start(waiting_max);
         let mut merged = Session::new();
@@ -83,12 +83,12 @@ fn write_concurrently(keys: u64) {
 
 /// More keys than a node's cache of stable writes holds.
 #[test]
-fn concurrent_client_passes_140_000_keys() {
+fn merged_tokens_stay_small_over_140_000_keys() {
     write_concurrently(140_000);
 }
 
 #[test]
-#[ignore = "three replicas of a million keys need some gigabytes"]
-fn concurrent_client_passes_a_million_keys() {
+#[ignore = "three replicas of a million keys need several gigabytes"]
+fn merged_tokens_stay_small_over_million_keys() {
     write_concurrently(1_000_000);
 }

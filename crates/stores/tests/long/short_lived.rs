@@ -11,8 +11,8 @@ use transport::cluster::Cluster;
 use transport::{Bytes, NodeId, Recover, RequestId};
 
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
-/// Keys that live at the same time.
-const AT_ONCE: u64 = 1_000;
+/// The number of keys that are written and deleted in each round.
+const KEYS_PER_ROUND: u64 = 1_000;
 const PURGE_INTERVAL: Duration = Duration::from_millis(10);
 
 fn key(number: u64) -> Bytes {
@@ -27,30 +27,32 @@ fn resident_mib() -> Option<u64> {
     Some(kib / 1024)
 }
 
-/// Lets `live` write and delete the keys from a number on, and checks what is left after each
-/// round.
+/// In each round, calls `churn` with the first key number to write and delete. Then checks the
+/// table size, log length and memory.
 fn run<P: Recover<Record: Clone>>(
     mut cluster: Cluster<P>,
     keys: u64,
-    mut live: impl FnMut(&mut Cluster<P>, u64),
+    mut churn: impl FnMut(&mut Cluster<P>, u64),
     keys_held: impl Fn(&P) -> usize,
 ) {
     let (start, mut first_mib) = (Instant::now(), None);
-    let rounds = keys / AT_ONCE;
+    let rounds = keys / KEYS_PER_ROUND;
     for round in 0..rounds {
-        live(&mut cluster, round * AT_ONCE);
+        churn(&mut cluster, round * KEYS_PER_ROUND);
         cluster.run(5 * PURGE_INTERVAL).unwrap();
+
         for (id, node) in cluster.nodes() {
             let held = keys_held(node.process().unwrap());
-            assert!(held <= 2 * AT_ONCE as usize, "{id} holds {held} keys");
+            assert!(held <= 2 * KEYS_PER_ROUND as usize, "{id} holds {held} keys");
             let records = node.disk().durable().len();
             assert!(records < 100_000, "the log of {id} has {records} records");
         }
+
         if round % (rounds / 10).max(1) == 0 {
-            let (done, mib) = ((round + 1) * AT_ONCE, resident_mib());
+            let (done, mib) = ((round + 1) * KEYS_PER_ROUND, resident_mib());
             println!("{done} keys, {:?}, {mib:?} MiB", start.elapsed());
             let first = *first_mib.get_or_insert(mib);
-            assert!(mib <= first.map(|first| first + 64), "it grows");
+            assert!(mib <= first.map(|first| first + 64), "resident memory is growing");
         }
     }
     println!("{keys} keys, {:?}, {:?} MiB", start.elapsed(), resident_mib());
@@ -63,22 +65,25 @@ fn strong(keys: u64) {
         config.purge_interval(PURGE_INTERVAL).unwrap()
     };
     let cluster = Cluster::<strong::Store>::new(NODES, config).with_steps_max(u64::MAX);
-    let live = |cluster: &mut Cluster<strong::Store>, first: u64| {
+
+    let churn = |cluster: &mut Cluster<strong::Store>, first: u64| {
         for value in [Some("x".into()), None] {
-            for number in first..first + AT_ONCE {
+            for number in first..first + KEYS_PER_ROUND {
                 let (id, key, value) = (RequestId(number), key(number), value.clone());
                 let node = NODES[(number % 3) as usize];
                 let request = strong::Request::Write { id, key, value };
                 cluster.request(node, request).unwrap();
             }
             cluster.settle().unwrap();
+
             let events = NODES.map(|node| cluster.take_events(node));
             let mut written = events.iter().flatten();
             assert!(written.all(|event| matches!(event, strong::Event::Written { .. })));
-            assert_eq!(events.iter().flatten().count() as u64, AT_ONCE);
+            assert_eq!(events.iter().flatten().count() as u64, KEYS_PER_ROUND);
         }
     };
-    run(cluster.start().unwrap(), keys, live, |store| store.versions().len());
+
+    run(cluster.start().unwrap(), keys, churn, |store| store.versions().len());
 }
 
 fn eventual(keys: u64) {
@@ -87,8 +92,9 @@ fn eventual(keys: u64) {
         config.purge_interval(PURGE_INTERVAL).unwrap()
     };
     let cluster = Cluster::<eventual::EventualStore>::new(NODES, config).with_steps_max(u64::MAX);
-    let live = |cluster: &mut Cluster<eventual::EventualStore>, first: u64| {
-        for number in first..first + AT_ONCE {
+
+    let churn = |cluster: &mut Cluster<eventual::EventualStore>, first: u64| {
+        for number in first..first + KEYS_PER_ROUND {
             let node = NODES[(number % 3) as usize];
             let (id, key) = (RequestId(number), key(number));
             let put = eventual::Request::Put {
@@ -101,6 +107,7 @@ fn eventual(keys: u64) {
             let [eventual::Event::Done { reply, .. }] = &cluster.take_events(node)[..] else {
                 panic!("{key:?} is not written")
             };
+
             let context = reply.context();
             let delete = eventual::Request::Delete { id, key, context };
             cluster.request(node, delete).unwrap();
@@ -108,27 +115,28 @@ fn eventual(keys: u64) {
         }
         cluster.settle().unwrap();
     };
-    run(cluster.start().unwrap(), keys, live, |store| store.keys_len());
+
+    run(cluster.start().unwrap(), keys, churn, |store| store.keys_len());
 }
 
 #[test]
-fn short_lived_keys_of_the_strong_store_take_bounded_memory() {
+fn strong_store_memory_stays_bounded() {
     strong(20_000);
 }
 
 #[test]
-fn short_lived_keys_of_the_eventual_store_take_bounded_memory() {
+fn eventual_store_memory_stays_bounded() {
     eventual(20_000);
 }
 
 #[test]
 #[ignore = "takes minutes in a release build"]
-fn ten_million_short_lived_keys_of_the_strong_store() {
+fn strong_store_purges_ten_million_keys() {
     strong(10_000_000);
 }
 
 #[test]
 #[ignore = "takes minutes in a release build"]
-fn ten_million_short_lived_keys_of_the_eventual_store() {
+fn eventual_store_purges_ten_million_keys() {
     eventual(10_000_000);
 }

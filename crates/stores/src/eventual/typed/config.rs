@@ -4,14 +4,14 @@ use core::time::Duration;
 
 use transport::NodeId;
 
-use super::stability::Pace;
+use super::stability::QueryTiming;
 use crate::eventual::forms::Values;
 use crate::eventual::{self, ConfigError};
 
-/// How often a waiting request asks the peers within `wait_max`.
+/// How many times a waiting request queries the peers within `wait_max`.
 const ATTEMPTS: u32 = 8;
-/// The number of writes that are worth a round of confirmation. It is about the number of
-/// dependencies in the token of a busy session.
+/// The number of writes that triggers a confirmation round. The token of a busy session has about
+/// this many dependencies.
 const BATCH_WRITES: usize = 16;
 
 /// The configuration of one [`CrdtStore`](super::CrdtStore): an [`eventual::Config`], and the
@@ -69,14 +69,15 @@ impl Config {
         self
     }
 
-    /// Sets on how many keys a token may depend.
+    /// Sets the maximum number of keys that a token may depend on.
     #[must_use]
     pub const fn session_keys_max(mut self, keys_max: usize) -> Self {
         self.session_keys_max = keys_max;
         self
     }
 
-    /// Sets for how many of its latest keys a token keeps the [read context](super#read-contexts).
+    /// Sets the number of recent keys for which a token keeps the [read
+    /// context](super#read-contexts).
     #[must_use]
     pub const fn session_contexts_max(mut self, keys_max: usize) -> Self {
         self.session_contexts_max = keys_max;
@@ -91,13 +92,13 @@ impl Config {
         self.store.frame_bytes_max()
     }
 
-    /// The time after which a waiting request asks again.
+    /// The interval at which a waiting request is retried.
     pub(super) fn retry_interval(&self) -> Duration {
         (self.wait_max / ATTEMPTS).max(Duration::from_millis(1))
     }
 
-    pub(super) fn pace(&self) -> Pace {
-        Pace {
+    pub(super) fn timing(&self) -> QueryTiming {
+        QueryTiming {
             batch: BATCH_WRITES.min(self.session_keys_max / 2),
             delay: Duration::from_nanos(self.store.exchange_interval_ns) / ATTEMPTS,
             retry: self.retry_interval(),

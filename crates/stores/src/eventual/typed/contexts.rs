@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - A context covers everything that the session has read of its key and that still exists.
-//! - What the session has read of a key without a context is in the eviction log.
+//! - Reads of a key that has no context are recorded in the eviction log.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -23,7 +23,7 @@ pub(super) type Entry = (Bytes, ReadContext);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Contexts {
-    /// The latest last. The order only decides which are evicted, so `Eq` and `Hash` ignore it.
+    /// Oldest first. The order only affects eviction, so `Eq` and `Hash` ignore it.
     pub(super) entries: Vec<Entry>,
     pub(super) evictions: Evictions,
 }
@@ -41,7 +41,8 @@ impl Contexts {
     /// Replaces the context of a key, and evicts the oldest ones beyond the bounds.
     pub(super) fn record(&mut self, key: &Bytes, context: ReadContext, keys_max: usize) {
         // Concurrent requests with one token should log the same evictions, whatever their keys. So
-        // the excess of a merged token goes first, and the oldest context even if it is replaced.
+        // first evict the excess of a merged token, and evict the oldest context even if it is
+        // about to be replaced.
         self.evict(keys_max);
         if self.entries.first().is_some_and(|(oldest, _)| oldest == key) {
             self.evict(keys_max.saturating_sub(1));
@@ -63,7 +64,7 @@ impl Contexts {
         });
         let kept = fitting.count().max(1).min(keys_max);
 
-        // An empty context has read nothing that another one could miss.
+        // An empty context covers no updates, so its eviction need not be logged.
         let evicted = self.entries.drain(..self.entries.len().saturating_sub(kept));
         let evicted = evicted.filter(|(_, context)| !context.is_empty());
         self.evictions.extend(evicted.map(|(key, context)| Eviction::of(&key, &context)));
@@ -77,8 +78,8 @@ impl Contexts {
         self.entries.is_empty() && self.evictions.is_empty()
     }
 
-    /// The contexts that may miss something that `other` has read and evicted.
-    fn stale_beside(&self, other: &Self) -> BTreeMap<&Bytes, Eviction> {
+    /// The contexts that may be stale, because `other` may have evicted a later one for the key.
+    fn stale_relative_to(&self, other: &Self) -> BTreeMap<&Bytes, Eviction> {
         let unknown = other.evictions.unknown_to(&self.evictions);
         if unknown.is_empty() {
             return BTreeMap::new();
@@ -120,8 +121,8 @@ impl Merge for Contexts {
             return false;
         }
 
-        let mut stale = self.stale_beside(other);
-        stale.append(&mut other.stale_beside(self));
+        let mut stale = self.stale_relative_to(other);
+        stale.append(&mut other.stale_relative_to(self));
 
         let mut entries = union(&self.entries, &other.entries);
         entries.retain(|(key, _)| !stale.contains_key(key));

@@ -5,11 +5,12 @@
 //! lose the contexts of all its concurrent reads. The log shows what each token has evicted since the
 //! two diverged.
 //!
-//! The *digest* of some evictions is the sum of their hashes. A log lists its latest evictions, and
-//! has the digest of the others. Two logs with the same digest at some point agree up to there.
+//! The *digest* of a set of evictions is the sum of their hashes. A log lists its latest evictions,
+//! and keeps only the digest of the older ones. Prefixes of two logs with equal digests contain the
+//! same evictions.
 //!
-//! Invariant: short of a collision of 64-bit hashes, [`Evictions::unknown_to`] omits only reads that
-//! the other session has made too.
+//! Invariant: barring a 64-bit hash collision, [`Evictions::unknown_to`] omits only reads that the
+//! other session has also made.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
@@ -29,7 +30,7 @@ pub(super) struct Evictions {
     count: u64,
     /// The digest of those that are no longer listed.
     unlisted: u64,
-    /// The latest last.
+    /// Oldest first.
     listed: Vec<Eviction>,
 }
 
@@ -69,7 +70,8 @@ impl Evictions {
         }
     }
 
-    /// The evictions of both. The longer log continues, so that the logs of tasks converge.
+    /// The union of both logs. It extends the longer log, so that the logs of concurrent tasks
+    /// converge.
     pub(super) fn union(&self, other: &Self) -> Self {
         let is_longer = (self.count, self.digest()) >= (other.count, other.digest());
         let (longer, shorter) = if is_longer { (self, other) } else { (other, self) };
@@ -99,7 +101,7 @@ impl Evictions {
         self.listed.iter().fold(self.unlisted, |sum, it| sum.wrapping_add(it.digest))
     }
 
-    /// The digests of the log with none, one, two and so on of its listed evictions.
+    /// The digest of each prefix of the log, starting with no listed evictions.
     fn prefix_digests(&self) -> impl Iterator<Item = u64> {
         let later = self.listed.iter().scan(self.unlisted, |sum, eviction| {
             *sum = sum.wrapping_add(eviction.digest);
@@ -117,7 +119,7 @@ impl Eviction {
         Self { key: Some(fingerprint::of_bytes(key) as u32), digest: fingerprint::of_bytes(&bytes) }
     }
 
-    /// Whether it may include a different context of the key of `other`.
+    /// Whether this eviction may include a different context for the key of `other`.
     pub(super) fn may_supersede(self, other: Self) -> bool {
         (self.key.is_none() || self.key == other.key) && self.digest != other.digest
     }

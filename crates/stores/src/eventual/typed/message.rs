@@ -15,8 +15,9 @@ use crate::eventual::{self, KeyVersions, forms};
 pub enum Message {
     /// Replication, repair and purges.
     Store(eventual::Message),
-    /// A request waits for these writes. A peer that has seen one of them responds with its
-    /// versions of the key. Without writes, it states the sender's cluster version in `key`.
+    /// Requests writes that a client request is waiting for. A peer that has seen one of them
+    /// responds with its versions of the key. If `missing` is empty, the message instead announces
+    /// the sender's cluster version in `key`.
     Fetch {
         /// The key.
         key: Bytes,
@@ -64,7 +65,7 @@ impl Message {
     }
 }
 
-/// The versions that a message asks its receiver to merge.
+/// The versions in a message that its receiver must merge.
 pub(super) fn versions(message: &eventual::Message) -> &[KeyVersions] {
     match message {
         eventual::Message::Versions { items, .. }

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::{Bytes, NodeId, Time};
 
-use super::value::{Next, Value};
+use super::value::{NextWrite, Value};
 use super::{Action, CrdtStore, Refusal, Request, Session};
 use crate::crdt::{Crdt, Merge, ReadContext, Writer, covers};
 use crate::eventual::{self, CausalContext};
@@ -167,7 +167,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         }
     }
 
-    /// Puts the writer's token among the dependencies of a value, and returns the writer.
+    /// Adds the session's causal past to the value's dependencies, and returns the writer.
     fn begin_write(
         &self,
         value: &mut Value<T>,
@@ -183,7 +183,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         if !overwrites {
             past.merge(&value.dependencies);
         }
-        // The clock of the key itself covers these.
+        // The key's own clock covers dependencies on the same key.
         past.set(&request.key, VersionVector::new());
         past.drop_stable(|key, dot| self.stability.contains(key, dot));
 
@@ -192,11 +192,11 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         Ok(writer)
     }
 
-    fn next_write(&self, key: &[u8]) -> Next {
+    fn next_write(&self, key: &[u8]) -> NextWrite {
         let config = &self.store.config;
         let previous = self.store.versions(key).map_or(0, |it| it.context().get(config.slot()));
         let number = previous.max(self.store.first_above(key)).saturating_add(1);
-        Next { node: config.id(), number, previous }
+        NextWrite { node: config.id(), number, previous }
     }
 
     /// The writes of a key that this replica has seen and not purged.

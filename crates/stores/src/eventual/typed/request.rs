@@ -61,7 +61,7 @@ impl<U> Request<U> {
         Self { id, key: key.into(), action: Action::Delete, session: None }
     }
 
-    /// The same request as a part of this session.
+    /// Attaches a session token to the request.
     #[must_use]
     pub fn in_session(self, session: Session) -> Self {
         Self { session: Some(session), ..self }

@@ -1,9 +1,9 @@
-//! The session token: a client's causal past, and what it has read of its latest keys.
+//! The session token: a client's causal past, and the read contexts of its most recent keys.
 //!
-//! The serde form is a timestamp and a sequence of keys with their version vectors. A dependency
-//! never has an empty vector. So the read contexts, if there are any, are one more entry with an
-//! empty vector, whose key is the byte [`CONTEXTS`] and then the contexts in bincode. The eviction
-//! log is another such entry, with the byte [`EVICTIONS`]. A reader skips those that it does not know.
+//! A token is serialized as a timestamp and a sequence of keys with their version vectors. A
+//! dependency never has an empty vector, so entries with an empty vector carry other data. The key
+//! of such an entry is a tag byte followed by bincode: [`CONTEXTS`] for the read contexts, if any,
+//! and [`EVICTIONS`] for the eviction log. Readers skip unknown tags.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -60,7 +60,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// A session without a past.
+    /// Creates an empty session.
     #[must_use]
     pub const fn new() -> Self {
         Self { stamp: HlcStamp::MIN, versions: BTreeMap::new(), contexts: Contexts::new() }
@@ -110,7 +110,7 @@ impl Session {
         self.versions.get(key).into_iter().flat_map(dots)
     }
 
-    /// The same for all keys.
+    /// Like [`dots`](Self::dots), for all keys.
     pub(super) fn writes(&self) -> impl Iterator<Item = (&Bytes, Dot<NodeId>)> {
         self.versions.iter().flat_map(|(key, vector)| dots(vector).map(move |dot| (key, dot)))
     }
@@ -173,6 +173,7 @@ impl Merge for Session {
                 self.contexts.merge(&other.contexts)
             }
         };
+
         self.merge_past(other) || has_read_more
     }
 }
@@ -206,6 +207,7 @@ impl<'de> Deserialize<'de> for Session {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let (stamp, entries) = <(_, Vec<(Bytes, VersionVector<_>)>)>::deserialize(deserializer)?;
         let mut session = Self { stamp, ..Self::new() };
+
         // A client of an earlier release that merges two tokens keeps the entries of both.
         let mut contexts = Vec::<Entry>::new();
         let mut evictions = Evictions::new();
@@ -218,6 +220,7 @@ impl<'de> Deserialize<'de> for Session {
                 evictions = evictions.union(&Bincode.decode(bytes).map_err(de::Error::custom)?);
             }
         }
+
         session.contexts = Contexts::from_parts(&contexts, evictions);
         Ok(session)
     }

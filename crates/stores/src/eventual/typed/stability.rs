@@ -1,21 +1,21 @@
-//! Stable writes: those that every member holds durably. No request can have to wait for one, so a
-//! token need not name it (Lloyd and others, COPS, SOSP 2011).
+//! Tracking of *stable* writes, which every member holds durably. No request ever waits for a
+//! stable write, so tokens can omit it (Lloyd et al., COPS, SOSP 2011).
 //!
-//! A node asks only about the writes in the tokens that it handles, so a store without sessions
-//! pays nothing.
+//! A node queries its peers only about the writes in the tokens that it handles, so a store without
+//! sessions has no overhead.
 //!
 //! | state of a write | input | next state |
 //! |---|---|---|
-//! | unknown, or asked long ago | a response names it | wanted |
-//! | wanted | a batch is full, the delay has passed, or a request waits | asked: `Confirm` goes to all peers |
-//! | asked | this node has it, and all peers have sent `Confirmed` | stable: `Stable` goes to all peers |
-//! | asked | the node that accepted it has purged it | the same |
+//! | unknown, or its query has expired | it appears in the token of a response | wanted |
+//! | wanted | a batch is full, the delay has passed, or a request waits | queried: `Confirm` goes to all peers |
+//! | queried | this node has it, and all peers have sent `Confirmed` | stable: `Stable` goes to all peers |
+//! | queried | the node that accepted it has purged it | the same |
 //! | any | `Stable` | stable |
 //!
 //! Invariants:
 //! - Each message states facts that stay true, so loss, duplication and restarts are harmless.
 //! - A message or response that relies on this node's replica waits for its newest record.
-//! - All state is a bounded cache. What it forgets is asked again.
+//! - All state is a bounded cache. Evicted writes are queried again.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -31,7 +31,7 @@ use crate::eventual::EventualStore;
 /// The capacity of each collection, in writes or keys. The retries of a token with up to this many
 /// keys continue where the last attempt stopped.
 const CAPACITY: usize = 65_536;
-/// The most writes of one token that are asked about at once.
+/// The maximum number of one token's writes that are queried at once.
 const TOKEN_WRITES_MAX: usize = CAPACITY / 2;
 
 /// Upper bounds on the encoded size of a write without its key, and of a message without writes.
@@ -42,14 +42,14 @@ const MESSAGE_BYTES_MAX: usize = 32 << 10;
 /// A write of a key.
 pub(super) type Write = (Bytes, Dot<NodeId>);
 
-/// When a node asks.
+/// The timing of stability queries.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Pace {
-    /// This many wanted writes are asked about at once.
+pub(super) struct QueryTiming {
+    /// A query is sent immediately once this many writes are wanted.
     pub(super) batch: usize,
-    /// Fewer wait this long.
+    /// The delay before a smaller batch is sent.
     pub(super) delay: Duration,
-    /// A question without all responses may be repeated after this time.
+    /// A query that still lacks responses may be repeated after this time.
     pub(super) retry: Duration,
 }
 
@@ -59,21 +59,21 @@ pub(super) struct Stability {
     recent: BTreeMap<Bytes, VersionVector<NodeId>>,
     older: BTreeMap<Bytes, VersionVector<NodeId>>,
     wanted: BTreeSet<Write>,
-    asked: BTreeMap<Write, Question>,
-    /// The time at which the wanted writes are asked about.
-    pub(super) ask_at: Option<Time>,
+    queries: BTreeMap<Write, Query>,
+    /// The time of the next query.
+    pub(super) query_at: Option<Time>,
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Question {
+struct Query {
     /// The peers that have not confirmed the write.
     missing: Vec<NodeId>,
     at: Time,
 }
 
-/// The result of asking.
+/// The result of starting queries.
 #[derive(Debug, Default)]
-pub(super) struct Asked {
+pub(super) struct QueryBatch {
     /// The writes for `Confirm`.
     pub(super) open: Vec<Write>,
     /// The writes that are stable without a further response.
@@ -81,13 +81,13 @@ pub(super) struct Asked {
 }
 
 impl Stability {
-    /// Notes the writes of a token that are not known to be stable.
-    pub(super) fn want(&mut self, session: &Session, now: Time, pace: Pace) {
+    /// Marks the writes of a token as wanted, unless they are known to be stable.
+    pub(super) fn want(&mut self, session: &Session, now: Time, timing: QueryTiming) {
         let mut wanted = mem::take(&mut self.wanted);
         let unknown = session.writes().filter(|(key, dot)| !self.contains(key, dot));
         for (key, dot) in unknown.take(TOKEN_WRITES_MAX) {
             let write = (key.clone(), dot);
-            let is_due = self.asked.get(&write).is_none_or(|it| it.at + pace.retry <= now);
+            let is_due = self.queries.get(&write).is_none_or(|it| it.at + timing.retry <= now);
             if is_due && wanted.len() < CAPACITY {
                 wanted.insert(write);
             }
@@ -95,30 +95,36 @@ impl Stability {
         self.wanted = wanted;
 
         if !self.wanted.is_empty() {
-            let at = if self.wanted.len() >= pace.batch { now } else { now + pace.delay };
-            self.ask_at = Some(self.ask_at.map_or(at, |earlier| earlier.min(at)));
+            let at = if self.wanted.len() >= timing.batch { now } else { now + timing.delay };
+            self.query_at = Some(self.query_at.map_or(at, |earlier| earlier.min(at)));
         }
     }
 
-    /// Turns the wanted writes into questions.
-    pub(super) fn ask(&mut self, store: &EventualStore, now: Time, pace: Pace) -> Asked {
-        self.ask_at = None;
-        if self.asked.len() + self.wanted.len() > CAPACITY {
-            // Recent questions stay, or large tokens would displace each other's for ever.
-            self.asked.retain(|_, question| now < question.at + pace.retry);
+    /// Starts a query for each wanted write.
+    pub(super) fn start_queries(
+        &mut self,
+        store: &EventualStore,
+        now: Time,
+        timing: QueryTiming,
+    ) -> QueryBatch {
+        self.query_at = None;
+        if self.queries.len() + self.wanted.len() > CAPACITY {
+            // Keep recent queries. Otherwise large tokens could evict each other's queries forever.
+            self.queries.retain(|_, query| now < query.at + timing.retry);
         }
 
-        let mut result = Asked::default();
+        let mut result = QueryBatch::default();
         for write in mem::take(&mut self.wanted) {
             let (key, dot) = &write;
-            let has_room = self.asked.len() < CAPACITY || self.asked.contains_key(&write);
+            let has_room = self.queries.len() < CAPACITY || self.queries.contains_key(&write);
             if !has_room || self.contains(key, dot) {
                 continue;
             }
-            let new = || Question { missing: store.config.peers().collect(), at: now };
-            let question = self.asked.entry(write.clone()).or_insert_with(new);
-            question.at = now;
-            if question.is_answered(store, &write) || store.has_purged(key, dot) {
+
+            let new = || Query { missing: store.config.peers().collect(), at: now };
+            let query = self.queries.entry(write.clone()).or_insert_with(new);
+            query.at = now;
+            if query.is_confirmed(store, &write) || store.has_purged(key, dot) {
                 self.insert(&write);
                 result.stable.push(write);
             } else {
@@ -129,7 +135,7 @@ impl Stability {
     }
 
     /// Counts a peer's `Confirmed`, and returns the writes that have become stable.
-    pub(super) fn hear(
+    pub(super) fn on_confirmed(
         &mut self,
         store: &EventualStore,
         from: NodeId,
@@ -137,22 +143,24 @@ impl Stability {
         purged: Vec<Write>,
     ) -> Vec<Write> {
         let mut stable = purged;
-        stable.retain(|write| write.1.actor == from && self.asked.contains_key(write));
+        stable.retain(|write| write.1.actor == from && self.queries.contains_key(write));
+
         for write in held {
-            if let Some(question) = self.asked.get_mut(&write) {
-                question.missing.retain(|peer| *peer != from);
-                if question.is_answered(store, &write) {
+            if let Some(query) = self.queries.get_mut(&write) {
+                query.missing.retain(|peer| *peer != from);
+                if query.is_confirmed(store, &write) {
                     stable.push(write);
                 }
             }
         }
+
         stable.iter().for_each(|write| self.insert(write));
         stable
     }
 
     /// Records that a write is stable, and with it the earlier ones of its key and node.
     pub(super) fn insert(&mut self, write: &Write) {
-        self.asked.remove(write);
+        self.queries.remove(write);
         if self.recent.len() >= CAPACITY {
             self.older = mem::take(&mut self.recent);
         }
@@ -160,9 +168,9 @@ impl Stability {
         self.recent.entry(key.clone()).or_default().witness(*dot);
     }
 
-    /// Whether every question has been answered.
+    /// Whether no query is pending.
     pub(super) fn is_idle(&self) -> bool {
-        self.asked.is_empty()
+        self.queries.is_empty()
     }
 
     /// Whether the write is known to be stable.
@@ -172,8 +180,8 @@ impl Stability {
     }
 }
 
-impl Question {
-    fn is_answered(&self, store: &EventualStore, (key, dot): &Write) -> bool {
+impl Query {
+    fn is_confirmed(&self, store: &EventualStore, (key, dot): &Write) -> bool {
         self.missing.is_empty() && store.has_seen(key, dot)
     }
 }
@@ -191,6 +199,7 @@ pub(super) fn batches(writes: Vec<Write>, bytes_max: usize) -> Vec<Vec<Write>> {
     let room = bytes_max.min(MESSAGE_BYTES_MAX).saturating_sub(HEADER_BYTES_MAX);
     let mut batches: Vec<Vec<Write>> = Vec::new();
     let mut used = 0;
+
     for write in writes {
         let bytes = write.0.len() + WRITE_BYTES_MAX;
         match batches.last_mut() {
@@ -205,7 +214,7 @@ pub(super) fn batches(writes: Vec<Write>, bytes_max: usize) -> Vec<Vec<Write>> {
     batches
 }
 
-/// What a replica knows about a write that a token names.
+/// Lookups of the writes that a token refers to.
 impl EventualStore {
     pub(super) fn has_seen(&self, key: &[u8], dot: &Dot<NodeId>) -> bool {
         let slot = self.config.members().binary_search(&dot.actor).ok();
@@ -228,7 +237,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_latest_stable_writes_are_kept_within_a_bound() {
+    fn cache_is_bounded_and_keeps_latest_writes() {
         let dot = Dot::new(NodeId(0), 1).unwrap();
         let mut stability = Stability::default();
         let count = 3 * CAPACITY + 5;

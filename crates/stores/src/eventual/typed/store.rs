@@ -4,21 +4,21 @@
 //! |---|---|---|
 //! | request | the node has every write of the key that the token names | execute it |
 //! | request | some are missing | wait, and send `Fetch` to all peers |
-//! | request | its token, or the next one, is too large | wait, and ask which of its writes are stable |
-//! | versions from a peer | | merge; emit `Changed`; execute the requests that miss nothing now |
+//! | request | its token, or the next one, is too large | wait, and query which of its writes are stable |
+//! | versions from a peer | | merge; emit `Changed`; execute the requests whose writes have all arrived |
 //! | `Fetch` | this node has seen one of the writes | send the key's versions |
 //! | `Fetch` | this node accepted one of the writes, and has purged it | send `Purged` |
 //! | `Purged` | | the write is no longer missing |
 //! | `Confirmed`, `Stable` | writes have become stable | drop them from the tokens that are too large, and retry those requests |
-//! | wake | a request still waits | ask again, or reject it at its deadline |
+//! | wake | a request still waits | retry it, or reject it at its deadline |
 //!
-//! `outcome.rs` has the effect of a request, `stability.rs` the confirmation of writes, and
-//! `upgrade.rs` the negotiation of the cluster version.
+//! `outcome.rs` computes the result of a request, `stability.rs` confirms writes, and `upgrade.rs`
+//! negotiates the cluster version.
 //!
 //! Invariants:
 //! - A write replaces all siblings at its node, so a key has at most one sibling per member.
-//! - Every write, deletes included, has a dot. A node whose clock of a key covers a token's has
-//!   therefore seen those writes.
+//! - Every write, including a delete, has a dot. So if a node's clock for a key covers the token's
+//!   clock, the node has seen those writes.
 //! - A node's own writes are durable before a token names them. If the node does not find one, a
 //!   purge dropped it, and every member had seen its deletion.
 //! - The wrapper has no records of its own. A crash loses only the waiting requests, and the
@@ -112,6 +112,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             return Err(eventual::Refusal::RepeatedId.into());
         }
         self.store.check(&eventual::Request::Get { id, key: key.clone() })?;
+
         let Some(session) = &request.session else {
             return Ok(Vec::new());
         };
@@ -136,7 +137,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             && session.has_context(key)
         {
             return Err(Refusal::Behind {
-                origin: negotiation.silent_peer().unwrap_or(config.id()),
+                origin: negotiation.pending_peer().unwrap_or(config.id()),
             });
         }
 
@@ -162,14 +163,14 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         Ok(())
     }
 
-    /// Asks which dependencies of a token are stable; without delay if it is too large.
+    /// Queries which dependencies of a token are stable; without delay if it is too large.
     fn want_stable(&mut self, session: &Session, now: Time) {
         if self.is_upgraded() {
-            let mut pace = self.config.pace();
+            let mut timing = self.config.timing();
             if self.check_size(session).is_err() {
-                pace.delay = Duration::ZERO;
+                timing.delay = Duration::ZERO;
             }
-            self.stability.want(session, now, pace);
+            self.stability.want(session, now, timing);
         }
     }
 
@@ -178,8 +179,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     }
 
     fn park(&mut self, waiter: Waiter<T::Update>, now: Time) {
-        let alarm = waiter.expires.min(now + self.config.retry_interval());
-        self.waiting.insert(waiter, alarm);
+        let timer = waiter.expires.min(now + self.config.retry_interval());
+        self.waiting.insert(waiter, timer);
     }
 
     /// Fetches the missing writes and parks the request, or rejects it.
@@ -192,6 +193,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             let origin = waiter.missing.first().map_or(self.store.config.id(), |dot| dot.actor);
             return Self::reject(waiter, Refusal::Behind { origin }, cx);
         }
+
         for peer in self.store.config.peers() {
             let (key, missing) = (waiter.request.key.clone(), waiter.missing.clone());
             cx.send_early(peer, Message::Fetch { key, missing });
@@ -199,7 +201,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         self.park(waiter, cx.now());
     }
 
-    /// Executes a request that misses no write, unless its token or the next one is too large.
+    /// Executes a request whose dependencies have arrived, unless its token or the next one is too
+    /// large.
     fn execute(&mut self, mut waiter: Waiter<T::Update>, cx: &mut Context<'_, Self>) {
         // A merged token must shrink first, because a write stores it with the value.
         if let Some(session) = waiter.oversized_token::<T>(self.config.session_keys_max) {
@@ -310,7 +313,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
                 }
             }
             Message::Confirmed { held, purged } => {
-                let stable = self.stability.hear(&self.store, from, held, purged);
+                let stable = self.stability.on_confirmed(&self.store, from, held, purged);
                 self.announce(stable, cx);
             }
             Message::Stable { writes } => {
@@ -375,14 +378,14 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
 // Stable writes, and the cluster version.
 impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     fn confirm_if_due(&mut self, cx: &mut Context<'_, Self>) {
-        if self.stability.ask_at.is_some_and(|due| due <= cx.now()) {
-            let asked = self.stability.ask(&self.store, cx.now(), self.config.pace());
-            self.broadcast(asked.open, |writes| Message::Confirm { writes }, cx);
-            self.announce(asked.stable, cx);
+        if self.stability.query_at.is_some_and(|due| due <= cx.now()) {
+            let queried = self.stability.start_queries(&self.store, cx.now(), self.config.timing());
+            self.broadcast(queried.open, |writes| Message::Confirm { writes }, cx);
+            self.announce(queried.stable, cx);
         }
     }
 
-    /// Tells the peers of stable writes, because the session's next request may go to any node.
+    /// Announces stable writes to the peers, because the session's next request may go to any node.
     fn announce(&mut self, stable: Vec<Write>, cx: &mut Context<'_, Self>) {
         if !stable.is_empty() {
             self.broadcast(stable.clone(), |writes| Message::Stable { writes }, cx);
@@ -405,8 +408,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
 
     /// Retries the requests that these stable writes may have released.
     fn retry_too_large(&mut self, stable: &[Write], cx: &mut Context<'_, Self>) {
-        // A pass over a large token is costly. It waits until the token fits, until the node has no
-        // open question, or for the request's alarm.
+        // Retrying with a large token is expensive, so defer it until the token fits, no query is
+        // pending, or the request's timer fires.
         let keys_max = self.config.session_keys_max;
         let ready = self.waiting.take_too_large(|waiter| {
             let Some(session) = waiter.oversized_token::<T>(keys_max) else {
@@ -433,7 +436,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     }
 
     fn on_statement(&mut self, from: NodeId, statement: Statement, cx: &mut Context<'_, Self>) {
-        if self.negotiation.as_mut().is_some_and(|it| it.hear(from, statement)) {
+        if self.negotiation.as_mut().is_some_and(|it| it.record_support(from, statement)) {
             self.upgrade(cx);
         }
         if statement == Statement::Offer {
@@ -480,13 +483,14 @@ impl<T: Crdt + DeserializeOwned + Serialize> Process for CrdtStore<T> {
                 self.offer_if_due(cx);
             }
         }
+
         self.confirm_if_due(cx);
     }
 
     fn deadline(&self) -> Option<Time> {
         let offer_at = self.negotiation.as_ref().and_then(|it| it.offer_at);
         let times =
-            [self.store.deadline(), self.waiting.next_alarm(), self.stability.ask_at, offer_at];
+            [self.store.deadline(), self.waiting.next_timer(), self.stability.query_at, offer_at];
         times.into_iter().flatten().min()
     }
 

@@ -1,9 +1,9 @@
 //! Negotiation of cluster version 1, which adds read contexts, observed deletes, oversized values
 //! and the confirmation of dependencies.
 //!
-//! A node of version 0 cannot decode the new values and messages, so nobody uses them until every
-//! member has stated its support. The statements are fetches that name no write, which such a node
-//! ignores and never sends.
+//! A node at version 0 cannot decode the new values and messages, so they are not used until every
+//! member has stated its support. These statements are encoded as `Fetch` messages without writes,
+//! which a version 0 node ignores and never sends.
 //!
 //! | state | input | effect |
 //! |---|---|---|
@@ -29,7 +29,7 @@ pub(super) const VERSION: u32 = 1;
 /// A statement that the sender supports [`VERSION`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Statement {
-    /// It asks for the receiver's statement.
+    /// Also requests the receiver's statement.
     Offer,
     Accept,
     /// Every member supports the version.
@@ -49,7 +49,7 @@ impl Statement {
         Message::Fetch { key: self.text().into(), missing: Vec::new() }
     }
 
-    /// The form on the wire.
+    /// The wire encoding.
     pub(super) const fn text(self) -> &'static str {
         match self {
             Self::Offer => "offer 1",
@@ -62,24 +62,24 @@ impl Statement {
 /// The progress of a negotiation since the node started.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Negotiation {
-    /// The peers that have made no statement.
-    silent: Vec<NodeId>,
+    /// The peers that have not stated their support yet.
+    pending: Vec<NodeId>,
     /// The time of the next offer; `None` before the start.
     pub(super) offer_at: Option<Time>,
 }
 
 impl Negotiation {
     pub(super) fn new(config: &Config) -> Self {
-        Self { silent: config.peers().collect(), offer_at: None }
+        Self { pending: config.peers().collect(), offer_at: None }
     }
 
     /// Counts a statement, and returns whether every member supports the version.
-    pub(super) fn hear(&mut self, from: NodeId, statement: Statement) -> bool {
-        self.silent.retain(|peer| *peer != from);
-        self.silent.is_empty() || statement == Statement::InForce
+    pub(super) fn record_support(&mut self, from: NodeId, statement: Statement) -> bool {
+        self.pending.retain(|peer| *peer != from);
+        self.pending.is_empty() || statement == Statement::InForce
     }
 
-    pub(super) fn silent_peer(&self) -> Option<NodeId> {
-        self.silent.first().copied()
+    pub(super) fn pending_peer(&self) -> Option<NodeId> {
+        self.pending.first().copied()
     }
 }

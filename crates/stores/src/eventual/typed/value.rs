@@ -1,4 +1,4 @@
-//! The stored form of a value: the CRDT, its causal dependencies, and the actor of each node.
+//! The storage format of a value: the CRDT, its causal dependencies, and the actor of each node.
 //!
 //! | bytes of a sibling | meaning |
 //! |---|---|
@@ -7,7 +7,7 @@
 //! | 2, 1, then the same | a deleted value, which keeps what its reset has seen until the purge |
 //!
 //! The body is the authors, the dependencies and the state. Everything after the leading bytes is
-//! in bincode's standard configuration. The last two forms need cluster version 1.
+//! in bincode's standard configuration. The last two formats need cluster version 1.
 //!
 //! # Actors
 //!
@@ -17,8 +17,8 @@
 //! Otherwise it starts a new incarnation, named after the number of the new write, which the store
 //! never assigns twice.
 //!
-//! A reset does not break it, so the parts of a value that have one keep their actors. Otherwise
-//! their version vectors would grow with every delete.
+//! A reset keeps that history, so the parts of a value that support resets keep their actors.
+//! Otherwise their version vectors would grow with every delete.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -35,7 +35,7 @@ use crate::eventual::{self, Versions};
 
 #[derive(Default)]
 pub(super) struct Value<T> {
-    /// For the parts of the state that start again after a delete.
+    /// The authors of the parts of the state that a delete discards.
     authors: Authors,
     /// The causal past of the value in other keys, with the timestamp of its latest update.
     pub(super) dependencies: Session,
@@ -44,7 +44,7 @@ pub(super) struct Value<T> {
     pub(super) is_deleted: bool,
 }
 
-/// What a value keeps across resets.
+/// The metadata that survives resets.
 #[derive(Default, Deserialize, Serialize)]
 struct Resets {
     authors: Authors,
@@ -64,7 +64,7 @@ struct Author {
 
 /// A write that a node is about to accept.
 #[derive(Clone, Copy)]
-pub(super) struct Next {
+pub(super) struct NextWrite {
     pub(super) node: NodeId,
     pub(super) number: u64,
     /// The number of the node's previous write of the key.
@@ -79,8 +79,8 @@ pub(super) struct Size {
 }
 
 impl Size {
-    /// A map that loses a counter is a few bytes larger until the next updates of the nodes that
-    /// added to it. Its context is smaller at once.
+    /// Removing a counter makes a map a few bytes larger, until the nodes that added to it next
+    /// update the key. Its context shrinks immediately, so that does not count as growth.
     pub(super) const fn has_grown_from(self, before: Self) -> bool {
         self.bytes > before.bytes && self.context >= before.context
     }
@@ -88,7 +88,7 @@ impl Size {
 
 impl Authors {
     /// Records a write, and returns its actor.
-    fn actor(&mut self, Next { node, number, previous }: Next) -> ActorId {
+    fn actor(&mut self, NextWrite { node, number, previous }: NextWrite) -> ActorId {
         let continued = self.0.get(&node).filter(|author| author.number == previous);
         let incarnation = continued.map_or(number, |author| author.incarnation);
         self.0.insert(node, Author { number, incarnation });
@@ -127,6 +127,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
             merged.resets.cancelled.merge(&sibling.resets.cancelled);
             merged.is_deleted &= sibling.is_deleted;
         }
+
         if !merged.resets.cancelled.is_empty() {
             merged.state.repeat_reset(&ReadContext::from(&merged.resets.cancelled));
         }
@@ -139,7 +140,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
     }
 
     /// Records a write, and returns its writer.
-    pub(super) fn writer(&mut self, next: Next, stamp: HlcStamp) -> Writer {
+    pub(super) fn writer(&mut self, next: NextWrite, stamp: HlcStamp) -> Writer {
         let renewed = self.authors.actor(next);
         let lasting = self.resets.authors.actor(next);
         let last = self.state.read_context().last(&lasting);
@@ -170,8 +171,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
         Size { bytes, context: self.state.read_context().size() }
     }
 
-    /// Encodes a value of at most `bytes_max` bytes. Above `plain_bytes_max`, it gets the form that
-    /// peers accept beyond their limit.
+    /// Encodes a value of at most `bytes_max` bytes. Above `plain_bytes_max` it uses the extended
+    /// format, which peers accept beyond their normal limit.
     pub(super) fn encode(
         &self,
         plain_bytes_max: usize,

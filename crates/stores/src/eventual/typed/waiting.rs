@@ -1,7 +1,7 @@
 //! Requests that wait for other nodes, indexed by time and by what they wait for.
 //!
-//! Invariant: each waiter has one alarm. It is listed under its key if it misses a write, and
-//! otherwise among those whose tokens are too large.
+//! Invariant: each waiter has one timer. It is indexed by its key if a write is missing, and is
+//! otherwise in the set of requests whose tokens are too large.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -26,8 +26,9 @@ impl<U> Waiter<U> {
         Self { request, missing, expires, sent: None }
     }
 
-    /// The token, if it has more than `keys_max` keys, for dropping its stable writes. That progress
-    /// then outlasts the node's cache.
+    /// The token, if it has more than `keys_max` keys, so that the caller can drop its stable
+    /// writes. Shrinking it in place keeps that progress even if the node's cache evicts those
+    /// writes.
     pub(super) fn oversized_token<T: Crdt>(&mut self, keys_max: usize) -> Option<&mut Session> {
         let session = self.request.session.as_mut().filter(|it| it.keys().len() > keys_max)?;
         self.sent.get_or_insert_with(|| session.clone());
@@ -46,11 +47,11 @@ impl<U> Waiter<U> {
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Waiting<U> {
-    /// Each with the time of its alarm.
+    /// Each waiter, with the expiry time of its timer.
     waiters: BTreeMap<RequestId, (Waiter<U>, Time)>,
     keys: BTreeSet<(Bytes, RequestId)>,
     too_large: BTreeSet<RequestId>,
-    alarms: BTreeSet<(Time, RequestId)>,
+    timers: BTreeSet<(Time, RequestId)>,
 }
 
 impl<U> Waiting<U> {
@@ -59,24 +60,24 @@ impl<U> Waiting<U> {
             waiters: BTreeMap::new(),
             keys: BTreeSet::new(),
             too_large: BTreeSet::new(),
-            alarms: BTreeSet::new(),
+            timers: BTreeSet::new(),
         }
     }
 
-    pub(super) fn insert(&mut self, waiter: Waiter<U>, alarm: Time) {
+    pub(super) fn insert(&mut self, waiter: Waiter<U>, timer: Time) {
         let id = waiter.request.id;
         if waiter.missing.is_empty() {
             self.too_large.insert(id);
         } else {
             self.keys.insert((waiter.request.key.clone(), id));
         }
-        self.alarms.insert((alarm, id));
-        self.waiters.insert(id, (waiter, alarm));
-        debug_assert_eq!(self.waiters.len(), self.alarms.len(), "one alarm each");
+        self.timers.insert((timer, id));
+        self.waiters.insert(id, (waiter, timer));
+        debug_assert_eq!(self.waiters.len(), self.timers.len(), "each waiter has one timer");
     }
 
-    /// Marks the writes of a key that `has_arrived` accepts, and removes the requests that then
-    /// miss none.
+    /// Marks the writes of a key that satisfy `has_arrived` as received. Removes and returns the
+    /// requests that have no missing writes left.
     pub(super) fn release(
         &mut self,
         key: &Bytes,
@@ -92,10 +93,11 @@ impl<U> Waiting<U> {
                 }
             }
         }
+
         ready.into_iter().filter_map(|id| self.remove(id)).collect()
     }
 
-    /// Of the requests that wait for their tokens to shrink, removes those that `is_ready` accepts.
+    /// Removes and returns the requests with oversized tokens that satisfy `is_ready`.
     pub(super) fn take_too_large(
         &mut self,
         mut is_ready: impl FnMut(&mut Waiter<U>) -> bool,
@@ -105,17 +107,17 @@ impl<U> Waiting<U> {
         ready.into_iter().filter_map(|id| self.remove(id)).collect()
     }
 
-    /// Removes a waiter whose alarm is due.
+    /// Removes a waiter whose timer has expired.
     pub(super) fn pop_due(&mut self, now: Time) -> Option<Waiter<U>> {
-        let &(_, id) = self.alarms.first().filter(|(alarm, _)| *alarm <= now)?;
+        let &(_, id) = self.timers.first().filter(|(timer, _)| *timer <= now)?;
         self.remove(id)
     }
 
     fn remove(&mut self, id: RequestId) -> Option<Waiter<U>> {
-        let (waiter, alarm) = self.waiters.remove(&id)?;
+        let (waiter, timer) = self.waiters.remove(&id)?;
         self.keys.remove(&(waiter.request.key.clone(), id));
         self.too_large.remove(&id);
-        self.alarms.remove(&(alarm, id));
+        self.timers.remove(&(timer, id));
         Some(waiter)
     }
 
@@ -127,7 +129,7 @@ impl<U> Waiting<U> {
         self.waiters.len()
     }
 
-    pub(super) fn next_alarm(&self) -> Option<Time> {
-        self.alarms.first().map(|(alarm, _)| *alarm)
+    pub(super) fn next_timer(&self) -> Option<Time> {
+        self.timers.first().map(|(timer, _)| *timer)
     }
 }

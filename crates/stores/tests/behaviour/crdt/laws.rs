@@ -1,4 +1,5 @@
-//! The semilattice laws on reachable states, and each type against a model that keeps every update.
+//! Property tests: the semilattice laws on reachable states, and comparison of each type with a
+//! model that keeps every update.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -11,7 +12,7 @@ use transport::NodeId;
 
 const REPLICAS: usize = 3;
 
-/// Each step names a replica, and either a replica to merge from or the number of an update.
+/// Each step is `(replica, is_merge, number)`. The number selects the merge source or the update.
 type Trace = Vec<(u8, bool, u8)>;
 
 /// An update of a trace, with the indices of the updates that its replica had seen.
@@ -30,13 +31,14 @@ fn run<T: Crdt + Clone + Debug + Eq>(
     let mut states: [T; REPLICAS] = Default::default();
     let mut seen: [BTreeSet<usize>; REPLICAS] = Default::default();
     let mut log: Vec<Logged> = Vec::new();
+
     for &(at, is_merge, number) in trace {
         let at = usize::from(at) % REPLICAS;
         let before = states[at].clone();
         if is_merge {
             let from = usize::from(number) % REPLICAS;
             let other = states[from].clone();
-            assert_eq!(states[at].merge(&other), states[at] != before, "the returned flag");
+            assert_eq!(states[at].merge(&other), states[at] != before, "merge reports changes");
             seen[at] = &seen[at] | &seen[from];
         } else {
             let stamp = HlcStamp::from_u64(seen[at].len() as u64);
@@ -45,9 +47,11 @@ fn run<T: Crdt + Clone + Debug + Eq>(
             log.push(Logged { number, writer, past: seen[at].clone() });
             seen[at].insert(log.len() - 1);
         }
+
         assert_eq!(join(&before, &states[at]), states[at], "inflationary");
         check(&states[at], &seen[at].iter().map(|&it| (it, &log[it])).collect::<Vec<_>>());
     }
+
     let [a, b, c] = &states;
     assert_eq!(join(a, a), *a, "idempotent");
     assert_eq!(join(a, b), join(b, a), "commutative");
@@ -77,7 +81,7 @@ fn amount(number: u8) -> i64 {
 }
 
 #[test]
-fn a_counter_is_the_sum_of_the_updates_seen() {
+fn counter_matches_model() {
     for_all_traces(|trace| {
         run::<Counter>(&trace, amount, |counter, seen| {
             let sum: i64 = seen.iter().map(|(_, it)| amount(it.number)).sum();
@@ -87,7 +91,7 @@ fn a_counter_is_the_sum_of_the_updates_seen() {
 }
 
 #[test]
-fn a_set_holds_the_inserts_that_no_remove_has_seen() {
+fn or_set_matches_model() {
     for_all_traces(|trace| {
         run::<OrSet<u8>>(&trace, set_update, |set, seen| {
             let present = seen.iter().filter_map(|(index, insert)| {
@@ -104,7 +108,7 @@ fn a_set_holds_the_inserts_that_no_remove_has_seen() {
 }
 
 #[test]
-fn a_multi_value_register_holds_the_writes_that_no_write_has_seen() {
+fn mv_register_matches_model() {
     for_all_traces(|trace| {
         run::<MvRegister<u8>>(&trace, u8::from, |register, seen| {
             let is_latest = |index| seen.iter().all(|(_, it)| !it.past.contains(index));
@@ -117,7 +121,7 @@ fn a_multi_value_register_holds_the_writes_that_no_write_has_seen() {
 }
 
 #[test]
-fn a_last_writer_wins_register_holds_the_greatest_stamp_and_actor() {
+fn lww_register_matches_model() {
     for_all_traces(|trace| {
         run::<LwwRegister<u8>>(&trace, u8::from, |register, seen| {
             let last = seen.iter().max_by_key(|(_, it)| (it.writer.stamp, it.writer.actor));

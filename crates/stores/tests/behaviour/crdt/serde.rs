@@ -1,4 +1,4 @@
-//! The serialized forms of the CRDTs.
+//! Serialization of the CRDTs.
 
 use stores::crdt::{
     ActorId, Counter, Crdt, HlcStamp, LwwRegister, Merge, MvRegister, OrSet, SetUpdate, Writer,
@@ -6,7 +6,7 @@ use stores::crdt::{
 use transport::{Bincode, Codec, NodeId};
 
 #[test]
-fn every_type_round_trips_through_json_and_bincode() {
+fn json_and_bincode_round_trip() {
     type All = (Counter, OrSet<(u8, u8)>, LwwRegister<u8>, MvRegister<u8>);
     let writer = Writer::new(ActorId::new(NodeId(1), 2), HlcStamp::from_u64(3));
     let update = (Some(-4), Some(SetUpdate::Insert((5, 6))), Some(7), Some(8));
@@ -18,6 +18,7 @@ fn every_type_round_trips_through_json_and_bincode() {
     let mut bytes = Vec::new();
     Bincode.encode(&all, &mut bytes, 100).unwrap();
     assert_eq!(Bincode.decode::<All>(&bytes).unwrap(), all);
+
     // Stores keep these bytes on disk.
     let counter = [0, 1, 1, 2, 4];
     let set = [1, 1, 2, 1, 1, 5, 6, 1, 1, 2, 1];
@@ -39,7 +40,7 @@ fn removed_elements_leave_no_metadata() {
 }
 
 #[test]
-fn states_that_break_an_invariant_are_rejected() {
+fn invalid_states_are_rejected() {
     let dot = r#"{"actor":1,"counter":2}"#;
     for (json, reason) in [
         (format!("[[[1,1]],[[7,[{dot}]]]]"), "does not cover"),
@@ -50,6 +51,7 @@ fn states_that_break_an_invariant_are_rejected() {
         let error = serde_json::from_str::<OrSet<u8, u8>>(&json).unwrap_err().to_string();
         assert!(error.contains(reason), "{json}: {error}");
     }
+
     assert!(serde_json::from_str::<MvRegister<u8, u8>>(&format!("[[],[[{dot},7]]]")).is_err());
     assert!(serde_json::from_str::<Counter<u8>>("[[[1,1],[1,2]],[]]").is_err());
 }

@@ -9,9 +9,9 @@ use transport::{
     Time, Token,
 };
 
-use super::world::{checkpoint, config, empty, of};
+use super::harness::{checkpoint, config, context_for, empty};
 
-fn loaded(keys: usize) -> EventualStore {
+fn store_with_keys(keys: usize) -> EventualStore {
     let item = |number: usize| {
         let mut versions = Versions::new(3).unwrap();
         versions.put(0, &empty(), "value".into()).unwrap();
@@ -24,7 +24,7 @@ fn loaded(keys: usize) -> EventualStore {
 }
 
 #[test]
-fn a_value_is_one_piece_of_memory_in_every_message_record_and_answer() {
+fn put_does_not_copy_value() {
     let mut store = EventualStore::recover(&config(0, 5), vec![]).unwrap();
     let (mut effects, mut choices) = (Effects::new(), Scripted::default());
     let value = Bytes::from(vec![7; 10_000]);
@@ -34,34 +34,37 @@ fn a_value_is_one_piece_of_memory_in_every_message_record_and_answer() {
         value: value.clone(),
         context: CausalContext::default(),
     };
+
     let counted = measure(|| {
         let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
         store.step(Input::Request(put), &mut cx);
     });
     assert!(counted.bytes_total < 10_000, "{} bytes allocated", counted.bytes_total);
-    let mut places = vec![store.versions(b"x").unwrap().siblings()[0].value.as_ptr()];
+
+    let mut pointers = vec![store.versions(b"x").unwrap().siblings()[0].value.as_ptr()];
     for effect in effects.drain() {
         match effect {
             Effect::Send { message: Message::Versions { items, .. }, .. } => {
-                places.push(items[0].versions.siblings()[0].value.as_ptr())
+                pointers.push(items[0].versions.siblings()[0].value.as_ptr())
             }
             Effect::Checkpoint { record: Record::Checkpoint { written, .. }, .. } => {
-                places.push(written[0].versions.siblings()[0].value.as_ptr())
+                pointers.push(written[0].versions.siblings()[0].value.as_ptr())
             }
             Effect::Emit { event: stores::eventual::Event::Done { reply, .. }, .. } => {
-                places.push(reply.versions().siblings()[0].value.as_ptr())
+                pointers.push(reply.versions().siblings()[0].value.as_ptr())
             }
             other => panic!("unexpected {other:?}"),
         }
     }
-    assert_eq!(places.len(), 1 + 4 + 1 + 1);
-    assert!(places.iter().all(|&place| place == value.as_ptr()));
+
+    assert_eq!(pointers.len(), 1 + 4 + 1 + 1);
+    assert!(pointers.iter().all(|&pointer| pointer == value.as_ptr()));
 }
 
 /// Allocations of one step with this input.
-fn cost(store: &mut EventualStore, input: Input<EventualStore>, now: Time) -> u64 {
+fn count_allocations(store: &mut EventualStore, input: Input<EventualStore>, now: Time) -> u64 {
     let (mut effects, mut choices) = (Effects::resume(Token(1)), Scripted::default());
-    // The outbox keeps its memory between steps.
+    // Grow the outbox first, because a real one keeps its capacity between steps.
     for _ in 0..4 {
         effects.push(Effect::Emit {
             event: stores::eventual::Event::Done {
@@ -74,6 +77,7 @@ fn cost(store: &mut EventualStore, input: Input<EventualStore>, now: Time) -> u6
         });
     }
     effects.drain();
+
     measure(|| {
         let mut cx = Context::new(now, now, &mut choices, &mut effects);
         store.step(input, &mut cx);
@@ -82,11 +86,11 @@ fn cost(store: &mut EventualStore, input: Input<EventualStore>, now: Time) -> u6
 }
 
 #[test]
-fn an_idle_exchange_costs_the_same_for_any_store() {
+fn idle_exchange_allocations_are_constant() {
     let costs = [10, 10_000].map(|keys| {
-        let mut store = loaded(keys);
-        cost(&mut store, Input::Start, Time::ZERO);
-        cost(&mut store, Input::Wake, Time::from_millis(10_000))
+        let mut store = store_with_keys(keys);
+        count_allocations(&mut store, Input::Start, Time::ZERO);
+        count_allocations(&mut store, Input::Wake, Time::from_millis(10_000))
     });
     assert_eq!(costs[0], costs[1]);
     // One part, and the empty key that the span begins with.
@@ -94,8 +98,8 @@ fn an_idle_exchange_costs_the_same_for_any_store() {
 }
 
 #[test]
-fn answering_an_equal_peer_allocates_nothing() {
-    let (mut store, mut peer) = (loaded(1_000), loaded(1_000));
+fn comparison_with_equal_peer_allocates_nothing() {
+    let (mut store, mut peer) = (store_with_keys(1_000), store_with_keys(1_000));
     let (mut effects, mut choices) = (Effects::new(), Scripted::default());
     for (input, now) in [(Input::Start, Time::ZERO), (Input::Wake, Time::from_millis(10_000))] {
         peer.step(input, &mut Context::new(now, now, &mut choices, &mut effects));
@@ -104,33 +108,35 @@ fn answering_an_equal_peer_allocates_nothing() {
         Effect::Send { message, .. } => Some(message),
         _ => None,
     });
+
     let (from, message) = (NodeId(1), sum.unwrap());
-    assert_eq!(cost(&mut store, Input::Message { from, message }, Time::ZERO), 0);
+    assert_eq!(count_allocations(&mut store, Input::Message { from, message }, Time::ZERO), 0);
 }
 
 #[test]
-fn a_read_allocates_its_answer_only() {
-    let mut store = loaded(1_000);
+fn get_allocates_only_its_response() {
+    let mut store = store_with_keys(1_000);
     let get = Request::Get { id: RequestId(1), key: "key000500".into() };
-    cost(&mut store, Input::Start, Time::ZERO);
+    count_allocations(&mut store, Input::Start, Time::ZERO);
     // The clock and the list of siblings.
-    assert!(cost(&mut store, Input::Request(get), Time::ZERO) <= 2);
+    assert!(count_allocations(&mut store, Input::Request(get), Time::ZERO) <= 2);
 }
 
 #[test]
-fn a_write_allocates_a_few_times_per_member_whatever_the_size_of_the_store() {
+fn put_allocations_are_independent_of_store_size() {
     let members = 3_u64;
     let costs = [10, 10_000].map(|keys| {
-        let mut store = loaded(keys);
-        cost(&mut store, Input::Start, Time::ZERO);
+        let mut store = store_with_keys(keys);
+        count_allocations(&mut store, Input::Start, Time::ZERO);
         let put = Request::Put {
             id: RequestId(1),
             key: "key000005".into(),
             value: "v".into(),
-            context: of("key000005", store.versions(b"key000005").unwrap().context()),
+            context: context_for("key000005", store.versions(b"key000005").unwrap().context()),
         };
-        cost(&mut store, Input::Request(put), Time::ZERO)
+        count_allocations(&mut store, Input::Request(put), Time::ZERO)
     });
+
     eprintln!("allocations of a put, 3 members: {costs:?}");
     assert!(costs.iter().all(|&count| count <= 12 + 3 * (members - 1)), "{costs:?}");
     let config: Config = config(0, 3);

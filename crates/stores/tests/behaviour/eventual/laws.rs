@@ -1,5 +1,5 @@
-//! Laws of the merge, on states that a cluster can reach: built by puts, deletes and merges, with
-//! contexts that a client really got, at any replica and at any time.
+//! Semilattice laws of `Versions::merge`, on reachable states. The states are built by puts,
+//! deletes and merges, with contexts that were read from any replica at any earlier time.
 
 use clocks::Dot;
 use stores::eventual::Versions;
@@ -9,7 +9,7 @@ use transport::{Choose, Seeded};
 
 const SLOTS: usize = 3;
 
-/// Replicas of one key, everything they ever were, and every context a client ever got.
+/// The replicas of one key, all their past states, and every context returned to a client.
 struct Trace {
     replicas: Vec<Versions>,
     history: Vec<Versions>,
@@ -25,13 +25,15 @@ impl Trace {
             history: vec![fresh.clone()],
             contexts: vec![VectorClock::default(), fresh.context().clone()],
         };
+
         for step in 0..steps {
             let slot = random.choose(SLOTS as u64) as usize;
-            // Of this node's writes a client knows only those this node took.
+            // A context is never ahead of a node in that node's own counter.
             let own = trace.replicas[slot].context().get(slot);
-            let known = |context: &&VectorClock| context.get(slot) <= own;
-            let fit: Vec<&VectorClock> = trace.contexts.iter().filter(known).collect();
-            let context = fit[random.choose(fit.len() as u64) as usize].clone();
+            let is_valid = |context: &&VectorClock| context.get(slot) <= own;
+            let candidates: Vec<&VectorClock> = trace.contexts.iter().filter(is_valid).collect();
+            let context = candidates[random.choose(candidates.len() as u64) as usize].clone();
+
             let replica = &mut trace.replicas[slot];
             match random.choose(4) {
                 0 => {
@@ -42,9 +44,9 @@ impl Trace {
                     replica.delete(&context).unwrap();
                 }
                 2 => {
-                    // A late message: any state of the past.
-                    let place = random.choose(trace.history.len() as u64) as usize;
-                    replica.merge(&trace.history[place]).unwrap();
+                    // A delayed message can carry any past state.
+                    let index = random.choose(trace.history.len() as u64) as usize;
+                    replica.merge(&trace.history[index]).unwrap();
                 }
                 _ => {
                     let other = random.choose(SLOTS as u64) as usize;
@@ -52,9 +54,10 @@ impl Trace {
                     trace.replicas[slot].merge(&other).unwrap();
                 }
             }
-            let now = trace.replicas[slot].clone();
-            trace.contexts.push(now.context().clone());
-            trace.history.push(now);
+
+            let state = trace.replicas[slot].clone();
+            trace.contexts.push(state.context().clone());
+            trace.history.push(state);
         }
         trace
     }
@@ -66,107 +69,113 @@ fn joined(a: &Versions, b: &Versions) -> Versions {
     joined
 }
 
-/// Three states of one trace, for many traces.
-fn triples(mut judge: impl FnMut(&Versions, &Versions, &Versions)) {
+/// Calls `check` with three random states of a trace, for many traces.
+fn for_all_triples(mut check: impl FnMut(&Versions, &Versions, &Versions)) {
     for seed in 0..1_500 {
         let steps = 1 + seed % 25;
         let trace = Trace::random(seed, steps);
         let mut random = Seeded::new(seed + 1_000_000);
         for _ in 0..20 {
             let mut pick = || &trace.history[random.choose(trace.history.len() as u64) as usize];
-            judge(pick(), pick(), pick());
+            check(pick(), pick(), pick());
         }
     }
 }
 
 #[test]
 fn merge_is_commutative() {
-    triples(|a, b, _| assert_eq!(joined(a, b), joined(b, a)));
+    for_all_triples(|a, b, _| assert_eq!(joined(a, b), joined(b, a)));
 }
 
 #[test]
 fn merge_is_associative() {
-    triples(|a, b, c| assert_eq!(joined(&joined(a, b), c), joined(a, &joined(b, c))));
+    for_all_triples(|a, b, c| assert_eq!(joined(&joined(a, b), c), joined(a, &joined(b, c))));
 }
 
 #[test]
 fn merge_is_idempotent() {
-    triples(|a, b, _| {
+    for_all_triples(|a, b, _| {
         let once = joined(a, b);
         assert_eq!(joined(&once, b), once);
         assert_eq!(joined(&once, a), once);
         let mut again = once.clone();
-        assert!(!again.merge(b).unwrap(), "and says that nothing changed");
+        assert!(!again.merge(b).unwrap(), "a repeated merge reports no change");
     });
 }
 
 #[test]
-fn merge_is_inflationary_and_tells_whether_it_changed_something() {
-    triples(|a, b, _| {
+fn merge_is_inflationary_and_reports_changes() {
+    for_all_triples(|a, b, _| {
         let mut merged = a.clone();
         let has_changed = merged.merge(b).unwrap();
         assert_eq!(has_changed, merged != *a);
         assert!(a.context() <= merged.context() && b.context() <= merged.context());
+
         for sibling in merged.siblings() {
-            // What is shown was shown on a side, and no side had seen it go.
+            // Neither side had removed a surviving sibling.
             for side in [a, b] {
-                let stands = side.sibling(sibling.dot).is_some();
-                assert!(stands || !side.has_seen(sibling.dot));
+                let is_present = side.sibling(sibling.dot).is_some();
+                assert!(is_present || !side.has_seen(sibling.dot));
             }
         }
+
         for sibling in a.siblings().iter().chain(b.siblings()) {
-            let gone =
+            let removed =
                 |side: &Versions| side.has_seen(sibling.dot) && side.sibling(sibling.dot).is_none();
-            let stands = merged.sibling(sibling.dot).is_some();
-            assert_eq!(stands, !gone(a) && !gone(b), "dropped only if a side dropped it");
+            let is_present = merged.sibling(sibling.dot).is_some();
+            assert_eq!(is_present, !removed(a) && !removed(b), "dropped only if a side dropped it");
         }
     });
 }
 
-/// The dotted clock against the plain definition: a set of writes, each with the set of writes that
-/// its client had seen.
+/// The model is the definition: a set of writes, each with the set of writes that its client had
+/// seen.
 #[test]
-fn siblings_are_the_writes_that_no_write_or_delete_replaced() {
+fn siblings_match_reference_model() {
     use std::collections::BTreeSet;
+
     #[derive(Clone, Default)]
-    struct Naive {
+    struct Model {
         seen: BTreeSet<Dot<usize>>,
-        gone: BTreeSet<Dot<usize>>,
+        removed: BTreeSet<Dot<usize>>,
     }
+
     for seed in 0..1_500_u64 {
         let mut random = Seeded::new(seed);
         let mut replicas = vec![Versions::new(SLOTS).unwrap(); SLOTS];
-        let mut naive = vec![Naive::default(); SLOTS];
-        // What clients were shown: a context, and the writes it stands for.
-        let mut shown = vec![(VectorClock::default(), BTreeSet::new())];
+        let mut models = vec![Model::default(); SLOTS];
+        // The results of past reads: a context, and the writes that it covers.
+        let mut reads = vec![(VectorClock::default(), BTreeSet::new())];
+
         for step in 0..1 + seed % 30 {
             let slot = random.choose(SLOTS as u64) as usize;
-            let (context, covered) = shown[random.choose(shown.len() as u64) as usize].clone();
+            let (context, covered) = reads[random.choose(reads.len() as u64) as usize].clone();
             match random.choose(4) {
                 0 => {
                     let value = format!("v{step}").as_str().into();
                     let dot = replicas[slot].put(slot, &context, value).unwrap();
-                    naive[slot].seen.extend(covered.iter().copied().chain([dot]));
-                    naive[slot].gone.extend(covered);
+                    models[slot].seen.extend(covered.iter().copied().chain([dot]));
+                    models[slot].removed.extend(covered);
                 }
                 1 => {
                     replicas[slot].delete(&context).unwrap();
-                    naive[slot].seen.extend(covered.iter().copied());
-                    naive[slot].gone.extend(covered);
+                    models[slot].seen.extend(covered.iter().copied());
+                    models[slot].removed.extend(covered);
                 }
                 _ => {
                     let other = random.choose(SLOTS as u64) as usize;
-                    let (theirs, set) = (replicas[other].clone(), naive[other].clone());
+                    let (theirs, set) = (replicas[other].clone(), models[other].clone());
                     replicas[slot].merge(&theirs).unwrap();
-                    naive[slot].seen.extend(set.seen);
-                    naive[slot].gone.extend(set.gone);
+                    models[slot].seen.extend(set.seen);
+                    models[slot].removed.extend(set.removed);
                 }
             }
-            let stand: Vec<Dot<usize>> =
-                naive[slot].seen.difference(&naive[slot].gone).copied().collect();
+
+            let expected: Vec<Dot<usize>> =
+                models[slot].seen.difference(&models[slot].removed).copied().collect();
             let dots: Vec<Dot<usize>> = replicas[slot].siblings().iter().map(|s| s.dot).collect();
-            assert_eq!(dots, stand, "seed {seed}, step {step}");
-            shown.push((replicas[slot].context().clone(), naive[slot].seen.clone()));
+            assert_eq!(dots, expected, "seed {seed}, step {step}");
+            reads.push((replicas[slot].context().clone(), models[slot].seen.clone()));
         }
     }
 }

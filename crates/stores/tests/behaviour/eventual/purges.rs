@@ -6,101 +6,109 @@ use std::time::Duration;
 use stores::eventual::{Config, Event, EventualStore, Message, Refusal, Request};
 use transport::{Context, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Time};
 
-use super::world::{World, config, empty, put};
+use super::harness::{TestCluster, config, empty, put};
 
 fn purging(config: Config) -> Config {
     config.purge_interval(Duration::from_millis(50)).unwrap()
 }
 
-fn world(count: u32) -> World {
-    World::with(count, 1, purging)
+fn new_cluster(count: u32) -> TestCluster {
+    TestCluster::with(count, 1, purging)
 }
 
-fn len(world: &World) -> usize {
-    (world.nodes().keys()).map(|id| world.store(id.0).keys_len()).sum()
+fn total_keys(cluster: &TestCluster) -> usize {
+    (cluster.nodes().keys()).map(|id| cluster.store(id.0).keys_len()).sum()
 }
 
 #[test]
-fn a_deleted_key_is_dropped_by_all_and_its_name_can_be_used_again() {
+fn purged_key_can_be_written_again() {
     for count in [1, 2, 5] {
-        let mut world = world(count);
-        let written = world.put(0, "fruit", "pear", &empty());
-        world.put(0, "herb", "dill", &empty());
-        world.run_until(World::converged);
-        world.delete(count - 1, "fruit", written.context());
-        world.run_until(|world| len(world) == count as usize);
-        assert_eq!(world.shown(0, "herb"), ["dill"]);
-        world.put(count - 1, "fruit", "plum", &empty());
-        world.run_until(World::converged);
-        world.run_for(Duration::from_secs(1));
-        assert_eq!(world.shown(0, "fruit"), ["plum"]);
-        world.check_disks();
+        let mut cluster = new_cluster(count);
+        let written = cluster.put(0, "fruit", "pear", &empty());
+        cluster.put(0, "herb", "dill", &empty());
+        cluster.run_until(TestCluster::converged);
+
+        cluster.delete(count - 1, "fruit", written.context());
+        cluster.run_until(|cluster| total_keys(cluster) == count as usize);
+        assert_eq!(cluster.values_at(0, "herb"), ["dill"]);
+
+        cluster.put(count - 1, "fruit", "plum", &empty());
+        cluster.run_until(TestCluster::converged);
+        cluster.run_for(Duration::from_secs(1));
+        assert_eq!(cluster.values_at(0, "fruit"), ["plum"]);
+        cluster.check_disks();
     }
 }
 
 #[test]
-fn no_key_is_dropped_while_a_member_has_not_seen_the_deletion() {
-    let mut world = world(3);
-    let written = world.put(0, "fruit", "pear", &empty());
-    world.run_until(World::converged);
-    world.isolate(2);
-    world.delete(0, "fruit", written.context());
-    let before = world.monitor.purges_sent;
-    world.run_for(Duration::from_secs(60));
-    assert_eq!(world.store(0).keys_deleted(), 1);
-    let questions = world.monitor.purges_sent - before;
-    assert!(questions < 40, "a member that is away is asked seldom: {questions}");
-    world.heal();
-    world.run_until(|world| len(world) == 0);
+fn purge_waits_for_partitioned_member() {
+    let mut cluster = new_cluster(3);
+    let written = cluster.put(0, "fruit", "pear", &empty());
+    cluster.run_until(TestCluster::converged);
+
+    cluster.isolate(2);
+    cluster.delete(0, "fruit", written.context());
+    let before = cluster.monitor.purges_sent;
+    cluster.run_for(Duration::from_secs(60));
+    assert_eq!(cluster.store(0).keys_deleted(), 1);
+    let sent = cluster.monitor.purges_sent - before;
+    assert!(sent < 40, "retransmissions must back off: {sent}");
+
+    cluster.heal();
+    cluster.run_until(|cluster| total_keys(cluster) == 0);
 }
 
 /// scylladb#23712 and riak_kv#1094 describe values that a late write brought back after the
 /// tombstone was dropped.
 #[test]
-fn a_write_that_was_under_way_since_before_the_purge_brings_nothing_back() {
-    let mut world = world(2);
-    let written = world.put(0, "fruit", "pear", &empty());
-    let late: Vec<_> = mem::take(&mut world.in_flight).into_iter().collect();
+fn delayed_write_after_purge_is_ignored() {
+    let mut cluster = new_cluster(2);
+    let written = cluster.put(0, "fruit", "pear", &empty());
+    let late: Vec<_> = mem::take(&mut cluster.in_flight).into_iter().collect();
     assert_eq!(late.len(), 1);
-    world.run_until(World::converged);
-    world.delete(0, "fruit", written.context());
-    world.run_until(|world| len(world) == 0);
-    world.in_flight.extend(late);
-    world.run_for(Duration::from_secs(1));
-    assert_eq!(world.shown(1, "fruit"), [""; 0]);
-    assert_eq!(world.store(1).messages_outdated(), 1);
+    cluster.run_until(TestCluster::converged);
+
+    cluster.delete(0, "fruit", written.context());
+    cluster.run_until(|cluster| total_keys(cluster) == 0);
+
+    cluster.in_flight.extend(late);
+    cluster.run_for(Duration::from_secs(1));
+    assert_eq!(cluster.values_at(1, "fruit"), [""; 0]);
+    assert_eq!(cluster.store(1).messages_outdated(), 1);
 }
 
 #[test]
-fn a_context_from_before_the_purge_replaces_no_later_write() {
-    let mut world = world(2);
-    let old = world.put(0, "fruit", "pear", &empty());
-    world.run_until(World::converged);
-    world.delete(0, "fruit", old.context());
-    world.run_until(|world| len(world) == 0);
-    world.put(0, "fruit", "plum", &empty());
-    world.put(0, "fruit", "quince", old.context());
-    assert_eq!(world.shown(0, "fruit"), ["plum", "quince"]);
+fn pre_purge_context_keeps_later_writes() {
+    let mut cluster = new_cluster(2);
+    let old = cluster.put(0, "fruit", "pear", &empty());
+    cluster.run_until(TestCluster::converged);
+    cluster.delete(0, "fruit", old.context());
+    cluster.run_until(|cluster| total_keys(cluster) == 0);
+    cluster.put(0, "fruit", "plum", &empty());
+    cluster.put(0, "fruit", "quince", old.context());
+    assert_eq!(cluster.values_at(0, "fruit"), ["plum", "quince"]);
 }
 
 #[test]
-fn a_key_that_is_written_again_during_the_purge_is_kept() {
-    let mut world = world(3);
-    let written = world.put(1, "fruit", "pear", &empty());
-    world.run_until(World::converged);
-    world.delete(0, "fruit", written.context());
-    world.run_until(World::converged);
-    // Every member has reported the deletion, and the leader does not know it yet.
-    world.run_until(|world| {
-        let entered = |id| world.store(id).purges().entered;
+fn key_rewritten_during_purge_is_kept() {
+    let mut cluster = new_cluster(3);
+    let written = cluster.put(1, "fruit", "pear", &empty());
+    cluster.run_until(TestCluster::converged);
+    cluster.delete(0, "fruit", written.context());
+    cluster.run_until(TestCluster::converged);
+
+    // Run until every member has reported the tombstone, but the leader lacks the responses.
+    cluster.run_until(|cluster| {
+        let entered = |id| cluster.store(id).purges().entered;
         entered(0) > 0 && entered(1) == entered(0) && entered(2) == entered(0)
     });
-    assert_eq!(world.store(1).keys_deleted(), 1);
-    world.put(1, "fruit", "plum", &empty());
-    world.run_until(World::converged);
-    world.run_for(Duration::from_secs(1));
+    assert_eq!(cluster.store(1).keys_deleted(), 1);
+
+    cluster.put(1, "fruit", "plum", &empty());
+    cluster.run_until(TestCluster::converged);
+    cluster.run_for(Duration::from_secs(1));
     for node in 0..3 {
-        assert_eq!(world.shown(node, "fruit"), ["plum"]);
+        assert_eq!(cluster.values_at(node, "fruit"), ["plum"]);
     }
 }
 
@@ -114,63 +122,67 @@ fn step(store: &mut EventualStore, inputs: Vec<Input<EventualStore>>) -> Effects
     effects
 }
 
-fn heard(from: u32, message: Message) -> Input<EventualStore> {
+fn message_from(from: u32, message: Message) -> Input<EventualStore> {
     let from = NodeId(from);
     Input::Message { from, message }
 }
 
-/// Otherwise versions that a member sent between the two questions would still show the deleted
+/// Otherwise versions that the member sent between the two requests could still contain the deleted
 /// value.
 #[test]
-fn a_repeated_question_gets_the_first_answer() {
-    let mut other = World::new(2, 1);
-    let living = other.put(0, "fruit", "pear", &empty());
-    let deleted = other.delete(0, "fruit", living.context());
+fn duplicate_purge_request_gets_original_response() {
+    let mut other = TestCluster::new(2, 1);
+    let live = other.put(0, "fruit", "pear", &empty());
+    let deleted = other.delete(0, "fruit", live.context());
     let item = |versions| stores::eventual::KeyVersions { key: "fruit".into(), versions };
     let versions =
         |versions| Message::Versions { items: vec![item(versions)], is_answer_wanted: false };
-    let question = || Message::Purge { purge: 1, items: vec![item(deleted.clone())] };
+    let purge_request = || Message::Purge { purge: 1, items: vec![item(deleted.clone())] };
+
     let mut store = EventualStore::recover(&purging(config(1, 2)), vec![]).unwrap();
     let inputs = vec![
-        heard(0, versions(living)),
-        heard(0, question()),
-        heard(0, versions(deleted.clone())),
-        heard(0, question()),
+        message_from(0, versions(live)),
+        message_from(0, purge_request()),
+        message_from(0, versions(deleted.clone())),
+        message_from(0, purge_request()),
     ];
     let effects = step(&mut store, inputs);
-    let answers = effects.as_slice().iter().filter_map(|effect| match effect {
+
+    let responses = effects.as_slice().iter().filter_map(|effect| match effect {
         transport::Effect::Send { message: Message::PurgeHeld { places, .. }, .. } => {
             Some(places.len())
         }
         _ => None,
     });
-    assert_eq!(answers.collect::<Vec<_>>(), [0, 0]);
+    assert_eq!(responses.collect::<Vec<_>>(), [0, 0]);
 }
 
 #[test]
-fn only_the_first_member_purges() {
+fn purge_from_non_leader_is_rejected() {
     let mut store = EventualStore::recover(&purging(config(1, 3)), vec![]).unwrap();
     let (purge, places) = (1, vec![]);
     let messages = [Message::Purge { purge, items: vec![] }, Message::PurgeEnd { purge, places }];
-    let effects = step(&mut store, messages.map(|message| heard(2, message)).into());
+    let effects = step(&mut store, messages.map(|message| message_from(2, message)).into());
     assert!(effects.is_empty());
     assert_eq!(store.messages_refused(), 2);
 }
 
-/// riak_kv#679: a node that lost its disk gives the names of its old writes to new ones.
+/// riak_kv#679: a node that lost its disk reuses the dots of its old writes.
 #[test]
-fn a_node_that_meets_unknown_writes_of_its_own_refuses_to_write() {
-    let mut world = World::new(2, 1);
-    let written = world.put(0, "fruit", "pear", &empty());
+fn detected_disk_loss_rejects_writes() {
+    let mut cluster = TestCluster::new(2, 1);
+    let written = cluster.put(0, "fruit", "pear", &empty());
     let mut fresh = EventualStore::recover(&config(0, 2), vec![]).unwrap();
     let message = Message::Versions {
         items: vec![stores::eventual::KeyVersions { key: "fruit".into(), versions: written }],
         is_answer_wanted: false,
     };
-    let ask = || put("herb", "dill", &empty())(RequestId(1));
+
+    let write = || put("herb", "dill", &empty())(RequestId(1));
     let get = Request::Get { id: RequestId(2), key: "fruit".into() };
-    let inputs = vec![heard(1, message), Input::Request(ask()), Input::Request(get)];
+    let inputs = vec![message_from(1, message), Input::Request(write()), Input::Request(get)];
     let mut effects = step(&mut fresh, inputs);
+
     let mut records = vec![];
     let mut events = vec![];
     for effect in effects.drain() {
@@ -183,7 +195,8 @@ fn a_node_that_meets_unknown_writes_of_its_own_refuses_to_write() {
             transport::Effect::Send { .. } => {}
         }
     }
-    let (request, refusal) = (ask(), Refusal::DiskLost);
+
+    let (request, refusal) = (write(), Refusal::DiskLost);
     assert_eq!(
         events[..2],
         [
@@ -192,9 +205,10 @@ fn a_node_that_meets_unknown_writes_of_its_own_refuses_to_write() {
         ]
     );
     assert!(matches!(events[2], Event::Done { .. }));
-    // A restart does not make it forget that.
+
+    // The detection survives a restart.
     let mut again = EventualStore::recover(&config(0, 2), records).unwrap();
-    let effects = step(&mut again, vec![Input::Request(ask())]);
+    let effects = step(&mut again, vec![Input::Request(write())]);
     assert!(matches!(
         effects.as_slice(),
         [transport::Effect::Emit { event: Event::Refused { .. }, .. }]

@@ -10,7 +10,7 @@ use transport::{
     Token,
 };
 
-use super::world::{World, checkpoint, config, context, empty, put};
+use super::harness::{TestCluster, checkpoint, config, context, empty, put};
 
 fn recover(records: Vec<Record>) -> Result<EventualStore, RecoverError> {
     let config = Config::new(NodeId(0), [0, 1].map(NodeId))
@@ -19,7 +19,7 @@ fn recover(records: Vec<Record>) -> Result<EventualStore, RecoverError> {
         .and_then(|config| config.key_bytes_max(5))
         .and_then(|config| config.value_bytes_max(5))
         .unwrap();
-    let stored = |(place, record)| Stored { token: Token(place as u64 + 1), record };
+    let stored = |(index, record)| Stored { token: Token(index as u64 + 1), record };
     let records = records.into_iter().enumerate().map(stored);
     EventualStore::recover(&config, records.collect())
 }
@@ -34,13 +34,13 @@ fn item(key: &str, values: &[&str]) -> KeyVersions {
 }
 
 #[test]
-fn no_records_are_a_new_replica() {
+fn empty_log_recovers_empty_replica() {
     let store = recover(vec![]).unwrap();
     assert_eq!((store.keys_len(), store.keys_written()), (0, 0));
 }
 
 #[test]
-fn every_contradiction_in_the_records_is_named() {
+fn invalid_logs_return_specific_errors() {
     let a = |values: &[&str]| vec![item("a", values)];
     let unsound = |key: &str| RecoverError::Unsound { key: key.into() };
     let above = |key: &str, limit| RecoverError::AboveLimit { key: key.into(), limit };
@@ -57,24 +57,25 @@ fn every_contradiction_in_the_records_is_named() {
         vec![KeyVersions { key, versions }]
     };
     let resurrected = {
-        let mut gone = item("a", &["1"]);
-        gone.versions.delete(&context(&[1, 0])).unwrap();
-        vec![Record::Changed(vec![gone]), Record::Changed(a(&["1"]))]
+        let mut deleted = item("a", &["1"]);
+        deleted.versions.delete(&context(&[1, 0])).unwrap();
+        vec![Record::Changed(vec![deleted]), Record::Changed(a(&["1"]))]
     };
-    let back = || RecoverError::WentBack { key: "a".into() };
+    let regressed = || RecoverError::WentBack { key: "a".into() };
     let many = |from: usize| {
         let items = (from..from + 3).map(|number| item(&format!("{number}"), &["v"]));
         items.collect::<Vec<_>>()
     };
+
     let cases = [
         (vec![Record::Changed(a(&[]))], unsound("a")),
         (vec![Record::Changed(wide)], unsound("a")),
         (vec![Record::Changed(a(&["123456"]))], above("a", "value_bytes_max")),
         (vec![Record::Changed(vec![item("aaaaaa", &["1"])])], above("aaaaaa", "key_bytes_max")),
         (vec![Record::Changed(a(&["1", "2", "3", "4", "5"]))], above("a", "siblings_max")),
-        (vec![Record::Changed(a(&["1", "2"])), Record::Changed(a(&["1"]))], back()),
-        (vec![Record::Changed(a(&["1"])), Record::Changed(other_branch)], back()),
-        (resurrected, back()),
+        (vec![Record::Changed(a(&["1", "2"])), Record::Changed(a(&["1"]))], regressed()),
+        (vec![Record::Changed(a(&["1"])), Record::Changed(other_branch)], regressed()),
+        (resurrected, regressed()),
         (vec![Record::Changed(a(&["1"])), checkpoint(2, vec![])], RecoverError::LateCheckpoint),
         (
             vec![checkpoint(2, [a(&["1"]), a(&["1"])].concat())],
@@ -85,6 +86,7 @@ fn every_contradiction_in_the_records_is_named() {
             RecoverError::TooManyKeys { keys_max: 8 },
         ),
     ];
+
     for (written, error) in cases {
         assert_eq!(recover(written.clone()).unwrap_err(), error, "{written:?}");
         assert!(!error.to_string().is_empty());
@@ -92,44 +94,45 @@ fn every_contradiction_in_the_records_is_named() {
 }
 
 #[test]
-fn a_recovered_replica_equals_the_one_before_the_crash() {
-    let mut world = World::with(2, 3, |config| config.checkpoint_changes(10).unwrap());
+fn recovery_restores_state_before_crash() {
+    let mut cluster = TestCluster::with(2, 3, |config| config.checkpoint_changes(10).unwrap());
     for number in 0..300_u32 {
         let key = format!("{}", number % 7);
-        let seen = world.get(number % 2, &key);
+        let seen = cluster.get(number % 2, &key);
         if number % 5 == 0 {
-            world.delete(number % 2, &key, seen.context());
+            cluster.delete(number % 2, &key, seen.context());
         } else {
-            world.put(number % 2, &key, &format!("{number}"), seen.context());
+            cluster.put(number % 2, &key, &format!("{number}"), seen.context());
         }
+
         if number % 20 == 0 {
-            world.run_for(Duration::from_millis(10));
+            cluster.run_for(Duration::from_millis(10));
             let id = NodeId(number % 2);
-            let before = world.store(id.0).clone();
-            world.crash(id);
-            world.restart(id);
-            assert!(world.store(id.0).iter().eq(before.iter()));
-            assert_eq!(world.store(id.0).keys_written(), before.keys_written());
+            let before = cluster.store(id.0).clone();
+            cluster.crash(id);
+            cluster.restart(id);
+            assert!(cluster.store(id.0).iter().eq(before.iter()));
+            assert_eq!(cluster.store(id.0).keys_written(), before.keys_written());
         }
     }
 }
 
 #[test]
-fn the_log_is_bounded_by_checkpoints() {
-    let mut world = World::with(1, 1, |config| config.checkpoint_changes(16).unwrap());
+fn checkpoints_bound_log_length() {
+    let mut cluster = TestCluster::with(1, 1, |config| config.checkpoint_changes(16).unwrap());
     let mut longest = 0;
     for number in 0..2_000 {
         let key = format!("{}", number % 40);
-        let seen = world.get(0, &key);
-        world.put(0, &key, "v", seen.context());
-        longest = longest.max(world.disk_len(0));
+        let seen = cluster.get(0, &key);
+        cluster.put(0, &key, "v", seen.context());
+        longest = longest.max(cluster.disk_len(0));
     }
-    // A checkpoint, as many records as there are keys, and what one sync covers.
+    // One checkpoint, one record per key, and the records of one fsync.
     assert!((40..=44).contains(&longest), "{longest}");
 }
 
 #[test]
-fn a_clock_narrower_than_the_cluster_is_refused() {
+fn recovery_rejects_wrong_clock_width() {
     let mut versions = Versions::new(1).unwrap();
     versions.put(0, &empty(), "v".into()).unwrap();
     let key = "a".into();
@@ -139,7 +142,7 @@ fn a_clock_narrower_than_the_cluster_is_refused() {
 }
 
 #[test]
-fn the_log_of_a_cluster_with_other_members_is_refused() {
+fn recovery_rejects_log_of_other_cluster() {
     let members = |ids: &[u32]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
     for count in [1, 3] {
         let error = recover(vec![checkpoint(count, vec![])]).unwrap_err();
@@ -147,7 +150,8 @@ fn the_log_of_a_cluster_with_other_members_is_refused() {
         let members = members(&ids);
         assert_eq!(error, RecoverError::OtherMembers { members });
     }
-    // What a replica writes first says whose log it is.
+
+    // The first record of a log lists the members.
     let config = |ids: &[u32]| Config::new(NodeId(0), members(ids)).unwrap();
     let mut store = EventualStore::recover(&config(&[0, 1]), vec![]).unwrap();
     let (mut effects, mut choices) = (Effects::new(), Scripted::default());
@@ -159,8 +163,9 @@ fn the_log_of_a_cluster_with_other_members_is_refused() {
         _ => None,
     });
     let log = log.expect("a checkpoint");
-    let back = EventualStore::recover(&config(&[0, 1]), log.clone()).unwrap();
-    assert_eq!((back.keys_len(), back.keys_written()), (1, 1));
+
+    let recovered = EventualStore::recover(&config(&[0, 1]), log.clone()).unwrap();
+    assert_eq!((recovered.keys_len(), recovered.keys_written()), (1, 1));
     let error = EventualStore::recover(&config(&[0, 2]), log).unwrap_err();
     let members = members(&[0, 1]);
     assert_eq!(error, RecoverError::OtherMembers { members });
@@ -187,6 +192,7 @@ impl Process for Wrapper {
             Input::Request(request) => Input::Request(request),
             _ => return,
         };
+
         cx.nested(&mut self.effects, |cx| self.inner.step(input, cx));
         for effect in self.effects.drain() {
             cx.forward(effect.map(|message| message, |event| event, Some));
@@ -199,38 +205,40 @@ impl Process for Wrapper {
 }
 
 #[test]
-fn answers_wait_for_the_records_of_the_store_and_not_for_those_of_a_wrapper() {
+fn responses_do_not_wait_for_wrapper_records() {
     let config = config(0, 2).requests_max(2).unwrap();
     let inner = EventualStore::recover(&config, vec![]).unwrap();
     let effects = Effects::new();
     let mut wrapper = Wrapper { inner, effects };
     let (mut effects, mut choices) = (Effects::new(), Scripted::default());
+
     let read = |id| Request::Get { id: RequestId(id), key: "k".into() };
     let write = |id| put("k", "v", &empty())(RequestId(id));
     let mut inputs = vec![Input::Start];
     inputs.extend((0..50).map(|id| Input::Request(read(id))));
     inputs.extend((50..100).map(|id| Input::Request(write(id))));
-    let (mut at_once, mut gated, mut refused) = (0, 0, 0);
+
+    let (mut immediate, mut gated, mut refused) = (0, 0, 0);
     for input in inputs {
         let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
         wrapper.step(input, &mut cx);
         for effect in effects.drain() {
             match effect {
                 Effect::Emit { event: Event::Refused { .. }, .. } => refused += 1,
-                Effect::Emit { after, .. } if after == Token::NONE => at_once += 1,
+                Effect::Emit { after, .. } if after == Token::NONE => immediate += 1,
                 Effect::Emit { .. } => gated += 1,
                 _ => {}
             }
         }
     }
-    // The disk never says that the wrapper's record is durable, nor any other.
-    assert_eq!((at_once, gated, refused), (50, 2, 48));
+
+    // No record ever becomes durable, so only the reads complete.
+    assert_eq!((immediate, gated, refused), (50, 2, 48));
 }
 
-/// The records of a store with a large table: none exceeds the limit, and the last checkpoint needs
-/// no older record.
+/// No record exceeds the size limit, and the last checkpoint needs no older record.
 #[test]
-fn a_large_checkpoint_is_written_in_pages_and_opens_whole() {
+fn paged_checkpoint_recovers_full_state() {
     const PAGE: usize = 2_000;
     let config = config(0, 2)
         .page_bytes_max(PAGE)
@@ -240,6 +248,7 @@ fn a_large_checkpoint_is_written_in_pages_and_opens_whole() {
     let mut store = EventualStore::recover(&config, vec![]).unwrap();
     let (mut effects, mut choices) = (Effects::new(), Scripted::default());
     let (mut disk, mut closed) = (Vec::<Stored<Record>>::new(), 0);
+
     for number in 0..1_000 {
         let key = format!("key{}", number % 300);
         let request = put(&key, &format!("{number:050}"), &empty())(RequestId(number));
@@ -248,6 +257,7 @@ fn a_large_checkpoint_is_written_in_pages_and_opens_whole() {
             let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
             store.step(input, &mut cx);
         }
+
         for effect in effects.drain() {
             match effect {
                 Effect::Persist { token, record } => disk.push(Stored { token, record }),
@@ -259,13 +269,15 @@ fn a_large_checkpoint_is_written_in_pages_and_opens_whole() {
                 _ => {}
             }
         }
-        // A crash at any time, also between two pages.
+
+        // Recovery must work at any time, including between two pages.
         if number % 7 == 0 {
-            let back = EventualStore::recover(&config, disk.clone()).unwrap();
-            assert!(back.iter().eq(store.iter()));
-            assert_eq!(back.keys_written(), store.keys_written());
+            let recovered = EventualStore::recover(&config, disk.clone()).unwrap();
+            assert!(recovered.iter().eq(store.iter()));
+            assert_eq!(recovered.keys_written(), store.keys_written());
         }
     }
+
     assert!(closed >= 2 && disk.len() < 700, "{closed} checkpoints, {} records", disk.len());
     #[cfg(feature = "serde")]
     for stored in &disk {

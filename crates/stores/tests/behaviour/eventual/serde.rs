@@ -9,7 +9,7 @@ use stores::eventual::{
 };
 use transport::{Bincode, Codec, RequestId};
 
-use super::world::{checkpoint, context, empty, of};
+use super::harness::{checkpoint, context, context_for, empty};
 
 fn round_trips<T>(value: &T)
 where
@@ -18,7 +18,7 @@ where
     let mut bytes = vec![];
     Bincode.encode(value, &mut bytes, 1 << 20).unwrap();
     assert_eq!(&Bincode.decode::<T>(&bytes).unwrap(), value);
-    // A message that is cut off is an error, never another message.
+    // A truncated encoding must fail to decode.
     for end in 0..bytes.len() {
         assert!(Bincode.decode::<T>(&bytes[..end]).is_err());
     }
@@ -38,6 +38,7 @@ fn messages_and_records_round_trip() {
     round_trips(&Record::Written(item()));
     round_trips(&checkpoint(2, vec![item(), item()]));
     round_trips(&Message::Versions { items: vec![item()], is_answer_wanted: true });
+
     let (purge, places) = (7, vec![0, 3]);
     let items = vec![item()];
     let is_answer_wanted = false;
@@ -46,6 +47,7 @@ fn messages_and_records_round_trip() {
     let held = places.clone();
     round_trips(&Message::PurgeHeld { purge, places: held });
     round_trips(&Message::PurgeEnd { purge, places });
+
     let purges = Purges { entered: 9, dropped: 7, floor: 3 };
     let keys = vec!["fruit".into()];
     round_trips(&Record::Purged { purges, keys });
@@ -56,6 +58,7 @@ fn messages_and_records_round_trip() {
         is_disk_lost: true,
     });
     round_trips(&Record::DiskLost);
+
     let span = Span { from: "a".into(), to: Some("b".into()) };
     let keys = Content::Keys(vec![("a".into(), u64::MAX)]);
     round_trips(&Message::Compare {
@@ -72,7 +75,11 @@ fn requests_and_events_round_trip() {
     let requests = [
         Request::Get { id, key: key() },
         Request::Put { id, key: key(), value: "apple".into(), context: CausalContext::default() },
-        Request::Delete { id, key: key(), context: of("fruit", &context(&[1, 0, u64::MAX])) },
+        Request::Delete {
+            id,
+            key: key(),
+            context: context_for("fruit", &context(&[1, 0, u64::MAX])),
+        },
     ];
     for request in requests {
         round_trips(&request);
@@ -83,6 +90,7 @@ fn requests_and_events_round_trip() {
             round_trips(&Event::Refused { request, refusal });
         }
     }
+
     let item = || KeyVersions { key: key(), versions: versions() };
     let dot = Dot::new(2, 9).unwrap();
     for reply in [
@@ -94,30 +102,33 @@ fn requests_and_events_round_trip() {
     }
 }
 
-// Bytes may hold versions that no replica builds: they are read, and then rejected.
+// Malformed versions decode successfully, so the replica must reject them.
 #[test]
-fn versions_out_of_order_are_refused_when_they_arrive() {
+fn malformed_versions_are_rejected_on_receipt() {
     use transport::{Input, NodeId};
     let mut bytes = vec![];
     let mut item = KeyVersions { key: "fruit".into(), versions: versions() };
     item.versions.put(0, &empty(), "pear".into()).unwrap();
     let message = Message::Versions { items: vec![item], is_answer_wanted: false };
     Bincode.encode(&message, &mut bytes, 1 << 20).unwrap();
+
     let apple = bytes.windows(5).position(|window| window == b"apple").unwrap();
-    // The counter of the apple, before its length: 1 becomes 9, which the clock does not cover.
+    // The sibling's counter precedes its length. Change it to 9, which the clock does not cover.
     assert_eq!((bytes[apple - 2], bytes[apple - 1]), (1, 5));
     bytes[apple - 2] = 9;
     let message = Bincode.decode::<Message>(&bytes).unwrap();
-    let mut world = super::world::World::new(3, 1);
+
+    let mut cluster = super::harness::TestCluster::new(3, 1);
     let from = NodeId(1);
-    world.step(NodeId(0), Input::Message { from, message });
-    assert_eq!((world.store(0).messages_refused(), world.store(0).keys_len()), (1, 0));
+    cluster.step(NodeId(0), Input::Message { from, message });
+    assert_eq!((cluster.store(0).messages_refused(), cluster.store(0).keys_len()), (1, 0));
 }
 
 #[test]
-fn the_largest_message_within_the_limits_fits_the_frame() {
+fn largest_message_fits_frame() {
     use stores::eventual::Config;
     use transport::NodeId;
+
     let (members, siblings, bytes) = (5, 7, 100);
     let config = Config::new(NodeId(0), (0..members).map(NodeId))
         .and_then(|config| config.siblings_max(siblings))
@@ -125,20 +136,22 @@ fn the_largest_message_within_the_limits_fits_the_frame() {
         .and_then(|config| config.key_bytes_max(9))
         .and_then(|config| config.page_bytes_max(1))
         .unwrap();
-    // Every member accepted as many writes as it may, far into its counter.
+
+    // Every member has written the maximum number of siblings, with a large counter.
     let mut versions = Versions::new(members as usize).unwrap();
     versions.delete(&context(&[1 << 62; 5])).unwrap();
     for slot in 0..members as usize {
-        for place in 0..siblings {
-            let length = if place == 0 { bytes } else { 0 };
+        for index in 0..siblings {
+            let length = if index == 0 { bytes } else { 0 };
             let value = vec![7; length].into();
             versions.put(slot, &empty(), value).unwrap();
         }
     }
+
     let key = vec![7; 9].into();
     let items = vec![KeyVersions { key, versions }];
     let message = Message::VersionsSince { purge: 1 << 40, items, is_answer_wanted: true };
     let mut frame = vec![];
     Bincode.encode(&message, &mut frame, config.frame_bytes_max()).unwrap();
-    assert!(frame.len() > config.frame_bytes_max() / 2, "the limit is not far away");
+    assert!(frame.len() > config.frame_bytes_max() / 2, "the bound is too loose");
 }

@@ -7,12 +7,11 @@ use quorum::{Expression, QuorumSystem};
 use stores::partial::{Asks, Config, Event};
 use transport::{Bytes, NodeId, RequestId, Seeded};
 
-use super::world::{Draw, World};
+use super::harness::{Generate, TestCluster};
 
-/// What happened, by time of happening: a write of the number began or ended, a read began or found
-/// one.
+/// A pending client operation.
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum Pending {
     Write(RequestId),
     Read(RequestId),
 }
@@ -21,70 +20,76 @@ fn number(value: Option<&Bytes>) -> usize {
     value.map_or(0, |value| std::str::from_utf8(value).unwrap().parse().unwrap())
 }
 
-/// Reads take the first two or the third; writes take the third and one of the others.
+/// A read quorum is the first two nodes, or the third. A write quorum is the third and one other.
 fn uneven() -> QuorumSystem<NodeId> {
     let [first, second, third] = [0, 1, 2].map(|id| Expression::node(NodeId(id)));
     let pair = Expression::all([first, second]).unwrap();
     QuorumSystem::from_reads(Expression::any([pair, third]).unwrap()).unwrap()
 }
 
-/// One writer, any readers, quorums that meet: each read finds the last write that ended before it
-/// began, or a later one that had begun when it ended.
+/// With one writer, each read returns the last write that completed before it began, or a
+/// concurrent write.
 #[test]
-fn with_one_writer_and_quorums_that_meet_reads_are_regular() {
+fn intersecting_quorums_give_regular_reads() {
     let mut checked = 0;
     for seed in 0..600 {
         let (read, write) = [(2, 2), (1, 3), (3, 1), (3, 2)][seed as usize % 4];
         let asks = [Asks::All, Asks::Quorum][(seed / 4) as usize % 2];
-        let mut world = World::with(3, read, write, seed, |config| {
+        let mut cluster = TestCluster::with(3, read, write, seed, |config| {
             let config = match seed / 8 % 4 {
                 3 => Config::on(config.id(), uneven()).unwrap(),
                 _ => config,
             };
             config.asks(asks).read_repair(seed % 3 == 0)
         });
-        world.sync_at_once(seed % 5 == 0);
+        cluster.sync_at_once(seed % 5 == 0);
+
         let mut random = Seeded::new(!seed);
-        let mut open: Vec<Step> = vec![];
+        let mut open: Vec<Pending> = vec![];
         let (mut begun, mut ended) = (0, 0);
         let mut least: BTreeMap<RequestId, usize> = BTreeMap::new();
+
         for _ in 0..400 {
             match random.below(16) {
-                0 if !open.iter().any(|step| matches!(step, Step::Write(_))) && world.is_up(0) => {
+                0 if !open.iter().any(|operation| matches!(operation, Pending::Write(_)))
+                    && cluster.is_up(0) =>
+                {
                     begun += 1;
-                    open.push(Step::Write(world.write(0, "x", &begun.to_string())));
+                    open.push(Pending::Write(cluster.write(0, "x", &begun.to_string())));
                 }
                 1 => {
                     let id = random.below(3) as u32;
-                    if world.is_up(id) {
-                        let read = world.read(id, "x");
+                    if cluster.is_up(id) {
+                        let read = cluster.read(id, "x");
                         least.insert(read, ended);
-                        open.push(Step::Read(read));
+                        open.push(Pending::Read(read));
                     }
                 }
-                2 => world.pass_ms(random.below(100) as u64),
+                2 => cluster.advance_ms(random.below(100) as u64),
                 3 if random.below(8) == 0 => {
                     let id = random.below(3) as u32;
-                    if world.is_up(id) {
-                        world.crash(id, random.below(3));
+                    if cluster.is_up(id) {
+                        cluster.crash(id, random.below(3));
                     }
                 }
-                4 => world.restart(random.below(3) as u32),
-                5 if !world.wire.is_empty() => {
-                    let place = random.below(world.wire.len());
-                    world.wire.remove(place);
+                4 => cluster.restart(random.below(3) as u32),
+                5 if !cluster.wire.is_empty() => {
+                    let index = random.below(cluster.wire.len());
+                    cluster.wire.remove(index);
                 }
-                6..=9 => world.sync(random.below(3) as u32),
-                _ if !world.wire.is_empty() => {
-                    let place = random.below(world.wire.len());
-                    world.deliver(place);
+                6..=9 => cluster.sync(random.below(3) as u32),
+                _ if !cluster.wire.is_empty() => {
+                    let index = random.below(cluster.wire.len());
+                    cluster.deliver(index);
                 }
                 _ => {}
             }
-            open.retain(|step| {
-                let (Step::Write(id) | Step::Read(id)) = *step;
-                let Some(event) = world.monitor.events.get(&id) else {
-                    return world.monitor.open.contains_key(&id);
+
+            // Check the operations that have completed.
+            open.retain(|operation| {
+                let (Pending::Write(id) | Pending::Read(id)) = *operation;
+                let Some(event) = cluster.monitor.events.get(&id) else {
+                    return cluster.monitor.open.contains_key(&id);
                 };
                 match event {
                     Event::Written { .. } => ended = begun,
@@ -103,41 +108,45 @@ fn with_one_writer_and_quorums_that_meet_reads_are_regular() {
             });
         }
     }
+
     assert!(checked > 2_000, "{checked}");
 }
 
-/// Many writers, any quorums: when all that is sent arrives within the patience, all become equal.
+/// This holds for any number of writers and any quorums, if all writes arrive before their timeout.
 #[test]
-fn when_everything_arrives_all_replicas_become_equal() {
+fn replicas_converge_when_all_writes_arrive() {
     for seed in 0..200 {
         let (read, write) = (1 + seed as usize % 3, 1 + (seed / 3) as usize % 3);
-        let mut world = World::with(3, read, write, seed, |config| config);
+        let mut cluster = TestCluster::with(3, read, write, seed, |config| config);
         let mut random = Seeded::new(!seed);
         for text in 0..30 {
             let id = random.below(3) as u32;
             let key = ["x", "y", "z"][random.below(3)];
             if random.below(2) == 0 {
-                world.write(id, key, &text.to_string());
+                cluster.write(id, key, &text.to_string());
             } else {
-                world.read(id, key);
+                cluster.read(id, key);
             }
+
             for _ in 0..random.below(8) {
-                if !world.wire.is_empty() {
-                    let place = random.below(world.wire.len());
-                    // What is lost is sent again.
+                if !cluster.wire.is_empty() {
+                    let index = random.below(cluster.wire.len());
+                    // Lost messages are retransmitted.
                     match random.below(4) {
-                        0 => drop(world.wire.remove(place)),
-                        _ => world.deliver(place),
+                        0 => drop(cluster.wire.remove(index)),
+                        _ => cluster.deliver(index),
                     }
                 }
             }
         }
+
         for _ in 0..4 {
-            world.settle();
-            world.pass_ms(1_000);
+            cluster.settle();
+            cluster.advance_ms(1_000);
         }
-        assert!(world.monitor.open.is_empty());
-        let states: Vec<Vec<_>> = (0..3).map(|id| world.store(id).versions().collect()).collect();
+
+        assert!(cluster.monitor.open.is_empty());
+        let states: Vec<Vec<_>> = (0..3).map(|id| cluster.store(id).versions().collect()).collect();
         assert_eq!(states[0], states[1]);
         assert_eq!(states[1], states[2]);
     }

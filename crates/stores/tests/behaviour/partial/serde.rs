@@ -3,13 +3,14 @@
 use stores::partial::{Answer, Message, OperationName, Timestamp, Version};
 use transport::{Bincode, Codec, NodeId};
 
-use super::world::value;
+use super::harness::value;
 
 #[test]
 fn every_message_round_trips() {
     let operation = OperationName { incarnation: 3, number: 70_000 };
     let timestamp = Timestamp { counter: u64::MAX, node: NodeId(2) };
     let key = || "key".into();
+
     let mut messages = vec![Message::Read { operation, key: key() }];
     for value in [None, value(""), value("a")] {
         let version = Version { timestamp, value };
@@ -20,6 +21,7 @@ fn every_message_round_trips() {
     for answer in [Answer::Stored, Answer::Full] {
         messages.push(Message::Reply { operation, answer });
     }
+
     for message in messages {
         let mut bytes = vec![];
         Bincode.encode(&message, &mut bytes, 1 << 20).unwrap();

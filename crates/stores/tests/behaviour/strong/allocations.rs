@@ -1,4 +1,4 @@
-//! A steady state allocates nothing, and no value is ever copied.
+//! Allocation counts: the steady state allocates nothing, and values are never copied.
 
 use std::collections::VecDeque;
 
@@ -8,17 +8,17 @@ use transport::{
     Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Time,
 };
 
-use super::world::majority;
+use super::harness::majority;
 
-/// Three nodes in a loop: every record is durable at once, every message arrives.
-struct Loop {
+/// Three nodes with instant fsync and reliable message delivery.
+struct Loopback {
     stores: Vec<Store>,
     effects: Vec<Effects<Store>>,
     queue: VecDeque<(u32, u32, Message)>,
     done: u64,
 }
 
-impl Loop {
+impl Loopback {
     fn new() -> Self {
         let config = |id| Config::new(NodeId(id), majority(3)).unwrap();
         let store = |id| Store::recover(&config(id), vec![]).unwrap();
@@ -42,6 +42,7 @@ impl Loop {
             let effects = &mut self.effects[slot];
             let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, effects);
             self.stores[slot].step(next, &mut cx);
+
             for effect in effects.drain() {
                 match effect {
                     Effect::Send { to, message, .. } => self.queue.push_back((id, to.0, message)),
@@ -56,7 +57,7 @@ impl Loop {
         }
     }
 
-    fn ask(&mut self, request: Request) {
+    fn submit(&mut self, request: Request) {
         self.step(0, Input::Request(request));
         while let Some((from, to, message)) = self.queue.pop_front() {
             let from = NodeId(from);
@@ -65,9 +66,9 @@ impl Loop {
     }
 }
 
-/// Allocations of three nodes together in many operations, the caller's key and value not counted.
+/// The total allocations of three nodes over many operations, excluding the caller's key and value.
 fn allocations(value_bytes: usize, is_read: bool) -> u64 {
-    let mut net = Loop::new();
+    let mut net = Loopback::new();
     let key = Bytes::from("key");
     let value = Bytes::from(vec![7; value_bytes]);
     let id = RequestId(1);
@@ -78,32 +79,35 @@ fn allocations(value_bytes: usize, is_read: bool) -> u64 {
             false => Request::Write { id, key, value },
         }
     };
+
+    // Warm up, so that all buffers reach their final capacity.
     for round in 0..100 {
-        net.ask(request(round % 2 == 0));
+        net.submit(request(round % 2 == 0));
     }
+
     const OPERATIONS: u64 = 500;
     let before = net.done;
     let counted = measure(|| {
         for _ in 0..OPERATIONS {
-            net.ask(request(is_read));
+            net.submit(request(is_read));
         }
     });
     assert_eq!(net.done - before, OPERATIONS);
     counted.count_total
 }
 
-/// The queue and the messages of the loop are used again, so what is counted is the stores' own.
+/// The harness reuses its buffers, so only the stores' allocations are counted.
 #[test]
-fn reads_and_writes_of_a_known_key_allocate_nothing() {
+fn operations_on_existing_key_do_not_allocate() {
     for value_bytes in [16, 1_000] {
         assert_eq!(allocations(value_bytes, true), 0);
         assert_eq!(allocations(value_bytes, false), 0);
     }
 }
 
-/// A checkpoint holds keys and values that the replica shares: one allocation, for the list.
+/// A checkpoint shares its keys and values with the replica, and allocates only their list.
 #[test]
-fn a_checkpoint_copies_no_value() {
+fn checkpoint_does_not_copy_values() {
     let (few, many) = (allocations(1_000, false), allocations(60_000, false));
     assert_eq!(few, 0);
     // 500 writes of 60 kB at three nodes are some 30 MB each, with a checkpoint for every MiB.

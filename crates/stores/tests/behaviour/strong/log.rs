@@ -8,7 +8,7 @@ use transport::{
     Time, Token,
 };
 
-use super::world::{Draw, World, majority, value};
+use super::harness::{Generate, TestCluster, majority, value};
 
 fn config() -> Config {
     let config = Config::new(NodeId(0), majority(3)).unwrap();
@@ -32,7 +32,7 @@ fn version(key: &str, timestamp: Timestamp, text: &str) -> Record {
     Record::Version { key, version }
 }
 
-const fn life(number: u64) -> Record {
+const fn started(number: u64) -> Record {
     Record::Incarnation { number }
 }
 
@@ -47,11 +47,11 @@ fn checkpoint(incarnation: u64, keys: &[&str]) -> Record {
 }
 
 #[test]
-fn a_log_with_a_checkpoint_is_folded() {
+fn recovery_replays_records_after_checkpoint() {
     let records = [
         checkpoint(3, &["a", "b"]),
         version("a", at(8, 0), "d"),
-        life(4),
+        started(4),
         version("a", at(8, 2), "e"),
     ];
     let store = recover(records).unwrap();
@@ -61,46 +61,47 @@ fn a_log_with_a_checkpoint_is_folded() {
 }
 
 #[test]
-fn wrong_records_are_typed_errors() {
+fn invalid_logs_return_specific_errors() {
     use RecoverError as E;
     let (number, reached) = (2, 2);
     let (timestamp, held) = (at(1, 1), at(1, 1));
     let key = || Bytes::from("a");
-    let back = |timestamp, held| E::VersionWentBack { key: key(), timestamp, held };
+    let regressed = |timestamp, held| E::VersionWentBack { key: key(), timestamp, held };
     let a = |timestamp, text| version("a", timestamp, text);
     let too_large = |limit| E::TooLarge { limit };
     let impossible = |timestamp| E::Impossible { timestamp };
+
     let cases = [
         (vec![a(timestamp, "1")], E::NeverStarted { timestamp }),
-        (vec![life(2), life(2)], E::IncarnationWentBack { number, reached }),
-        (vec![life(0)], E::IncarnationWentBack { number: 0, reached: 0 }),
-        (vec![life(u64::MAX)], E::IncarnationsUsedUp),
-        (vec![life(OperationName::INCARNATION_MAX)], E::IncarnationsUsedUp),
+        (vec![started(2), started(2)], E::IncarnationWentBack { number, reached }),
+        (vec![started(0)], E::IncarnationWentBack { number: 0, reached: 0 }),
+        (vec![started(u64::MAX)], E::IncarnationsUsedUp),
+        (vec![started(OperationName::INCARNATION_MAX)], E::IncarnationsUsedUp),
         (
-            vec![life(1), a(at(Timestamp::COUNTER_MAX + 1, 1), "1")],
+            vec![started(1), a(at(Timestamp::COUNTER_MAX + 1, 1), "1")],
             impossible(at(Timestamp::COUNTER_MAX + 1, 1)),
         ),
-        (vec![life(1), a(timestamp, "1"), a(timestamp, "1")], back(timestamp, held)),
-        (vec![life(1), a(timestamp, "1"), a(timestamp, "2")], back(timestamp, held)),
-        (vec![life(1), a(at(2, 0), "1"), a(timestamp, "2")], back(timestamp, at(2, 0))),
-        (vec![life(1), a(at(0, 0), "1")], impossible(at(0, 0))),
-        (vec![life(1), a(at(0, 1), "1")], impossible(at(0, 1))),
-        (vec![life(1), a(at(1, 3), "1")], impossible(at(1, 3))),
-        (vec![life(1), checkpoint(2, &["a"])], E::MisplacedCheckpoint),
+        (vec![started(1), a(timestamp, "1"), a(timestamp, "1")], regressed(timestamp, held)),
+        (vec![started(1), a(timestamp, "1"), a(timestamp, "2")], regressed(timestamp, held)),
+        (vec![started(1), a(at(2, 0), "1"), a(timestamp, "2")], regressed(timestamp, at(2, 0))),
+        (vec![started(1), a(at(0, 0), "1")], impossible(at(0, 0))),
+        (vec![started(1), a(at(0, 1), "1")], impossible(at(0, 1))),
+        (vec![started(1), a(at(1, 3), "1")], impossible(at(1, 3))),
+        (vec![started(1), checkpoint(2, &["a"])], E::MisplacedCheckpoint),
         (vec![checkpoint(0, &[])], E::IncarnationWentBack { number: 0, reached: 0 }),
         (vec![checkpoint(1, &["b", "a"])], E::OutOfOrder { key: key() }),
         (vec![checkpoint(1, &["a", "a"])], E::OutOfOrder { key: key() }),
-        // Each of the three members may begin two keys.
+        // Each of the three members may admit two keys.
         (vec![checkpoint(1, &["a", "b", "c", "d", "e", "f", "g"])], too_large("keys_max")),
-        (vec![life(1), version("12345", timestamp, "1")], too_large("key_bytes_max")),
-        (vec![life(1), a(timestamp, "123456789")], too_large("value_bytes_max")),
+        (vec![started(1), version("12345", timestamp, "1")], too_large("key_bytes_max")),
+        (vec![started(1), a(timestamp, "123456789")], too_large("value_bytes_max")),
     ];
+
     for (records, error) in cases {
         assert_eq!(recover(records.clone()), Err(error), "{records:?}");
     }
 }
 
-/// Any records at all: an error or a store, and no panic.
 #[test]
 fn random_records_do_not_panic() {
     let mut random = Seeded::new(1);
@@ -111,7 +112,7 @@ fn random_records_do_not_panic() {
                 let timestamp = at(random.below(4) as u64, random.below(4) as u32);
                 let key = ["a", "b", "c", "12345"][random.below(4)];
                 match random.below(5) {
-                    0 => life(random.below(4) as u64),
+                    0 => started(random.below(4) as u64),
                     1 => checkpoint(random.below(3) as u64, &["a", key]),
                     _ => version(key, timestamp, "1"),
                 }
@@ -119,19 +120,21 @@ fn random_records_do_not_panic() {
             .collect();
         recovered += usize::from(recover(records).is_ok());
     }
+
     assert!(recovered > 1_000, "{recovered}");
 }
 
-/// Thousands of keys, each written again and again: what is written to the log, by kind, and how
-/// long it gets, all in versions.
+/// Overwrites thousands of keys repeatedly. The log must not hold more versions than the state, and
+/// each version is written at most twice.
 #[test]
-fn the_log_is_not_longer_than_the_state_and_each_version_is_written_twice_at_most() {
+fn log_length_and_write_amplification_are_bounded() {
     const KEYS: usize = 2_000;
     const WRITES: usize = 10 * KEYS;
     let config = Config::new(NodeId(0), majority(1)).unwrap();
     let config = config.checkpoint_bytes_min(4_096);
     let mut store = Store::recover(&config, vec![]).unwrap();
     let (mut effects, mut random) = (Effects::<Store>::new(), Seeded::new(1));
+
     let (mut in_checkpoints, mut in_log, mut longest) = (0, 0, 0);
     for write in 0..WRITES {
         let request = Request::Write {
@@ -139,6 +142,7 @@ fn the_log_is_not_longer_than_the_state_and_each_version_is_written_twice_at_mos
             key: format!("{:04}", (write * 7) % KEYS).as_str().into(),
             value: value("12345678"),
         };
+
         let mut input = Some(Input::Request(request));
         while let Some(next) = input.take() {
             let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut random, &mut effects);
@@ -161,71 +165,76 @@ fn the_log_is_not_longer_than_the_state_and_each_version_is_written_twice_at_mos
         }
         longest = longest.max(in_log);
     }
+
     assert_eq!(store.versions().len(), KEYS);
     assert_eq!(store.operations_len(), 0);
     assert!(longest <= KEYS + 1, "{longest}");
     assert!(in_checkpoints <= WRITES + KEYS, "{in_checkpoints}");
-    assert!(in_checkpoints >= WRITES / 2, "{in_checkpoints}: they were there");
+    assert!(in_checkpoints >= WRITES / 2, "too few versions were checkpointed: {in_checkpoints}");
 }
 
 /// A crash while a checkpoint is being written, and right after.
 #[test]
-fn a_crash_around_a_checkpoint_loses_nothing() {
+fn crash_during_checkpoint_loses_nothing() {
     for keep in 0..8 {
         let change = |config: Config| config.checkpoint_bytes_min(100);
-        let mut world = World::with(&majority(3), 0, change);
+        let mut cluster = TestCluster::with(&majority(3), 0, change);
         for round in 0..9 {
-            world.write(0, ["x", "y"][round % 2], &round.to_string());
-            world.settle();
+            cluster.write(0, ["x", "y"][round % 2], &round.to_string());
+            cluster.settle();
         }
-        world.sync_at_once(false);
+
+        cluster.sync_at_once(false);
         for round in 0..9 {
-            world.write(1, ["x", "y"][round % 2], &(100 + round).to_string());
-            world.settle();
+            cluster.write(1, ["x", "y"][round % 2], &(100 + round).to_string());
+            cluster.settle();
             for id in [1, 2] {
-                world.sync(id);
+                cluster.sync(id);
             }
-            world.settle();
+            cluster.settle();
         }
-        let mut disk = world.nodes()[&NodeId(0)].disk().clone();
+
+        let mut disk = cluster.nodes()[&NodeId(0)].disk().clone();
         let unsynced = std::iter::from_fn(|| disk.sync_next().cloned());
         let is_checkpoint =
             |stored: &Stored<Record>| matches!(stored.record, Record::Checkpoint { .. });
         assert!(unsynced.filter(is_checkpoint).count() > 1);
-        world.crash(0, keep);
-        world.sync_at_once(true);
-        world.restart(0);
-        let reads = [world.read(0, "x"), world.read(0, "y")];
-        world.settle();
-        let found = reads.map(|read| world.found(read).value);
+
+        cluster.crash(0, keep);
+        cluster.sync_at_once(true);
+        cluster.restart(0);
+
+        let reads = [cluster.read(0, "x"), cluster.read(0, "y")];
+        cluster.settle();
+        let found = reads.map(|read| cluster.read_result(read).value);
         assert_eq!(found, [value("108"), value("107")]);
-        world.judge();
+        cluster.assert_linearizable();
     }
 }
 
 /// The record of the incarnation is among those that a checkpoint replaces.
 #[test]
-fn a_checkpoint_carries_the_incarnation() {
+fn checkpoint_preserves_incarnation() {
     let change = |config: Config| config.checkpoint_bytes_min(0);
-    let mut world = World::with(&majority(3), 0, change);
-    for life in 1..4 {
-        let write = world.write(0, "x", &life.to_string());
-        let names = world.wire.iter().map(|packet| packet.message.operation());
-        assert!(names.clone().count() > 0);
-        assert!(names.into_iter().all(|name| name.incarnation == life));
-        world.settle();
-        assert!(world.is_written(write));
-        world.write(0, "x", "again");
-        world.settle();
-        world.crash(0, 0);
-        world.restart(0);
+    let mut cluster = TestCluster::with(&majority(3), 0, change);
+    for expected in 1..4 {
+        let write = cluster.write(0, "x", &expected.to_string());
+        let ids = cluster.wire.iter().map(|packet| packet.message.operation());
+        assert!(ids.clone().count() > 0);
+        assert!(ids.into_iter().all(|id| id.incarnation == expected));
+
+        cluster.settle();
+        assert!(cluster.is_written(write));
+        cluster.write(0, "x", "again");
+        cluster.settle();
+        cluster.crash(0, 0);
+        cluster.restart(0);
     }
-    world.judge();
+    cluster.assert_linearizable();
 }
 
-/// A store that holds nothing, and is started again and again.
 #[test]
-fn restarts_alone_do_not_grow_the_log() {
+fn restarts_do_not_grow_log() {
     for bytes_min in [0, 1_000] {
         let config = config().checkpoint_bytes_min(bytes_min);
         let mut disk: Vec<Stored<Record>> = vec![];
@@ -236,6 +245,7 @@ fn restarts_alone_do_not_grow_the_log() {
             let (mut effects, mut random) = (Effects::resume(last), Seeded::new(1));
             let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut random, &mut effects);
             store.step(Input::Start, &mut cx);
+
             for effect in effects.drain() {
                 match effect {
                     Effect::Persist { token, record } => disk.push(Stored { token, record }),
@@ -247,6 +257,7 @@ fn restarts_alone_do_not_grow_the_log() {
             }
             longest = longest.max(disk.len());
         }
+
         assert!(longest <= 40, "{longest} records");
         assert_eq!(Store::recover(&config, disk).unwrap().versions().len(), 0);
     }

@@ -7,7 +7,7 @@ use stores::strong::{Config, Event, Message, Purges, Record, Request, Standing, 
 use transport::cluster::Cluster;
 use transport::{Envelope, NodeId, Process, RequestId};
 
-use super::world::{Packet, World, majority, value};
+use super::harness::{Packet, TestCluster, majority, value};
 
 fn is_copy(packet: &Envelope<Message>) -> bool {
     matches!(packet.message, Message::Copy { .. })
@@ -21,22 +21,22 @@ fn purging(config: Config) -> Config {
     config.purge_interval(Duration::from_millis(10)).unwrap()
 }
 
-/// The node loses its disk during a write, rejoins, and writes again before the first one arrives.
-fn write_across_a_loss(world: &mut World, id: u32) {
-    world.write(id, "x", "lost");
-    world.deliver_where(|packet| !packet.is_update());
-    let late = world.hold_where(|_| true);
-    let used = world.store(id).version(b"x").unwrap().timestamp;
+/// The node loses its disk during a write, rejoins, and writes again before the first write arrives.
+fn write_across_a_loss(cluster: &mut TestCluster, id: u32) {
+    cluster.write(id, "x", "lost");
+    cluster.deliver_where(|packet| !packet.is_update());
+    let late = cluster.hold_where(|_| true);
+    let used = cluster.store(id).version(b"x").unwrap().timestamp;
 
-    world.lose_disk(id);
-    world.settle();
-    world.write(id, "x", "new");
-    world.settle();
-    assert!(world.store(id).version(b"x").unwrap().timestamp > used);
+    cluster.lose_disk(id);
+    cluster.settle();
+    cluster.write(id, "x", "new");
+    cluster.settle();
+    assert!(cluster.store(id).version(b"x").unwrap().timestamp > used);
 
-    world.wire.extend(late);
-    world.settle();
-    assert_eq!(world.holders("new").len(), world.nodes().len());
+    cluster.wire.extend(late);
+    cluster.settle();
+    assert_eq!(cluster.holders("new").len(), cluster.nodes().len());
 }
 
 #[test]
@@ -48,22 +48,22 @@ fn delayed_copies_cause_no_timestamp_reuse() {
     systems.push(QuorumSystem::weighted(nodes.into_iter().zip([2, 1, 1, 1])).unwrap());
 
     for quorums in systems {
-        let mut world = World::with_old_disks(&quorums, 1, |config| config);
+        let mut cluster = TestCluster::with_old_disks(&quorums, 1, |config| config);
         let mut copies = Vec::new();
         for _ in 0..3 {
-            world.lose_disk(0);
-            world.deliver_where(|packet| !is_copy(packet));
-            copies.extend(world.wire.iter().filter(|it| it.target == NodeId(1)).cloned());
-            world.settle();
+            cluster.lose_disk(0);
+            cluster.deliver_where(|packet| !is_copy(packet));
+            copies.extend(cluster.wire.iter().filter(|it| it.target == NodeId(1)).cloned());
+            cluster.settle();
 
-            // After a restart, node 1 takes each duplicate for a new rejoin.
-            world.crash(1, 0);
-            world.restart(1);
-            world.wire.extend(copies.clone());
-            world.settle();
-            write_across_a_loss(&mut world, 1);
+            // After a restart, node 1 mistakes each duplicate for a new rejoin.
+            cluster.crash(1, 0);
+            cluster.restart(1);
+            cluster.wire.extend(copies.clone());
+            cluster.settle();
+            write_across_a_loss(&mut cluster, 1);
         }
-        world.judge();
+        cluster.assert_linearizable();
     }
 }
 
@@ -71,89 +71,89 @@ fn delayed_copies_cause_no_timestamp_reuse() {
 fn reservations_survive_restarts_and_checkpoints() {
     for bytes_min in [0, 1 << 20] {
         let change = |config: Config| config.checkpoint_bytes_min(bytes_min);
-        let mut world = World::with_old_disks(&majority(2), 1, change);
-        world.lose_disk(1);
-        world.settle();
+        let mut cluster = TestCluster::with_old_disks(&majority(2), 1, change);
+        cluster.lose_disk(1);
+        cluster.settle();
 
-        world.crash(0, 0);
-        world.restart(0);
-        write_across_a_loss(&mut world, 1);
-        world.judge();
+        cluster.crash(0, 0);
+        cluster.restart(0);
+        write_across_a_loss(&mut cluster, 1);
+        cluster.assert_linearizable();
     }
 }
 
 #[test]
 fn purge_ignores_report_of_lost_disk() {
-    let mut world = World::with_old_disks(&majority(3), 1, purging);
-    world.write(0, "x", "a");
-    world.settle();
+    let mut cluster = TestCluster::with_old_disks(&majority(3), 1, purging);
+    cluster.write(0, "x", "a");
+    cluster.settle();
 
     // Node 2 reports the tombstone. The delete and the purge are still in flight to node 1.
-    world.delete(0, "x");
-    world.settle_among(&[0, 2]);
-    world.pass_ms(10);
-    world.settle_among(&[0, 2]);
-    let late = world.hold_where(|_| true);
+    cluster.delete(0, "x");
+    cluster.settle_among(&[0, 2]);
+    cluster.advance_ms(10);
+    cluster.settle_among(&[0, 2]);
+    let late = cluster.hold_where(|_| true);
     assert!(late.iter().any(is_purge));
 
-    // Node 2 copies the value from node 1, and asks node 0 only after the purge.
-    world.lose_disk(2);
-    world.deliver_where(|packet| !is_copy(packet));
-    world.settle_among(&[1, 2]);
-    world.wire.extend(late);
-    world.settle_among(&[0, 1]);
-    world.settle();
+    // Node 2 copies the value from node 1, and from node 0 only after the purge.
+    cluster.lose_disk(2);
+    cluster.deliver_where(|packet| !is_copy(packet));
+    cluster.settle_among(&[1, 2]);
+    cluster.wire.extend(late);
+    cluster.settle_among(&[0, 1]);
+    cluster.settle();
 
-    let read = world.read(2, "x");
-    world.settle();
-    assert_eq!(world.found(read).value, None);
-    world.judge();
+    let read = cluster.read(2, "x");
+    cluster.settle();
+    assert_eq!(cluster.read_result(read).value, None);
+    cluster.assert_linearizable();
 }
 
 #[test]
 fn rejoined_leader_reuses_no_purge_number() {
-    let mut world = World::with_old_disks(&majority(3), 1, purging);
-    world.write(0, "x", "a");
-    world.delete(0, "y");
-    world.settle();
-    world.pass_ms(10);
-    let purge_of_y = world.hold_where(is_purge);
+    let mut cluster = TestCluster::with_old_disks(&majority(3), 1, purging);
+    cluster.write(0, "x", "a");
+    cluster.delete(0, "y");
+    cluster.settle();
+    cluster.advance_ms(10);
+    let purge_of_y = cluster.hold_where(is_purge);
     assert_eq!(purge_of_y.len(), 2);
 
     // The next purge lists "x" in the position of "y". Node 2 has missed that delete.
-    world.lose_disk(0);
-    world.settle();
-    world.delete(0, "x");
-    world.settle_among(&[0, 1]);
-    world.pass_ms(10);
-    world.settle_among(&[0, 1]);
-    world.wire = purge_of_y;
-    world.settle();
+    cluster.lose_disk(0);
+    cluster.settle();
+    cluster.delete(0, "x");
+    cluster.settle_among(&[0, 1]);
+    cluster.advance_ms(10);
+    cluster.settle_among(&[0, 1]);
+    cluster.wire = purge_of_y;
+    cluster.settle();
 
-    let read = world.read(2, "x");
-    world.settle();
-    assert_eq!(world.found(read).value, None);
-    world.judge();
+    let read = cluster.read(2, "x");
+    cluster.settle();
+    assert_eq!(cluster.read_result(read).value, None);
+    cluster.assert_linearizable();
 }
 
 #[test]
 fn rejoin_skips_no_oversized_version() {
-    let mut world = World::with_old_disks(&majority(3), 1, |config| config);
-    world.write(0, "x", "long");
-    world.settle();
+    let mut cluster = TestCluster::with_old_disks(&majority(3), 1, |config| config);
+    cluster.write(0, "x", "long");
+    cluster.settle();
 
-    let config = world.store(2).config().clone();
-    world.configure(NodeId(2), config.clone().value_bytes_max(3).unwrap()).unwrap();
-    world.lose_disk(2);
-    world.settle();
-    assert_eq!(world.store(2).standing(), Standing::Rejoining);
+    let config = cluster.store(2).config().clone();
+    cluster.configure(NodeId(2), config.clone().value_bytes_max(3).unwrap()).unwrap();
+    cluster.lose_disk(2);
+    cluster.settle();
+    assert_eq!(cluster.store(2).standing(), Standing::Rejoining);
 
-    world.crash(2, 0);
-    world.configure(NodeId(2), config).unwrap();
-    world.restart(2);
-    world.settle();
-    assert_eq!(world.store(2).standing(), Standing::Member);
-    assert!(world.holds(2, "long"));
+    cluster.crash(2, 0);
+    cluster.configure(NodeId(2), config).unwrap();
+    cluster.restart(2);
+    cluster.settle();
+    assert_eq!(cluster.store(2).standing(), Standing::Member);
+    assert!(cluster.holds(2, "long"));
 }
 
 /// The second floor is what release 0.1.1 has on disk after a peer's rejoin.
@@ -182,13 +182,13 @@ fn cluster_without_node_zero_writes_after_rejoin() {
 /// A deadline that no step clears would make the event loop spin.
 #[test]
 fn detected_loss_stops_the_purge_timer() {
-    let mut world = World::with(&majority(3), 1, purging);
-    world.write(0, "x", "a");
-    world.settle();
+    let mut cluster = TestCluster::with(&majority(3), 1, purging);
+    cluster.write(0, "x", "a");
+    cluster.settle();
 
-    world.lose_disk(0);
-    world.read(0, "x");
-    world.settle();
-    assert_eq!(world.store(0).standing(), Standing::DiskLost);
-    assert_eq!(world.store(0).deadline(), None);
+    cluster.lose_disk(0);
+    cluster.read(0, "x");
+    cluster.settle();
+    assert_eq!(cluster.store(0).standing(), Standing::DiskLost);
+    assert_eq!(cluster.store(0).deadline(), None);
 }

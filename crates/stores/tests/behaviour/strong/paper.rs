@@ -1,4 +1,4 @@
-//! One test for each statement of the papers.
+//! Conformance tests: one for each property that the source papers state.
 //!
 //! ABD: Attiya, Bar-Noy and Dolev, *Sharing Memory Robustly in Message-Passing Systems*, 1995.
 //! LS: Lynch and Shvartsman, *Robust Emulation of Shared Memory Using Dynamic Quorum-Acknowledged
@@ -8,314 +8,333 @@ use quorum::QuorumSystem;
 use stores::strong::{Answer, Event, Message, Refusal, Timestamp, Version};
 use transport::{Envelope, NodeId};
 
-use super::world::{Packet, World, value};
+use super::harness::{Packet, TestCluster, value};
 
 /// LS: "the write operation first queries a read quorum for the largest tag".
 #[test]
-fn a_write_chooses_a_timestamp_above_all_that_a_read_quorum_knows() {
-    let mut world = World::new(3);
-    let first = world.write(0, "x", "a");
-    world.settle_among(&[0, 1]);
-    assert!(world.is_written(first));
-    // Node 2 has heard of nothing; node 1 tells.
-    world.wire.clear();
-    let second = world.write(2, "x", "b");
-    world.settle_among(&[1, 2]);
-    let Event::Written { timestamp, .. } = world.event(second) else { panic!() };
+fn write_timestamp_exceeds_read_quorum_maximum() {
+    let mut cluster = TestCluster::new(3);
+    let first = cluster.write(0, "x", "a");
+    cluster.settle_among(&[0, 1]);
+    assert!(cluster.is_written(first));
+
+    // Node 2 has missed the first write, and learns its timestamp from node 1.
+    cluster.wire.clear();
+    let second = cluster.write(2, "x", "b");
+    cluster.settle_among(&[1, 2]);
+    let Event::Written { timestamp, .. } = cluster.event(second) else { panic!() };
     assert_eq!((timestamp.counter, timestamp.node), (2, NodeId(2)));
-    world.judge();
+    cluster.assert_linearizable();
 }
 
-/// ABD: a write ends when a majority has acknowledged it; here also: not before.
+/// ABD: a write completes when a majority has acknowledged it, and no earlier.
 #[test]
-fn a_write_ends_when_a_write_quorum_has_stored_it_and_not_before() {
-    let mut world = World::new(5);
-    let write = world.write(0, "x", "a");
-    world.deliver_where(|packet| !packet.is_stored());
-    assert!(world.is_open(write));
+fn write_completes_exactly_at_write_quorum() {
+    let mut cluster = TestCluster::new(5);
+    let write = cluster.write(0, "x", "a");
+    cluster.deliver_where(|packet| !packet.is_stored());
+    assert!(cluster.is_pending(write));
     for acknowledged in 1..=2 {
-        assert!(world.is_open(write), "{acknowledged} of 5 have stored it");
-        let place = world.wire.iter().position(|packet| packet.is_stored());
-        world.deliver(place.unwrap());
+        assert!(cluster.is_pending(write), "{acknowledged} of 5 have stored it");
+        let index = cluster.wire.iter().position(|packet| packet.is_stored());
+        cluster.deliver(index.unwrap());
     }
-    assert!(world.is_written(write));
-    world.judge();
+    assert!(cluster.is_written(write));
+    cluster.assert_linearizable();
 }
 
 /// ABD: "the reader announces the value it is about to return".
 #[test]
-fn a_read_writes_back_what_it_returns_before_it_answers() {
-    let mut world = World::new(5);
-    let write = world.write(0, "x", "a");
-    // The update reaches nobody but the writer itself.
-    world.deliver_where(|packet| !packet.is_update());
-    world.wire.clear();
-    assert!(world.is_open(write));
-    let read = world.read(1, "x");
+fn read_writes_back_before_responding() {
+    let mut cluster = TestCluster::new(5);
+    let write = cluster.write(0, "x", "a");
+    // Only the writer's own replica stores the update.
+    cluster.deliver_where(|packet| !packet.is_update());
+    cluster.wire.clear();
+    assert!(cluster.is_pending(write));
+
+    let read = cluster.read(1, "x");
     let among = [0, 1, 2];
-    let in_sight = |packet: &Envelope<Message>| {
+    let is_reachable = |packet: &Envelope<Message>| {
         among.contains(&packet.source.0) && among.contains(&packet.target.0)
     };
-    world.deliver_where(|packet| in_sight(packet) && !packet.is_update());
+    cluster.deliver_where(|packet| is_reachable(packet) && !packet.is_update());
     // The reader's own replica has it by now: two of five.
-    assert_eq!(world.holders("a"), [0, 1].into());
-    assert!(world.is_open(read));
-    world.deliver_where(in_sight);
-    assert_eq!(world.holders("a"), [0, 1, 2].into());
-    assert_eq!(world.found(read).value, value("a"));
-    world.judge();
+    assert_eq!(cluster.holders("a"), [0, 1].into());
+    assert!(cluster.is_pending(read));
+
+    cluster.deliver_where(is_reachable);
+    assert_eq!(cluster.holders("a"), [0, 1, 2].into());
+    assert_eq!(cluster.read_result(read).value, value("a"));
+    cluster.assert_linearizable();
 }
 
 /// LS: "tags are ordered lexicographically", by counter and then by writer.
 #[test]
-fn ties_of_concurrent_writers_are_broken_by_node() {
-    let mut world = World::new(3);
-    let writes = [world.write(0, "x", "a"), world.write(2, "x", "b")];
-    // Both choose before either is heard of.
-    world.deliver_where(|packet| !packet.is_update());
-    world.settle();
-    let timestamps = writes.map(|write| match world.event(write) {
+fn timestamp_ties_are_broken_by_node() {
+    let mut cluster = TestCluster::new(3);
+    let writes = [cluster.write(0, "x", "a"), cluster.write(2, "x", "b")];
+    // Both writers choose a timestamp before either update is delivered.
+    cluster.deliver_where(|packet| !packet.is_update());
+    cluster.settle();
+
+    let timestamps = writes.map(|write| match cluster.event(write) {
         Event::Written { timestamp, .. } => (timestamp.counter, timestamp.node),
         other => panic!("{other:?}"),
     });
     assert_eq!(timestamps, [(1, NodeId(0)), (1, NodeId(2))]);
-    let read = world.read(0, "x");
-    world.settle();
-    assert_eq!(world.found(read).value, value("b"));
-    world.judge();
+
+    let read = cluster.read(0, "x");
+    cluster.settle();
+    assert_eq!(cluster.read_result(read).value, value("b"));
+    cluster.assert_linearizable();
 }
 
-/// ABD: a processor replaces its value only by one of a larger label, and acknowledges in any case.
+/// ABD: a processor replaces its value only with one that has a larger label, but always
+/// acknowledges.
 #[test]
-fn an_older_version_is_acknowledged_and_not_stored() {
-    let mut world = World::new(3);
-    world.write(0, "x", "a");
-    world.deliver_where(|packet| !packet.is_update());
-    let late = world.hold_where(|packet| packet.is_update() && packet.target == NodeId(2));
-    world.settle();
-    world.write(1, "x", "b");
-    world.settle();
-    assert!(world.holds(2, "b"));
-    world.wire.extend(late);
-    world.deliver(0);
-    assert!(world.holds(2, "b"));
-    assert!(world.wire.iter().any(|packet| packet.is_stored()));
-    world.settle();
-    world.judge();
+fn older_version_is_acknowledged_but_not_stored() {
+    let mut cluster = TestCluster::new(3);
+    cluster.write(0, "x", "a");
+    cluster.deliver_where(|packet| !packet.is_update());
+    let late = cluster.hold_where(|packet| packet.is_update() && packet.target == NodeId(2));
+    cluster.settle();
+
+    cluster.write(1, "x", "b");
+    cluster.settle();
+    assert!(cluster.holds(2, "b"));
+
+    cluster.wire.extend(late);
+    cluster.deliver(0);
+    assert!(cluster.holds(2, "b"));
+    assert!(cluster.wire.iter().any(|packet| packet.is_stored()));
+    cluster.settle();
+    cluster.assert_linearizable();
 }
 
-/// ABD: fewer than half of the processors may crash, and operations still end.
+/// ABD: fewer than half of the processors may crash, and operations still complete.
 #[test]
-fn a_minority_of_crashed_nodes_stops_nobody() {
-    let mut world = World::new(5);
+fn operations_complete_with_crashed_minority() {
+    let mut cluster = TestCluster::new(5);
     for id in [3, 4] {
-        world.crash(id, 0);
+        cluster.crash(id, 0);
     }
-    let write = world.write(0, "x", "a");
-    world.settle();
-    let read = world.read(1, "x");
-    world.settle();
-    assert!(world.is_written(write));
-    assert_eq!(world.found(read).value, value("a"));
-    world.judge();
+    let write = cluster.write(0, "x", "a");
+    cluster.settle();
+    let read = cluster.read(1, "x");
+    cluster.settle();
+    assert!(cluster.is_written(write));
+    assert_eq!(cluster.read_result(read).value, value("a"));
+    cluster.assert_linearizable();
 }
 
-/// ABD: with half of the processors gone nothing ends: neither side of a split may answer.
+/// ABD: no operation completes with only half of the processors, so an even split blocks both
+/// sides.
 #[test]
-fn half_of_the_nodes_are_not_enough() {
-    let mut world = World::new(4);
-    let (write, read) = (world.write(0, "x", "a"), world.read(3, "x"));
-    world.settle_among(&[0, 1]);
-    world.settle_among(&[2, 3]);
-    assert!(world.is_open(write) && world.is_open(read));
-    world.settle_among(&[0, 1, 2]);
-    assert!(world.is_written(write));
-    world.settle();
-    world.judge();
+fn even_split_blocks_both_sides() {
+    let mut cluster = TestCluster::new(4);
+    let (write, read) = (cluster.write(0, "x", "a"), cluster.read(3, "x"));
+    cluster.settle_among(&[0, 1]);
+    cluster.settle_among(&[2, 3]);
+    assert!(cluster.is_pending(write) && cluster.is_pending(read));
+    cluster.settle_among(&[0, 1, 2]);
+    assert!(cluster.is_written(write));
+    cluster.settle();
+    cluster.assert_linearizable();
 }
 
-/// A store of one node needs nobody.
 #[test]
-fn one_node_works() {
-    let mut world = World::new(1);
-    let read = world.read(0, "x");
-    assert_eq!(world.found(read), Version::default());
-    let write = world.write(0, "x", "a");
-    assert!(world.is_written(write));
-    let read = world.read(0, "x");
-    assert_eq!(world.found(read).value, value("a"));
-    let delete = world.delete(0, "x");
-    assert!(world.is_written(delete));
-    let read = world.read(0, "x");
-    assert_eq!(world.found(read).value, None);
-    assert_eq!(world.found(read).timestamp.counter, 2);
-    world.crash(0, 0);
-    world.restart(0);
-    let read = world.read(0, "x");
-    assert_eq!(world.found(read).timestamp.counter, 2, "the delete survives");
-    assert_eq!(world.monitor.messages_sent, 0);
-    world.judge();
+fn single_node_works_without_messages() {
+    let mut cluster = TestCluster::new(1);
+    let read = cluster.read(0, "x");
+    assert_eq!(cluster.read_result(read), Version::default());
+
+    let write = cluster.write(0, "x", "a");
+    assert!(cluster.is_written(write));
+    let read = cluster.read(0, "x");
+    assert_eq!(cluster.read_result(read).value, value("a"));
+
+    let delete = cluster.delete(0, "x");
+    assert!(cluster.is_written(delete));
+    let read = cluster.read(0, "x");
+    assert_eq!(cluster.read_result(read).value, None);
+    assert_eq!(cluster.read_result(read).timestamp.counter, 2);
+
+    cluster.crash(0, 0);
+    cluster.restart(0);
+    let read = cluster.read(0, "x");
+    assert_eq!(cluster.read_result(read).timestamp.counter, 2, "the delete survives");
+    assert_eq!(cluster.monitor.messages_sent, 0);
+    cluster.assert_linearizable();
 }
 
-/// LS: any read quorum meets any write quorum; they need not be majorities.
+/// LS: every read quorum intersects every write quorum; they need not be majorities.
 #[test]
-fn flexible_and_weighted_quorums_decide() {
+fn flexible_and_weighted_quorums_are_respected() {
     let nodes = || (0..5).map(NodeId);
-    // Four are asked, two are told.
-    let mut world = World::with(&QuorumSystem::flexible(nodes(), 4, 2).unwrap(), 0, |c| c);
-    let write = world.write(0, "x", "a");
-    world.settle_among(&[0, 1, 2]);
-    assert!(world.is_open(write), "three are no read quorum");
-    world.deliver_where(|packet| packet.is_query() && packet.target == NodeId(3));
-    world.deliver_where(|packet| packet.source == NodeId(3));
-    let places = |world: &World| world.holders("a").len();
-    world.deliver_where(|packet| packet.is_update() && packet.target == NodeId(4));
-    world.deliver_where(|packet| packet.source == NodeId(4));
-    assert!(world.is_written(write));
-    assert_eq!(places(&world), 2);
-    world.settle();
-    world.judge();
+    // Read quorums have four nodes, and write quorums two.
+    let mut cluster = TestCluster::with(&QuorumSystem::flexible(nodes(), 4, 2).unwrap(), 0, |c| c);
+    let write = cluster.write(0, "x", "a");
+    cluster.settle_among(&[0, 1, 2]);
+    assert!(cluster.is_pending(write), "three nodes are not a read quorum");
+
+    cluster.deliver_where(|packet| packet.is_query() && packet.target == NodeId(3));
+    cluster.deliver_where(|packet| packet.source == NodeId(3));
+    let holder_count = |cluster: &TestCluster| cluster.holders("a").len();
+    cluster.deliver_where(|packet| packet.is_update() && packet.target == NodeId(4));
+    cluster.deliver_where(|packet| packet.source == NodeId(4));
+    assert!(cluster.is_written(write));
+    assert_eq!(holder_count(&cluster), 2);
+    cluster.settle();
+    cluster.assert_linearizable();
+
     // One node outweighs all others together.
     let weights = nodes().map(|node| (node, if node.0 == 0 { 9 } else { 1 }));
-    let mut world = World::with(&QuorumSystem::weighted(weights).unwrap(), 0, |c| c);
-    let alone = world.write(0, "x", "a");
-    assert!(world.is_written(alone));
-    world.wire.clear();
-    let outside = world.write(1, "x", "b");
-    world.settle_among(&[1, 2, 3, 4]);
-    assert!(world.is_open(outside));
-    world.pass_ms(100);
-    world.settle();
-    assert!(world.is_written(outside));
-    world.judge();
+    let mut cluster = TestCluster::with(&QuorumSystem::weighted(weights).unwrap(), 0, |c| c);
+    let alone = cluster.write(0, "x", "a");
+    assert!(cluster.is_written(alone));
+
+    cluster.wire.clear();
+    let outside = cluster.write(1, "x", "b");
+    cluster.settle_among(&[1, 2, 3, 4]);
+    assert!(cluster.is_pending(outside));
+    cluster.advance_ms(100);
+    cluster.settle();
+    assert!(cluster.is_written(outside));
+    cluster.assert_linearizable();
 }
 
 /// The documented message counts: two rounds for a write, one or two for a read.
 #[test]
-fn messages_of_each_operation() {
+fn message_counts_match_documentation() {
     for n in [3, 5] {
         let others = n as usize - 1;
-        let mut world = World::new(n);
-        let sent = |world: &mut World| std::mem::take(&mut world.monitor.messages_sent);
-        world.read(0, "x");
-        world.settle();
-        assert_eq!(sent(&mut world), 2 * others, "an absent key: one round");
-        world.write(0, "x", "a");
-        world.settle();
-        assert_eq!(sent(&mut world), 4 * others, "a write: two rounds");
-        world.read(1, "x");
-        world.settle();
-        assert_eq!(sent(&mut world), 2 * others, "what all hold: one round");
-        let quorums = world.store(0).config().quorums().clone();
-        let mut world = World::with(&quorums, 0, |config| config.always_write_back(true));
-        world.write(0, "x", "a");
-        world.settle();
-        sent(&mut world);
-        let read = world.read(1, "x");
-        world.settle();
-        assert_eq!(sent(&mut world), 4 * others, "as in the paper: two rounds");
-        assert_eq!(world.found(read).value, value("a"));
-        world.judge();
+        let mut cluster = TestCluster::new(n);
+        let sent = |cluster: &mut TestCluster| std::mem::take(&mut cluster.monitor.messages_sent);
+        cluster.read(0, "x");
+        cluster.settle();
+        assert_eq!(sent(&mut cluster), 2 * others, "an absent key: one round");
+
+        cluster.write(0, "x", "a");
+        cluster.settle();
+        assert_eq!(sent(&mut cluster), 4 * others, "a write: two rounds");
+
+        cluster.read(1, "x");
+        cluster.settle();
+        assert_eq!(sent(&mut cluster), 2 * others, "a fully replicated value: one round");
+
+        let quorums = cluster.store(0).config().quorums().clone();
+        let mut cluster = TestCluster::with(&quorums, 0, |config| config.always_write_back(true));
+        cluster.write(0, "x", "a");
+        cluster.settle();
+        sent(&mut cluster);
+        let read = cluster.read(1, "x");
+        cluster.settle();
+        assert_eq!(sent(&mut cluster), 4 * others, "as in the paper: two rounds");
+        assert_eq!(cluster.read_result(read).value, value("a"));
+        cluster.assert_linearizable();
     }
 }
 
-/// Skipping the second round of a read is sound because what it returns already is at a write
-/// quorum.
+/// A read may skip its second round only if its result is already stored on a write quorum.
 #[test]
-fn a_read_of_one_round_returns_only_what_a_write_quorum_holds() {
-    // With read quorums of one, everyone must hold it.
+fn one_round_read_requires_write_quorum() {
+    // With read quorums of one node, the only write quorum is the whole cluster.
     let quorums = QuorumSystem::flexible((0..3).map(NodeId), 1, 3).unwrap();
-    let mut world = World::with(&quorums, 0, |config| config);
-    let write = world.write(0, "x", "a");
-    world.deliver_where(|packet| !(packet.is_update() && packet.target == NodeId(2)));
-    assert!(world.is_open(write));
-    let read = world.read(0, "x");
-    assert!(world.is_open(read), "a read quorum agrees, yet no write quorum holds it");
-    world.settle();
-    assert_eq!(world.found(read).value, value("a"));
-    world.judge();
+    let mut cluster = TestCluster::with(&quorums, 0, |config| config);
+    let write = cluster.write(0, "x", "a");
+    cluster.deliver_where(|packet| !(packet.is_update() && packet.target == NodeId(2)));
+    assert!(cluster.is_pending(write));
+    let read = cluster.read(0, "x");
+    assert!(cluster.is_pending(read), "a read quorum agrees, yet no write quorum holds it");
+    cluster.settle();
+    assert_eq!(cluster.read_result(read).value, value("a"));
+    cluster.assert_linearizable();
 }
 
-/// Safety of time-outs: an operation that stored nothing is rejected, one that stored is unknown.
+/// An operation that times out before storing anything is rejected. Otherwise its outcome is
+/// unknown.
 #[test]
-fn giving_up_is_definite_in_the_first_phase_and_unknown_in_the_second() {
-    let mut world = World::new(3);
-    let (write, read) = (world.write(0, "x", "a"), world.read(0, "x"));
-    world.wire.clear();
-    world.pass_ms(9_999);
-    assert!(world.is_open(write) && world.is_open(read));
-    world.pass_ms(1);
+fn timeout_outcome_depends_on_phase() {
+    let mut cluster = TestCluster::new(3);
+    let (write, read) = (cluster.write(0, "x", "a"), cluster.read(0, "x"));
+    cluster.wire.clear();
+    cluster.advance_ms(9_999);
+    assert!(cluster.is_pending(write) && cluster.is_pending(read));
+    cluster.advance_ms(1);
     for request in [write, read] {
         let refusal = Refusal::NoQuorum;
         assert!(
-            matches!(world.event(request), Event::Refused { refusal: why, .. } if *why == refusal)
+            matches!(cluster.event(request), Event::Refused { refusal: reason, .. } if *reason == refusal)
         );
     }
-    world.wire.clear();
-    let write = world.write(0, "x", "b");
-    world.deliver_where(|packet| !packet.is_update());
-    let read = world.read(0, "x");
-    let late = world.hold_where(|packet| packet.is_update());
-    world.deliver_where(|packet| !packet.is_update());
-    world.wire.clear();
-    world.pass_ms(10_000);
-    assert_eq!(*world.event(write), Event::Unknown { id: write });
-    assert!(matches!(world.event(read), Event::Refused { .. }));
+
+    cluster.wire.clear();
+    let write = cluster.write(0, "x", "b");
+    cluster.deliver_where(|packet| !packet.is_update());
+    let read = cluster.read(0, "x");
+    let late = cluster.hold_where(|packet| packet.is_update());
+    cluster.deliver_where(|packet| !packet.is_update());
+    cluster.wire.clear();
+    cluster.advance_ms(10_000);
+    assert_eq!(*cluster.event(write), Event::Unknown { id: write });
+    assert!(matches!(cluster.event(read), Event::Refused { .. }));
+
     // The write may take effect later, and here it does.
-    world.wire = late;
-    world.settle();
-    let read = world.read(1, "x");
-    world.settle();
-    assert_eq!(world.found(read).value, value("b"));
-    world.judge();
+    cluster.wire = late;
+    cluster.settle();
+    let read = cluster.read(1, "x");
+    cluster.settle();
+    assert_eq!(cluster.read_result(read).value, value("b"));
+    cluster.assert_linearizable();
 }
 
-/// Lost messages are sent again, at growing intervals.
 #[test]
-fn lost_messages_are_sent_again_and_less_and_less_often() {
-    let mut world = World::new(3);
-    let write = world.write(0, "x", "a");
+fn retransmissions_back_off_exponentially() {
+    let mut cluster = TestCluster::new(3);
+    let write = cluster.write(0, "x", "a");
     let mut attempts = vec![];
     for millis in 0..5_000 {
-        if !world.wire.is_empty() {
+        if !cluster.wire.is_empty() {
             attempts.push(millis);
-            world.wire.clear();
+            cluster.wire.clear();
         }
-        world.pass_ms(1);
+        cluster.advance_ms(1);
     }
     assert_eq!(attempts, [0, 50, 150, 350, 750, 1_550, 2_550, 3_550, 4_550]);
-    world.pass_ms(1_000);
-    world.settle();
-    assert!(world.is_written(write));
-    world.judge();
+
+    cluster.advance_ms(1_000);
+    cluster.settle();
+    assert!(cluster.is_written(write));
+    cluster.assert_linearizable();
 }
 
-/// A member that has answered this phase is not asked again.
 #[test]
-fn only_those_who_have_not_answered_are_asked_again() {
-    let mut world = World::new(5);
-    world.write(0, "x", "a");
-    world.settle_among(&[0, 1]);
-    world.wire.clear();
-    world.pass_ms(50);
-    let asked: Vec<u32> = world.wire.iter().map(|packet| packet.target.0).collect();
-    assert_eq!(asked, [2, 3, 4]);
-    world.settle();
-    world.judge();
+fn retransmission_skips_members_that_responded() {
+    let mut cluster = TestCluster::new(5);
+    cluster.write(0, "x", "a");
+    cluster.settle_among(&[0, 1]);
+    cluster.wire.clear();
+    cluster.advance_ms(50);
+    let targets: Vec<u32> = cluster.wire.iter().map(|packet| packet.target.0).collect();
+    assert_eq!(targets, [2, 3, 4]);
+    cluster.settle();
+    cluster.assert_linearizable();
 }
 
 /// The response to an update means that the replica has that version or a newer one.
 #[test]
-fn stored_is_said_of_greater_versions_too() {
-    let mut world = World::new(3);
-    world.write(0, "x", "a");
-    world.settle();
+fn already_held_version_is_acknowledged() {
+    let mut cluster = TestCluster::new(3);
+    cluster.write(0, "x", "a");
+    cluster.settle();
+
     let timestamp = Timestamp::ZERO.above(NodeId(0)).unwrap();
     let operation = stores::strong::OperationName { incarnation: 1, number: 9 };
     let version = Version { timestamp, value: value("a") };
     let message = Message::Update { operation, key: "x".into(), version };
-    world.invent(1, 2, message);
-    let reply = &world.wire.back().unwrap().message;
+    cluster.inject(1, 2, message);
+    let reply = &cluster.wire.back().unwrap().message;
     let answer = Answer::Stored;
     assert_eq!(*reply, Message::Reply { operation, answer });
 }

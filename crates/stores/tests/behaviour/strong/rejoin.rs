@@ -7,269 +7,291 @@ use stores::strong::invariants::InvariantChecker;
 use stores::strong::{Config, Event, Message, Record, RecoverError, Refusal, Standing, Store};
 use transport::{Envelope, NodeId, Recover, RequestId};
 
-use super::world::{Packet, World, majority, value};
+use super::harness::{Packet, TestCluster, majority, value};
 
-fn world(members: u32) -> World {
-    World::with_old_disks(&majority(members), 1, |config| config)
+fn new_cluster(members: u32) -> TestCluster {
+    TestCluster::with_old_disks(&majority(members), 1, |config| config)
 }
 
-fn refusal(world: &World, request: RequestId) -> Option<Refusal> {
-    match world.event(request) {
+fn refusal(cluster: &TestCluster, request: RequestId) -> Option<Refusal> {
+    match cluster.event(request) {
         Event::Refused { refusal, .. } => Some(*refusal),
         _ => None,
     }
 }
 
 #[test]
-fn a_node_without_its_disk_copies_all_versions_before_it_answers() {
-    let mut world = world(3);
-    world.write(0, "x", "a");
-    world.write(0, "y", "b");
-    world.deliver_where(|packet| packet.source != NodeId(1) && packet.target != NodeId(1));
-    world.wire.clear();
-    world.lose_disk(2);
-    let early = world.write(2, "x", "early");
-    assert_eq!(refusal(&world, early), Some(Refusal::Rejoining));
-    world.settle();
-    assert!(world.holds(2, "a"));
-    // Node 1 has never heard of the key: only node 2 can tell.
-    let read = world.read(1, "x");
-    world.settle_among(&[1, 2]);
-    assert_eq!(world.found(read).value, value("a"));
-    let write = world.write(2, "x", "later");
-    world.settle();
-    assert!(world.is_written(write));
-    world.judge();
+fn rejoining_node_copies_versions_before_serving() {
+    let mut cluster = new_cluster(3);
+    cluster.write(0, "x", "a");
+    cluster.write(0, "y", "b");
+    cluster.deliver_where(|packet| packet.source != NodeId(1) && packet.target != NodeId(1));
+    cluster.wire.clear();
+
+    cluster.lose_disk(2);
+    let early = cluster.write(2, "x", "early");
+    assert_eq!(refusal(&cluster, early), Some(Refusal::Rejoining));
+    cluster.settle();
+    assert!(cluster.holds(2, "a"));
+
+    // Node 1 never received the key, so the value must come from node 2.
+    let read = cluster.read(1, "x");
+    cluster.settle_among(&[1, 2]);
+    assert_eq!(cluster.read_result(read).value, value("a"));
+
+    let write = cluster.write(2, "x", "later");
+    cluster.settle();
+    assert!(cluster.is_written(write));
+    cluster.assert_linearizable();
 }
 
-/// The question arrives before the loss, and the answer never. No other member can complete the
+/// The operations start before the loss, and get no response. No other member can complete the
 /// quorum.
 #[test]
-fn an_operation_from_before_the_loss_ends_with_the_help_of_the_returned_node() {
-    let mut world = world(2);
-    let (read, write) = (world.read(0, "x"), world.write(0, "y", "a"));
-    world.wire.clear();
-    world.lose_disk(1);
+fn pending_operation_completes_after_rejoin() {
+    let mut cluster = new_cluster(2);
+    let (read, write) = (cluster.read(0, "x"), cluster.write(0, "y", "a"));
+    cluster.wire.clear();
+
+    cluster.lose_disk(1);
     for _ in 0..10 {
-        world.settle();
-        world.pass_ms(100);
+        cluster.settle();
+        cluster.advance_ms(100);
     }
-    assert_eq!(world.found(read).value, None);
-    assert!(world.is_written(write));
-    world.judge();
+    assert_eq!(cluster.read_result(read).value, None);
+    assert!(cluster.is_written(write));
+    cluster.assert_linearizable();
 }
 
 #[test]
-fn a_return_waits_for_every_other_member() {
-    let mut world = world(3);
-    world.write(0, "x", "a");
-    world.settle();
-    world.crash(1, 0);
-    world.lose_disk(2);
-    let before = world.monitor.messages_sent;
+fn rejoin_waits_for_every_member() {
+    let mut cluster = new_cluster(3);
+    cluster.write(0, "x", "a");
+    cluster.settle();
+
+    cluster.crash(1, 0);
+    cluster.lose_disk(2);
+    let before = cluster.monitor.messages_sent;
     for _ in 0..60 {
-        world.settle();
-        world.pass_ms(1_000);
+        cluster.settle();
+        cluster.advance_ms(1_000);
     }
-    let sent = world.monitor.messages_sent - before;
+    let sent = cluster.monitor.messages_sent - before;
     assert!(sent < 200, "{sent} messages in a minute");
-    let read = world.read(2, "x");
-    assert_eq!(refusal(&world, read), Some(Refusal::Rejoining));
-    // A crash begins the return again.
-    world.crash(2, 0);
-    world.restart(2);
-    world.restart(1);
-    world.settle();
-    world.pass_ms(1_000);
-    world.settle();
-    let read = world.read(2, "x");
-    world.settle();
-    assert_eq!(world.found(read).value, value("a"));
+    let read = cluster.read(2, "x");
+    assert_eq!(refusal(&cluster, read), Some(Refusal::Rejoining));
+
+    // A crash restarts the rejoin.
+    cluster.crash(2, 0);
+    cluster.restart(2);
+    cluster.restart(1);
+    cluster.settle();
+    cluster.advance_ms(1_000);
+    cluster.settle();
+    let read = cluster.read(2, "x");
+    cluster.settle();
+    assert_eq!(cluster.read_result(read).value, value("a"));
 }
 
 #[test]
 fn many_versions_are_copied_in_pages() {
     let limits = |config: Config| config.value_bytes_max(100).unwrap().key_bytes_max(10).unwrap();
-    let mut world = World::with_old_disks(&majority(3), 1, limits);
+    let mut cluster = TestCluster::with_old_disks(&majority(3), 1, limits);
     for number in 0..100 {
-        world.write(number % 2, &format!("key{number}"), "x");
-        world.settle();
+        cluster.write(number % 2, &format!("key{number}"), "x");
+        cluster.settle();
     }
-    world.lose_disk(2);
-    world.settle();
-    assert_eq!(world.store(2).versions().len(), 100);
+    cluster.lose_disk(2);
+    cluster.settle();
+    assert_eq!(cluster.store(2).versions().len(), 100);
 }
 
 fn to(id: u32) -> impl Fn(&Envelope<Message>) -> bool {
     move |packet| packet.target == NodeId(id)
 }
 
-/// Node 2 writes a version that is still in flight to node 1. Node 0 reads: its question to node 1
-/// and the answer of node 2 are in flight too. Returns these three messages.
-fn half_written_and_half_read(world: &mut World) -> [VecDeque<Envelope<Message>>; 3] {
-    world.write(2, "x", "a");
-    world.deliver_where(|packet| !packet.is_update());
-    let update_to_1 = world.hold_where(to(1));
-    world.wire.clear();
-    let read = world.read(0, "x");
-    let query_to_1 = world.hold_where(to(1));
-    world.deliver_where(to(2));
-    let answer_of_2 = world.hold_where(|packet| packet.source == NodeId(2));
-    world.wire.clear();
-    assert!(world.is_open(read));
-    let held = [update_to_1, query_to_1, answer_of_2];
+/// Starts a write at node 2 and a read at node 0. Holds back and returns three messages: the update
+/// to node 1, the query to node 1, and the response from node 2.
+fn start_write_and_read(cluster: &mut TestCluster) -> [VecDeque<Envelope<Message>>; 3] {
+    cluster.write(2, "x", "a");
+    cluster.deliver_where(|packet| !packet.is_update());
+    let update_to_1 = cluster.hold_where(to(1));
+    cluster.wire.clear();
+
+    let read = cluster.read(0, "x");
+    let query_to_1 = cluster.hold_where(to(1));
+    cluster.deliver_where(to(2));
+    let response_from_2 = cluster.hold_where(|packet| packet.source == NodeId(2));
+    cluster.wire.clear();
+    assert!(cluster.is_pending(read));
+    let held = [update_to_1, query_to_1, response_from_2];
     assert!(held.iter().all(|messages| messages.len() == 1));
     held
 }
 
 #[test]
-fn an_answer_of_the_former_life_is_not_counted() {
-    let mut world = world(5);
-    let [update_to_1, query_to_1, answer_of_2] = half_written_and_half_read(&mut world);
-    world.lose_disk(2);
-    // Node 0 asks again, in vain.
-    world.deliver_where(|packet| !packet.is_query());
-    world.wire.clear();
-    assert_eq!(world.store(2).standing(), Standing::Member);
-    world.wire.extend(update_to_1);
-    world.settle();
-    world.wire.extend(query_to_1);
-    world.settle();
-    // With it, nodes 0, 1 and 2 would be a quorum that holds the version, and node 2 does not.
-    world.wire.extend(answer_of_2);
-    world.deliver_where(to(0));
-    world.wire.clear();
-    let read = world.read(3, "x");
-    world.settle_among(&[2, 3, 4]);
-    assert_eq!(world.found(read).value, None);
-    world.judge();
+fn response_from_lost_disk_is_ignored() {
+    let mut cluster = new_cluster(5);
+    let [update_to_1, query_to_1, response_from_2] = start_write_and_read(&mut cluster);
+
+    cluster.lose_disk(2);
+    // Drop the queries that node 0 retransmits.
+    cluster.deliver_where(|packet| !packet.is_query());
+    cluster.wire.clear();
+    assert_eq!(cluster.store(2).standing(), Standing::Member);
+
+    cluster.wire.extend(update_to_1);
+    cluster.settle();
+    cluster.wire.extend(query_to_1);
+    cluster.settle();
+
+    // If this response counted, nodes 0, 1 and 2 would appear to be a quorum that holds the
+    // version, but node 2 has lost it.
+    cluster.wire.extend(response_from_2);
+    cluster.deliver_where(to(0));
+    cluster.wire.clear();
+
+    let read = cluster.read(3, "x");
+    cluster.settle_among(&[2, 3, 4]);
+    assert_eq!(cluster.read_result(read).value, None);
+    cluster.assert_linearizable();
 }
 
-/// The read ends between the copies of two members. The version is at the member that was asked
-/// first, but not yet then.
+/// Otherwise a read could complete between the copies from two members, with a version that reaches
+/// the first member only after it was copied.
 #[test]
-fn nothing_is_copied_before_every_member_knows_of_the_loss() {
-    let mut world = world(3);
-    world.write(1, "y", "b");
-    world.deliver_where(|packet| !packet.is_update());
-    let other_key = world.hold_where(to(0));
-    world.settle();
-    // The disk of node 0 hangs, so it neither counts its own answer nor answers others.
-    world.sync_at_once(false);
-    world.wire.extend(other_key);
-    world.settle();
-    let settle = |world: &mut World| {
+fn copy_waits_until_all_acknowledge_loss() {
+    let mut cluster = new_cluster(3);
+    cluster.write(1, "y", "b");
+    cluster.deliver_where(|packet| !packet.is_update());
+    let other_key = cluster.hold_where(to(0));
+    cluster.settle();
+
+    // The disk of node 0 hangs, so it neither counts its own response nor responds to others.
+    cluster.sync_at_once(false);
+    cluster.wire.extend(other_key);
+    cluster.settle();
+    let settle = |cluster: &mut TestCluster| {
         for _ in 0..20 {
-            world.settle();
-            world.sync(1);
-            world.sync(2);
+            cluster.settle();
+            cluster.sync(1);
+            cluster.sync(2);
         }
     };
-    world.write(2, "x", "a");
-    settle_all_but_updates(&mut world);
-    let update_to_1 = world.hold_where(to(1));
-    world.wire.clear();
-    let read = world.read(0, "x");
-    let query_to_1 = world.hold_where(to(1));
-    world.deliver_where(to(2));
-    let answer_of_2 = world.hold_where(to(0));
-    assert_eq!((update_to_1.len(), query_to_1.len(), answer_of_2.len()), (1, 1, 1));
 
-    world.lose_disk(2);
+    cluster.write(2, "x", "a");
+    settle_all_but_updates(&mut cluster);
+    let update_to_1 = cluster.hold_where(to(1));
+    cluster.wire.clear();
+    let read = cluster.read(0, "x");
+    let query_to_1 = cluster.hold_where(to(1));
+    cluster.deliver_where(to(2));
+    let response_from_2 = cluster.hold_where(to(0));
+    assert_eq!((update_to_1.len(), query_to_1.len(), response_from_2.len()), (1, 1, 1));
+
+    cluster.lose_disk(2);
     let mut to_0 = VecDeque::new();
     for _ in 0..20 {
-        to_0.extend(world.hold_where(to(0)));
-        world.settle();
-        world.sync(1);
-        world.sync(2);
+        to_0.extend(cluster.hold_where(to(0)));
+        cluster.settle();
+        cluster.sync(1);
+        cluster.sync(2);
     }
     assert!(!to_0.is_empty(), "node 0 does not know of the loss yet");
-    for late in [update_to_1, query_to_1, answer_of_2, to_0] {
-        world.wire.extend(late);
-        settle(&mut world);
+
+    for late in [update_to_1, query_to_1, response_from_2, to_0] {
+        cluster.wire.extend(late);
+        settle(&mut cluster);
     }
-    assert_eq!(world.found(read).value, value("a"));
-    assert!(!world.holds(0, "a"));
+    assert_eq!(cluster.read_result(read).value, value("a"));
+    assert!(!cluster.holds(0, "a"));
+
     for _ in 0..5 {
-        world.sync(0);
-        settle(&mut world);
+        cluster.sync(0);
+        settle(&mut cluster);
     }
-    world.sync_at_once(true);
-    let second = world.read(2, "x");
-    world.settle_among(&[0, 2]);
-    assert_eq!(world.found(second).value, value("a"));
-    world.judge();
+    cluster.sync_at_once(true);
+    let second = cluster.read(2, "x");
+    cluster.settle_among(&[0, 2]);
+    assert_eq!(cluster.read_result(second).value, value("a"));
+    cluster.assert_linearizable();
 }
 
-fn settle_all_but_updates(world: &mut World) {
+fn settle_all_but_updates(cluster: &mut TestCluster) {
     for _ in 0..5 {
-        world.deliver_where(|packet| !packet.is_update());
-        world.sync(1);
-        world.sync(2);
+        cluster.deliver_where(|packet| !packet.is_update());
+        cluster.sync(1);
+        cluster.sync(2);
     }
 }
 
 #[test]
-fn a_write_of_the_former_life_that_arrives_late_differs_from_all_later_ones() {
-    a_late_write_differs(world(3));
+fn rejoined_node_reuses_no_timestamp() {
+    assert_delayed_writes_lose(new_cluster(3));
+
     // The node copies an earlier version of the key.
-    let mut world = world(3);
-    world.write(0, "x", "earlier");
-    world.settle();
-    a_late_write_differs(world);
+    let mut cluster = new_cluster(3);
+    cluster.write(0, "x", "earlier");
+    cluster.settle();
+    assert_delayed_writes_lose(cluster);
 }
 
-fn a_late_write_differs(mut world: World) {
+fn assert_delayed_writes_lose(mut cluster: TestCluster) {
     let mut late = VecDeque::new();
-    // The others know no write of the second incarnation either.
+    // The peers receive no write from the second incarnation either.
     for value in ["a1", "a2"] {
-        world.write(2, "x", value);
-        world.deliver_where(|packet| !packet.is_update());
-        late.extend(world.hold_where(|_| true));
-        world.lose_disk(2);
-        world.settle();
+        cluster.write(2, "x", value);
+        cluster.deliver_where(|packet| !packet.is_update());
+        late.extend(cluster.hold_where(|_| true));
+        cluster.lose_disk(2);
+        cluster.settle();
     }
     assert_eq!(late.len(), 4);
-    let write = world.write(2, "x", "b");
-    world.settle_among(&[0, 2]);
-    assert!(world.is_written(write));
-    world.wire.clear();
-    world.wire.extend(late);
-    world.settle();
-    let read = world.read(0, "x");
-    world.settle();
-    assert_eq!(world.found(read).value, value("b"));
-    world.judge();
+
+    let write = cluster.write(2, "x", "b");
+    cluster.settle_among(&[0, 2]);
+    assert!(cluster.is_written(write));
+
+    cluster.wire.clear();
+    cluster.wire.extend(late);
+    cluster.settle();
+    let read = cluster.read(0, "x");
+    cluster.settle();
+    assert_eq!(cluster.read_result(read).value, value("b"));
+    cluster.assert_linearizable();
 }
 
 #[test]
-fn a_node_that_meets_unknown_versions_of_its_own_takes_no_part() {
-    let mut world = World::new(3);
-    world.write(2, "x", "a");
-    world.settle();
-    world.lose_disk(2);
-    let read = world.read(2, "x");
-    world.settle();
-    assert_eq!(refusal(&world, read), Some(Refusal::DiskLost));
+fn undeclared_disk_loss_stops_participation() {
+    let mut cluster = TestCluster::new(3);
+    cluster.write(2, "x", "a");
+    cluster.settle();
+
+    cluster.lose_disk(2);
+    let read = cluster.read(2, "x");
+    cluster.settle();
+    assert_eq!(refusal(&cluster, read), Some(Refusal::DiskLost));
     let (peer, key) = (NodeId(0), "x".into());
-    assert_eq!(world.monitor.reports, [(NodeId(2), Event::DiskLost { peer, key })]);
-    // Not after a restart either.
-    world.crash(2, 9);
-    world.restart(2);
-    let write = world.write(2, "x", "b");
-    assert_eq!(refusal(&world, write), Some(Refusal::DiskLost));
-    let read = world.read(1, "x");
-    world.settle();
-    assert_eq!(world.found(read).value, value("a"));
-    // With the setting the same disk is a lost one.
+    assert_eq!(cluster.monitor.warnings, [(NodeId(2), Event::DiskLost { peer, key })]);
+
+    // The node still rejects requests after a restart.
+    cluster.crash(2, 9);
+    cluster.restart(2);
+    let write = cluster.write(2, "x", "b");
+    assert_eq!(refusal(&cluster, write), Some(Refusal::DiskLost));
+    let read = cluster.read(1, "x");
+    cluster.settle();
+    assert_eq!(cluster.read_result(read).value, value("a"));
+
+    // With `replaces_lost_disk`, the node treats this log as a lost disk.
     let config = Config::new(NodeId(2), majority(3)).unwrap().replaces_lost_disk(true);
-    let records = world.nodes()[&NodeId(2)].disk().durable().to_vec();
+    let records = cluster.nodes()[&NodeId(2)].disk().durable().to_vec();
     assert!(records.iter().any(|stored| stored.record == Record::Standing(Standing::DiskLost)));
     assert!(Store::recover(&config, records).is_ok());
 }
 
 #[test]
-fn a_disk_that_may_have_held_the_only_copy_is_not_replaced() {
+fn rejoin_fails_if_node_is_write_quorum() {
     let nodes = [0, 1, 2].map(NodeId);
     let alone = QuorumSystem::majority([NodeId(0)]).unwrap();
     let write_one = QuorumSystem::flexible(nodes, 3, 1).unwrap();
@@ -282,24 +304,27 @@ fn a_disk_that_may_have_held_the_only_copy_is_not_replaced() {
 }
 
 #[test]
-fn a_version_is_durable_while_another_member_can_give_it_to_a_node_without_its_disk() {
-    let mut world = world(3);
-    world.write(0, "x", "a");
-    world.deliver_where(|packet| packet.source != NodeId(1) && packet.target != NodeId(1));
+fn checker_counts_rejoining_node_if_copy_survives() {
+    let mut cluster = new_cluster(3);
+    cluster.write(0, "x", "a");
+    cluster.deliver_where(|packet| packet.source != NodeId(1) && packet.target != NodeId(1));
+
     let recovered = |id: u32, is_lost: bool| {
-        let node = &world.nodes()[&NodeId(id)];
+        let node = &cluster.nodes()[&NodeId(id)];
         let records = match is_lost {
             true => vec![],
             false => node.disk().durable().to_vec(),
         };
         Store::recover(node.config(), records).unwrap()
     };
-    let mut ledger = InvariantChecker::new();
-    let (key, timestamp) = ("x".into(), world.store(0).version(b"x").unwrap().timestamp);
+
+    let mut checker = InvariantChecker::new();
+    let (key, timestamp) = ("x".into(), cluster.store(0).version(b"x").unwrap().timestamp);
     let id = RequestId(1);
-    ledger.acknowledge(&Event::Written { id, key, timestamp }).unwrap();
-    let one_lost = [(0, true), (1, false), (2, false)].map(|(id, is)| recovered(id, is));
-    assert_eq!(ledger.acknowledged_is_durable(&one_lost), Ok(()));
-    let all_lost = [(0, true), (1, false), (2, true)].map(|(id, is)| recovered(id, is));
-    assert!(ledger.acknowledged_is_durable(&all_lost).is_err());
+    checker.acknowledge(&Event::Written { id, key, timestamp }).unwrap();
+
+    let one_lost = [(0, true), (1, false), (2, false)].map(|(id, is_lost)| recovered(id, is_lost));
+    assert_eq!(checker.acknowledged_is_durable(&one_lost), Ok(()));
+    let all_lost = [(0, true), (1, false), (2, true)].map(|(id, is_lost)| recovered(id, is_lost));
+    assert!(checker.acknowledged_is_durable(&all_lost).is_err());
 }

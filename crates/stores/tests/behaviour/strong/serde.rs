@@ -12,7 +12,7 @@ use transport::{
     RequestId, Scripted, Stored, Time, Token,
 };
 
-use super::world::{majority, value};
+use super::harness::{majority, value};
 
 fn round_trips<T>(value: &T)
 where
@@ -21,7 +21,7 @@ where
     let mut bytes = vec![];
     Bincode.encode(value, &mut bytes, 1 << 20).unwrap();
     assert_eq!(&Bincode.decode::<T>(&bytes).unwrap(), value);
-    // A message that is cut off is an error, never another message.
+    // A truncated encoding must fail to decode.
     for end in 0..bytes.len() {
         assert!(Bincode.decode::<T>(&bytes[..end]).is_err());
     }
@@ -34,6 +34,7 @@ fn everything_round_trips() {
     let key = || "key".into();
     let versions = [None, value(""), value("a")].map(|value| Version { timestamp, value });
     let id = RequestId(5);
+
     for version in versions.iter().cloned() {
         let value = version.value.clone();
         round_trips(&Message::Update { operation, key: key(), version: version.clone() });
@@ -45,6 +46,7 @@ fn everything_round_trips() {
             refusal: Refusal::KeyTooLong { bytes_max: 7 },
         });
     }
+
     for wanted in [Wanted::Timestamp, Wanted::Version] {
         round_trips(&Message::Query { operation, key: key(), wanted });
     }
@@ -55,6 +57,7 @@ fn everything_round_trips() {
     for answer in [Answer::Stored, Answer::Full] {
         round_trips(&Message::Reply { operation, answer });
     }
+
     round_trips(&Record::Incarnation { number: 9 });
     round_trips(&Record::Checkpoint {
         incarnation: 9,
@@ -65,12 +68,13 @@ fn everything_round_trips() {
     round_trips(&Event::Written { id, key: key(), timestamp });
 }
 
-/// The limits of the documentation add up: its codec takes frames of 1 MiB.
+/// The default limits add up to a frame of 1 MiB.
 #[test]
-fn the_largest_key_and_value_fit_the_frame_that_the_configuration_names() {
+fn largest_key_and_value_fit_frame() {
     let config = Config::new(NodeId(0), majority(3)).unwrap();
     let frame_max = config.frame_bytes_max();
     assert_eq!(frame_max, 1 << 20);
+
     let operation = OperationName { incarnation: OperationName::INCARNATION_MAX, number: u64::MAX };
     let timestamp = Timestamp { counter: Timestamp::COUNTER_MAX, node: NodeId(u32::MAX) };
     let key = Bytes::from(vec![0; 1 << 10]);
@@ -81,9 +85,9 @@ fn the_largest_key_and_value_fit_the_frame_that_the_configuration_names() {
     assert_eq!(outcome.err(), None);
 }
 
-/// A member sends its versions to a node without its disk in pages.
+/// A member sends its versions to a rejoining node in pages.
 #[test]
-fn the_fullest_page_of_versions_fits_the_frame_that_the_configuration_names() {
+fn largest_rejoin_page_fits_frame() {
     let (node, lost) = (NodeId(0), NodeId(u32::MAX));
     let quorums = QuorumSystem::majority([node, lost]).unwrap();
     let config = Config::new(node, quorums).unwrap();
@@ -92,6 +96,7 @@ fn the_fullest_page_of_versions_fits_the_frame_that_the_configuration_names() {
     let (frame_max, mut fullest) = (config.frame_bytes_max(), 0);
     let timestamp = Timestamp { counter: Timestamp::COUNTER_MAX, node: lost };
     let purges = Purges { entered: 1 << 48, dropped: 1 << 48, floor: timestamp };
+
     for length in 1..=2_000 {
         let version = Version { timestamp, value: Some(Bytes::from(vec![0; length])) };
         let versions = (0..20_u64).map(|key| Record::Version {
@@ -103,6 +108,7 @@ fn the_fullest_page_of_versions_fits_the_frame_that_the_configuration_names() {
         let records = (1..).zip(first.into_iter().chain(versions));
         let records = records.map(|(token, record)| Stored { token: Token(token), record });
         let mut store = Store::recover(&config, records.collect()).unwrap();
+
         let (mut effects, mut choices) = (Effects::new(), Scripted::default());
         let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
         let number = u64::from(u32::MAX) - 1;
@@ -113,11 +119,13 @@ fn the_fullest_page_of_versions_fits_the_frame_that_the_configuration_names() {
             Effect::Send { message, .. } => Some(message),
             _ => None,
         });
+
         let mut frame = vec![];
         let framing = Framing::new(Bincode, frame_max as u32);
         let outcome = framing.encode(page.expect("a page"), &mut frame);
         assert_eq!(outcome.err(), None, "values of {length} bytes");
         fullest = fullest.max(frame.len());
     }
+
     assert!(fullest > frame_max - 32, "{fullest} of {frame_max} bytes");
 }

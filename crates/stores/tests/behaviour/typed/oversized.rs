@@ -10,7 +10,7 @@ use stores::eventual::{self, Refusal::ValueTooLong};
 use transport::cluster::Cluster;
 use transport::{Ends, NodeId};
 
-use super::world::{ID, Storable, World};
+use super::harness::{ID, Storable, TestCluster};
 use crate::event_loop::{self, NODES, Network};
 
 fn is_too_long<V: Debug>(outcome: Option<Result<V, Refusal>>) -> bool {
@@ -21,85 +21,86 @@ fn is_too_long<V: Debug>(outcome: Option<Result<V, Refusal>>) -> bool {
     }
 }
 
-/// This many nodes add to `x` up to the limit, and then all receive each other's values.
-fn overfilled<T: Storable>(nodes: u32, add: impl Fn(u32) -> T::Update) -> World<T> {
-    let mut world = World::with(|it| it.value_bytes_max(200).unwrap().into());
-    world.0.settle().unwrap();
+/// Lets `nodes` nodes each fill `x` up to the limit, and then replicates their values.
+fn overfilled<T: Storable>(nodes: u32, add: impl Fn(u32) -> T::Update) -> TestCluster<T> {
+    let mut cluster = TestCluster::with(|it| it.value_bytes_max(200).unwrap().into());
+    cluster.0.settle().unwrap();
     for node in 0..nodes {
         let mut numbers = node * 1_000..;
-        while !is_too_long(world.send(node, Request::update(ID, "x", add(numbers.next().unwrap()))))
-        {
-        }
+        while !is_too_long(
+            cluster.send(node, Request::update(ID, "x", add(numbers.next().unwrap()))),
+        ) {}
     }
-    world.0.settle().unwrap();
-    world
+    cluster.0.settle().unwrap();
+    cluster
 }
 
 #[test]
-fn an_oversized_set_shrinks_replicates_and_survives_a_restart() {
-    let mut world = overfilled::<OrSet<u32>>(3, SetUpdate::Insert);
-    let elements: Vec<u32> = world.converged("x").unwrap().iter().copied().collect();
-    assert!(is_too_long(world.send(0, Request::update(ID, "x", SetUpdate::Insert(9_999)))));
+fn oversized_set_shrinks_and_survives_restart() {
+    let mut cluster = overfilled::<OrSet<u32>>(3, SetUpdate::Insert);
+    let elements: Vec<u32> = cluster.converged("x").unwrap().iter().copied().collect();
+    assert!(is_too_long(cluster.send(0, Request::update(ID, "x", SetUpdate::Insert(9_999)))));
 
     // All nodes write an oversized value at once.
     for node in 0..3 {
-        world.update(node, "x", SetUpdate::Remove(elements[node as usize]));
+        cluster.update(node, "x", SetUpdate::Remove(elements[node as usize]));
     }
-    world.0.settle().unwrap();
+    cluster.0.settle().unwrap();
     for node in NODES {
-        world.0.crash(node, 0).unwrap();
-        world.0.restart(node).unwrap();
+        cluster.0.crash(node, 0).unwrap();
+        cluster.0.restart(node).unwrap();
     }
-    assert!(world.converged("x").unwrap().iter().eq(&elements[3..]));
-    assert!(is_too_long(world.send(0, Request::update(ID, "x", SetUpdate::Insert(9_999)))));
+    assert!(cluster.converged("x").unwrap().iter().eq(&elements[3..]));
+    assert!(is_too_long(cluster.send(0, Request::update(ID, "x", SetUpdate::Insert(9_999)))));
 
-    elements[4..].iter().for_each(|element| world.update(1, "x", SetUpdate::Remove(*element)));
-    world.update(1, "x", SetUpdate::Insert(9_999));
-    assert!(world.converged("x").unwrap().iter().eq(&[elements[3], 9_999]));
-    assert_eq!([0, 1, 2].map(|node| world.store(node).store().messages_refused()), [0; 3]);
+    elements[4..].iter().for_each(|element| cluster.update(1, "x", SetUpdate::Remove(*element)));
+    cluster.update(1, "x", SetUpdate::Insert(9_999));
+    assert!(cluster.converged("x").unwrap().iter().eq(&[elements[3], 9_999]));
+    assert_eq!([0, 1, 2].map(|node| cluster.store(node).store().messages_refused()), [0; 3]);
 }
 
 #[test]
-fn an_oversized_map_can_lose_the_counters_of_other_nodes() {
-    let mut world = overfilled::<OrMap<u8, Counter>>(2, |number| {
+fn oversized_map_allows_removing_peer_counters() {
+    let mut cluster = overfilled::<OrMap<u8, Counter>>(2, |number| {
         MapUpdate::Update((number / 1_000 * 80 + number % 1_000) as u8, 1)
     });
-    let keys: Vec<u8> = world.converged("x").unwrap().keys().copied().collect();
-    world.update(0, "x", MapUpdate::Remove(80));
-    assert_eq!(world.converged("x").unwrap().len(), keys.len() - 1);
+    let keys: Vec<u8> = cluster.converged("x").unwrap().keys().copied().collect();
+    cluster.update(0, "x", MapUpdate::Remove(80));
+    assert_eq!(cluster.converged("x").unwrap().len(), keys.len() - 1);
 
-    world.delete(0, "x");
-    assert_eq!(world.converged("x"), None);
+    cluster.delete(0, "x");
+    assert_eq!(cluster.converged("x"), None);
 }
 
 #[test]
-fn delete_of_a_full_map_restores_no_amount() {
+fn full_map_delete_keeps_earlier_removals() {
     let nodes = || (0..5).map(NodeId);
     let config =
         |id| eventual::Config::new(id, nodes()).unwrap().value_bytes_max(360).unwrap().into();
-    let mut world = World::<OrMap<u16, Counter>>(Cluster::new(nodes(), config).start().unwrap());
-    world.0.settle().unwrap();
-    world.update(2, "x", MapUpdate::Update(0, 100));
-    world.update(2, "x", MapUpdate::Update(1, 100));
-    world.0.settle().unwrap();
+    let mut cluster =
+        TestCluster::<OrMap<u16, Counter>>(Cluster::new(nodes(), config).start().unwrap());
+    cluster.0.settle().unwrap();
+    cluster.update(2, "x", MapUpdate::Update(0, 100));
+    cluster.update(2, "x", MapUpdate::Update(1, 100));
+    cluster.0.settle().unwrap();
 
     // Node 0 removes a counter, and receives the full maps of the others.
-    world.update(0, "x", MapUpdate::Remove(0));
+    cluster.update(0, "x", MapUpdate::Remove(0));
     for node in 0..5 {
         let mut keys = 10 + 45 * node as u16..;
         let mut add = || Request::update(ID, "x", MapUpdate::Update(keys.next().unwrap(), 1));
-        while !is_too_long(world.send(node, add())) {}
+        while !is_too_long(cluster.send(node, add())) {}
     }
-    world.0.wire.retain(|message| message.target == NodeId(0));
-    nodes().for_each(|source| world.0.cut_one_way(source, NodeId(2)));
-    world.0.settle().unwrap();
+    cluster.0.wire.retain(|message| message.target == NodeId(0));
+    nodes().for_each(|source| cluster.0.cut_one_way(source, NodeId(2)));
+    cluster.0.settle().unwrap();
 
-    world.delete(0, "x");
-    world.update(2, "x", MapUpdate::Update(0, 1));
-    world.update(2, "x", MapUpdate::Update(1, 1));
+    cluster.delete(0, "x");
+    cluster.update(2, "x", MapUpdate::Update(0, 1));
+    cluster.update(2, "x", MapUpdate::Update(1, 1));
 
     // The second amount shows that the delete had no room for markers.
-    let map = world.converged("x").unwrap();
+    let map = cluster.converged("x").unwrap();
     let amounts: Vec<_> = map.iter().map(|(_, counter)| counter.value()).collect();
     assert_eq!(amounts, [1, 101]);
 }
@@ -110,27 +111,27 @@ fn delete_drops_empty_entries_that_do_not_fit() {
     let config =
         |id| eventual::Config::new(id, nodes()).unwrap().value_bytes_max(360).unwrap().into();
     let cluster = Cluster::new(nodes(), config).start().unwrap();
-    let mut world = World::<BTreeMap<u16, OrMap<u8, Counter>>>(cluster);
-    world.0.settle().unwrap();
-    world.update(2, "x", (0, MapUpdate::Update(0, 100)));
-    world.update(2, "x", (1, MapUpdate::Update(0, 100)));
-    world.0.settle().unwrap();
+    let mut cluster = TestCluster::<BTreeMap<u16, OrMap<u8, Counter>>>(cluster);
+    cluster.0.settle().unwrap();
+    cluster.update(2, "x", (0, MapUpdate::Update(0, 100)));
+    cluster.update(2, "x", (1, MapUpdate::Update(0, 100)));
+    cluster.0.settle().unwrap();
 
     // Node 0 removes a counter, and receives many empty entries from each node.
-    world.update(0, "x", (0, MapUpdate::Remove(0)));
+    cluster.update(0, "x", (0, MapUpdate::Remove(0)));
     for node in 0..5 {
         let mut keys = 1_000 * (node as u16 + 1)..;
         let mut add = || Request::update(ID, "x", (keys.next().unwrap(), MapUpdate::Clear));
-        while !is_too_long(world.send(node, add())) {}
+        while !is_too_long(cluster.send(node, add())) {}
     }
-    world.0.wire.retain(|message| message.target == NodeId(0));
-    nodes().for_each(|source| world.0.cut_one_way(source, NodeId(2)));
-    world.0.settle().unwrap();
+    cluster.0.wire.retain(|message| message.target == NodeId(0));
+    nodes().for_each(|source| cluster.0.cut_one_way(source, NodeId(2)));
+    cluster.0.settle().unwrap();
 
-    world.delete(0, "x");
-    world.update(2, "x", (0, MapUpdate::Update(0, 1)));
+    cluster.delete(0, "x");
+    cluster.update(2, "x", (0, MapUpdate::Update(0, 1)));
 
-    let maps = world.converged("x").unwrap();
+    let maps = cluster.converged("x").unwrap();
     assert_eq!(maps[&0].to_string(), "{0: 1}", "the marker is kept");
     assert!(maps[&1].is_empty(), "the dropped entry stays cancelled");
 }
@@ -145,7 +146,7 @@ fn is_done(cluster: &mut Network<Set>, node: NodeId, request: Request<SetUpdate<
 }
 
 #[test]
-fn under_the_limit_of_a_transport_every_merged_set_can_shrink() {
+fn merged_set_shrinks_within_transport_limit() {
     let mut cluster = event_loop::start::<Set>(|id| Config::new(id, NODES).unwrap());
     cluster.settle().unwrap();
     let update = |update| Request::update(ID, "x", update);
@@ -158,7 +159,8 @@ fn under_the_limit_of_a_transport_every_merged_set_can_shrink() {
     for node in NODES {
         assert!(is_done(&mut cluster, node, update(SetUpdate::Remove(node.0 * 1_000))));
     }
-    // The questions about these writes need several messages.
+
+    // The stability queries for these writes need several messages.
     for key in 0..40 {
         let request = Request::update(ID, format!("{key:0200}"), SetUpdate::Insert(1));
         assert!(is_done(&mut cluster, NODES[0], request.in_session(Session::new())));

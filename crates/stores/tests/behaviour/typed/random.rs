@@ -6,57 +6,58 @@ use stores::crdt::Counter;
 use stores::eventual::typed::{Config, Refusal, Request, Session};
 use transport::{Choose, NodeId, Seeded, Time};
 
-use super::world::{ID, Outcome, Storable, World};
+use super::harness::{ID, Outcome, Storable, TestCluster};
 
 struct Run<T: Storable> {
-    world: World<T>,
+    cluster: TestCluster<T>,
     random: Seeded,
 }
 
 impl<T: Storable> Run<T> {
     fn new(seed: u64) -> Self {
-        let world = World::with(|store| {
+        let cluster = TestCluster::with(|store| {
             let store = store.purge_interval(Duration::from_millis(100)).unwrap();
             Config::from(store).wait_max(Duration::from_millis(80))
         });
-        Self { world, random: Seeded::new(seed) }
+        Self { cluster, random: Seeded::new(seed) }
     }
 
     fn below(&mut self, bound: usize) -> usize {
         self.random.choose(bound as u64) as usize
     }
 
-    fn disturb(&mut self) {
+    fn inject_fault(&mut self) {
         let (node, wall_ms) = (NodeId(self.below(3) as u32), self.random.choose(10_000));
-        let (choice, place) = (self.below(16), self.below(self.world.0.wire.len().max(1)));
-        let cluster = &mut self.world.0;
+        let (choice, index) = (self.below(16), self.below(self.cluster.0.wire.len().max(1)));
+
+        let inner = &mut self.cluster.0;
         match choice {
-            0 => cluster.crash(node, 0).and_then(|()| cluster.restart(node)).unwrap(),
-            1 => cluster.set_wall(node, Time::from_millis(wall_ms)),
-            2 => cluster.partition(&[node]),
-            3 | 4 => cluster.heal(),
-            5 => cluster.run(Duration::from_millis(150)).unwrap(),
-            _ if cluster.wire.is_empty() => {}
-            6 => cluster.wire.push_back(cluster.wire[place].clone()),
-            7..=10 => drop(cluster.wire.remove(place)),
-            _ => cluster.deliver(place).unwrap(),
+            0 => inner.crash(node, 0).and_then(|()| inner.restart(node)).unwrap(),
+            1 => inner.set_wall(node, Time::from_millis(wall_ms)),
+            2 => inner.partition(&[node]),
+            3 | 4 => inner.heal(),
+            5 => inner.run(Duration::from_millis(150)).unwrap(),
+            _ if inner.wire.is_empty() => {}
+            6 => inner.wire.push_back(inner.wire[index].clone()),
+            7..=10 => drop(inner.wire.remove(index)),
+            _ => inner.deliver(index).unwrap(),
         }
     }
 
     /// Runs a request at a random node, after some faults.
     fn request(&mut self, request: Request<T::Update>) -> Outcome<T> {
-        (0..3).for_each(|_| self.disturb());
+        (0..3).for_each(|_| self.inject_fault());
         let node = self.below(3) as u32;
-        self.world.send(node, request).unwrap_or_else(|| {
-            self.world.0.run(Duration::from_millis(80)).unwrap();
-            self.world.outcome(node).expect("a request ends by its deadline")
+        self.cluster.send(node, request).unwrap_or_else(|| {
+            self.cluster.0.run(Duration::from_millis(80)).unwrap();
+            self.cluster.outcome(node).expect("a request completes by its deadline")
         })
     }
 }
 
 /// Each update adds its own bit, so a value shows exactly which updates it contains.
 #[test]
-fn with_deletes_and_purges_a_session_sees_its_updates_since_the_last_delete() {
+fn session_sees_updates_since_last_delete() {
     let mut purges = 0;
     for seed in 0..30 {
         let mut run = Run::<Counter>::new(seed);
@@ -73,19 +74,22 @@ fn with_deletes_and_purges_a_session_sees_its_updates_since_the_last_delete() {
                 Err(Refusal::Behind { .. }) => continue,
                 outcome => outcome.unwrap(),
             };
+
             sessions[client] = session.unwrap();
             match kind {
                 0 => (added, own[client]) = (added | 1 << step, own[client] | 1 << step),
                 1 => deleted = added,
                 _ => {}
             }
+
             let bits = value.map_or(0, |counter| counter.value());
             assert_eq!(bits & !added, 0, "seed {seed}: an update counts twice");
             assert_eq!(own[client] & !deleted & !bits, 0, "seed {seed}: an update is missing");
         }
-        let bits = run.world.converged("a").map_or(0, |counter| counter.value());
+
+        let bits = run.cluster.converged("a").map_or(0, |counter| counter.value());
         assert_eq!(added & !deleted & !bits, 0, "seed {seed}: an update is lost");
-        purges += run.world.store(0).store().purges().dropped;
+        purges += run.cluster.store(0).store().purges().dropped;
     }
     assert!(purges > 30, "the schedules must purge the key: {purges}");
 }

@@ -5,7 +5,7 @@ use stores::eventual;
 use stores::eventual::typed::{Config, Refusal, Request, Session};
 use transport::{NodeId, RequestId, Time};
 
-use super::world::{ID, World};
+use super::harness::{ID, TestCluster};
 
 type Register = LwwRegister<u8>;
 
@@ -14,152 +14,161 @@ fn get<U>(key: &str, session: &Session) -> Request<U> {
 }
 
 #[test]
-fn a_read_fetches_the_write_that_its_node_missed() {
-    let (mut world, mut session) = (World::<Register>::new(), Session::new());
-    world.run(0, Request::update(ID, "x", 1), &mut session);
-    world.deliver_only(0, 1);
-    world.0.crash(NodeId(0), 0).unwrap();
-    assert_eq!(world.send(2, Request::get(ID, "x")), Some(Ok((None, None))), "no session");
-    assert_eq!(world.send(2, get("x", &session)), None);
-    world.0.settle().unwrap();
-    assert_eq!(world.outcome(2).unwrap().unwrap().0.unwrap().get(), Some(&1));
-    assert_eq!(world.store(2).waiting_len(), 0);
+fn read_fetches_missing_write() {
+    let (mut cluster, mut session) = (TestCluster::<Register>::new(), Session::new());
+    cluster.run(0, Request::update(ID, "x", 1), &mut session);
+    cluster.deliver_only(0, 1);
+    cluster.0.crash(NodeId(0), 0).unwrap();
+
+    assert_eq!(cluster.send(2, Request::get(ID, "x")), Some(Ok((None, None))), "no session");
+    assert_eq!(cluster.send(2, get("x", &session)), None);
+    cluster.0.settle().unwrap();
+    assert_eq!(cluster.outcome(2).unwrap().unwrap().0.unwrap().get(), Some(&1));
+    assert_eq!(cluster.store(2).waiting_len(), 0);
 }
 
 #[test]
-fn a_lost_fetch_is_repeated() {
-    let (mut world, mut session) = (World::<Register>::new(), Session::new());
-    world.run(0, Request::update(ID, "x", 1), &mut session);
-    assert_eq!(world.send(2, get("x", &session)), None);
-    world.0.wire.clear();
-    world.0.run(std::time::Duration::from_millis(250)).unwrap();
-    assert!(world.outcome(2).unwrap().is_ok());
+fn lost_fetch_is_retried() {
+    let (mut cluster, mut session) = (TestCluster::<Register>::new(), Session::new());
+    cluster.run(0, Request::update(ID, "x", 1), &mut session);
+    assert_eq!(cluster.send(2, get("x", &session)), None);
+    cluster.0.wire.clear();
+    cluster.0.run(std::time::Duration::from_millis(250)).unwrap();
+    assert!(cluster.outcome(2).unwrap().is_ok());
 }
 
 #[test]
-fn a_request_waits_for_all_of_its_missing_writes() {
-    let (mut world, mut session) = (World::<Counter>::new(), Session::new());
-    world.run(0, Request::update(ID, "x", 1), &mut session);
+fn request_waits_for_all_missing_writes() {
+    let (mut cluster, mut session) = (TestCluster::<Counter>::new(), Session::new());
+    cluster.run(0, Request::update(ID, "x", 1), &mut session);
     let mut other = Session::new();
-    world.run(1, Request::update(ID, "x", 2), &mut other);
+    cluster.run(1, Request::update(ID, "x", 2), &mut other);
     stores::crdt::Merge::merge(&mut session, &other);
-    assert_eq!(world.send(2, get("x", &session)), None);
-    world.deliver_only(0, 2);
-    assert_eq!(world.outcome(2), None);
-    world.pass(1);
-    assert_eq!(world.outcome(2).unwrap().unwrap().0.unwrap().value(), 3);
+
+    assert_eq!(cluster.send(2, get("x", &session)), None);
+    cluster.deliver_only(0, 2);
+    assert_eq!(cluster.outcome(2), None);
+    cluster.run_secs(1);
+    assert_eq!(cluster.outcome(2).unwrap().unwrap().0.unwrap().value(), 3);
 }
 
 #[test]
-fn a_reader_inherits_the_dependencies_of_the_writer() {
-    let mut world = World::<Register>::new();
+fn reader_inherits_writer_dependencies() {
+    let mut cluster = TestCluster::<Register>::new();
     let [mut alice, mut bob, mut carol] = [(); 3].map(|()| Session::new());
-    world.run(0, Request::update(ID, "photo", 1), &mut alice);
-    world.run(1, Request::update(ID, "album", 2), &mut alice);
-    world.run(1, Request::get(ID, "album"), &mut bob);
-    world.run(2, Request::update(ID, "comment", 3), &mut bob);
-    world.run(2, Request::get(ID, "comment"), &mut carol);
-    assert_eq!(world.send(2, get("photo", &carol)), None);
+    cluster.run(0, Request::update(ID, "photo", 1), &mut alice);
+    cluster.run(1, Request::update(ID, "album", 2), &mut alice);
+    cluster.run(1, Request::get(ID, "album"), &mut bob);
+    cluster.run(2, Request::update(ID, "comment", 3), &mut bob);
+    cluster.run(2, Request::get(ID, "comment"), &mut carol);
+    assert_eq!(cluster.send(2, get("photo", &carol)), None);
 }
 
 #[test]
-fn a_counter_keeps_the_dependencies_of_all_writers_and_a_register_those_of_the_last() {
-    fn keys_of_a_reader<T: super::world::Storable<Update: From<u8>>>() -> usize {
-        let (mut world, mut writer, mut reader) =
-            (World::<T>::new(), Session::new(), Session::new());
-        world.run(0, Request::update(ID, "y", 1.into()), &mut writer);
-        world.run(0, Request::update(ID, "x", 1.into()), &mut writer);
-        world.update(0, "x", 2.into());
-        world.run(0, Request::get(ID, "x"), &mut reader);
+fn only_overwrites_discard_earlier_dependencies() {
+    fn reader_dependency_count<T: super::harness::Storable<Update: From<u8>>>() -> usize {
+        let (mut cluster, mut writer, mut reader) =
+            (TestCluster::<T>::new(), Session::new(), Session::new());
+        cluster.run(0, Request::update(ID, "y", 1.into()), &mut writer);
+        cluster.run(0, Request::update(ID, "x", 1.into()), &mut writer);
+        cluster.update(0, "x", 2.into());
+        cluster.run(0, Request::get(ID, "x"), &mut reader);
         reader.keys().len()
     }
-    assert_eq!((keys_of_a_reader::<Counter>(), keys_of_a_reader::<Register>()), (2, 1));
+
+    // A counter keeps the dependencies of all its writers, and a register those of the last one.
+    assert_eq!(
+        (reader_dependency_count::<Counter>(), reader_dependency_count::<Register>()),
+        (2, 1)
+    );
 }
 
 #[test]
-fn a_reader_inherits_the_dependencies_of_every_sibling() {
-    let mut world = World::<Counter>::new();
+fn reader_inherits_dependencies_of_all_siblings() {
+    let mut cluster = TestCluster::<Counter>::new();
     for (node, key) in [(0, "a"), (1, "b")] {
         let mut writer = Session::new();
-        world.run(node, Request::update(ID, key, 1), &mut writer);
-        world.run(node, Request::update(ID, "x", 1), &mut writer);
+        cluster.run(node, Request::update(ID, key, 1), &mut writer);
+        cluster.run(node, Request::update(ID, "x", 1), &mut writer);
     }
-    world.0.settle().unwrap();
+    cluster.0.settle().unwrap();
+
     let mut reader = Session::new();
-    world.run(2, Request::get(ID, "x"), &mut reader);
+    cluster.run(2, Request::get(ID, "x"), &mut reader);
     assert_eq!(reader.keys().len(), 3);
 }
 
 #[test]
-fn a_remove_waits_for_the_insert_of_its_session() {
-    let (mut world, mut session) = (World::<OrSet<u8>>::new(), Session::new());
-    world.run(0, Request::update(ID, "x", SetUpdate::Insert(1)), &mut session);
-    world.send(1, Request::update(ID, "x", SetUpdate::Remove(1)).in_session(session));
-    assert!(world.converged("x").unwrap().is_empty());
+fn remove_waits_for_session_insert() {
+    let (mut cluster, mut session) = (TestCluster::<OrSet<u8>>::new(), Session::new());
+    cluster.run(0, Request::update(ID, "x", SetUpdate::Insert(1)), &mut session);
+    cluster.send(1, Request::update(ID, "x", SetUpdate::Remove(1)).in_session(session));
+    assert!(cluster.converged("x").unwrap().is_empty());
 }
 
 #[test]
-fn a_write_is_stamped_above_everything_in_its_token() {
-    let (mut world, mut session) = (World::<Register>::new(), Session::new());
-    world.0.set_wall(NodeId(0), Time::from_millis(3_600_000));
-    let first = world.run(0, Request::update(ID, "x", 1), &mut session).unwrap();
-    let second = world.run(1, Request::update(ID, "y", 2), &mut session).unwrap();
+fn write_timestamp_exceeds_token_timestamp() {
+    let (mut cluster, mut session) = (TestCluster::<Register>::new(), Session::new());
+    cluster.0.set_wall(NodeId(0), Time::from_millis(3_600_000));
+    let first = cluster.run(0, Request::update(ID, "x", 1), &mut session).unwrap();
+    let second = cluster.run(1, Request::update(ID, "y", 2), &mut session).unwrap();
     assert!(second.stamp() > first.stamp());
     assert_eq!(Some(session.stamp()), second.stamp());
 }
 
 #[test]
-fn a_request_is_rejected_at_its_deadline_and_has_no_effect() {
-    let (mut world, mut session) = (World::<Counter>::new(), Session::new());
-    world.0.partition(&[NodeId(0)]);
-    world.run(0, Request::update(ID, "x", 1), &mut session);
-    assert_eq!(world.send(1, Request::update(ID, "x", 10).in_session(session)), None);
-    world.pass(1);
-    assert_eq!(world.outcome(1), None);
-    world.pass(1);
-    assert_eq!(world.outcome(1), Some(Err(Refusal::Behind { origin: NodeId(0) })));
-    assert_eq!(world.converged("x").unwrap().value(), 1);
+fn timed_out_request_has_no_effect() {
+    let (mut cluster, mut session) = (TestCluster::<Counter>::new(), Session::new());
+    cluster.0.partition(&[NodeId(0)]);
+    cluster.run(0, Request::update(ID, "x", 1), &mut session);
+    assert_eq!(cluster.send(1, Request::update(ID, "x", 10).in_session(session)), None);
+    cluster.run_secs(1);
+    assert_eq!(cluster.outcome(1), None);
+    cluster.run_secs(1);
+    assert_eq!(cluster.outcome(1), Some(Err(Refusal::Behind { origin: NodeId(0) })));
+    assert_eq!(cluster.converged("x").unwrap().value(), 1);
 }
 
 #[test]
-fn waiting_requests_are_bounded_and_keep_their_ids() {
-    let mut world = World::<Counter>::with(|it| Config::from(it).waiting_max(1));
+fn waiting_requests_are_bounded_and_reserve_ids() {
+    let mut cluster = TestCluster::<Counter>::with(|it| Config::from(it).waiting_max(1));
     let mut session = Session::new();
-    world.run(0, Request::update(ID, "x", 1), &mut session);
-    assert_eq!(world.send(1, get("x", &session)), None);
+    cluster.run(0, Request::update(ID, "x", 1), &mut session);
+    assert_eq!(cluster.send(1, get("x", &session)), None);
     let repeated = eventual::Refusal::RepeatedId.into();
-    assert_eq!(world.send(1, Request::get(ID, "y")), Some(Err(repeated)));
+    assert_eq!(cluster.send(1, Request::get(ID, "y")), Some(Err(repeated)));
     let second = Request::get(RequestId(2), "x").in_session(session);
-    assert_eq!(world.send(1, second), Some(Err(Refusal::Behind { origin: NodeId(0) })));
+    assert_eq!(cluster.send(1, second), Some(Err(Refusal::Behind { origin: NodeId(0) })));
 }
 
 #[test]
-fn a_token_beyond_the_limit_rejects_the_request() {
-    let mut world = World::<Register>::with(|it| Config::from(it).session_keys_max(2));
+fn oversized_token_is_rejected() {
+    let mut cluster = TestCluster::<Register>::with(|it| Config::from(it).session_keys_max(2));
     let (mut full, mut other) = (Session::new(), Session::new());
     for key in ["a", "b", "b"] {
-        world.run(0, Request::update(ID, key, 1), &mut full);
+        cluster.run(0, Request::update(ID, key, 1), &mut full);
     }
+
     let too_large = Some(Err(Refusal::SessionTooLarge { keys: 3, keys_max: 2 }));
-    assert_eq!(world.send(0, Request::update(ID, "c", 1).in_session(full.clone())), too_large);
-    assert_eq!(world.run(0, Request::get(ID, "c"), &mut full), None, "nothing was written");
-    world.run(0, Request::update(ID, "c", 1), &mut other);
-    assert_eq!(world.send(0, get("b", &other)), too_large, "b depends on a");
+    assert_eq!(cluster.send(0, Request::update(ID, "c", 1).in_session(full.clone())), too_large);
+    assert_eq!(cluster.run(0, Request::get(ID, "c"), &mut full), None, "nothing was written");
+    cluster.run(0, Request::update(ID, "c", 1), &mut other);
+    assert_eq!(cluster.send(0, get("b", &other)), too_large, "b depends on a");
 }
 
 #[test]
-fn a_token_of_another_cluster_is_rejected() {
-    let mut world = World::<Counter>::new();
+fn token_from_other_cluster_is_rejected() {
+    let mut cluster = TestCluster::<Counter>::new();
     for (token, origin) in [(r#"[0,[["y",{"7":1}]]]"#, 7), (r#"[0,[["x",{"0":1}]]]"#, 0)] {
-        let outcome = world.send(0, get("x", &serde_json::from_str(token).unwrap()));
+        let outcome = cluster.send(0, get("x", &serde_json::from_str(token).unwrap()));
         assert_eq!(outcome, Some(Err(Refusal::UnknownWrite { origin: NodeId(origin) })));
     }
 }
 
 #[test]
-fn a_token_round_trips_through_json() {
-    let (mut world, mut session) = (World::<Counter>::new(), Session::new());
-    world.run(1, Request::update(ID, &[0xff, 0], 1), &mut session);
+fn token_round_trips_through_json() {
+    let (mut cluster, mut session) = (TestCluster::<Counter>::new(), Session::new());
+    cluster.run(1, Request::update(ID, &[0xff, 0], 1), &mut session);
     let json = serde_json::to_string(&session).unwrap();
     assert_eq!(serde_json::from_str::<Session>(&json).unwrap(), session);
 }

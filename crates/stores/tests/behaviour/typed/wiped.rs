@@ -1,4 +1,5 @@
-//! A node that returns with an empty disk, and writes before its first exchange.
+//! Detection of storage loss, when a node restarts with an empty disk and writes before its first
+//! anti-entropy exchange.
 //!
 //! <https://github.com/pathosDev/actor-ts/issues/955>
 
@@ -8,58 +9,58 @@ use stores::eventual::typed::{Event, Request};
 use transport::{Context, Effects, Input, NodeId, Process, Seeded, Time};
 
 use super::contexts::upgraded;
-use super::world::{ID, World};
+use super::harness::{ID, TestCluster};
 
 /// Wipes node 0, lets it add these amounts, and returns whether it then detects the loss.
-fn is_detected(mut world: World<Counter>, amounts: &[i64]) -> bool {
-    world.0.settle().unwrap();
-    world.0.replace_disk(NodeId(0), []).unwrap();
-    world.0.restart(NodeId(0)).unwrap();
-    amounts.iter().for_each(|amount| world.update(0, "x", *amount));
-    world.converged("x");
+fn is_detected(mut cluster: TestCluster<Counter>, amounts: &[i64]) -> bool {
+    cluster.0.settle().unwrap();
+    cluster.0.replace_disk(NodeId(0), []).unwrap();
+    cluster.0.restart(NodeId(0)).unwrap();
+    amounts.iter().for_each(|amount| cluster.update(0, "x", *amount));
+    cluster.converged("x");
 
     let is_warning = |event: &_| matches!(event, Event::Warning(eventual::Event::DiskLost { .. }));
-    let warnings = world.0.events(NodeId(0)).iter().filter(|event| is_warning(event)).count();
-    let refusal = world.send(0, Request::update(ID, "x", 1)).unwrap().err();
+    let warnings = cluster.0.events(NodeId(0)).iter().filter(|event| is_warning(event)).count();
+    let refusal = cluster.send(0, Request::update(ID, "x", 1)).unwrap().err();
     assert_eq!(refusal, (warnings == 1).then_some(eventual::Refusal::DiskLost.into()));
     warnings > 0
 }
 
-fn with_updates(updates: &[(u32, i64)]) -> World<Counter> {
-    let mut world = upgraded();
+fn with_updates(updates: &[(u32, i64)]) -> TestCluster<Counter> {
+    let mut cluster = upgraded();
     for &(node, amount) in updates {
-        world.update(node, "x", amount);
-        world.0.settle().unwrap();
+        cluster.update(node, "x", amount);
+        cluster.0.settle().unwrap();
     }
-    world
+    cluster
 }
 
 #[test]
-fn one_dot_with_two_values_is_detected_whichever_wins() {
+fn reused_dot_reveals_loss_whichever_value_wins() {
     assert!(is_detected(with_updates(&[(0, 5)]), &[1]));
     assert!(is_detected(with_updates(&[(0, 5)]), &[9]));
 }
 
 #[test]
-fn a_write_that_another_node_has_replaced_is_detected() {
+fn overwritten_write_still_reveals_loss() {
     assert!(is_detected(with_updates(&[(0, 5), (1, 1)]), &[]));
     assert!(is_detected(with_updates(&[(0, 5), (0, 5), (1, 1)]), &[1]));
 }
 
 #[test]
-fn a_node_that_had_never_written_continues() {
+fn node_without_earlier_writes_continues() {
     assert!(!is_detected(with_updates(&[(1, 5)]), &[1]));
 }
 
 /// The documented limits of the detection.
 #[test]
-fn a_node_that_overwrites_all_evidence_is_not_detected() {
+fn overwriting_all_evidence_hides_loss() {
     assert!(!is_detected(with_updates(&[(0, 5)]), &[1, 1]));
     assert!(!is_detected(with_updates(&[(0, 5), (1, 1)]), &[1]));
 }
 
 #[test]
-fn a_peer_warns_of_one_dot_with_two_values() {
+fn peer_warns_of_reused_dot() {
     let mut wiped = with_updates(&[]);
     wiped.update(0, "x", 1);
     let message = wiped.0.take(NodeId(0), NodeId(1)).pop().unwrap();

@@ -12,11 +12,11 @@ use explorer::{Clients, Explorer};
 use stores::strong::{Config, Event, Request, Store};
 use transport::{NodeId, RequestId};
 
-use super::world::{majority, value};
+use super::harness::{majority, value};
 
-/// What clients have done and heard, in order.
+/// An invocation or response in the client history.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-enum Moment {
+enum Entry {
     WriteBegins,
     WriteEnds,
     ReadBegins(u64),
@@ -26,14 +26,15 @@ enum Moment {
 /// The client of node 0 writes. The client of node 1 reads at any time, and that of node 2 after
 /// it.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-struct Story(Vec<Moment>);
+struct Workload(Vec<Entry>);
 
-impl Clients<Store> for Story {
+impl Clients<Store> for Workload {
     fn offers(&self) -> Vec<(NodeId, Request)> {
-        let count = |is: fn(&Moment) -> bool| self.0.iter().filter(|moment| is(moment)).count();
-        let has_written = count(|moment| matches!(moment, Moment::WriteBegins)) > 0;
-        let begun = count(|moment| matches!(moment, Moment::ReadBegins(_)));
-        let ended = count(|moment| matches!(moment, Moment::ReadEnds(..)));
+        let count = |is: fn(&Entry) -> bool| self.0.iter().filter(|entry| is(entry)).count();
+        let has_written = count(|entry| matches!(entry, Entry::WriteBegins)) > 0;
+        let begun = count(|entry| matches!(entry, Entry::ReadBegins(_)));
+        let ended = count(|entry| matches!(entry, Entry::ReadEnds(..)));
+
         let (id, key) = (RequestId(begun as u64 + 1), "x".into());
         if !has_written {
             let (id, value) = (RequestId(0), value("new"));
@@ -47,43 +48,44 @@ impl Clients<Store> for Story {
 
     fn asked(&mut self, _: usize) {
         let reads = self.0.iter();
-        let reads = reads.filter(|moment| matches!(moment, Moment::ReadBegins(_)));
+        let reads = reads.filter(|entry| matches!(entry, Entry::ReadBegins(_)));
         let next = match (self.0.is_empty(), reads.count() as u64) {
-            (true, _) => Moment::WriteBegins,
-            (false, reads) => Moment::ReadBegins(reads + 1),
+            (true, _) => Entry::WriteBegins,
+            (false, reads) => Entry::ReadBegins(reads + 1),
         };
         self.0.push(next);
     }
 
     fn heard(&mut self, _: NodeId, event: &Event) {
         self.0.push(match event {
-            Event::Written { .. } => Moment::WriteEnds,
-            Event::Read { id, version, .. } => Moment::ReadEnds(id.0, version.value.is_some()),
-            other => panic!("nothing fails here: {other:?}"),
+            Event::Written { .. } => Entry::WriteEnds,
+            Event::Read { id, version, .. } => Entry::ReadEnds(id.0, version.value.is_some()),
+            other => panic!("no request should fail: {other:?}"),
         });
     }
 }
 
-fn is_linearizable(history: &[Moment]) -> bool {
+fn is_linearizable(history: &[Entry]) -> bool {
     let mut recorder = Recorder::new();
-    let mut names = BTreeMap::new();
-    for moment in history {
-        match *moment {
-            Moment::WriteBegins => {
+    let mut ids = BTreeMap::new();
+    for entry in history {
+        match *entry {
+            Entry::WriteBegins => {
                 let input = KvInput::put("x", "new");
-                names.insert(0, recorder.invoke(ProcessId(0), input, 0).unwrap());
+                ids.insert(0, recorder.invoke(ProcessId(0), input, 0).unwrap());
             }
-            Moment::ReadBegins(id) => {
+            Entry::ReadBegins(id) => {
                 let read = recorder.invoke(ProcessId(id), KvInput::get("x"), 0);
-                names.insert(id, read.unwrap());
+                ids.insert(id, read.unwrap());
             }
-            Moment::WriteEnds => recorder.ok(names[&0], KvOutput::Done, 0).unwrap(),
-            Moment::ReadEnds(id, is_new) => {
+            Entry::WriteEnds => recorder.ok(ids[&0], KvOutput::Done, 0).unwrap(),
+            Entry::ReadEnds(id, is_new) => {
                 let seen = if is_new { "new".into() } else { Value::Nil };
-                recorder.ok(names[&id], KvOutput::Value(seen), 0).unwrap();
+                recorder.ok(ids[&id], KvOutput::Value(seen), 0).unwrap();
             }
         }
     }
+
     let model = KeyValue::new(Value::Nil);
     let operations = recorder.finish();
     let verdict = check_linearizable(&model, &operations, &Limits::default(), &mut || true);
@@ -91,18 +93,19 @@ fn is_linearizable(history: &[Moment]) -> bool {
 }
 
 /// Explores the state space. Returns the number of states, and the possible client histories.
-fn explore(always_write_back: bool) -> (usize, BTreeSet<Vec<Moment>>) {
+fn explore(always_write_back: bool) -> (usize, BTreeSet<Vec<Entry>>) {
     let histories = Rc::new(RefCell::new(BTreeSet::new()));
     let seen = Rc::clone(&histories);
     let config = move |id| {
         let config = Config::new(id, majority(3)).unwrap();
         config.always_write_back(always_write_back)
     };
-    let explored = Explorer::<Store, _>::new([0, 1, 2].map(NodeId), config, Story::default())
-        // Time decides only when a message is sent again, and each can be late already.
+
+    let explored = Explorer::<Store, _>::new([0, 1, 2].map(NodeId), config, Workload::default())
+        // Timers only trigger retransmissions, and any message can already be delayed.
         .with_pauses(0)
         .always("every history is linearizable", move |view| {
-            let Story(history) = view.clients();
+            let Workload(history) = view.clients();
             seen.borrow().contains(history) || {
                 seen.borrow_mut().insert(history.clone());
                 is_linearizable(history)
@@ -110,16 +113,17 @@ fn explore(always_write_back: bool) -> (usize, BTreeSet<Vec<Moment>>) {
         })
         .run()
         .unwrap();
+
     assert!(explored.holds(), "{explored:?}");
     (explored.counts.states, histories.take())
 }
 
 fn every_order(always_write_back: bool) -> (usize, usize) {
     let (states, histories) = explore(always_write_back);
-    // The write is in sight of the second reader only: the interesting histories are among them.
+    // The exploration must cover a write that is seen by neither reader, only the second, or both.
     let seen = |first, second| {
-        let ends = [Moment::ReadEnds(1, first), Moment::ReadEnds(2, second)];
-        let is_seen = |history: &Vec<Moment>| ends.iter().all(|end| history.contains(end));
+        let ends = [Entry::ReadEnds(1, first), Entry::ReadEnds(2, second)];
+        let is_seen = |history: &Vec<Entry>| ends.iter().all(|end| history.contains(end));
         histories.iter().any(is_seen)
     };
     assert!(seen(false, false) && seen(false, true) && seen(true, true));
@@ -128,11 +132,11 @@ fn every_order(always_write_back: bool) -> (usize, usize) {
 }
 
 #[test]
-fn every_order_of_messages_is_linearizable() {
+fn all_message_orders_are_linearizable() {
     assert_eq!(every_order(false), (48_646, 36));
 }
 
 #[test]
-fn every_order_of_messages_is_linearizable_when_every_read_writes_back() {
+fn all_orders_are_linearizable_with_forced_write_back() {
     assert_eq!(every_order(true), (155_226, 36));
 }

@@ -9,11 +9,11 @@ use transport::{NodeId, Seeded};
 
 use transport::testing::times;
 
-use super::world::{Draw, World, majority};
+use super::harness::{Generate, TestCluster, majority};
 
-/// What the schedules of a test reached, summed.
+/// Coverage counters, summed over the schedules of a test.
 #[derive(Default)]
-struct Reached {
+struct Coverage {
     read: usize,
     written: usize,
     refused: usize,
@@ -24,7 +24,7 @@ struct Reached {
 
 const KEYS: [&str; 2] = ["x", "y"];
 
-fn quick(random: &mut Seeded, config: Config) -> Config {
+fn randomize_config(random: &mut Seeded, config: Config) -> Config {
     config
         .patience(Duration::from_millis(400))
         .unwrap()
@@ -34,94 +34,108 @@ fn quick(random: &mut Seeded, config: Config) -> Config {
         .always_write_back(random.below(4) == 0)
 }
 
-fn disturb(world: &mut World, random: &mut Seeded, asked: &mut usize, reached: &mut Reached) {
-    let id = random.below(world.nodes().len()) as u32;
+fn random_step(
+    cluster: &mut TestCluster,
+    random: &mut Seeded,
+    requests: &mut usize,
+    coverage: &mut Coverage,
+) {
+    let id = random.below(cluster.nodes().len()) as u32;
     let key = KEYS[random.below(KEYS.len())];
-    let packets = world.wire.len();
+    let packets = cluster.wire.len();
+
     match random.below(64) {
-        0..=2 if *asked < 24 && world.is_up(id) => {
-            *asked += 1;
-            world.write(id, key, &asked.to_string());
+        0..=2 if *requests < 24 && cluster.is_up(id) => {
+            *requests += 1;
+            cluster.write(id, key, &requests.to_string());
         }
-        3 if *asked < 24 && world.is_up(id) => {
-            *asked += 1;
-            world.delete(id, key);
+        3 if *requests < 24 && cluster.is_up(id) => {
+            *requests += 1;
+            cluster.delete(id, key);
         }
-        4..=7 if *asked < 24 && world.is_up(id) => {
-            *asked += 1;
-            world.read(id, key);
+        4..=7 if *requests < 24 && cluster.is_up(id) => {
+            *requests += 1;
+            cluster.read(id, key);
         }
-        8 if world.is_up(id) => {
-            reached.crashes += 1;
-            world.crash(id, random.below(4));
+        8 if cluster.is_up(id) => {
+            coverage.crashes += 1;
+            cluster.crash(id, random.below(4));
         }
-        9..=11 => world.restart(id),
-        12 => world.pass_ms(1 + random.below(120) as u64),
-        13 => drop(world.wire.drain(..random.below(packets + 1))),
+        9..=11 => cluster.restart(id),
+        12 => cluster.advance_ms(1 + random.below(120) as u64),
+        13 => drop(cluster.wire.drain(..random.below(packets + 1))),
         14..=15 if packets > 0 => {
-            let packet = world.wire[random.below(packets)].clone();
-            world.wire.push_back(packet);
+            let packet = cluster.wire[random.below(packets)].clone();
+            cluster.wire.push_back(packet);
         }
-        16..=23 => world.sync(id),
-        24 => world.sync_first(NodeId(id), 1).unwrap(),
+        16..=23 => cluster.sync(id),
+        24 => cluster.sync_first(NodeId(id), 1).unwrap(),
         25 if packets > 0 => {
-            world.wire.remove(random.below(packets));
+            cluster.wire.remove(random.below(packets));
         }
-        _ if packets > 0 => world.deliver(random.below(packets)),
+        _ if packets > 0 => cluster.deliver(random.below(packets)),
         _ => {}
     }
 }
 
-/// Faults stop: every request ends, and new ones are answered with a value.
-fn recovers(world: &mut World) {
-    world.sync_at_once(true);
-    for id in 0..world.size() {
-        world.restart(id);
-        world.sync(id);
+/// Stops the faults. Every pending request must complete, and new ones must succeed.
+fn heal_and_check_progress(cluster: &mut TestCluster) {
+    cluster.sync_at_once(true);
+    for id in 0..cluster.size() {
+        cluster.restart(id);
+        cluster.sync(id);
     }
     for _ in 0..20 {
-        world.settle();
-        world.pass_ms(50);
+        cluster.settle();
+        cluster.advance_ms(50);
     }
-    world.wire.clear();
-    assert!(world.monitor.open.is_empty(), "{:?}", world.monitor.open);
-    for id in 0..world.size() {
+    cluster.wire.clear();
+    assert!(cluster.monitor.open.is_empty(), "{:?}", cluster.monitor.open);
+
+    for id in 0..cluster.size() {
         for key in KEYS {
-            let (write, read) = (world.write(id, key, "healed"), world.read(id, key));
-            world.settle();
-            assert!(world.is_written(write));
-            let _ = world.found(read);
+            let (write, read) = (cluster.write(id, key, "healed"), cluster.read(id, key));
+            cluster.settle();
+            assert!(cluster.is_written(write));
+            let _ = cluster.read_result(read);
         }
     }
 }
 
-fn run(quorums: &QuorumSystem<NodeId>, seed: u64, purges: bool, reached: &mut Reached) -> World {
+fn run(
+    quorums: &QuorumSystem<NodeId>,
+    seed: u64,
+    purges: bool,
+    coverage: &mut Coverage,
+) -> TestCluster {
     let mut random = Seeded::new(seed);
     let salt = Seeded::new(seed ^ 0xABCD);
-    let mut world = World::with(quorums, seed, |config| {
-        let config = quick(&mut salt.clone(), config);
+    let mut cluster = TestCluster::with(quorums, seed, |config| {
+        let config = randomize_config(&mut salt.clone(), config);
         match purges {
             true => config.purge_interval(Duration::from_millis(5)).unwrap(),
             false => config,
         }
     });
-    world.sync_at_once(false);
-    let mut asked = 0;
+
+    cluster.sync_at_once(false);
+    let mut requests = 0;
     for _ in 0..600 {
-        disturb(&mut world, &mut random, &mut asked, reached);
+        random_step(&mut cluster, &mut random, &mut requests, coverage);
     }
-    recovers(&mut world);
-    for event in world.monitor.events.values() {
+    heal_and_check_progress(&mut cluster);
+
+    for event in cluster.monitor.events.values() {
         match event {
-            Event::Read { .. } => reached.read += 1,
-            Event::Written { .. } => reached.written += 1,
-            Event::Refused { .. } => reached.refused += 1,
-            Event::Unknown { .. } => reached.unknown += 1,
+            Event::Read { .. } => coverage.read += 1,
+            Event::Written { .. } => coverage.written += 1,
+            Event::Refused { .. } => coverage.refused += 1,
+            Event::Unknown { .. } => coverage.unknown += 1,
             Event::DiskLost { .. } => panic!("no disk was lost"),
         }
     }
-    reached.purges += world.store(0).purges().dropped;
-    world
+    coverage.purges += cluster.store(0).purges().dropped;
+    cluster
 }
 
 fn check(quorums: &QuorumSystem<NodeId>, seeds: u64) {
@@ -129,27 +143,30 @@ fn check(quorums: &QuorumSystem<NodeId>, seeds: u64) {
 }
 
 fn check_with(quorums: &QuorumSystem<NodeId>, seeds: u64, purges: bool) {
-    let mut reached = Reached::default();
+    let mut coverage = Coverage::default();
     let seeds = times(seeds);
     for seed in 0..seeds {
-        let judged =
-            std::panic::AssertUnwindSafe(|| run(quorums, seed, purges, &mut reached).judge());
-        if let Err(panic) = std::panic::catch_unwind(judged) {
+        let checked_run = std::panic::AssertUnwindSafe(|| {
+            run(quorums, seed, purges, &mut coverage).assert_linearizable()
+        });
+        if let Err(panic) = std::panic::catch_unwind(checked_run) {
             eprintln!("seed {seed} of {quorums:?}");
             std::panic::resume_unwind(panic);
         }
     }
+
+    // Check that the schedules were demanding enough.
     let seeds = seeds as usize;
-    let Reached { read, written, refused, unknown, crashes, purges: dropped } = reached;
+    let Coverage { read, written, refused, unknown, crashes, purges: dropped } = coverage;
     assert!(!purges || dropped > seeds as u64 / 10, "{dropped} purges");
     eprintln!("{seeds}: {read} {written} {refused} {unknown} {crashes}");
-    assert!(read > 4 * seeds && written > 4 * seeds, "too tame");
-    assert!(refused > seeds / 4 && crashes > seeds, "too tame");
-    assert!(quorums.size() == 1 || unknown > seeds / 50, "too tame");
+    assert!(read > 4 * seeds && written > 4 * seeds, "too few operations succeeded");
+    assert!(refused > seeds / 4 && crashes > seeds, "too few rejections or crashes");
+    assert!(quorums.size() == 1 || unknown > seeds / 50, "too few unknown outcomes");
 }
 
 #[test]
-fn purges_of_deleted_keys_are_linearizable_under_faults() {
+fn purges_are_linearizable_under_faults() {
     for (members, seeds) in [(1, 200), (2, 1_000), (3, 3_000), (5, 500)] {
         check_with(&majority(members), seeds, true);
     }

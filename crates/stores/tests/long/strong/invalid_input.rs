@@ -1,13 +1,13 @@
-//! Messages that no member sends, in long random schedules.
+//! Fuzzing of the strong store with random, possibly invalid messages.
 
 use stores::strong::{Answer, Message, Wanted};
 use transport::{Process, Seeded};
 
-use super::world::{Draw, World};
+use super::harness::{Generate, TestCluster};
 use transport::testing::times;
 
 fn any_message(random: &mut Seeded) -> Message {
-    let (operation, key) = random.question();
+    let (operation, key) = random.operation_and_key();
     let wanted = [Wanted::Timestamp, Wanted::Version][random.below(2)];
     match random.below(4) {
         0 => Message::Query { operation, key, wanted },
@@ -28,19 +28,20 @@ fn any_message(random: &mut Seeded) -> Message {
 }
 
 #[test]
-fn hostile_messages_do_not_panic_and_lose_no_request() {
+fn random_messages_lose_no_request() {
     let mut ignored = 0;
     for seed in 0..times(2_000) {
-        let mut world = World::new(3);
+        let mut cluster = TestCluster::new(3);
         let mut random = Seeded::new(seed);
         for _ in 0..40 {
-            world.harass(&mut random, any_message);
-            assert_eq!(world.store(0).operations_len(), world.monitor.open.len());
+            cluster.fuzz_step(&mut random, any_message);
+            assert_eq!(cluster.store(0).operations_len(), cluster.monitor.open.len());
         }
-        world.pass_ms(20_000);
-        assert!(world.monitor.open.is_empty());
-        assert_eq!(world.store(0).deadline(), None);
-        ignored += world.store(0).ignored();
+
+        cluster.advance_ms(20_000);
+        assert!(cluster.monitor.open.is_empty());
+        assert_eq!(cluster.store(0).deadline(), None);
+        ignored += cluster.store(0).ignored();
     }
     assert!(ignored > 10_000, "{ignored}");
 }

@@ -1,4 +1,4 @@
-//! A cluster of three stores of CRDTs, with a method for each kind of request.
+//! A test cluster of three CRDT stores, with a method for each kind of request.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -19,9 +19,9 @@ pub(super) type Outcome<T> = Result<(Option<T>, Option<Session>), Refusal>;
 pub(super) trait Storable: Crdt + Debug + DeserializeOwned + Serialize {}
 impl<T: Crdt + Debug + DeserializeOwned + Serialize> Storable for T {}
 
-pub(super) struct World<T: Storable>(pub(super) Cluster<CrdtStore<T>>);
+pub(super) struct TestCluster<T: Storable>(pub(super) Cluster<CrdtStore<T>>);
 
-impl<T: Storable> World<T> {
+impl<T: Storable> TestCluster<T> {
     pub(super) fn new() -> Self {
         Self::with(Config::from)
     }
@@ -41,7 +41,7 @@ impl<T: Storable> World<T> {
     pub(super) fn outcome(&mut self, node: u32) -> Option<Outcome<T>> {
         let mut events = self.0.take_events(NodeId(node));
         events.retain(|event| event.ends().is_some());
-        assert!(events.len() <= 1, "a request ends once");
+        assert!(events.len() <= 1, "a request completes only once");
         events.pop().map(|event| match event {
             Event::Done { value, session, .. } => Ok((value, session)),
             Event::Refused { refusal, .. } => Err(refusal),
@@ -49,7 +49,7 @@ impl<T: Storable> World<T> {
         })
     }
 
-    /// A request of a session that must succeed at once.
+    /// Runs a request in a session, and updates the token. The request must succeed immediately.
     pub(super) fn run(
         &mut self,
         node: u32,
@@ -57,7 +57,7 @@ impl<T: Storable> World<T> {
         session: &mut Session,
     ) -> Option<T> {
         let outcome = self.send(node, request.in_session(session.clone()));
-        let (value, next) = outcome.expect("it does not wait").unwrap();
+        let (value, next) = outcome.expect("the request must not wait").unwrap();
         *session = next.unwrap();
         value
     }
@@ -70,13 +70,13 @@ impl<T: Storable> World<T> {
         self.send(node, Request::delete(ID, key)).unwrap().unwrap();
     }
 
-    /// Delivers the messages between two nodes, and loses all others.
+    /// Delivers the messages between two nodes, and drops all others.
     pub(super) fn deliver_only(&mut self, source: u32, target: u32) {
         self.0.wire.retain(|it| (it.source, it.target) == (NodeId(source), NodeId(target)));
         self.0.deliver_all().unwrap();
     }
 
-    pub(super) fn pass(&mut self, seconds: u64) {
+    pub(super) fn run_secs(&mut self, seconds: u64) {
         self.0.run(Duration::from_secs(seconds)).unwrap();
     }
 
@@ -90,7 +90,7 @@ impl<T: Storable> World<T> {
         T: PartialEq,
     {
         self.0.heal();
-        self.pass(8);
+        self.run_secs(8);
         let [a, b, c] = [0, 1, 2].map(|node| self.store(node).value(key.as_bytes()).unwrap());
         assert!(a == b && b == c, "{a:?}, {b:?}, {c:?}");
         a

@@ -8,56 +8,56 @@ use transport::cluster::{Monitor, Nodes};
 use transport::{Bytes, Envelope, NodeId, Stored};
 
 use crate::registers;
-pub(crate) use crate::registers::{Draw, value};
+pub(crate) use crate::registers::{Generate, value};
 
-pub(crate) type World = registers::World<Store, Promises>;
+pub(crate) type TestCluster = registers::TestCluster<Store, Invariants>;
 
 #[derive(Default)]
-pub(crate) struct Promises {
-    /// What each replica holds; crashes forget.
+pub(crate) struct Invariants {
+    /// The last observed timestamp of each key at each replica. Cleared when the replica crashes.
     held: BTreeMap<(NodeId, Bytes), Timestamp>,
     /// The checkpoints that became durable.
     pub(crate) checkpoints: BTreeMap<NodeId, usize>,
-    /// Whether two values of one timestamp are no error: where somebody lies.
+    /// Whether to allow two values for one timestamp, for tests that forge messages.
     pub(crate) allows_two_values: bool,
-    /// Every version that left its writer, or was told to a client.
-    settled: BTreeMap<(Bytes, Timestamp), Option<Bytes>>,
+    /// Every version that was sent to a peer or returned to a client.
+    exposed: BTreeMap<(Bytes, Timestamp), Option<Bytes>>,
 }
 
-impl Promises {
-    /// A timestamp has one value.
-    fn settle(&mut self, key: &Bytes, version: &Version) {
+impl Invariants {
+    /// Asserts that the version's timestamp has only one value.
+    fn check_unique_value(&mut self, key: &Bytes, version: &Version) {
         let name = (key.clone(), version.timestamp);
-        let settled = self.settled.entry(name);
-        let settled = settled.or_insert_with(|| version.value.clone());
+        let exposed = self.exposed.entry(name);
+        let exposed = exposed.or_insert_with(|| version.value.clone());
         assert!(
-            self.allows_two_values || *settled == version.value,
+            self.allows_two_values || *exposed == version.value,
             "two values of {key:?}: {version:?}"
         );
     }
 }
 
-impl Monitor<Store> for Promises {
-    /// Versions rise.
+impl Monitor<Store> for Invariants {
+    /// Checks that versions only increase.
     fn stepped(&mut self, node: NodeId, nodes: &Nodes<Store>) {
         let store = nodes[&node].process().unwrap();
         assert!(store.operations_len() <= 1_024);
         for (key, version) in store.versions() {
             let held = self.held.entry((node, key.clone())).or_default();
-            assert!(version.timestamp >= *held, "{node} went back on {key:?}");
+            assert!(version.timestamp >= *held, "the version of {key:?} regressed at {node}");
             *held = version.timestamp;
         }
     }
 
     fn emitted(&mut self, _: NodeId, event: &Event, _: &Nodes<Store>) {
         if let Event::Read { key, version, .. } = event {
-            self.settle(key, version);
+            self.check_unique_value(key, version);
         }
     }
 
     fn sent(&mut self, envelope: &Envelope<Message>, _: &Nodes<Store>) {
         if let Message::Write { key, version, .. } = &envelope.message {
-            self.settle(key, version);
+            self.check_unique_value(key, version);
         }
     }
 
@@ -76,8 +76,8 @@ pub(crate) const fn is_write(packet: &Envelope<Message>) -> bool {
     matches!(packet.message, Message::Write { .. })
 }
 
-impl World {
-    /// N replicas.
+impl TestCluster {
+    /// A cluster with these values of N, R and W.
     pub(crate) fn new(n: u32, read: usize, write: usize) -> Self {
         Self::with(n, read, write, 0, |config| config)
     }
@@ -91,17 +91,17 @@ impl World {
     ) -> Self {
         let members = (0..n).map(NodeId);
         let config = |id| change(Config::new(id, members.clone(), read, write).unwrap());
-        Self::of(n, seed, config)
+        Self::with_config(n, seed, config)
     }
 
-    /// What the replica holds of the key "x".
-    pub(crate) fn holds(&self, id: u32) -> Option<Bytes> {
+    /// The replica's value of the key "x".
+    pub(crate) fn value_at(&self, id: u32) -> Option<Bytes> {
         let version = self.store(id).version(b"x");
         version.and_then(|version| version.value.clone())
     }
 
-    /// Delivers, in order, until only what the filter keeps is left.
-    pub(crate) fn settle_but(&mut self, keep: impl Fn(&Envelope<Message>) -> bool) {
+    /// Delivers all messages in order, except those that match `keep`.
+    pub(crate) fn deliver_except(&mut self, keep: impl Fn(&Envelope<Message>) -> bool) {
         self.deliver_where(|packet| !keep(packet));
     }
 }

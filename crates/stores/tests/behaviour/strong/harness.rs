@@ -1,6 +1,6 @@
 //! The test cluster of the strong store. It checks the invariants after every step, and
-//! [`World::judge`] checks the history for linearizability.
-#![allow(dead_code, reason = "each test program uses its own part")]
+//! [`World::assert_linearizable`] checks the history for linearizability.
+#![allow(dead_code, reason = "each test binary uses a subset")]
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -12,29 +12,29 @@ use transport::cluster::{Monitor, Node, Nodes};
 use transport::{Envelope, NodeId, Recover};
 
 use crate::registers;
-pub(crate) use crate::registers::{Draw, value};
+pub(crate) use crate::registers::{Generate, value};
 
-pub(crate) type World = registers::World<Store, Promises>;
+pub(crate) type TestCluster = registers::TestCluster<Store, Invariants>;
 
 #[derive(Default)]
-pub(crate) struct Promises {
-    ledger: InvariantChecker,
-    /// The first that was broken.
-    broken: Option<InvariantViolation>,
+pub(crate) struct Invariants {
+    checker: InvariantChecker,
+    /// The first invariant violation.
+    violation: Option<InvariantViolation>,
 }
 
-impl Promises {
-    fn note(&mut self, verdict: Result<(), InvariantViolation>) {
-        self.broken = self.broken.take().or(verdict.err());
+impl Invariants {
+    fn record(&mut self, verdict: Result<(), InvariantViolation>) {
+        self.violation = self.violation.take().or(verdict.err());
     }
 }
 
-impl Monitor<Store> for Promises {
+impl Monitor<Store> for Invariants {
     fn stepped(&mut self, node: NodeId, nodes: &Nodes<Store>) {
         let store = nodes[&node].process().unwrap();
-        let verdict = self.ledger.observe(store);
-        self.note(verdict);
-        self.note(one_value_per_timestamp(nodes.values().filter_map(Node::process)));
+        let verdict = self.checker.observe(store);
+        self.record(verdict);
+        self.record(one_value_per_timestamp(nodes.values().filter_map(Node::process)));
     }
 
     fn emitted(&mut self, _: NodeId, event: &Event, nodes: &Nodes<Store>) {
@@ -43,18 +43,18 @@ impl Monitor<Store> for Promises {
             Store::recover(node.config(), records).unwrap()
         };
         let durable: Vec<Store> = nodes.values().map(recover).collect();
-        let verdict = self.ledger.acknowledge(event);
-        self.note(verdict);
-        let verdict = self.ledger.acknowledged_is_durable(&durable);
-        self.note(verdict);
+        let verdict = self.checker.acknowledge(event);
+        self.record(verdict);
+        let verdict = self.checker.acknowledged_is_durable(&durable);
+        self.record(verdict);
     }
 
     fn crashed(&mut self, node: NodeId, _: &Nodes<Store>) {
-        self.ledger.forget(node);
+        self.checker.forget(node);
     }
 }
 
-/// A message on the wire.
+/// Predicates on messages in flight.
 pub(crate) trait Packet {
     fn is_query(&self) -> bool;
     fn is_update(&self) -> bool;
@@ -82,7 +82,7 @@ pub(crate) fn majority(n: u32) -> QuorumSystem<NodeId> {
     QuorumSystem::majority((0..n).map(NodeId)).unwrap()
 }
 
-impl World {
+impl TestCluster {
     pub(crate) fn new(n: u32) -> Self {
         Self::with(&majority(n), 0, |config| config)
     }
@@ -93,7 +93,7 @@ impl World {
         change: impl Fn(Config) -> Config,
     ) -> Self {
         let config = |id| change(Config::new(id, quorums.clone()).unwrap());
-        Self::of(quorums.size() as u32, seed, config)
+        Self::with_config(quorums.size() as u32, seed, config)
     }
 
     /// Nodes that have run before, and may lose their disks.
@@ -110,7 +110,7 @@ impl World {
         Self::with_disks(quorums.size() as u32, seed, config, &records)
     }
 
-    /// The node stops, and starts with an empty disk.
+    /// Restarts the node with an empty disk.
     pub(crate) fn lose_disk(&mut self, id: u32) {
         self.replace_disk(NodeId(id), []).unwrap();
         self.restart(id);
@@ -128,7 +128,7 @@ impl World {
         ids.filter(|&id| self.is_up(id) && self.holds(id, text)).collect()
     }
 
-    /// Takes the messages for which this is true off the wire, to be put back later.
+    /// Removes and returns the matching in-flight messages, so that a test can deliver them later.
     pub(crate) fn hold_where(
         &mut self,
         wanted: impl Fn(&Envelope<Message>) -> bool,
@@ -145,16 +145,17 @@ impl World {
     }
 
     /// Checks that every invariant held, and that the history is linearizable.
-    pub(crate) fn judge(&self) {
-        assert_eq!(self.monitor.promises.broken, None);
+    pub(crate) fn assert_linearizable(&self) {
+        assert_eq!(self.monitor.checks.violation, None);
+
         let model = KeyValue::new(Value::Nil);
         let operations = self.monitor.recorder.operations();
-        let mut questions_left = 3_000_000_u64;
-        let mut go_on = || {
-            questions_left -= 1;
-            questions_left > 0
+        let mut budget = 3_000_000_u64;
+        let mut should_continue = || {
+            budget -= 1;
+            budget > 0
         };
-        match check_linearizable(&model, operations, &Limits::default(), &mut go_on) {
+        match check_linearizable(&model, operations, &Limits::default(), &mut should_continue) {
             Verdict::Holds(witness) => replay(&model, operations, &witness).unwrap(),
             verdict => panic!("not linearizable: {verdict:?}"),
         }

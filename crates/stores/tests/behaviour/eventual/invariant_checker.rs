@@ -6,15 +6,16 @@ use stores::eventual::{
 };
 use transport::{NodeId, Recover, RequestId, Stored, Token};
 
-use super::world::{checkpoint, context, empty, of, put};
+use super::harness::{checkpoint, context, context_for, empty, put};
 
-/// A checker that knows of one acknowledged write, and the replica with and without it.
+/// Returns a checker that has recorded one acknowledged write, and a replica that has lost it.
 fn acknowledged() -> (InvariantChecker, EventualStore) {
     let config = Config::new(NodeId(1), (0..2).map(NodeId)).unwrap();
     let mut with = Versions::new(2).unwrap();
     let dot = with.put(1, &empty(), "pear".into()).unwrap();
     let mut without = with.clone();
     without.delete(&context(&[0, 1])).unwrap();
+
     let item =
         |versions: &Versions| KeyVersions { key: "fruit".into(), versions: versions.clone() };
     let store = |versions: &Versions| {
@@ -22,57 +23,59 @@ fn acknowledged() -> (InvariantChecker, EventualStore) {
         let token = Token(1);
         EventualStore::recover(&config, vec![Stored { token, record }]).unwrap()
     };
-    let mut ledger = InvariantChecker::new();
+
+    let mut checker = InvariantChecker::new();
     let id = RequestId(1);
-    let asked = put("fruit", "pear", &empty())(id);
-    ledger.asked(&asked);
-    ledger.observe(&store(&with)).unwrap();
+    let sent = put("fruit", "pear", &empty())(id);
+    checker.asked(&sent);
+    checker.observe(&store(&with)).unwrap();
     let item = item(&with);
     let reply = Reply::Written { dot, item };
-    ledger.answered(&asked, &Event::Done { id, reply });
-    (ledger, store(&without))
+    checker.answered(&sent, &Event::Done { id, reply });
+    (checker, store(&without))
 }
 
 fn delete(id: u64, context: CausalContext) -> Request {
     Request::Delete { id: RequestId(id), key: "fruit".into(), context }
 }
 
-fn refuse(ledger: &mut InvariantChecker, request: &Request) {
+fn reject(checker: &mut InvariantChecker, request: &Request) {
     let refusal = Refusal::Overloaded { requests_max: 1 };
     let request = request.clone();
     let event = Event::Refused { request, refusal };
     if let Event::Refused { request, .. } = &event {
-        ledger.answered(request, &event);
+        checker.answered(request, &event);
     }
 }
 
 #[test]
-fn a_request_that_was_refused_excuses_no_loss() {
-    let (mut ledger, without) = acknowledged();
-    let asked = delete(2, of("fruit", &context(&[0, 1])));
-    ledger.asked(&asked);
-    refuse(&mut ledger, &asked);
-    let dropped = ledger.observe(&without);
+fn rejected_delete_does_not_explain_loss() {
+    let (mut checker, without) = acknowledged();
+    let sent = delete(2, context_for("fruit", &context(&[0, 1])));
+    checker.asked(&sent);
+    reject(&mut checker, &sent);
+    let dropped = checker.observe(&without);
     assert!(matches!(dropped, Err(InvariantViolation::Dropped { .. })), "{dropped:?}");
 }
 
 #[test]
-fn another_request_of_the_same_context_still_excuses_it() {
-    let (mut ledger, without) = acknowledged();
-    let context = of("fruit", &context(&[0, 1]));
-    let asked = [2, 3].map(|id| delete(id, context.clone()));
-    asked.iter().for_each(|request| ledger.asked(request));
-    refuse(&mut ledger, &asked[0]);
-    ledger.observe(&without).unwrap();
-    // Until that one is rejected too.
-    refuse(&mut ledger, &asked[1]);
-    assert!(ledger.acknowledged_is_durable([&without]).is_err());
+fn pending_delete_with_same_context_explains_loss() {
+    let (mut checker, without) = acknowledged();
+    let context = context_for("fruit", &context(&[0, 1]));
+    let sent = [2, 3].map(|id| delete(id, context.clone()));
+    sent.iter().for_each(|request| checker.asked(request));
+    reject(&mut checker, &sent[0]);
+    checker.observe(&without).unwrap();
+
+    // Once the second delete is rejected too, the loss is a violation.
+    reject(&mut checker, &sent[1]);
+    assert!(checker.acknowledged_is_durable([&without]).is_err());
 }
 
 #[test]
-fn a_context_of_another_key_excuses_no_loss() {
-    let (mut ledger, without) = acknowledged();
-    ledger.asked(&delete(2, of("herbs", &context(&[0, 1]))));
-    let dropped = ledger.observe(&without);
+fn foreign_context_does_not_explain_loss() {
+    let (mut checker, without) = acknowledged();
+    checker.asked(&delete(2, context_for("herbs", &context(&[0, 1]))));
+    let dropped = checker.observe(&without);
     assert!(matches!(dropped, Err(InvariantViolation::Dropped { .. })), "{dropped:?}");
 }

@@ -2,7 +2,7 @@
 //!
 //! After every step it checks the store's invariants, and that no request completes twice. After
 //! every crash it checks that acknowledged writes are durable.
-#![allow(dead_code, reason = "each test program uses its own part")]
+#![allow(dead_code, reason = "each test binary uses a subset")]
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -19,42 +19,42 @@ use testkit::network::Network;
 use transport::cluster::{Cluster, Monitor, Node, Nodes};
 use transport::{Ends, Envelope, Input, NodeId, Recover, RequestId};
 
-/// The clients, the invariants, and what was sent.
+/// Tracks client requests, checks the invariants, and counts messages.
 #[derive(Default)]
-pub(crate) struct Watch {
-    /// Requests without an answer, with the node that holds each.
+pub(crate) struct Observer {
+    /// Pending requests, each with the node that received it.
     pub(crate) open: BTreeMap<RequestId, (NodeId, Request)>,
-    answers: BTreeMap<RequestId, Event>,
-    /// The events that end no request.
-    pub(crate) reports: Vec<(NodeId, Event)>,
-    ledger: InvariantChecker,
-    /// Every message ever released, by kind.
+    responses: BTreeMap<RequestId, Event>,
+    /// Events that do not complete a request.
+    pub(crate) warnings: Vec<(NodeId, Event)>,
+    checker: InvariantChecker,
+    /// The number of messages sent, by kind.
     pub(crate) versions_sent: u64,
     pub(crate) compares_sent: u64,
     pub(crate) purges_sent: u64,
-    /// The keys in them.
+    /// The total number of keys in the versions messages.
     pub(crate) items_sent: usize,
-    /// The most parts, keys and versions one message had.
+    /// The largest number of parts, and of keys, in a single message.
     pub(crate) parts_max: usize,
     pub(crate) items_max: usize,
 }
 
-impl Watch {
-    /// If every node crashed now, nothing acknowledged would be lost.
+impl Observer {
+    /// Checks that no acknowledged write would be lost if every node crashed now.
     fn check_disks(&mut self, nodes: &Nodes<EventualStore>) {
         let recover = |node: &Node<EventualStore>| {
             let records = node.disk().durable().to_vec();
             EventualStore::recover(node.config(), records).unwrap()
         };
         let recovered: Vec<EventualStore> = nodes.values().map(recover).collect();
-        self.ledger.acknowledged_is_durable(&recovered).unwrap();
+        self.checker.acknowledged_is_durable(&recovered).unwrap();
     }
 }
 
-impl Monitor<EventualStore> for Watch {
+impl Monitor<EventualStore> for Observer {
     fn stepped(&mut self, node: NodeId, nodes: &Nodes<EventualStore>) {
         let store = nodes[&node].process().unwrap();
-        self.ledger.observe(store).unwrap();
+        self.checker.observe(store).unwrap();
     }
 
     fn sent(&mut self, envelope: &Envelope<Message>, _: &Nodes<EventualStore>) {
@@ -76,36 +76,36 @@ impl Monitor<EventualStore> for Watch {
 
     fn emitted(&mut self, node: NodeId, event: &Event, _: &Nodes<EventualStore>) {
         let Some(request) = event.ends() else {
-            self.reports.push((node, event.clone()));
+            self.warnings.push((node, event.clone()));
             return;
         };
-        let (holder, asked) = self.open.remove(&request).expect("it ends once");
-        assert_eq!(holder, node, "where it was asked");
-        self.ledger.answered(&asked, event);
-        self.answers.insert(request, event.clone());
+        let (holder, original) = self.open.remove(&request).expect("a request completes only once");
+        assert_eq!(holder, node, "a request completes on the node that received it");
+        self.checker.answered(&original, event);
+        self.responses.insert(request, event.clone());
     }
 
     fn crashed(&mut self, node: NodeId, nodes: &Nodes<EventualStore>) {
-        self.ledger.forget(node);
+        self.checker.forget(node);
         self.open.retain(|_, (holder, _)| *holder != node);
         self.check_disks(nodes);
     }
 }
 
-pub(crate) struct World {
-    network: Network<EventualStore, Watch>,
+pub(crate) struct TestCluster {
+    network: Network<EventualStore, Observer>,
     requests: u64,
 }
 
-impl Deref for World {
-    type Target = Network<EventualStore, Watch>;
+impl Deref for TestCluster {
+    type Target = Network<EventualStore, Observer>;
 
     fn deref(&self) -> &Self::Target {
         &self.network
     }
 }
 
-impl DerefMut for World {
+impl DerefMut for TestCluster {
     fn deref_mut(&mut self) -> &mut Self::Target {
         &mut self.network
     }
@@ -127,11 +127,11 @@ pub(crate) fn context(counters: &[u64]) -> VectorClock {
 }
 
 /// A context for this key.
-pub(crate) fn of(key: &str, clock: &VectorClock) -> CausalContext {
+pub(crate) fn context_for(key: &str, clock: &VectorClock) -> CausalContext {
     CausalContext::new(key.into(), clock.clone())
 }
 
-/// The checkpoint of a node of `count` that knows these keys, all from others.
+/// A checkpoint for a cluster of `count` nodes, with keys that only other nodes have written.
 pub(crate) fn checkpoint(count: u32, learned: Vec<KeyVersions>) -> Record {
     let members = (0..count).map(NodeId).collect();
     let written = vec![];
@@ -143,7 +143,7 @@ pub(crate) fn values(versions: &Versions) -> Vec<String> {
     versions.values().map(text).collect()
 }
 
-impl World {
+impl TestCluster {
     pub(crate) fn new(count: u32, seed: u64) -> Self {
         Self::with(count, seed, |config| config)
     }
@@ -151,7 +151,7 @@ impl World {
     /// Nodes numbered from 0, all started, with this change to their configurations.
     pub(crate) fn with(count: u32, seed: u64, change: impl Fn(Config) -> Config) -> Self {
         let cluster = Cluster::new((0..count).map(NodeId), |id| change(config(id.0, count)));
-        let network = Network::start(cluster.with_monitor(Watch::default()), seed);
+        let network = Network::start(cluster.with_monitor(Observer::default()), seed);
         Self { network, requests: 0 }
     }
 
@@ -164,13 +164,13 @@ impl World {
         disk.durable().len() + disk.unsynced()
     }
 
-    /// The values of a key at a node, without asking.
-    pub(crate) fn shown(&self, id: u32, key: &str) -> Vec<String> {
+    /// The values of a key at a node, read directly from its state.
+    pub(crate) fn values_at(&self, id: u32, key: &str) -> Vec<String> {
         self.store(id).versions(key.as_bytes()).map_or(vec![], values)
     }
 
-    pub(crate) fn answers(&self) -> &BTreeMap<RequestId, Event> {
-        &self.monitor.answers
+    pub(crate) fn responses(&self) -> &BTreeMap<RequestId, Event> {
+        &self.monitor.responses
     }
 
     pub(crate) fn check_disks(&mut self) {
@@ -191,8 +191,8 @@ impl World {
         self.act(|cluster| cluster.step(id, input));
     }
 
-    /// Asks a node; the answer will be found in `answers`.
-    pub(crate) fn ask(
+    /// Submits a request without waiting. Its response will appear in `responses`.
+    pub(crate) fn submit(
         &mut self,
         node: NodeId,
         make: impl FnOnce(RequestId) -> Request,
@@ -200,22 +200,22 @@ impl World {
         self.requests += 1;
         let id = RequestId(self.requests);
         let request = make(id);
-        self.monitor.ledger.asked(&request);
+        self.monitor.checker.asked(&request);
         self.monitor.open.insert(id, (node, request.clone()));
         self.act(|cluster| cluster.request(node, request));
         id
     }
 
-    /// Asks a node and runs until it answers.
-    pub(crate) fn answer(&mut self, node: u32, make: impl FnOnce(RequestId) -> Request) -> Event {
-        let id = self.ask(NodeId(node), make);
-        self.run_until(|world| world.answers().contains_key(&id));
-        self.answers()[&id].clone()
+    /// Submits a request, and runs until it completes.
+    pub(crate) fn call(&mut self, node: u32, make: impl FnOnce(RequestId) -> Request) -> Event {
+        let id = self.submit(NodeId(node), make);
+        self.run_until(|cluster| cluster.responses().contains_key(&id));
+        self.responses()[&id].clone()
     }
 
     pub(crate) fn get(&mut self, node: u32, key: &str) -> Versions {
         let key = key.into();
-        done(self.answer(node, |id| Request::Get { id, key }))
+        expect_done(self.call(node, |id| Request::Get { id, key }))
     }
 
     pub(crate) fn put(
@@ -225,28 +225,28 @@ impl World {
         value: &str,
         context: &VectorClock,
     ) -> Versions {
-        done(self.answer(node, put(key, value, context)))
+        expect_done(self.call(node, put(key, value, context)))
     }
 
     pub(crate) fn delete(&mut self, node: u32, key: &str, context: &VectorClock) -> Versions {
-        let (key, context) = (key.into(), of(key, context));
-        done(self.answer(node, |id| Request::Delete { id, key, context }))
+        let (key, context) = (key.into(), context_for(key, context));
+        expect_done(self.call(node, |id| Request::Delete { id, key, context }))
     }
 
-    pub(crate) fn refused(
+    pub(crate) fn expect_rejection(
         &mut self,
         node: u32,
         make: impl FnOnce(RequestId) -> Request,
     ) -> Refusal {
-        match self.answer(node, make) {
+        match self.call(node, make) {
             Event::Refused { refusal, .. } => refusal,
-            other => panic!("not refused: {other:?}"),
+            other => panic!("not rejected: {other:?}"),
         }
     }
 
     pub(crate) fn run_until(&mut self, holds: impl Fn(&Self) -> bool) {
-        self.run_while(Duration::from_secs(60), |world| !holds(world));
-        assert!(holds(self), "not within a minute");
+        self.run_while(Duration::from_secs(60), |cluster| !holds(cluster));
+        assert!(holds(self), "the condition did not hold within a minute");
     }
 
     /// Runs while the condition holds, for at most `duration`.
@@ -256,7 +256,7 @@ impl World {
     }
 }
 
-fn done(event: Event) -> Versions {
+fn expect_done(event: Event) -> Versions {
     match event {
         Event::Done { reply, .. } => reply.versions().clone(),
         other => panic!("not done: {other:?}"),
@@ -268,6 +268,6 @@ pub(crate) fn put(
     value: &str,
     context: &VectorClock,
 ) -> impl FnOnce(RequestId) -> Request {
-    let (key, value, context) = (key.into(), value.into(), of(key, context));
+    let (key, value, context) = (key.into(), value.into(), context_for(key, context));
     move |id| Request::Put { id, key, value, context }
 }

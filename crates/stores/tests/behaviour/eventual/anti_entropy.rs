@@ -7,9 +7,9 @@ use transport::{
     Context, Effect, Effects, Input, NodeId, Process, Recover, Scripted, Stored, Time, Token,
 };
 
-use super::world::{World, checkpoint, config, empty};
+use super::harness::{TestCluster, checkpoint, config, empty};
 
-/// Two replicas that see each other's messages at once, without requests and without a clock.
+/// Two replicas with instant message delivery, no clients and no running clock.
 struct Pair {
     stores: [EventualStore; 2],
     effects: [Effects<EventualStore>; 2],
@@ -29,6 +29,7 @@ impl Pair {
             id += 1;
             store
         });
+
         Self {
             stores,
             effects: [Effects::resume(Token(1)), Effects::resume(Token(1))],
@@ -39,15 +40,17 @@ impl Pair {
         }
     }
 
-    fn step(&mut self, place: usize, input: Input<EventualStore>, now: Time) -> Vec<Message> {
+    fn step(&mut self, index: usize, input: Input<EventualStore>, now: Time) -> Vec<Message> {
         let mut choices = Scripted::default();
-        let mut cx = Context::new(now, now, &mut choices, &mut self.effects[place]);
-        self.stores[place].step(input, &mut cx);
-        let effects: Vec<_> = self.effects[place].drain().collect();
-        let newest = self.effects[place].last_token();
+        let mut cx = Context::new(now, now, &mut choices, &mut self.effects[index]);
+        self.stores[index].step(input, &mut cx);
+        let effects: Vec<_> = self.effects[index].drain().collect();
+
+        let newest = self.effects[index].last_token();
         let mut choices = Scripted::default();
-        let mut cx = Context::new(now, now, &mut choices, &mut self.effects[place]);
-        self.stores[place].step(Input::Durable(newest), &mut cx);
+        let mut cx = Context::new(now, now, &mut choices, &mut self.effects[index]);
+        self.stores[index].step(Input::Durable(newest), &mut cx);
+
         let sent = effects.into_iter().filter_map(|effect| match effect {
             Effect::Send { message, .. } => Some(message),
             _ => None,
@@ -55,15 +58,16 @@ impl Pair {
         sent.collect()
     }
 
-    /// The exchange that the first replica opens, to its end.
+    /// Lets the first replica start an exchange, and runs it to completion.
     fn exchange(&mut self) {
         self.step(0, Input::Start, Time::ZERO);
         let opened = self.step(0, Input::Wake, Time::from_millis(1_000_000));
         assert_eq!(opened.len(), 1);
+
         let mut queue: std::collections::VecDeque<_> = opened.into_iter().map(|m| (1, m)).collect();
         while let Some((to, message)) = queue.pop_front() {
             self.messages += 1;
-            assert!(self.messages < 10_000, "it ends");
+            assert!(self.messages < 10_000, "the exchange does not terminate");
             match &message {
                 Message::Versions { items, .. } => self.items += items.len(),
                 Message::Compare { parts } => {
@@ -71,7 +75,8 @@ impl Pair {
                 }
                 other => panic!("no purge was configured: {other:?}"),
             }
-            self.bytes += weigh(&message);
+            self.bytes += estimated_bytes(&message);
+
             let from = NodeId(1 - to as u32);
             let sent = self.step(to, Input::Message { from, message }, Time::ZERO);
             queue.extend(sent.into_iter().map(|message| (1 - to, message)));
@@ -83,7 +88,7 @@ impl Pair {
     }
 }
 
-fn weigh(message: &Message) -> usize {
+fn estimated_bytes(message: &Message) -> usize {
     use stores::eventual::Content;
     match message {
         Message::Versions { items, .. } => items
@@ -122,12 +127,13 @@ fn items(count: usize) -> Vec<KeyVersions> {
 #[test]
 fn one_exchange_repairs_both_replicas() {
     for count in [1, 10, 17, 300, 1_000] {
-        // Each has a key that the other lacks, and one in which both went on.
+        // Each has a key that the other lacks, and both have written a third key concurrently.
         let (mut a, mut b) = (items(count), items(count));
         a.push(item(count, 0, "of a"));
         b.push(item(count + 1, 1, "of b"));
         a[0].versions.put(0, &empty(), "more of a".into()).unwrap();
         b[0].versions.put(1, &empty(), "more of b".into()).unwrap();
+
         let mut pair = Pair::new([a, b]);
         pair.exchange();
         assert!(pair.equal(), "{count} keys");
@@ -138,7 +144,7 @@ fn one_exchange_repairs_both_replicas() {
 }
 
 #[test]
-fn what_only_the_peer_has_comes_back_in_the_same_exchange() {
+fn exchange_both_pulls_and_pushes() {
     let mut pair = Pair::new([vec![], items(1)]);
     pair.exchange();
     assert!(pair.equal());
@@ -148,7 +154,7 @@ fn what_only_the_peer_has_comes_back_in_the_same_exchange() {
 }
 
 #[test]
-fn a_delete_that_one_side_missed_is_found_whichever_side_asks() {
+fn missed_delete_is_repaired_in_both_directions() {
     for side in [0, 1] {
         let mut both = [items(40), items(40)];
         let seen = both[side][7].versions.context().clone();
@@ -162,15 +168,16 @@ fn a_delete_that_one_side_missed_is_found_whichever_side_asks() {
 
 /// The figures are printed with `--nocapture`.
 #[test]
-fn bytes_grow_with_the_difference_and_hardly_with_the_store() {
+fn traffic_scales_with_difference() {
     let mut bytes = vec![];
     for count in [1_000, 16_000] {
         for difference in [0, 1, 10] {
             let (a, mut b) = (items(count), items(count));
             for number in 0..difference {
-                let place = number * count / 10;
-                b[place].versions.put(1, &empty(), "new".into()).unwrap();
+                let index = number * count / 10;
+                b[index].versions.put(1, &empty(), "new".into()).unwrap();
             }
+
             let mut pair = Pair::new([a, b]);
             pair.exchange();
             assert!(pair.equal());
@@ -182,14 +189,15 @@ fn bytes_grow_with_the_difference_and_hardly_with_the_store() {
             bytes.push(pair.bytes);
         }
     }
+
     let [none, one, ten, none_large, one_large, ten_large] = bytes[..] else { panic!("six rows") };
-    assert_eq!((none, none_large), (8, 8), "one sum");
+    assert_eq!((none, none_large), (8, 8), "equal replicas exchange only one sum");
     assert!(one < 2_000 && one_large < 3_000, "{one} {one_large}");
     assert!(ten < 10 * 2_000 && ten_large < 10 * 3_000, "{ten} {ten_large}");
 }
 
 #[test]
-fn replicas_that_differ_in_everything_are_repaired_page_by_page() {
+fn fully_diverged_replicas_are_repaired_in_pages() {
     let (a, b) = (items(3_000), vec![]);
     for both in [[a.clone(), b.clone()], [b, a.clone()]] {
         let mut pair = Pair::new(both);
@@ -197,6 +205,7 @@ fn replicas_that_differ_in_everything_are_repaired_page_by_page() {
         assert!(pair.equal());
         assert!(pair.parts <= 65, "{} parts", pair.parts);
     }
+
     let b = (0..3_000).map(|number| item(number, 1, "other")).collect();
     let mut pair = Pair::new([a, b]);
     pair.exchange();
@@ -207,49 +216,52 @@ fn replicas_that_differ_in_everything_are_repaired_page_by_page() {
 }
 
 #[test]
-fn a_page_has_a_bounded_number_of_keys_and_bytes() {
+fn pages_respect_key_and_byte_limits() {
     let paged = |config: Config| {
         config.page_keys_max(7).and_then(|config| config.page_bytes_max(200)).unwrap()
     };
-    let mut world = World::with(2, 1, paged);
-    world.isolate(0);
+    let mut cluster = TestCluster::with(2, 1, paged);
+    cluster.isolate(0);
     for number in 0..100 {
-        world.put(0, &format!("{number}"), "0123456789", &empty());
+        cluster.put(0, &format!("{number}"), "0123456789", &empty());
     }
-    // Heavier than a page: it travels alone.
-    world.put(0, "heavy", &"x".repeat(1_000), &empty());
-    world.heal();
-    world.run_until(World::converged);
-    assert!(world.monitor.items_max <= 7, "{}", world.monitor.items_max);
-    assert_eq!(world.store(1).keys_len(), 101);
+    // This key exceeds a page, so it is sent alone.
+    cluster.put(0, "heavy", &"x".repeat(1_000), &empty());
+
+    cluster.heal();
+    cluster.run_until(TestCluster::converged);
+    assert!(cluster.monitor.items_max <= 7, "{}", cluster.monitor.items_max);
+    assert_eq!(cluster.store(1).keys_len(), 101);
 }
 
 #[test]
-fn equal_replicas_exchange_one_small_message_per_interval_and_nothing_else() {
-    let mut world = World::new(3, 1);
+fn equal_replicas_send_one_message_per_interval() {
+    let mut cluster = TestCluster::new(3, 1);
     for number in 0..50 {
-        world.put(number % 3, &format!("{number}"), "v", &empty());
+        cluster.put(number % 3, &format!("{number}"), "v", &empty());
     }
-    world.run_until(World::converged);
-    world.run_for(Duration::from_secs(1));
-    let (versions, compares) = (world.monitor.versions_sent, world.monitor.compares_sent);
-    world.monitor.parts_max = 0;
-    world.run_for(Duration::from_secs(30));
-    assert_eq!(world.monitor.versions_sent, versions, "no data");
-    let compares = world.monitor.compares_sent - compares;
+    cluster.run_until(TestCluster::converged);
+    cluster.run_for(Duration::from_secs(1));
+
+    let (versions, compares) = (cluster.monitor.versions_sent, cluster.monitor.compares_sent);
+    cluster.monitor.parts_max = 0;
+    cluster.run_for(Duration::from_secs(30));
+
+    assert_eq!(cluster.monitor.versions_sent, versions, "no versions are sent");
+    let compares = cluster.monitor.compares_sent - compares;
     // An interval is drawn between 100 and 150 ms.
     assert!((3 * 200..=3 * 300).contains(&compares), "{compares}");
-    assert_eq!(world.monitor.parts_max, 1);
+    assert_eq!(cluster.monitor.parts_max, 1);
 }
 
 #[test]
 fn lost_replication_is_repaired() {
-    let mut world = World::new(3, 1);
-    world.loss_per_mille = 1_000;
+    let mut cluster = TestCluster::new(3, 1);
+    cluster.loss_per_mille = 1_000;
     for number in 0..30 {
-        world.put(number % 3, &format!("{number}"), "v", &empty());
+        cluster.put(number % 3, &format!("{number}"), "v", &empty());
     }
-    world.loss_per_mille = 300;
-    world.run_until(World::converged);
-    assert_eq!(world.store(2).keys_len(), 30);
+    cluster.loss_per_mille = 300;
+    cluster.run_until(TestCluster::converged);
+    assert_eq!(cluster.store(2).keys_len(), 30);
 }

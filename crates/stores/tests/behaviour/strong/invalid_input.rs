@@ -3,13 +3,13 @@
 
 use stores::strong::{Answer, Event, Message, OperationName, Refusal, Timestamp, Wanted};
 
-use super::world::World;
+use super::harness::TestCluster;
 use crate::registers::version;
 
-/// Strangers, the node itself, timestamps nobody gives out, keys and values that are too long, a
-/// second value for a timestamp: nothing of it is stored or answered.
+/// Covers messages from non-members and from the node itself, invalid timestamps, oversized keys
+/// and values, and a second value for a timestamp. None is stored or gets a response.
 #[test]
-fn what_no_member_sends_is_ignored_and_counted() {
+fn invalid_messages_are_ignored_and_counted() {
     let operation = OperationName { incarnation: 1, number: 0 };
     let update = |key: &[u8], counter, node, text: &[u8]| Message::Update {
         operation,
@@ -18,9 +18,11 @@ fn what_no_member_sends_is_ignored_and_counted() {
     };
     let long = vec![0; (1 << 20) + 1];
     let query = |key: &[u8]| Message::Query { operation, key: key.into(), wanted: Wanted::Version };
-    let mut world = World::new(3);
-    world.invent(1, 0, update(b"x", 1, 1, b"a"));
-    world.wire.clear();
+
+    let mut cluster = TestCluster::new(3);
+    cluster.inject(1, 0, update(b"x", 1, 1, b"a"));
+    cluster.wire.clear();
+
     let ignored = [
         (7, query(b"x")),
         (0, query(b"x")),
@@ -33,44 +35,47 @@ fn what_no_member_sends_is_ignored_and_counted() {
         (1, update(b"x", 1, 1, b"b")),
     ];
     for (count, (from, message)) in (1..).zip(ignored) {
-        world.invent(from, 0, message);
-        assert_eq!(world.store(0).ignored(), count);
+        cluster.inject(from, 0, message);
+        assert_eq!(cluster.store(0).ignored(), count);
     }
-    assert!(world.wire.is_empty());
-    assert!(world.holds(0, "a"));
+
+    assert!(cluster.wire.is_empty());
+    assert!(cluster.holds(0, "a"));
 }
 
-/// Somebody wrote under the last timestamp there is.
 #[test]
-fn a_write_above_the_last_timestamp_is_refused() {
-    let mut world = World::new(3);
+fn write_after_maximum_timestamp_is_rejected() {
+    let mut cluster = TestCluster::new(3);
     let operation = OperationName { incarnation: 9, number: 9 };
     let message = Message::Update {
         operation,
         key: "x".into(),
         version: version(Timestamp::COUNTER_MAX, 1, b"last"),
     };
-    world.invent(1, 0, message);
-    let write = world.write(2, "x", "b");
-    world.settle_among(&[0, 2]);
-    let refused = world.event(write);
+    cluster.inject(1, 0, message);
+
+    let write = cluster.write(2, "x", "b");
+    cluster.settle_among(&[0, 2]);
+    let refused = cluster.event(write);
     let expected = Refusal::TimestampsUsedUp;
     assert!(matches!(refused, Event::Refused { refusal, .. } if *refusal == expected));
-    assert_eq!(world.store(2).version(b"x"), None);
-    let elsewhere = world.write(2, "y", "b");
-    world.settle();
-    assert!(world.is_written(elsewhere));
+    assert_eq!(cluster.store(2).version(b"x"), None);
+
+    let elsewhere = cluster.write(2, "y", "b");
+    cluster.settle();
+    assert!(cluster.is_written(elsewhere));
 }
 
-/// A flipped bit or a lie in a counter: if it were believed, nobody could write the key any more.
+/// If a corrupted or forged counter were accepted, the key could never be written again.
 #[test]
-fn a_counter_beyond_the_last_is_ignored_and_counted() {
+fn out_of_range_counter_is_ignored() {
     let version = || version(Timestamp::COUNTER_MAX + 1, 1, b"last");
     let timestamp = version().timestamp;
     let name = |incarnation| OperationName { incarnation, number: 0 };
-    let mut world = World::new(3);
-    let write = world.write(0, "x", "a");
-    let read = world.read(0, "x");
+    let mut cluster = TestCluster::new(3);
+    let write = cluster.write(0, "x", "a");
+    let read = cluster.read(0, "x");
+
     let mut messages = vec![
         Message::Update { operation: name(1), key: "x".into(), version: version() },
         Message::Query {
@@ -86,14 +91,16 @@ fn a_counter_beyond_the_last_is_ignored_and_counted() {
         let operation = OperationName { number, ..name(1) };
         messages.push(Message::Reply { operation, answer });
     }
+
     for (count, message) in (1..).zip(messages) {
-        world.invent(1, 0, message);
-        assert_eq!(world.store(0).ignored(), count);
+        cluster.inject(1, 0, message);
+        assert_eq!(cluster.store(0).ignored(), count);
     }
-    world.settle();
-    assert!(world.is_written(write));
-    assert!(world.found(read).timestamp < timestamp);
-    let again = world.write(2, "x", "b");
-    world.settle();
-    assert!(world.is_written(again));
+
+    cluster.settle();
+    assert!(cluster.is_written(write));
+    assert!(cluster.read_result(read).timestamp < timestamp);
+    let again = cluster.write(2, "x", "b");
+    cluster.settle();
+    assert!(cluster.is_written(again));
 }
