@@ -23,7 +23,7 @@ fn main() -> Result<(), ClockError> {
     bob.receive(BOB, &message)?;
     println!("bob receives:        {bob}");
 
-    // Carol has not heard from anyone.
+    // Carol has not received any message.
     carol.tick(CAROL)?;
     println!("carol's local event: {carol}");
 
@@ -32,7 +32,7 @@ fn main() -> Result<(), ClockError> {
     assert!(message.happened_before(&bob)?);
     assert_eq!(message.compare(&carol)?, Causality::Concurrent);
 
-    // A merge learns the events of another clock without counting a new one.
+    // A merge adds the events of another clock without counting a new one.
     carol.merge(&bob)?;
     println!("carol after merging bob's clock: {carol}");
     assert_eq!(carol.as_slice(), [1, 1, 1]);

@@ -310,7 +310,7 @@ impl<const N: usize> ArrayClock<N> {
         &self.counters
     }
 
-    /// Whether it contains no event. O(`N`).
+    /// Whether the clock contains no event. O(`N`).
     ///
     /// ```
     /// assert!(clocks::ArrayClock::<5>::new().is_empty());
@@ -321,7 +321,7 @@ impl<const N: usize> ArrayClock<N> {
     }
 }
 
-/// Every slot with its counter, as [`ArrayClock::iter`] gives them.
+/// Iterates over every slot with its counter, like [`ArrayClock::iter`].
 ///
 /// ```
 /// let mut events = 0;
@@ -386,8 +386,8 @@ impl<const N: usize> TryFrom<&ArrayClock<N>> for VectorClock {
 ///
 /// let clock = VectorClock::from_counters(&[4, 2])?;
 /// assert_eq!(ArrayClock::<3>::try_from(&clock)?.as_array(), &[4, 2, 0]);
-/// let refused = ArrayClock::<1>::try_from(&clock);
-/// assert_eq!(refused, Err(ClockError::UnknownSlot { slot: 1, slots: 1 }));
+/// let result = ArrayClock::<1>::try_from(&clock);
+/// assert_eq!(result, Err(ClockError::UnknownSlot { slot: 1, slots: 1 }));
 /// # Ok::<(), ClockError>(())
 /// ```
 impl<const N: usize> TryFrom<&VectorClock> for ArrayClock<N> {
@@ -398,11 +398,13 @@ impl<const N: usize> TryFrom<&VectorClock> for ArrayClock<N> {
         if own != other {
             return Err(ClockError::EpochMismatch { own, other });
         }
+
         let surplus = kernel::beyond(clock.as_slice(), N);
         if let Some(offset) = surplus.iter().position(|&counter| counter != 0) {
             let slot = N.saturating_add(offset);
             return Err(ClockError::UnknownSlot { slot, slots: N });
         }
+
         let mut counters = [0; N];
         for (counter, &known) in counters.iter_mut().zip(clock.as_slice()) {
             *counter = known;

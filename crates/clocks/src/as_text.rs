@@ -1,5 +1,5 @@
-//! Serializes an HLC timestamp as text, for JavaScript clients: `#[serde(with =
-//! "clocks::as_text")]`.
+//! Serializes an HLC timestamp as text, for JavaScript clients:
+//! `#[serde(with = "clocks::as_text")]`.
 //!
 //! By default an [`HlcStamp`] is serialized as a number near 2^57. **JavaScript silently rounds
 //! JSON numbers above 2^53**, so distinct timestamps can become equal. The text form, `"1020+1"`,

@@ -19,34 +19,34 @@ use core::slice;
 use crate::Causality;
 use crate::kernel::{self, LINE, Line};
 
-/// The extra entries that suffice to reach a line boundary.
-const SURPLUS: usize = LINE - 1;
+/// The most padding entries needed to reach a cache line boundary.
+const PADDING_MAX: usize = LINE - 1;
 
 /// A slice of counters whose length never changes.
 pub(crate) struct Counters {
     slots: usize,
-    room: Room,
+    storage: Storage,
 }
 
-enum Room {
+enum Storage {
     Inline(Line),
     // A vector, because a boxed slice cannot have spare capacity at its end.
     Heap { entries: Vec<u64>, start: usize, bound: u64 },
 }
 
 impl Counters {
-    /// `slots` zeros.
+    /// Creates `slots` counters, all zero.
     pub(crate) fn zeros(slots: usize) -> Self {
-        let room = if slots <= LINE {
-            Room::Inline([0; LINE])
+        let storage = if slots <= LINE {
+            Storage::Inline([0; LINE])
         } else {
             let length = slots.next_multiple_of(LINE);
-            let mut entries: Vec<u64> = Vec::with_capacity(length.saturating_add(SURPLUS));
-            let start = entries.as_ptr().align_offset(size_of::<Line>()).min(SURPLUS);
+            let mut entries: Vec<u64> = Vec::with_capacity(length.saturating_add(PADDING_MAX));
+            let start = entries.as_ptr().align_offset(size_of::<Line>()).min(PADDING_MAX);
             entries.resize(start.saturating_add(length), 0);
-            Room::Heap { entries, start, bound: 0 }
+            Storage::Heap { entries, start, bound: 0 }
         };
-        Self { slots, room }
+        Self { slots, storage }
     }
 
     pub(crate) fn new(counters: &[u64]) -> Self {
@@ -63,13 +63,13 @@ impl Counters {
         new
     }
 
-    /// Sets the counter in `slot`. Nothing happens beyond the slots.
+    /// Sets the counter in `slot`. Does nothing if `slot` is out of range.
     #[inline]
     pub(crate) fn set(&mut self, slot: usize, counter: u64) {
-        let entry = match &mut self.room {
+        let entry = match &mut self.storage {
             _ if slot >= self.slots => None,
-            Room::Inline(line) => line.get_mut(slot),
-            Room::Heap { entries, start, bound } => {
+            Storage::Inline(line) => line.get_mut(slot),
+            Storage::Heap { entries, start, bound } => {
                 *bound |= counter;
                 entries.get_mut(*start + slot)
             }
@@ -79,34 +79,35 @@ impl Counters {
         }
     }
 
-    /// A number that no counter exceeds.
+    /// An upper bound on all counters.
     #[inline]
     fn bound(&self) -> u64 {
-        match &self.room {
-            Room::Inline(line) => bound_of(line),
-            Room::Heap { bound, .. } => *bound,
+        match &self.storage {
+            Storage::Inline(line) => bound_of(line),
+            Storage::Heap { bound, .. } => *bound,
         }
     }
 
     /// Updates the stored bound. Inline counters have none.
     #[inline]
     fn set_bound(&mut self, new: impl FnOnce(u64) -> u64) {
-        if let Room::Heap { bound, .. } = &mut self.room {
+        if let Storage::Heap { bound, .. } = &mut self.storage {
             *bound = new(*bound);
         }
     }
 
     #[inline]
     pub(crate) const fn as_slice(&self) -> &[u64] {
-        let entries = match &self.room {
-            Room::Inline(line) => line,
-            Room::Heap { entries, start, .. } => {
+        let entries = match &self.storage {
+            Storage::Inline(line) => line,
+            Storage::Heap { entries, start, .. } => {
                 match entries.as_slice().split_at_checked(*start) {
                     Some((_, entries)) => entries,
                     None => &[],
                 }
             }
         };
+
         match entries.split_at_checked(self.slots) {
             Some((counters, _)) => counters,
             None => &[],
@@ -121,9 +122,9 @@ impl Counters {
     /// The counters, and zeros up to the end of the last line.
     #[inline]
     pub(crate) fn lines(&self) -> &[Line] {
-        match &self.room {
-            Room::Inline(line) => slice::from_ref(line),
-            Room::Heap { entries, start, .. } => {
+        match &self.storage {
+            Storage::Inline(line) => slice::from_ref(line),
+            Storage::Heap { entries, start, .. } => {
                 entries.get(*start..).unwrap_or_default().as_chunks().0
             }
         }
@@ -133,9 +134,9 @@ impl Counters {
     /// maintained.
     #[inline]
     fn lines_mut(&mut self) -> &mut [Line] {
-        match &mut self.room {
-            Room::Inline(line) => slice::from_mut(line),
-            Room::Heap { entries, start, .. } => {
+        match &mut self.storage {
+            Storage::Inline(line) => slice::from_mut(line),
+            Storage::Heap { entries, start, .. } => {
                 let entries = entries.get_mut(*start..).unwrap_or_default();
                 entries.as_chunks_mut().0
             }
@@ -143,28 +144,30 @@ impl Counters {
     }
 }
 
-/// The bitwise or of all counters: at least their maximum, below the same powers of two, and
-/// cheaper.
+/// The bitwise OR of all counters. This upper bound has the same bit length as the maximum, and is
+/// cheaper to compute.
 #[inline]
 fn bound_of(counters: &[u64]) -> u64 {
     counters.iter().fold(0, |bound, counter| bound | counter)
 }
 
 /// Up to this many counters, an inlined loop is faster than a call to a SIMD kernel.
-const FEW: usize = 4;
+const SCALAR_SLOTS_MAX: usize = 4;
 
-/// Operations on whole lines. None of them makes an entry beyond the slots of both clocks other
-/// than zero.
+/// Operations on whole cache lines. All of them keep the padding after the last slot at zero.
 impl Counters {
-    /// Raises each counter to that of `other`, which has no event beyond these slots. Returns
-    /// whether one changed.
+    /// Takes the pointwise maximum with `other`, and returns whether any counter changed. `other`
+    /// must have no events beyond `self.slots`.
     #[inline]
     pub(crate) fn join(&mut self, other: &Self) -> bool {
-        let (Room::Inline(own), Room::Inline(other)) = (&mut self.room, &other.room) else {
-            return self.join_many(other);
+        let (Storage::Inline(own), Storage::Inline(other)) = (&mut self.storage, &other.storage)
+        else {
+            return self.join_heap(other);
         };
-        match (own.first_chunk_mut::<FEW>(), other.first_chunk::<FEW>()) {
-            (Some(own), Some(other)) if self.slots <= FEW => kernel::join_array(own, other),
+        match (own.first_chunk_mut::<SCALAR_SLOTS_MAX>(), other.first_chunk::<SCALAR_SLOTS_MAX>()) {
+            (Some(own), Some(other)) if self.slots <= SCALAR_SLOTS_MAX => {
+                kernel::join_array(own, other)
+            }
             _ => kernel::join_line(own, other),
         }
     }
@@ -172,8 +175,8 @@ impl Counters {
     /// [`join`](Self::join) for a caller that also sets single counters.
     #[inline]
     pub(crate) fn join_between_ticks(&mut self, other: &Self) {
-        match (&mut self.room, &other.room) {
-            (Room::Inline(own), Room::Inline(other)) if self.slots > FEW => {
+        match (&mut self.storage, &other.storage) {
+            (Storage::Inline(own), Storage::Inline(other)) if self.slots > SCALAR_SLOTS_MAX => {
                 kernel::join_line_scalar(own, other)
             }
             _ => {
@@ -182,13 +185,13 @@ impl Counters {
         }
     }
 
-    /// [`join`](Self::join) where at least one of them lies on the heap.
+    /// [`join`](Self::join) when at least one operand is on the heap.
     // Never inlined, to keep the call sites of small merges short.
     #[inline(never)]
-    fn join_many(&mut self, other: &Self) -> bool {
-        if let Room::Heap { entries: own, start: own_start, bound } = &mut self.room
-            && let Room::Heap { entries: other, start: other_start, bound: other_bound } =
-                &other.room
+    fn join_heap(&mut self, other: &Self) -> bool {
+        if let Storage::Heap { entries: own, start: own_start, bound } = &mut self.storage
+            && let Storage::Heap { entries: other, start: other_start, bound: other_bound } =
+                &other.storage
             && let Some(own) = own.get_mut(*own_start..)
             && let Some(other) = other.get(*other_start..)
         {
@@ -198,7 +201,7 @@ impl Counters {
         self.join_mixed(other)
     }
 
-    /// [`join`](Self::join) where only one of them lies on the heap.
+    /// [`join`](Self::join) when exactly one operand is on the heap.
     #[cold]
     #[inline(never)]
     fn join_mixed(&mut self, other: &Self) -> bool {
@@ -206,26 +209,29 @@ impl Counters {
         kernel::join_lines(self.lines_mut(), other.lines(), u64::MAX)
     }
 
-    /// The order of these counters and those of `other`.
+    /// Compares the counters pointwise.
     #[inline]
     pub(crate) fn compare(&self, other: &Self) -> Causality {
         let slots = self.slots.max(other.slots);
-        let (Room::Inline(own), Room::Inline(other)) = (&self.room, &other.room) else {
-            return self.compare_many(other);
+        let (Storage::Inline(own), Storage::Inline(other)) = (&self.storage, &other.storage) else {
+            return self.compare_heap(other);
         };
-        match (own.first_chunk::<FEW>(), other.first_chunk::<FEW>()) {
-            (Some(own), Some(other)) if slots <= FEW => kernel::compare_array(own, other),
+        match (own.first_chunk::<SCALAR_SLOTS_MAX>(), other.first_chunk::<SCALAR_SLOTS_MAX>()) {
+            (Some(own), Some(other)) if slots <= SCALAR_SLOTS_MAX => {
+                kernel::compare_array(own, other)
+            }
             _ => kernel::compare_array(own, other),
         }
     }
 
-    /// [`compare`](Self::compare) where one of them lies on the heap.
+    /// [`compare`](Self::compare) when at least one operand is on the heap.
     #[inline(never)]
-    fn compare_many(&self, other: &Self) -> Causality {
+    fn compare_heap(&self, other: &Self) -> Causality {
         let (own, other) = (self.lines(), other.lines());
-        // Concurrent clocks mostly show it at once, before a vector loop is chosen.
+        // Concurrency is usually evident in the first few slots, which saves the SIMD dispatch.
         if let (Some(own), Some(other)) = (own.first(), other.first())
-            && let (Some(own), Some(other)) = (own.first_chunk::<FEW>(), other.first_chunk())
+            && let (Some(own), Some(other)) =
+                (own.first_chunk::<SCALAR_SLOTS_MAX>(), other.first_chunk())
             && kernel::compare_array(own, other) == Causality::Concurrent
         {
             return Causality::Concurrent;
@@ -233,7 +239,7 @@ impl Counters {
         kernel::compare_lines(own, other)
     }
 
-    /// Lowers each counter to that of `other`. Returns whether one changed.
+    /// Takes the pointwise minimum with `other`, and returns whether any counter changed.
     pub(crate) fn meet(&mut self, other: &Self) -> bool {
         kernel::meet_lines(self.lines_mut(), other.lines())
     }
@@ -256,9 +262,9 @@ impl Deref for Counters {
 
 impl Clone for Counters {
     fn clone(&self) -> Self {
-        match &self.room {
-            Room::Inline(line) => Self { slots: self.slots, room: Room::Inline(*line) },
-            Room::Heap { bound, .. } => Self::bounded(self, *bound),
+        match &self.storage {
+            Storage::Inline(line) => Self { slots: self.slots, storage: Storage::Inline(*line) },
+            Storage::Heap { bound, .. } => Self::bounded(self, *bound),
         }
     }
 
@@ -279,13 +285,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counters_stay_what_they_were_wherever_they_lie() {
+    fn inline_and_heap_storage_preserve_values() {
         for slots in 0..200 {
             let values: Vec<u64> = (1..=slots as u64).collect();
             let counters = Counters::new(&values);
             assert_eq!(*counters, *values);
             assert_eq!(*counters.clone(), *values);
             assert_eq!(*Counters::zeros(slots), *alloc::vec![0; slots]);
+
             for other in [0, slots, slots + 1, 64] {
                 let mut out = Counters::zeros(other);
                 out.clone_from(&counters);
@@ -296,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn many_counters_begin_where_a_cache_line_does() {
+    fn heap_counters_are_cache_line_aligned() {
         for slots in [LINE + 1, 63, 64, 65, 1000, 1 << 16] {
             let counters = [Counters::zeros(slots), Counters::new(&alloc::vec![7; slots])];
             let aligned = |it: &Counters| it.as_ptr().addr().is_multiple_of(size_of::<Line>());
@@ -305,10 +312,11 @@ mod tests {
     }
 
     #[test]
-    fn no_write_leaves_a_counter_above_the_bound() {
+    fn every_write_maintains_upper_bound() {
         const LARGE: u64 = 1 << 32;
         let (small, large) = (Counters::new(&[1; 20]), Counters::new(&[LARGE; 20]));
         assert_eq!((small.bound(), large.bound()), (1, LARGE));
+
         let writes: [&dyn Fn(&mut Counters); 7] = [
             &|own| own.set(19, LARGE),
             &|own| assert!(own.join(&large)),
@@ -318,6 +326,7 @@ mod tests {
             &|own| own.clone_from(&large),
             &|own| *own = large.clone(),
         ];
+
         for (index, write) in writes.into_iter().enumerate() {
             let mut own = small.clone();
             write(&mut own);
@@ -326,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_beyond_the_slots_stay_zero() {
+    fn padding_stays_zero() {
         for slots in 0..40 {
             for wider in slots..40 {
                 let narrow = Counters::new(&alloc::vec![7; slots]);
@@ -334,6 +343,7 @@ mod tests {
                 own.meet(&narrow);
                 own.join(&narrow);
                 own.clone_from(&narrow);
+
                 for counters in [&own, &narrow, &own.clone()] {
                     let entries = counters.lines().as_flattened();
                     assert_eq!(entries.len(), slots.next_multiple_of(LINE).max(LINE));

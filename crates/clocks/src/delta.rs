@@ -88,7 +88,7 @@ impl<A> Span<A> {
         self.last
     }
 
-    /// Rejects a span that begins after events beyond `known`.
+    /// Rejects a span that would leave a gap after the first `known` events.
     pub(crate) const fn check_follows(&self, known: u64) -> Result<(), ClockError> {
         if self.after > known {
             let after = self.after;
@@ -130,15 +130,11 @@ pub struct VectorDelta {
 impl VectorDelta {
     /// The spans must be in strictly increasing order of their slots.
     pub(crate) fn new(epoch: u64, spans: Vec<Span<usize>>) -> Self {
-        debug_assert!(
-            spans.is_sorted_by(|a, b| a.actor < b.actor),
-            "spans are in the order of their slots"
-        );
+        debug_assert!(spans.is_sorted_by(|a, b| a.actor < b.actor), "spans are sorted by slot");
         Self { epoch, spans }
     }
 
-    /// The events that the counters `own` know and `base` do not; an entry that `base` lacks counts
-    /// as zero.
+    /// The events in `own` that are not in `base`. Missing entries of `base` count as zero.
     pub(crate) fn between(epoch: u64, own: &[u64], base: &[u64]) -> Self {
         let spans = own.iter().enumerate().filter_map(|(slot, &counter)| {
             let after = base.get(slot).copied().unwrap_or(0);
@@ -147,8 +143,8 @@ impl VectorDelta {
         Self::new(epoch, spans.collect())
     }
 
-    /// Raises the counters of a clock of `epoch`, all or none of them, and returns whether one
-    /// changed.
+    /// Applies the delta to the counters of a clock in `epoch`, and returns whether any changed. On
+    /// error, the counters are unchanged.
     pub(crate) fn apply_to(&self, epoch: u64, counters: &mut [u64]) -> Result<bool, ClockError> {
         let mut has_changed = false;
         for span in self.spans_for(epoch, counters)? {
@@ -172,6 +168,7 @@ impl VectorDelta {
             let (own, other) = (epoch, self.epoch);
             return Err(ClockError::EpochMismatch { own, other });
         }
+
         let slots = counters.len();
         for span in &self.spans {
             let slot = span.actor;
@@ -242,10 +239,7 @@ pub struct Delta<A> {
 impl<A: Ord> Delta<A> {
     /// The spans must be in strictly increasing order of their actors.
     pub(crate) fn new(spans: Vec<Span<A>>) -> Self {
-        debug_assert!(
-            spans.is_sorted_by(|a, b| a.actor < b.actor),
-            "spans are in the order of their actors"
-        );
+        debug_assert!(spans.is_sorted_by(|a, b| a.actor < b.actor), "spans are sorted by actor");
         Self { spans }
     }
 }

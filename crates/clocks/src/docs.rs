@@ -3,6 +3,12 @@
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
+/// [`CausalBuffer`]: crate::broadcast::CausalBuffer
+/// [`DvvSet`]: crate::dots::DvvSet
+/// [`Hlc`]: crate::Hlc
+/// [`VersionVector`]: crate::VersionVector
+/// [`itc::Stamp`]: crate::itc::Stamp
+///
 #[doc = include_str!("../docs/scenario.rustdoc")]
 #[doc = include_str!("../docs/guide.md")]
 pub mod guide {}

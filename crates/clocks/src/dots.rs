@@ -1,9 +1,16 @@
 //! Sets of [dots](crate::Dot), and dotted version vectors: the causal metadata of replicated data.
 //!
-//! [`DotSet`] and [`DotContext`] hold events with gaps, as delta CRDTs need. [`DvvSet`] and
-//! [`DottedVersionVector`] track the concurrent versions of one key.
+//! [`DotSet`] and [`DotContext`] hold events that may arrive out of order, and so leave gaps.
+//! [`DvvSet`] and [`DottedVersionVector`] track the concurrent versions of one key.
 
-pub use crate::dot_context::DotContext;
-pub use crate::dot_set::DotSet;
-pub use crate::dotted::DottedVersionVector;
-pub use crate::dvv_set::{DvvSet, ReadContext};
+mod dot_context;
+pub use dot_context::DotContext;
+
+pub(crate) mod dot_set;
+pub use dot_set::DotSet;
+
+mod dotted;
+pub use dotted::DottedVersionVector;
+
+pub(crate) mod dvv_set;
+pub use dvv_set::{DvvSet, ReadContext};

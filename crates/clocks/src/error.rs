@@ -55,7 +55,7 @@ pub enum ClockError {
     TooManyActors {
         /// The resulting count.
         actors: usize,
-        /// The limit: the limit passed to [`merge_within`](crate::VersionVector::merge_within), or
+        /// The limit passed to [`merge_within`](crate::VersionVector::merge_within), or
         /// [`DvvSet::ACTORS_MAX`](crate::DvvSet::ACTORS_MAX).
         actors_max: usize,
     },
@@ -138,7 +138,7 @@ pub enum ClockError {
     DeltaGap {
         /// The delta continues after this event of some actor.
         after: u64,
-        /// The last event of that actor that this clock knows.
+        /// The last event of that actor in this clock.
         known: u64,
     },
     /// A dot is contained in its own causal past.
@@ -356,7 +356,7 @@ impl fmt::Display for ClockError {
             }
             Self::BloomMismatch { own, other } => write!(
                 f,
-                "a Bloom clock of {} counters and {} hashes is not one of {} and {}",
+                "the Bloom clock has {} counters and {} hashes, expected {} and {}",
                 other.0, other.1, own.0, own.1
             ),
             Self::OverlappingIds => f.write_str("the identities of the stamps overlap"),
@@ -367,7 +367,7 @@ impl fmt::Display for ClockError {
                 write!(f, "{leaves} leaves exceed the limit of {leaves_max}")
             }
             Self::StreamMismatch { own, other } => {
-                write!(f, "a frame of stream {other} is not one of stream {own}")
+                write!(f, "expected stream {own}, found stream {other}")
             }
             Self::MissingBase { frame, base } => {
                 write!(f, "frame {frame} is a delta from frame {base}, which is not available")

@@ -115,14 +115,14 @@ impl Hlc {
     ///     match clock.tick(now_ms) {
     ///         Err(ClockError::BeyondReserve { .. }) => {
     ///             let bound = clock.upper_bound(now_ms, 1_000)?;
-    ///             disk = Some(bound); // written and synced, before
+    ///             disk = Some(bound); // Persist the bound before reserving it.
     ///             clock.reserve_until(bound)?;
     ///         }
-    ///         answer => break answer,
+    ///         result => break result,
     ///     }
     /// };
     /// let last = stamp(5_000)?;
-    /// assert!(disk.is_some_and(|bound: HlcStamp| last <= bound), "whatever was issued is below it");
+    /// assert!(disk.is_some_and(|bound: HlcStamp| last <= bound), "the bound covers the stamp");
     /// # Ok::<(), ClockError>(())
     /// ```
     #[must_use]
@@ -309,8 +309,8 @@ impl Hlc {
     /// clock.reserve_until(bound)?;
     /// assert!(clock.tick(1_500).is_ok());
     /// let stamp = HlcStamp::new(1_500, 1)?;
-    /// let refused = ClockError::BeyondReserve { stamp, reserved: bound };
-    /// assert_eq!(clock.tick(1_500), Err(refused));
+    /// let error = ClockError::BeyondReserve { stamp, reserved: bound };
+    /// assert_eq!(clock.tick(1_500), Err(error));
     /// # Ok::<(), ClockError>(())
     /// ```
     pub fn reserve_until(&mut self, bound: HlcStamp) -> Result<(), ClockError> {

@@ -53,8 +53,8 @@ use crate::{Causality, ClockError, Refused};
 ///
 /// Messages carry [`Events`], which have no identity.
 ///
-/// Space: 16 bytes per leaf of the events, 6 a leaf of the identity. Time: each operation is one or
-/// two passes over the leaves of its inputs.
+/// Space: 16 bytes per leaf of the events, and 6 per leaf of the identity. Time: each operation is
+/// one or two passes over the leaves of its inputs.
 ///
 /// Source: Almeida, Baquero and Fonte, "Interval Tree Clocks: A Logical Clock for Dynamic Systems"
 /// (2008).
@@ -290,7 +290,7 @@ impl Stamp {
         self.events.compare(&other.events)
     }
 
-    /// Whether `other` knows all events that this stamp knows, and more.
+    /// Whether `other` contains all events of this stamp, and more.
     ///
     /// ```
     /// let mut alice = clocks::itc::Stamp::seed();

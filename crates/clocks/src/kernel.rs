@@ -88,7 +88,7 @@ impl Kernel {
         find_best().kernel()
     }
 
-    /// Whether this processor can run it. If not, the baseline loops run in its place.
+    /// Whether this CPU supports the kernel. If not, the baseline kernel runs instead.
     ///
     /// ```
     /// assert!(clocks::kernel::Kernel::Baseline.is_available());
@@ -98,8 +98,8 @@ impl Kernel {
         Target::of(self).kernel() == self
     }
 
-    /// Raises each entry of `own` to that of `other`, up to the shorter length, and returns whether
-    /// one changed.
+    /// Sets `own` to the pointwise maximum with `other`, up to the shorter length, and returns
+    /// whether any entry changed.
     ///
     /// ```
     /// use clocks::kernel::Kernel;
@@ -112,8 +112,8 @@ impl Kernel {
         slices::join(Target::of(self), own, other)
     }
 
-    /// Lowers each entry of `own` to that of `other`, or to zero beyond it, and returns whether one
-    /// changed.
+    /// Sets `own` to the pointwise minimum with `other`, and returns whether any entry changed.
+    /// Missing entries of `other` count as zero.
     ///
     /// ```
     /// use clocks::kernel::Kernel;
@@ -168,8 +168,7 @@ impl fmt::Display for Kernel {
     }
 }
 
-/// Raises each entry of `own` to that of `other`, up to the shorter length. Returns whether one
-/// changed.
+/// [`Kernel::join`] with the selected kernel.
 pub(crate) fn join(own: &mut [u64], other: &[u64]) -> bool {
     slices::join(find_best(), own, other)
 }
@@ -179,15 +178,15 @@ pub(crate) fn join(own: &mut [u64], other: &[u64]) -> bool {
 pub(crate) fn join_lines(own: &mut [Line], other: &[Line], bound: u64) -> bool {
     match best() {
         Some(target) => target.join_bounded(own, other, bound),
-        None => first(own, other, Target::join),
+        None => detect_and_call(own, other, Target::join),
     }
 }
 
-/// [`join`] of one line, which default x86-64 builds compile to scalar code. That can load a
-/// counter that was just stored alone, whereas a vector load waits for the store to complete.
+/// [`join`] of one line, which default x86-64 builds compile to scalar code. A scalar load of a
+/// just-written counter benefits from store forwarding, whereas a vector load stalls.
 #[inline]
 pub(crate) fn join_line_scalar(own: &mut Line, other: &Line) {
-    loops::each(own, other, loops::raise);
+    loops::update_array(own, other, loops::raise);
 }
 
 /// [`join`] of one line.
@@ -195,23 +194,22 @@ pub(crate) fn join_line_scalar(own: &mut Line, other: &Line) {
 pub(crate) fn join_line(own: &mut Line, other: &Line) -> bool {
     match best() {
         Some(target) => target.join_line(own, other),
-        None => first(own, other, Target::join_line),
+        None => detect_and_call(own, other, Target::join_line),
     }
 }
 
-/// [`join`] for a constant length. It is inlined below one line.
+/// [`join`] for a constant length. Inlined if `N < LINE`.
 #[inline]
 pub(crate) fn join_array<const N: usize>(own: &mut [u64; N], other: &[u64; N]) -> bool {
     if N < LINE {
-        return loops::each(own, other, loops::raise) != 0;
+        return loops::update_array(own, other, loops::raise) != 0;
     }
     let (own, own_rest) = own.as_chunks_mut();
     let (other, other_rest) = other.as_chunks();
-    join_lines(own, other, u64::MAX) | loops::few(own_rest, other_rest, loops::raise)
+    join_lines(own, other, u64::MAX) | loops::update_scalar(own_rest, other_rest, loops::raise)
 }
 
-/// Lowers each entry of `own` to that of `other`, or to zero beyond it. Returns whether one
-/// changed.
+/// [`Kernel::meet`] with the selected kernel.
 pub(crate) fn meet(own: &mut [u64], other: &[u64]) -> bool {
     slices::meet(find_best(), own, other)
 }
@@ -221,11 +219,11 @@ pub(crate) fn meet_lines(own: &mut [Line], other: &[Line]) -> bool {
     find_best().meet(own, other)
 }
 
-/// [`meet`] for a constant length. It is inlined below one line.
+/// [`meet`] for a constant length. Inlined if `N < LINE`.
 #[inline]
 pub(crate) fn meet_array<const N: usize>(own: &mut [u64; N], other: &[u64; N]) -> bool {
     if N < LINE {
-        return loops::each(own, other, loops::lower) != 0;
+        return loops::update_array(own, other, loops::lower) != 0;
     }
     meet(own, other)
 }
@@ -235,7 +233,7 @@ pub(crate) fn join_into(out: &mut [u64], left: &[u64], right: &[u64]) {
     slices::join_into(find_best(), out, left, right);
 }
 
-/// [`join_into`] for a constant length. It is inlined below one line.
+/// [`join_into`] for a constant length. Inlined if `N < LINE`.
 #[inline]
 pub(crate) fn join_array_into<const N: usize>(
     out: &mut [u64; N],
@@ -244,7 +242,7 @@ pub(crate) fn join_array_into<const N: usize>(
 ) {
     if N < LINE {
         *out = *left;
-        loops::each(out, right, loops::raise);
+        loops::update_array(out, right, loops::raise);
     } else {
         join_into(out, left, right);
     }
@@ -255,7 +253,7 @@ pub(crate) fn join_lines_into(out: &mut [Line], left: &[Line], right: &[Line]) {
     find_best().join_into(out, left, right);
 }
 
-/// The order of two slices, entry by entry.
+/// [`Kernel::compare`] with the selected kernel.
 pub(crate) fn compare(left: &[u64], right: &[u64]) -> Causality {
     causality(slices::less(find_best(), left, right))
 }
@@ -269,16 +267,16 @@ pub(crate) fn compare_lines(left: &[Line], right: &[Line]) -> Causality {
 fn less_lines(left: &[Line], right: &[Line]) -> (bool, bool) {
     match best() {
         Some(target) => target.less(left, right),
-        None => first(left, right, Target::less),
+        None => detect_and_call(left, right, Target::less),
     }
 }
 
-/// [`compare`] for a constant length. It is inlined below one line.
+/// [`compare`] for a constant length. Inlined if `N < LINE`.
 #[inline]
 pub(crate) fn compare_array<const N: usize>(left: &[u64; N], right: &[u64; N]) -> Causality {
     let (left, left_rest) = left.as_chunks();
     let (right, right_rest) = right.as_chunks();
-    let rest = loops::less_few(left_rest, right_rest);
+    let rest = loops::less_scalar(left_rest, right_rest);
     if N < LINE {
         return causality(rest);
     }
@@ -286,22 +284,22 @@ pub(crate) fn compare_array<const N: usize>(left: &[u64; N], right: &[u64; N]) -
     causality((lines.0 | rest.0, lines.1 | rest.1))
 }
 
-/// The first call, which detects the CPU. It is a separate function so that later calls save no
-/// registers.
+/// Detects the CPU features on first use, then runs `operation`. Kept out of line so that the fast
+/// path need not save registers.
 #[cold]
 #[inline(never)]
-fn first<L, R, T>(left: L, right: R, operation: fn(Target, L, R) -> T) -> T {
+fn detect_and_call<L, R, T>(left: L, right: R, operation: fn(Target, L, R) -> T) -> T {
     operation(find_best(), left, right)
 }
 
 /// The event of `actor` that follows its event number `counter`.
 pub(crate) fn next<A>(actor: A, counter: u64) -> Result<Dot<A>, ClockError> {
     let next = counter.checked_add(1).ok_or(ClockError::CounterExhausted)?;
-    // One more than any counter is not zero.
+    // `next` is never zero.
     Dot::new(actor, next).ok_or(ClockError::CounterExhausted)
 }
 
-/// The entries up to the last that is not zero: equal for equal clocks of any width.
+/// The counters without trailing zeros, so that equal clocks of any width give the same slice.
 #[inline]
 pub(crate) fn trimmed(counters: &[u64]) -> &[u64] {
     let length = counters.iter().rposition(|&counter| counter != 0).map_or(0, |last| last + 1);
@@ -318,7 +316,7 @@ fn has_event(counters: &[u64]) -> bool {
     counters.iter().any(|&counter| counter != 0)
 }
 
-/// The causality, given whether the left and the right are smaller somewhere.
+/// Converts the flags (some left entry is smaller, some right entry is smaller) to a causal order.
 #[inline]
 const fn causality(less: (bool, bool)) -> Causality {
     match less {

@@ -54,12 +54,6 @@ pub use roster::{Roster, Succession};
 
 pub mod broadcast;
 
-mod stability;
-
-mod matrix;
-
-mod causal_buffer;
-
 mod vector;
 pub use vector::VectorClock;
 
@@ -71,27 +65,12 @@ pub mod delta;
 mod version_vector;
 pub use version_vector::{NamedClock, VersionVector, VersionVectorIntoIter, VersionVectorIter};
 
-mod truncated;
-
 pub mod dots;
-
-mod dot_set;
-
-mod dot_context;
 
 mod refused;
 pub use refused::Refused;
 
-mod dotted;
-
-mod dvv_set;
-
 pub mod specialized;
-
-mod bloom;
-
-#[cfg(feature = "tree-clock")]
-mod tree_clock;
 
 pub mod wire;
 

@@ -102,13 +102,14 @@ impl<A: Ord> Roster<A> {
     /// # Ok::<(), ClockError>(())
     /// ```
     pub fn new(epoch: u64, actors: impl IntoIterator<Item = A>) -> Result<Self, ClockError> {
-        // One actor too many is enough to reject, however many the caller offers.
+        // Take at most one actor over the limit, so that the allocation is bounded.
         let mut actors: Vec<A> = actors.into_iter().take(VectorClock::SLOTS_MAX + 1).collect();
         VectorClock::check_width(actors.len())?;
+
         actors.sort_unstable();
-        let twice =
+        let duplicate =
             actors.iter().zip(actors.iter().skip(1)).position(|(left, right)| left == right);
-        if let Some(index) = twice {
+        if let Some(index) = duplicate {
             return Err(ClockError::DuplicateActor { index: index + 1 });
         }
         Ok(Self { epoch, actors, succession: Succession::First })
@@ -145,6 +146,7 @@ impl<A: Ord> Roster<A> {
         };
         VectorClock::check_width(self.actors.len().saturating_add(1))?;
         let epoch = self.next_epoch()?;
+
         let mut actors = Vec::with_capacity(self.actors.len() + 1);
         actors.extend(self.actors.iter().take(slot).cloned());
         actors.push(actor);
@@ -165,7 +167,7 @@ impl<A: Ord> Roster<A> {
     /// [`ClockError::EpochMismatch`] for a cut of another epoch, [`ClockError::RosterMismatch`] for
     /// one of another roster of this epoch; [`ClockError::UnknownActor`];
     /// [`ClockError::StillMember`]; [`ClockError::MissingEvents`] if a remaining member is not
-    /// reported to know all; [`ClockError::EpochExhausted`].
+    /// reported to have seen all events; [`ClockError::EpochExhausted`].
     ///
     /// ```
     /// use clocks::broadcast::Stability;
@@ -198,12 +200,14 @@ impl<A: Ord> Roster<A> {
         if self != cut.roster() {
             return Err(ClockError::RosterMismatch);
         }
+
         let slot = self.slot(actor).ok_or(ClockError::UnknownActor)?;
         let last = cut.last(slot).ok_or(ClockError::StillMember)?;
         let known = cut.clock().get(slot);
         if known < last {
             return Err(ClockError::MissingEvents { known, last });
         }
+
         let others = self.actors.iter().filter(|other| *other != actor);
         Ok(Self {
             epoch: self.next_epoch()?,
@@ -220,7 +224,7 @@ impl<A: Ord> Roster<A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`] if it is not of the epoch before, or there is none;
+    /// [`ClockError::EpochMismatch`] if the clock is not from the previous epoch, or there is none;
     /// [`ClockError::UnknownSlot`] if it has events beyond the width of that epoch;
     /// [`ClockError::MissingEvents`] and [`ClockError::BeyondLast`] if its entry for the dropped
     /// actor is not that actor's final count.
@@ -241,8 +245,10 @@ impl<A: Ord> Roster<A> {
         if own != other {
             return Err(ClockError::EpochMismatch { own, other });
         }
+
         let width = self.previous_width();
         check_events_within(clock, width)?;
+
         let counters = match &self.succession {
             Succession::First => return Err(ClockError::EpochMismatch { own, other }),
             Succession::Admitted { slot } => {
@@ -292,7 +298,7 @@ impl<A: Ord> Roster<A> {
     /// let after = before.retire(&"b", &stability.cut())?;
     ///
     /// let new = after.carry_forward(&a)?;
-    /// assert!(after.carry_forward(&old).is_err(), "it misses what b did");
+    /// assert!(after.carry_forward(&old).is_err(), "the clock lacks b's event");
     /// assert!(old < after.carry_back(&new)?, "but it can still be compared");
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
@@ -302,8 +308,10 @@ impl<A: Ord> Roster<A> {
         if own != other {
             return Err(ClockError::EpochMismatch { own, other });
         }
+
         let width = self.actors.len();
         check_events_within(clock, width)?;
+
         let entries = (0..width).map(|slot| clock.get(slot));
         let counters = match &self.succession {
             Succession::First => return Err(ClockError::EpochMismatch { own, other }),
@@ -320,7 +328,7 @@ impl<A: Ord> Roster<A> {
         VectorClock::from_vec(epoch, counters)
     }
 
-    /// The roster of these parts, if they are consistent: for decoding.
+    /// Validates and assembles a decoded roster.
     pub(crate) fn from_parts(
         epoch: u64,
         actors: Vec<A>,
@@ -332,6 +340,7 @@ impl<A: Ord> Roster<A> {
         if !actors.is_sorted_by(|left, right| left < right) {
             return Err(Defect::NotSorted);
         }
+
         let is_possible = match &succession {
             Succession::First => true,
             Succession::Admitted { slot } => epoch > 0 && *slot < actors.len(),
@@ -347,12 +356,13 @@ impl<A: Ord> Roster<A> {
         Ok(Self { epoch, actors, succession })
     }
 
-    /// Rejects a roster that this one does not follow: undoing the change must give its actors.
+    /// Checks that this roster is the successor of `before`, by undoing the membership change.
     pub(crate) fn check_follows(&self, before: &Self) -> Result<(), ClockError> {
         let (own, other) = (before.epoch, self.previous_epoch());
         if own != other {
             return Err(ClockError::EpochMismatch { own, other });
         }
+
         let actors = self.actors.iter();
         let is_next = match &self.succession {
             Succession::First => false,
@@ -369,7 +379,7 @@ impl<A: Ord> Roster<A> {
         if is_next { Ok(()) } else { Err(ClockError::RosterMismatch) }
     }
 
-    /// The number of smaller actors: the slot that it has, or had, or would have.
+    /// The number of smaller actors, which is the slot that `actor` has or would have.
     fn rank(&self, actor: &A) -> usize {
         let (Ok(slot) | Err(slot)) = self.actors.binary_search(actor);
         slot
@@ -391,8 +401,8 @@ impl<A: Ord> Roster<A> {
         A: Borrow<Q>,
         Q: Ord + ?Sized,
     {
-        let place = self.actors.binary_search_by(|own| own.borrow().cmp(actor));
-        place.ok()
+        let position = self.actors.binary_search_by(|own| own.borrow().cmp(actor));
+        position.ok()
     }
 }
 
@@ -458,7 +468,7 @@ impl<A> Roster<A> {
         self.epoch.checked_add(1).ok_or(ClockError::EpochExhausted)
     }
 
-    /// The epoch that clocks are carried over from; its own if there is none.
+    /// The previous epoch, or the current one if the roster has no predecessor.
     fn previous_epoch(&self) -> u64 {
         match self.succession {
             Succession::First => self.epoch,
@@ -517,15 +527,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_more_actors_are_decoded_than_a_roster_may_have() {
+    fn from_parts_rejects_too_many_actors() {
         let decode = |count, succession| Roster::from_parts(1, (0..count).collect(), succession);
         let slots_max = VectorClock::SLOTS_MAX;
         assert!(decode(slots_max, Succession::First).is_ok());
-        let refused = decode(slots_max + 1, Succession::First);
-        assert_eq!(refused, Err(Defect::TooMany));
-        // The one that was dropped had a slot too.
+        let result = decode(slots_max + 1, Succession::First);
+        assert_eq!(result, Err(Defect::TooMany));
+
+        // Including the retired actor, the previous roster would have exceeded the limit.
         let (actor, last) = (usize::MAX, 0);
-        let refused = decode(slots_max, Succession::Retired { actor, last });
-        assert_eq!(refused, Err(Defect::NotCanonical));
+        let result = decode(slots_max, Succession::Retired { actor, last });
+        assert_eq!(result, Err(Defect::NotCanonical));
     }
 }

@@ -2,10 +2,18 @@
 //! [`VersionVector`](crate::VersionVector) instead.
 //!
 //! [`BloomClock`] and [`Truncated`] give up exact comparisons for a bounded size. [`MatrixClock`]
-//! also tracks what each member knows of the others.
+//! also tracks which events each member is known to have seen.
 
-pub use crate::bloom::{BloomClock, BloomOrder};
-pub use crate::matrix::MatrixClock;
+mod bloom;
+pub use bloom::{BloomClock, BloomOrder};
+
+mod matrix;
+pub use matrix::MatrixClock;
+
 #[cfg(feature = "tree-clock")]
-pub use crate::tree_clock::TreeClock;
-pub use crate::truncated::{Truncated, TruncatedOrder};
+mod tree_clock;
+#[cfg(feature = "tree-clock")]
+pub use tree_clock::TreeClock;
+
+mod truncated;
+pub use truncated::{Truncated, TruncatedOrder};

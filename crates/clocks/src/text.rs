@@ -18,7 +18,7 @@ use crate::{
     NamedClock, Roster, VectorClock, VersionVector,
 };
 
-/// A part of a text, with its position in the whole.
+/// A substring of the input, with its byte offset for error reports.
 #[derive(Clone, Copy)]
 struct Part<'a> {
     text: &'a str,
@@ -35,8 +35,8 @@ impl<'a> Part<'a> {
         ClockError::Malformed { offset, defect }
     }
 
-    /// The bytes from `start` to `end`, without the spaces around them.
-    fn cut(self, start: usize, end: usize) -> Self {
+    /// The substring `start..end`, with surrounding whitespace trimmed.
+    fn substring(self, start: usize, end: usize) -> Self {
         let text = self.text.get(start..end).unwrap_or_default();
         let trimmed = text.trim_start();
         Self {
@@ -47,19 +47,19 @@ impl<'a> Part<'a> {
 
     /// The text between two brackets.
     fn within(self, open: char, close: char) -> Result<Self, ClockError> {
-        let part = self.cut(0, self.text.len());
+        let part = self.substring(0, self.text.len());
         let inner = part.text.strip_prefix(open).ok_or(part.error(Defect::NotPrinted))?;
-        let end = part.cut(part.text.len(), part.text.len());
+        let end = part.substring(part.text.len(), part.text.len());
         let inner = inner.strip_suffix(close).ok_or(end.error(Defect::Ended))?;
-        Ok(part.cut(open.len_utf8(), open.len_utf8() + inner.len()))
+        Ok(part.substring(open.len_utf8(), open.len_utf8() + inner.len()))
     }
 
     /// The parts before and after the last `separator`.
-    fn halves(self, separator: char) -> Result<(Self, Self), ClockError> {
+    fn split_last(self, separator: char) -> Result<(Self, Self), ClockError> {
         let at = self.text.rfind(separator);
         let at = at.ok_or(self.error(Defect::NotPrinted))?;
         let after = at + separator.len_utf8();
-        Ok((self.cut(0, at), self.cut(after, self.text.len())))
+        Ok((self.substring(0, at), self.substring(after, self.text.len())))
     }
 
     fn number(self) -> Result<u64, ClockError> {
@@ -75,16 +75,17 @@ impl<'a> Part<'a> {
         if list.text.is_empty() {
             return Ok(Vec::new());
         }
+
         let mut start = 0;
         let counters = list.text.split(',').map(|piece| {
-            let counter = list.cut(start, start + piece.len());
+            let counter = list.substring(start, start + piece.len());
             start += piece.len() + 1;
             counter.number()
         });
         counters.collect()
     }
 
-    /// `[1, 0, 4]` in `epoch_default`, or `epoch 3: [1, 0, 4]`.
+    /// Parses `epoch 3: [1, 0, 4]`, or `[1, 0, 4]` with `epoch_default` as the epoch.
     fn clock(self, epoch_default: u64) -> Result<VectorClock, ClockError> {
         let has_epoch = self.text.trim_start().starts_with("epoch ");
         let (epoch, list) = if has_epoch { self.epoch()? } else { (epoch_default, self) };
@@ -92,7 +93,7 @@ impl<'a> Part<'a> {
     }
 
     fn dot<A: FromStr>(self) -> Result<Dot<A>, ClockError> {
-        let (actor, counter) = self.halves(':')?;
+        let (actor, counter) = self.split_last(':')?;
         let zero = counter.error(Defect::ZeroCounter);
         Dot::new(actor.name(Form::Counter)?, counter.number()?).ok_or(zero)
     }
@@ -100,7 +101,7 @@ impl<'a> Part<'a> {
     fn vector<A: FromStr + Ord + Clone>(self) -> Result<VersionVector<A>, ClockError> {
         let entries = self.within('{', '}')?.items(Form::Counter);
         let pairs = entries.map(|entry| {
-            let (actor, counter) = entry.halves(':')?;
+            let (actor, counter) = entry.split_last(':')?;
             Ok((actor.name(Form::Counter)?, counter.number()?))
         });
         VersionVector::from_pairs(pairs.collect::<Result<Vec<_>, ClockError>>()?)
@@ -111,8 +112,8 @@ impl<'a> Part<'a> {
         let is_epoch = self.text.trim_start().starts_with("epoch ");
         let colon = self.text.find(':').filter(|_| is_epoch);
         let colon = colon.ok_or(self.error(Defect::NotPrinted))?;
-        let head = self.cut(0, colon);
-        let epoch = head.cut("epoch ".len(), head.text.len()).number()?;
+        let head = self.substring(0, colon);
+        let epoch = head.substring("epoch ".len(), head.text.len()).number()?;
         let text = self.text.get(colon + 1..).unwrap_or_default();
         let offset = self.offset + colon + 1;
         Ok((epoch, Self { text, offset }))
@@ -126,15 +127,15 @@ impl<'a> Part<'a> {
 ///
 /// let stamp = HlcStamp::new(1_020, 1)?;
 /// assert_eq!(stamp.to_string().parse(), Ok(stamp));
-/// let refused = ClockError::Malformed { offset: 5, defect: Defect::TooLarge };
-/// assert_eq!("1020+65536".parse::<HlcStamp>(), Err(refused));
+/// let error = ClockError::Malformed { offset: 5, defect: Defect::TooLarge };
+/// assert_eq!("1020+65536".parse::<HlcStamp>(), Err(error));
 /// # Ok::<(), ClockError>(())
 /// ```
 impl FromStr for HlcStamp {
     type Err = ClockError;
 
     fn from_str(text: &str) -> Result<Self, ClockError> {
-        let (physical_ms, logical) = Part::whole(text).halves('+')?;
+        let (physical_ms, logical) = Part::whole(text).split_last('+')?;
         let count = u16::try_from(logical.number()?);
         let count = count.map_err(|_| logical.error(Defect::TooLarge))?;
         Self::new(physical_ms.number()?, count).map_err(|_| physical_ms.error(Defect::TooLarge))
@@ -168,7 +169,7 @@ impl<A: FromStr> FromStr for LamportStamp<A> {
     fn from_str(text: &str) -> Result<Self, ClockError> {
         let whole = Part::whole(text);
         let at = text.find('@').ok_or(whole.error(Defect::NotPrinted))?;
-        let (time, actor) = (whole.cut(0, at), whole.cut(at + 1, text.len()));
+        let (time, actor) = (whole.substring(0, at), whole.substring(at + 1, text.len()));
         Ok(Self::new(time.number()?, actor.name(Form::Alone)?))
     }
 }
@@ -180,8 +181,8 @@ impl<A: FromStr> FromStr for LamportStamp<A> {
 ///
 /// let dot: Dot<String> = "10.0.0.1:2379:3".parse()?;
 /// assert_eq!((dot.actor.as_str(), dot.number()), ("10.0.0.1:2379", 3));
-/// let refused = ClockError::Malformed { offset: 2, defect: Defect::ZeroCounter };
-/// assert_eq!("a:0".parse::<Dot<String>>(), Err(refused));
+/// let error = ClockError::Malformed { offset: 2, defect: Defect::ZeroCounter };
+/// assert_eq!("a:0".parse::<Dot<String>>(), Err(error));
 /// # Ok::<(), ClockError>(())
 /// ```
 impl<A: FromStr> FromStr for Dot<A> {
@@ -205,7 +206,7 @@ impl<I: FromStr> FromStr for Actor<I> {
     type Err = ClockError;
 
     fn from_str(text: &str) -> Result<Self, ClockError> {
-        let (id, incarnation) = Part::whole(text).halves('#')?;
+        let (id, incarnation) = Part::whole(text).split_last('#')?;
         let (id, incarnation) = (id.name(Form::Alone)?, incarnation.number()?);
         Ok(Self { id, incarnation })
     }
@@ -221,7 +222,7 @@ impl<I: FromStr> FromStr for Actor<I> {
 ///
 /// # Errors
 ///
-/// [`ClockError::Malformed`], and [`ClockError::DuplicateActor`] for an actor that comes twice.
+/// [`ClockError::Malformed`], and [`ClockError::DuplicateActor`] for a repeated actor.
 ///
 /// ```
 /// use clocks::{ClockError, Defect, VersionVector};
@@ -229,8 +230,8 @@ impl<I: FromStr> FromStr for Actor<I> {
 /// let vector: VersionVector<String> = "{bob:2, alice:1}".parse()?;
 /// assert_eq!(vector.to_string(), "{alice:1, bob:2}");
 /// assert_eq!(r#"{"alice":1,"bob":2}"#.parse(), Ok(vector));
-/// let refused = ClockError::Malformed { offset: 6, defect: Defect::MissingComma };
-/// assert_eq!("{bob:2; alice:1}".parse::<VersionVector<String>>(), Err(refused));
+/// let error = ClockError::Malformed { offset: 6, defect: Defect::MissingComma };
+/// assert_eq!("{bob:2; alice:1}".parse::<VersionVector<String>>(), Err(error));
 /// # Ok::<(), ClockError>(())
 /// ```
 impl<A: FromStr + Ord + Clone> FromStr for VersionVector<A> {
@@ -261,7 +262,7 @@ impl<A: FromStr + Ord + Clone> FromStr for NamedClock<A> {
 
 /// Parses the `Display` format: `epoch 4: a, b`, the actors in any order.
 ///
-/// The text does not say which roster this one followed, so it is read as a first one, as by
+/// The text does not record the last membership change, so the result has no predecessor, as with
 /// [`Roster::new`].
 ///
 /// **Separate bare names by a comma and a space.** A bare name may contain a comma, as
@@ -285,7 +286,7 @@ impl<A: FromStr + Ord + Clone> FromStr for Roster<A> {
     fn from_str(text: &str) -> Result<Self, ClockError> {
         let (epoch, actors) = Part::whole(text).epoch()?;
         let actors = actors.items(Form::Member).enumerate().map(|(index, actor)| {
-            // The empty name sorts first. Anywhere else it is a surplus comma.
+            // An empty name sorts first. Anywhere else, it indicates a stray comma.
             if index > 0 && actor.text.is_empty() {
                 return Err(actor.error(Defect::NotPrinted));
             }
@@ -320,7 +321,7 @@ impl<A> Roster<A> {
     }
 }
 
-/// As `{:#}` prints it, `epoch 3: [1, 0, 4]`, or as `{}` prints it, `[1, 0, 4]`.
+/// Parses either `Display` format: `epoch 3: [1, 0, 4]` (`{:#}`) or `[1, 0, 4]` (`{}`).
 ///
 /// Text without an epoch is read in epoch 0. [`Roster::parse_clock`] reads it in the epoch of a
 /// roster.
@@ -355,8 +356,8 @@ impl FromStr for VectorClock {
 /// use clocks::{ArrayClock, ClockError};
 ///
 /// assert_eq!("[1, 4]".parse(), Ok(ArrayClock::from_counters([1, 4])));
-/// let refused = ClockError::WidthMismatch { own: 3, other: 2 };
-/// assert_eq!("[1, 4]".parse::<ArrayClock<3>>(), Err(refused));
+/// let error = ClockError::WidthMismatch { own: 3, other: 2 };
+/// assert_eq!("[1, 4]".parse::<ArrayClock<3>>(), Err(error));
 /// ```
 impl<const N: usize> FromStr for ArrayClock<N> {
     type Err = ClockError;

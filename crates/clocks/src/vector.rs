@@ -474,7 +474,7 @@ impl VectorClock {
         self.epoch
     }
 
-    /// Whether it contains no event. O(slots).
+    /// Whether the clock contains no event. O(slots).
     ///
     /// ```
     /// assert!(clocks::VectorClock::new(5)?.is_empty());
@@ -485,12 +485,12 @@ impl VectorClock {
         self.counters.iter().all(|&counter| counter == 0)
     }
 
-    /// A clock before any event, of a width that is known to be allowed.
+    /// Creates a zero clock. The caller must have validated `slots`.
     pub(crate) fn zeros(epoch: u64, slots: usize) -> Self {
         Self { epoch, counters: Counters::zeros(slots) }
     }
 
-    /// As [`from_counters`](Self::from_counters), under an epoch.
+    /// Like [`from_counters`](Self::from_counters), with an epoch.
     pub(crate) fn from_vec(epoch: u64, counters: Vec<u64>) -> Result<Self, ClockError> {
         Ok(Self::from_counters(&counters)?.with_epoch(epoch))
     }
@@ -542,7 +542,7 @@ impl VectorClock {
     }
 }
 
-/// Every slot with its counter, as [`VectorClock::iter`] gives them.
+/// Iterates over every slot with its counter, like [`VectorClock::iter`].
 ///
 /// ```
 /// let clock = clocks::VectorClock::from_counters(&[4, 2])?;
@@ -608,7 +608,7 @@ impl PartialOrd for VectorClock {
     }
 }
 
-/// The counters in slot order, such as `VectorClock[1, 0, 4]`, and an epoch above 0.
+/// The counters in slot order, such as `VectorClock[1, 0, 4]`. A non-zero epoch is included.
 impl fmt::Debug for VectorClock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("VectorClock")?;

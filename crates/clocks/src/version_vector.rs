@@ -111,7 +111,7 @@ impl<A> VersionVector<A> {
         self.entries.as_slice().len()
     }
 
-    /// Whether it contains no event. O(1).
+    /// Whether the vector contains no event. O(1).
     ///
     /// ```
     /// assert!(clocks::VersionVector::from_pairs([("a", 0)])?.is_empty());
@@ -131,7 +131,7 @@ impl<A: Ord + Clone> VersionVector<A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::DuplicateActor`] if two pairs have the same actor, also with a counter of 0.
+    /// [`ClockError::DuplicateActor`] if two pairs have the same actor, even with a counter of 0.
     ///
     /// ```
     /// use clocks::{ClockError, VersionVector};
@@ -145,11 +145,12 @@ impl<A: Ord + Clone> VersionVector<A> {
     pub fn from_pairs(pairs: impl IntoIterator<Item = (A, u64)>) -> Result<Self, ClockError> {
         let mut pairs: Vec<(A, u64)> = pairs.into_iter().collect();
         pairs.sort_unstable_by(|left, right| left.0.cmp(&right.0));
-        let twice =
+        let duplicate =
             pairs.iter().zip(pairs.iter().skip(1)).position(|(left, right)| left.0 == right.0);
-        if let Some(index) = twice {
+        if let Some(index) = duplicate {
             return Err(ClockError::DuplicateActor { index: index + 1 });
         }
+
         let dots = pairs.into_iter();
         let dots: Vec<Dot<A>> =
             dots.filter_map(|(actor, counter)| Dot::new(actor, counter)).collect();
@@ -302,10 +303,10 @@ impl<A: Ord + Clone> VersionVector<A> {
     /// use clocks::{ClockError, VersionVector};
     ///
     /// let mut vector = VersionVector::from_pairs([("a", 3), ("b", 1)])?;
-    /// let stranger = VersionVector::from_pairs([("x", 1), ("y", 1)])?;
-    /// let refused = vector.merge_within(&stranger, 3);
-    /// assert_eq!(refused, Err(ClockError::TooManyActors { actors: 4, actors_max: 3 }));
-    /// assert_eq!(vector.merge_within(&stranger, 4), Ok(true));
+    /// let remote = VersionVector::from_pairs([("x", 1), ("y", 1)])?;
+    /// let result = vector.merge_within(&remote, 3);
+    /// assert_eq!(result, Err(ClockError::TooManyActors { actors: 4, actors_max: 3 }));
+    /// assert_eq!(vector.merge_within(&remote, 4), Ok(true));
     /// # Ok::<(), ClockError>(())
     /// ```
     pub fn merge_within(&mut self, other: &Self, actors_max: usize) -> Result<bool, ClockError> {
@@ -378,7 +379,7 @@ impl<A: Ord + Clone> VersionVector<A> {
             while base.next_if(|(other, _)| *other < actor).is_some() {}
             let after = base.next_if(|(other, _)| *other == actor);
             let after = after.map_or(0, |(_, counter)| counter);
-            // The actor is cloned only for a span that there is.
+            // Clone the actor only if the span is not empty.
             Span::new((), after, last).map(|span| span.map(|()| actor.clone()))
         });
         Delta::new(spans.collect())
@@ -407,17 +408,19 @@ impl<A: Ord + Clone> VersionVector<A> {
         for span in delta.spans() {
             span.check_follows(self.get(&span.actor))?;
         }
+
+        // New actors are merged in one pass, because each separate insert would be O(entries).
         let mut has_changed = false;
-        let mut newcomers = Self::new();
+        let mut new_actors = Self::new();
         for span in delta.spans() {
             let last = Dot { actor: &span.actor, counter: span.last_nonzero() };
             if self.get(&span.actor) == 0 {
-                newcomers.entries.push(last.map(A::clone));
+                new_actors.entries.push(last.map(A::clone));
             } else if self.get(&span.actor) < span.last() {
                 has_changed |= self.witness(last.map(A::clone));
             }
         }
-        Ok(self.merge(&newcomers) || has_changed)
+        Ok(self.merge(&new_actors) || has_changed)
     }
 
     /// Compares this vector with `other`. O(entries of both), less for most concurrent vectors.
@@ -509,10 +512,7 @@ impl<A: Ord + Clone> VersionVector<A> {
             entries.push(dot);
         }
         let vector = Self { entries };
-        debug_assert!(
-            vector.iter().is_sorted_by(|a, b| a.0 < b.0),
-            "entries are in the order of their actors"
-        );
+        debug_assert!(vector.iter().is_sorted_by(|a, b| a.0 < b.0), "entries are sorted by actor");
         vector
     }
 }

@@ -13,7 +13,7 @@ use quickcheck::{Arbitrary, Gen};
 const ACTORS: usize = 3;
 const COUNTER_MAX: u64 = 3;
 
-/// The definition: a map from actor to counter, in which an absent actor has zero.
+/// The reference model: a map from actor to counter, where a missing actor counts as zero.
 type Map = BTreeMap<usize, u64>;
 
 fn map_of(counters: &[u64]) -> Map {
@@ -21,7 +21,7 @@ fn map_of(counters: &[u64]) -> Map {
     entries.filter(|&(_, counter)| counter > 0).collect()
 }
 
-fn by_actor(a: &Map, b: &Map, choose: fn(u64, u64) -> u64) -> Map {
+fn pointwise(a: &Map, b: &Map, choose: fn(u64, u64) -> u64) -> Map {
     let actors = a.keys().chain(b.keys()).copied();
     let chosen = actors.map(|actor| {
         let of = |map: &Map| map.get(&actor).copied().unwrap_or(0);
@@ -31,11 +31,11 @@ fn by_actor(a: &Map, b: &Map, choose: fn(u64, u64) -> u64) -> Map {
 }
 
 fn join(a: &Map, b: &Map) -> Map {
-    by_actor(a, b, u64::max)
+    pointwise(a, b, u64::max)
 }
 
 fn meet(a: &Map, b: &Map) -> Map {
-    by_actor(a, b, u64::min)
+    pointwise(a, b, u64::min)
 }
 
 fn at_most(a: &Map, b: &Map) -> bool {
@@ -51,7 +51,7 @@ fn order(a: &Map, b: &Map) -> Causality {
     }
 }
 
-/// All clocks of three actors with counters from 0 to 3: 64.
+/// All 64 clocks of three actors with counters from 0 to 3.
 fn every_small_clock() -> Vec<[u64; ACTORS]> {
     let counters = 0..=COUNTER_MAX;
     let mut clocks = Vec::new();
@@ -69,66 +69,80 @@ fn map_of_sparse<A>(vector: &VersionVector<A>, slot: fn(&A) -> usize) -> Map {
 }
 
 #[test]
-fn every_pair_of_small_clocks_joins_meets_and_compares_as_defined() {
+fn all_small_clock_pairs_match_model() {
     let clocks = every_small_clock();
     assert_eq!(clocks.len(), 64);
     for a in &clocks {
         for b in &clocks {
             let (map_a, map_b) = (map_of(a), map_of(b));
-            let (joined, met) = (join(&map_a, &map_b), meet(&map_a, &map_b));
+            let (joined, minimum) = (join(&map_a, &map_b), meet(&map_a, &map_b));
             let expected = order(&map_a, &map_b);
-            dense_agrees(a, b, &joined, &met, expected);
-            sparse_agrees(&map_a, &map_b, &joined, &met, expected);
-            array_agrees(*a, *b, &joined, &met, expected);
+            dense_agrees(a, b, &joined, &minimum, expected);
+            sparse_agrees(&map_a, &map_b, &joined, &minimum, expected);
+            array_agrees(*a, *b, &joined, &minimum, expected);
         }
     }
 }
 
-fn dense_agrees(a: &[u64], b: &[u64], joined: &Map, met: &Map, expected: Causality) {
+fn dense_agrees(a: &[u64], b: &[u64], joined: &Map, minimum: &Map, expected: Causality) {
     let dense = |counters| VectorClock::from_counters(counters).unwrap();
     let (a, b) = (dense(a), dense(b));
+
     let mut merged = a.clone();
     assert_eq!(merged.merge(&b), Ok(merged != a), "{a} merge {b}");
     assert_eq!(map_of(merged.as_slice()), *joined, "{a} merge {b}");
+
     let mut out = VectorClock::default();
     out.join_into(&a, &b).unwrap();
     assert_eq!(map_of(out.as_slice()), *joined, "{a} join {b}");
+
     let mut lowered = a.clone();
     assert_eq!(lowered.meet(&b), Ok(lowered != a), "{a} meet {b}");
-    assert_eq!(map_of(lowered.as_slice()), *met, "{a} meet {b}");
+    assert_eq!(map_of(lowered.as_slice()), *minimum, "{a} meet {b}");
+
     assert_eq!(a.compare(&b), Ok(expected), "{a} compare {b}");
     assert_eq!(a.partial_cmp(&b), expected.ordering(), "{a} compare {b}");
     assert_eq!(a == b, expected == Causality::Equal, "{a} == {b}");
 }
 
-fn array_agrees(a: [u64; ACTORS], b: [u64; ACTORS], joined: &Map, met: &Map, expected: Causality) {
+fn array_agrees(
+    a: [u64; ACTORS],
+    b: [u64; ACTORS],
+    joined: &Map,
+    minimum: &Map,
+    expected: Causality,
+) {
     let (a, b) = (ArrayClock::from_counters(a), ArrayClock::from_counters(b));
+
     let mut merged = a;
     assert_eq!(merged.merge(&b), merged != a, "{a:?} merge {b:?}");
     assert_eq!(map_of(merged.as_slice()), *joined, "{a:?} merge {b:?}");
+
     let mut out = ArrayClock::new();
     out.join_into(&a, &b);
     assert_eq!(out, merged, "{a:?} join {b:?}");
+
     let mut lowered = a;
     assert_eq!(lowered.meet(&b), lowered != a, "{a:?} meet {b:?}");
-    assert_eq!(map_of(lowered.as_slice()), *met, "{a:?} meet {b:?}");
+    assert_eq!(map_of(lowered.as_slice()), *minimum, "{a:?} meet {b:?}");
+
     assert_eq!(a.compare(&b), expected, "{a:?} compare {b:?}");
     assert_eq!(a.partial_cmp(&b), expected.ordering(), "{a:?} {b:?}");
 }
 
-/// Once with actors that are copied, and once with such as are moved.
-fn sparse_agrees(a: &Map, b: &Map, joined: &Map, met: &Map, expected: Causality) {
-    vectors_agree(a, b, joined, met, expected, |slot| slot, |&actor| actor);
+/// Checks integer actors, which a merge copies, and string actors, which it moves.
+fn sparse_agrees(a: &Map, b: &Map, joined: &Map, minimum: &Map, expected: Causality) {
+    vectors_agree(a, b, joined, minimum, expected, |slot| slot, |&actor| actor);
     let name = |slot| format!("{slot:04}");
     let slot = |name: &String| name.parse().unwrap();
-    vectors_agree(a, b, joined, met, expected, name, slot);
+    vectors_agree(a, b, joined, minimum, expected, name, slot);
 }
 
 fn vectors_agree<A: Ord + Clone + Display + Debug>(
     a: &Map,
     b: &Map,
     joined: &Map,
-    met: &Map,
+    minimum: &Map,
     expected: Causality,
     name: fn(usize) -> A,
     slot: fn(&A) -> usize,
@@ -138,24 +152,29 @@ fn vectors_agree<A: Ord + Clone + Display + Debug>(
         VersionVector::from_pairs(pairs).unwrap()
     };
     let (a, b) = (sparse(a), sparse(b));
+
     let mut merged = a.clone();
     assert_eq!(merged.merge(&b), merged != a, "{a} merge {b}");
     assert_eq!(map_of_sparse(&merged, slot), *joined, "{a} merge {b}");
+
     let mut out = b.clone();
     out.join_into(&a, &b);
     assert_eq!(out, merged, "{a} join {b}");
+
     let mut lowered = a.clone();
     assert_eq!(lowered.meet(&b), lowered != a, "{a} meet {b}");
-    assert_eq!(map_of_sparse(&lowered, slot), *met, "{a} meet {b}");
+    assert_eq!(map_of_sparse(&lowered, slot), *minimum, "{a} meet {b}");
+
     assert_eq!(a.compare(&b), expected, "{a} compare {b}");
     assert_eq!(a.partial_cmp(&b), expected.ordering(), "{a} compare {b}");
     assert_eq!(a == b, expected == Causality::Equal, "{a} == {b}");
+
     let mut caught_up = b.clone();
     assert_eq!(caught_up.apply(&a.diff(&b)), Ok(merged != b), "{a} diff {b}");
     assert_eq!(caught_up, merged, "{a} diff {b}");
 }
 
-/// A map of up to `length` of `actors` actors, with the extremes of a counter among its counters.
+/// A random map with up to `length` entries from `0..actors`, including extreme counters.
 fn any_map(g: &mut Gen, length: usize, actors: usize) -> Map {
     let entries = (0..usize::arbitrary(g) % (length + 1)).map(|_| {
         let counter = *g.choose(&[1, 2, 3, u64::MAX / 2 + 1, u64::MAX]).unwrap();
@@ -165,7 +184,7 @@ fn any_map(g: &mut Gen, length: usize, actors: usize) -> Map {
 }
 
 #[test]
-fn clocks_of_any_size_and_overlap_agree_with_the_map() {
+fn random_clocks_match_model() {
     for seed in 0..3_000 {
         let g = &mut Gen::from_size_and_seed(100, seed);
         // From all keys in common to almost none, from equal sizes to very different ones.
@@ -174,9 +193,11 @@ fn clocks_of_any_size_and_overlap_agree_with_the_map() {
             *g.choose(&[(4, 4), (40, 40), (90, 3), (3, 90), (0, 9)]).unwrap();
         let (a, b) = (any_map(g, length_a, actors), any_map(g, length_b, actors));
         sparse_agrees(&a, &b, &join(&a, &b), &meet(&a, &b), order(&a, &b));
+
         // The same keys with other counters.
         let c: Map = a.keys().map(|&actor| (actor, 1 + u64::arbitrary(g) % 3)).collect();
         sparse_agrees(&a, &c, &join(&a, &c), &meet(&a, &c), order(&a, &c));
+
         if actors <= 60 {
             let dense = |map: &Map| -> Vec<u64> {
                 (0..actors).map(|slot| *map.get(&slot).unwrap_or(&0)).collect()

@@ -4,7 +4,7 @@ use clocks::wire::Wire;
 use clocks::{Causality, ClockError, Defect, VectorClock};
 use quickcheck::{Arbitrary, Gen};
 
-/// Any width up to 150, so that blocks, rests and cache lines all occur.
+/// A random clock of up to 150 slots, which covers whole and partial blocks and cache lines.
 fn clock(g: &mut Gen) -> VectorClock {
     let slots = usize::arbitrary(g) % 150;
     let counters: Vec<u64> =
@@ -30,7 +30,7 @@ fn compare(left: &VectorClock, right: &VectorClock) -> Causality {
 }
 
 #[test]
-fn every_answer_is_the_definition_at_every_two_widths() {
+fn operations_match_definition_across_widths() {
     for seed in 0..3_000 {
         let mut g = Gen::from_size_and_seed(20, seed);
         let any = if seed % 4 == 1 { narrow } else { clock };
@@ -42,16 +42,22 @@ fn every_answer_is_the_definition_at_every_two_widths() {
                 let _ = right.tick(seed as usize % right.slots());
             }
         }
+
         assert_eq!(left.compare(&right), Ok(compare(&left, &right)), "{left} {right}");
         assert_eq!(right.compare(&left), Ok(compare(&right, &left)));
+
         let expected = join(&left, &right);
         let (left, right) = (left.with_epoch(3), right.with_epoch(3));
         out.join_into(&left, &right).unwrap();
         assert_eq!((out.as_slice(), out.epoch()), (&expected[..], 3));
-        let mut met = left.clone();
-        let has_changed = met.meet(&right).unwrap();
-        assert!(met.iter().all(|(slot, met)| met == left.get(slot).min(right.get(slot))));
-        assert_eq!(has_changed, met.as_slice() != left.as_slice());
+
+        let mut lowered = left.clone();
+        let has_changed = lowered.meet(&right).unwrap();
+        assert!(
+            lowered.iter().all(|(slot, lowered)| lowered == left.get(slot).min(right.get(slot)))
+        );
+        assert_eq!(has_changed, lowered.as_slice() != left.as_slice());
+
         let mut merged = left.clone();
         match merged.merge(&right) {
             Ok(has_changed) => {
@@ -69,7 +75,7 @@ fn every_answer_is_the_definition_at_every_two_widths() {
     }
 }
 
-/// A clock of up to six slots, so that slots without news and ones without a gap are common.
+/// A random clock of up to six slots, so that unchanged slots and gapless deltas are common.
 fn narrow(g: &mut Gen) -> VectorClock {
     let slots = usize::arbitrary(g) % 7;
     let counters: Vec<u64> =
@@ -78,7 +84,7 @@ fn narrow(g: &mut Gen) -> VectorClock {
 }
 
 #[test]
-fn what_differs_applied_is_the_merge_at_every_two_widths() {
+fn applying_diff_equals_merge_across_widths() {
     for seed in 0..3_000 {
         let mut g = Gen::from_size_and_seed(20, seed);
         let (source, base) = if seed % 2 == 0 {
@@ -94,15 +100,16 @@ fn what_differs_applied_is_the_merge_at_every_two_widths() {
 }
 
 #[test]
-fn a_delta_is_refused_exactly_where_an_event_before_a_span_is_missing() {
+fn apply_rejects_only_gaps_and_unknown_slots() {
     let (mut applied_count, mut gap_count, mut unknown_count) = (0, 0, 0);
     for seed in 0..3_000 {
         let mut g = Gen::from_size_and_seed(20, seed);
         let (source, base, mut peer) = (narrow(&mut g), narrow(&mut g), narrow(&mut g));
         let before = peer.clone();
         let slots = peer.slots();
-        let mut news = (0..source.slots()).filter(|&slot| source.get(slot) > base.get(slot));
-        let refused = news.clone().find_map(|slot| {
+
+        let mut changed = (0..source.slots()).filter(|&slot| source.get(slot) > base.get(slot));
+        let expected_error = changed.clone().find_map(|slot| {
             let (after, known) = (base.get(slot), before.get(slot));
             if slot >= slots {
                 Some(ClockError::UnknownSlot { slot, slots })
@@ -110,8 +117,9 @@ fn a_delta_is_refused_exactly_where_an_event_before_a_span_is_missing() {
                 (after > known).then_some(ClockError::DeltaGap { after, known })
             }
         });
+
         let result = peer.apply(&source.diff(&base).unwrap());
-        match refused {
+        match expected_error {
             None => {
                 applied_count += 1;
                 let is_new = |slot: usize| source.get(slot) > base.get(slot);
@@ -119,7 +127,7 @@ fn a_delta_is_refused_exactly_where_an_event_before_a_span_is_missing() {
                     let learned = if is_new(slot) { source.get(slot) } else { 0 };
                     assert_eq!(counter, before.get(slot).max(learned), "{source} {base}");
                 }
-                assert_eq!(result, Ok(news.any(|slot| source.get(slot) > before.get(slot))));
+                assert_eq!(result, Ok(changed.any(|slot| source.get(slot) > before.get(slot))));
             }
             Some(error) => {
                 let is_gap = matches!(error, ClockError::DeltaGap { .. });
@@ -130,12 +138,13 @@ fn a_delta_is_refused_exactly_where_an_event_before_a_span_is_missing() {
             }
         }
     }
+
     let counts = [applied_count, gap_count, unknown_count];
     assert!(counts.iter().all(|&count| count > 100), "{counts:?}");
 }
 
 #[test]
-fn clocks_of_two_epochs_are_not_merged_however_few_their_slots() {
+fn merge_rejects_other_epoch_at_any_width() {
     for slots in 0..20 {
         let mut own = VectorClock::from_counters(&vec![1; slots]).unwrap();
         let other = VectorClock::from_counters(&vec![2; slots]).unwrap();
@@ -146,7 +155,7 @@ fn clocks_of_two_epochs_are_not_merged_however_few_their_slots() {
 }
 
 #[test]
-fn a_refused_join_leaves_the_target_as_it_was() {
+fn rejected_join_into_leaves_target_unchanged() {
     let left = VectorClock::from_counters(&[3, 1]).unwrap();
     let right = VectorClock::from_counters(&[2, 5]).unwrap().with_epoch(1);
     let mut out = VectorClock::from_counters(&[7, 7]).unwrap();
@@ -156,7 +165,7 @@ fn a_refused_join_leaves_the_target_as_it_was() {
 }
 
 #[test]
-fn the_compact_form_keeps_epoch_width_and_every_counter() {
+fn wire_format_round_trips() {
     for seed in 0..500 {
         let mut g = Gen::from_size_and_seed(20, seed);
         let clock = clock(&mut g).with_epoch(*g.choose(&[0, 1, u64::MAX]).unwrap());
@@ -171,7 +180,7 @@ fn the_compact_form_keeps_epoch_width_and_every_counter() {
 }
 
 #[test]
-fn a_compact_form_that_is_not_canonical_is_refused() {
+fn malformed_encoding_is_rejected() {
     let malformed = |offset, defect| Err(ClockError::Malformed { offset, defect });
     for (bytes, expected) in [
         (&[0, 1][..], malformed(1, Defect::TooMany)),
@@ -182,6 +191,7 @@ fn a_compact_form_that_is_not_canonical_is_refused() {
     ] {
         assert_eq!(VectorClock::from_bytes(bytes), expected, "{bytes:?}");
     }
+
     let slots = VectorClock::SLOTS_MAX + 1;
     let mut wide = vec![0, 0x81, 0x80, 4];
     wide.resize(wide.len() + slots, 1);
@@ -191,9 +201,9 @@ fn a_compact_form_that_is_not_canonical_is_refused() {
     assert_eq!(VectorClock::from_bytes(&wide).unwrap().slots(), VectorClock::SLOTS_MAX);
 }
 
-// The reader takes 1, 2 and 3 bytes by a shorter way than the rest: both reject and read alike.
+// The reader has fast paths for 1 to 3 bytes, which must behave like the general path.
 #[test]
-fn every_short_number_is_read_as_it_was_written_and_refused_if_overlong_or_cut() {
+fn leb128_round_trips_and_rejects_malformed() {
     use clocks::wire::{Reader, write_u64};
     let edges = (0..64).flat_map(|bit| [(1_u64 << bit) - 1, 1 << bit, (1 << bit) + 1]);
     for number in edges.chain(0..40_000).chain([u64::MAX]) {
@@ -205,11 +215,13 @@ fn every_short_number_is_read_as_it_was_written_and_refused_if_overlong_or_cut()
             let mut input = Reader::new(&longer);
             assert_eq!((input.u64(), input.left()), (Ok(number), surplus));
         }
+
         let (last, front) = bytes.split_last().unwrap();
-        let cut = Reader::new(front).u64();
+        let truncated = Reader::new(front).u64();
         let offset = front.len();
         let ended = ClockError::Malformed { offset, defect: Defect::Ended };
-        assert_eq!(cut, Err(ended), "{number}");
+        assert_eq!(truncated, Err(ended), "{number}");
+
         let mut overlong = front.to_vec();
         overlong.extend([last | 0x80, 0, 0, 0]);
         let offset = front.len() + 1;
@@ -223,7 +235,7 @@ fn every_short_number_is_read_as_it_was_written_and_refused_if_overlong_or_cut()
 }
 
 #[test]
-fn counters_are_written_alike_whether_all_fit_a_byte_or_not() {
+fn single_byte_fast_path_matches_leb128() {
     use clocks::wire::write_u64;
     for greatest in [0, 1, 0x7f, 0x80, 0x3fff, 0x4000, u64::MAX] {
         for slots in [1, 8, 40] {
@@ -233,6 +245,7 @@ fn counters_are_written_alike_whether_all_fit_a_byte_or_not() {
             for &counter in &counters {
                 write_u64(counter, &mut bytes);
             }
+
             let clock = VectorClock::from_counters(&counters).unwrap();
             assert_eq!(clock.to_bytes(), bytes);
             assert_eq!(VectorClock::from_bytes(&bytes), Ok(clock));

@@ -12,7 +12,7 @@ use quickcheck::{Arbitrary, Gen};
 
 const WIDTH: usize = 5;
 
-/// A clock of `WIDTH` slots with counters small enough that all four answers are common.
+/// A clock of `WIDTH` slots, with counters small enough that all four causal orders are common.
 #[derive(Clone, Debug)]
 struct Small(VectorClock);
 
@@ -35,8 +35,7 @@ impl Arbitrary for Small {
     }
 }
 
-/// A clock of any width up to 80 slots, with zeros and the extremes of a counter among its
-/// counters.
+/// A clock of up to 80 slots, whose counters include zeros and extreme values.
 #[derive(Clone, Debug)]
 struct Any(VectorClock);
 
@@ -57,9 +56,9 @@ fn join(a: &VectorClock, b: &VectorClock) -> VectorClock {
 }
 
 fn meet(a: &VectorClock, b: &VectorClock) -> VectorClock {
-    let mut met = a.clone();
-    met.meet(b).unwrap();
-    met
+    let mut lowered = a.clone();
+    lowered.meet(b).unwrap();
+    lowered
 }
 
 fn hash(clock: &VectorClock) -> u64 {
@@ -68,7 +67,7 @@ fn hash(clock: &VectorClock) -> u64 {
 
 type Model = BTreeMap<usize, u64>;
 
-/// What the clock says, without the zeros and the width.
+/// The non-zero entries of a clock.
 fn model(clock: &VectorClock) -> Model {
     clock.iter().filter(|&(_, counter)| counter > 0).collect()
 }
@@ -118,16 +117,16 @@ laws! {
         is_bound == (join(&a.0, &b.0) <= bound.0)
     }
 
-    fn the_order_is_that_of_the_semilattice(a: Small, b: Small) -> bool {
+    fn order_matches_semilattice(a: Small, b: Small) -> bool {
         (a.0 <= b.0) == (join(&a.0, &b.0) == b.0)
     }
 
-    fn the_clock_without_events_is_the_identity_of_merge(a: Any) -> bool {
+    fn empty_clock_is_merge_identity(a: Any) -> bool {
         let bottom = VectorClock::default();
         join(&a.0, &bottom) == a.0 && bottom <= a.0
     }
 
-    fn merge_says_whether_it_changed_anything(a: Small, b: Small) -> bool {
+    fn merge_returns_whether_clock_changed(a: Small, b: Small) -> bool {
         let mut merged = a.0.clone();
         let changed = merged.merge(&b.0).unwrap();
         changed == (merged != a.0)
@@ -160,29 +159,29 @@ laws! {
         is_bound == (bound.0 <= meet(&a.0, &b.0))
     }
 
-    fn the_order_is_reflexive(a: Any) -> bool {
+    fn order_is_reflexive(a: Any) -> bool {
         a.0 <= a.0 && a.0.compare(&a.0) == Ok(Causality::Equal)
     }
 
-    fn the_order_is_antisymmetric(a: Small, b: Small) -> bool {
+    fn order_is_antisymmetric(a: Small, b: Small) -> bool {
         !(a.0 <= b.0 && b.0 <= a.0) || a.0 == b.0
     }
 
-    fn the_order_is_transitive(a: Small, b: Small, c: Small) -> bool {
-        // The join makes the premise common: b is above a, and c above b.
+    fn order_is_transitive(a: Small, b: Small, c: Small) -> bool {
+        // Use joins so that the premise `a <= b <= c` always holds.
         let (b, c) = (join(&a.0, &b.0), join(&join(&a.0, &b.0), &c.0));
         a.0 <= b && b <= c && a.0 <= c
     }
 
-    fn happened_before_is_transitive_for_unrelated_clocks(a: Small, b: Small, c: Small) -> bool {
+    fn happened_before_is_transitive(a: Small, b: Small, c: Small) -> bool {
         !(a.0 < b.0 && b.0 < c.0) || a.0 < c.0
     }
 
-    fn comparing_the_other_way_round_reverses_the_answer(a: Any, b: Any) -> bool {
+    fn swapping_operands_reverses_comparison(a: Any, b: Any) -> bool {
         a.0.compare(&b.0) == b.0.compare(&a.0).map(Causality::reverse)
     }
 
-    fn every_comparison_agrees_with_the_map_model(a: Any, b: Any) -> bool {
+    fn compare_matches_model(a: Any, b: Any) -> bool {
         let expected = model_compare(&model(&a.0), &model(&b.0));
         a.0.compare(&b.0) == Ok(expected)
             && a.0.partial_cmp(&b.0) == expected.ordering()
@@ -191,14 +190,14 @@ laws! {
             && a.0.is_concurrent(&b.0) == Ok(expected == Causality::Concurrent)
     }
 
-    fn small_comparisons_agree_with_the_map_model(a: Small, b: Small) -> bool {
+    fn compare_matches_model_for_small_clocks(a: Small, b: Small) -> bool {
         a.0.compare(&b.0) == Ok(model_compare(&model(&a.0), &model(&b.0)))
     }
 
-    fn merge_agrees_with_the_map_model_or_is_refused(a: Any, b: Any) -> bool {
+    fn merge_matches_model_or_fails(a: Any, b: Any) -> bool {
         let mut merged = a.0.clone();
-        let stranger = model(&b.0).into_keys().find(|&slot| slot >= a.0.slots());
-        match (merged.merge(&b.0), stranger) {
+        let unknown_slot = model(&b.0).into_keys().find(|&slot| slot >= a.0.slots());
+        match (merged.merge(&b.0), unknown_slot) {
             (Ok(changed), None) => {
                 model(&merged) == model_join(&model(&a.0), &model(&b.0))
                     && merged.slots() == a.0.slots()
@@ -212,7 +211,7 @@ laws! {
         }
     }
 
-    fn receive_is_merge_then_tick_or_changes_nothing(a: Any, b: Any, slot: usize) -> bool {
+    fn receive_equals_atomic_merge_and_tick(a: Any, b: Any, slot: usize) -> bool {
         let slot = slot % 80;
         let mut stepwise = a.0.clone();
         let expected = stepwise.merge(&b.0).and_then(|_| stepwise.tick(slot));
@@ -230,7 +229,7 @@ laws! {
         }
     }
 
-    fn tick_counts_one_event_or_changes_nothing(a: Any, slot: usize) -> bool {
+    fn tick_increments_or_changes_nothing(a: Any, slot: usize) -> bool {
         let slot = slot % 80;
         let mut ticked = a.0.clone();
         match ticked.tick(slot) {
@@ -251,14 +250,14 @@ laws! {
         }
     }
 
-    fn trailing_zeros_change_neither_equality_nor_hash_nor_order(a: Any, b: Any, more: u8) -> bool {
+    fn trailing_zeros_are_ignored(a: Any, b: Any, more: u8) -> bool {
         let mut counters = a.0.as_slice().to_vec();
         counters.resize(counters.len() + usize::from(more), 0);
         let wider = VectorClock::from_counters(&counters).unwrap();
         wider == a.0 && hash(&wider) == hash(&a.0) && wider.compare(&b.0) == a.0.compare(&b.0)
     }
 
-    fn clone_from_gives_the_source_at_any_width(a: Any, b: Any) -> bool {
+    fn clone_from_copies_any_width(a: Any, b: Any) -> bool {
         let mut target = a.0.clone();
         target.clone_from(&b.0);
         target.as_slice() == b.0.as_slice()

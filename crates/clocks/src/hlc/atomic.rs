@@ -162,11 +162,11 @@ impl AtomicHlc {
     /// ```
     #[must_use]
     pub fn snapshot(&self) -> Hlc {
-        self.standing_at(self.last.load(Ordering::Acquire))
+        self.with_last(self.last.load(Ordering::Acquire))
     }
 
     #[inline]
-    fn standing_at(&self, last: u64) -> Hlc {
+    fn with_last(&self, last: u64) -> Hlc {
         Hlc {
             last: HlcStamp::from_u64(last),
             reserved: HlcStamp::from_u64(self.reserved.load(Ordering::Acquire)),
@@ -181,7 +181,7 @@ impl AtomicHlc {
     ) -> Result<HlcStamp, ClockError> {
         let mut last = self.last.load(Ordering::Acquire);
         loop {
-            let stamp = step(&mut self.standing_at(last))?;
+            let stamp = step(&mut self.with_last(last))?;
             let exchanged = self.last.compare_exchange_weak(
                 last,
                 stamp.as_u64(),
@@ -203,16 +203,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_that_another_thread_overtook_is_taken_anew() {
+    fn step_retries_after_concurrent_update() {
         let clock = AtomicHlc::new(Hlc::new(DriftPolicy::Off));
-        let overtaken = Cell::new(None);
+        let competing = Cell::new(None);
         let stamp = clock.step(|own| {
-            if overtaken.get().is_none() {
-                overtaken.set(Some(clock.tick(1_000).unwrap()));
+            if competing.get().is_none() {
+                competing.set(Some(clock.tick(1_000).unwrap()));
             }
             own.tick(1_000)
         });
-        let (first, second) = (overtaken.get().unwrap(), stamp.unwrap());
+        let (first, second) = (competing.get().unwrap(), stamp.unwrap());
         assert_eq!((first.logical(), second.logical()), (0, 1));
         assert_eq!(clock.last(), second);
     }

@@ -22,8 +22,8 @@ use crate::ClockError;
 ///
 /// let far = HlcStamp::new(9_000, 0)?;
 /// let mut strict = Hlc::new(DriftPolicy::Reject { ahead_max_ms: 500 });
-/// let refused = ClockError::TooFarAhead { ahead_ms: 8_000, ahead_max_ms: 500 };
-/// assert_eq!(strict.receive(1_000, far), Err(refused));
+/// let error = ClockError::TooFarAhead { ahead_ms: 8_000, ahead_max_ms: 500 };
+/// assert_eq!(strict.receive(1_000, far), Err(error));
 /// let mut lenient = Hlc::new(DriftPolicy::Clamp { ahead_max_ms: 500 });
 /// assert_eq!(lenient.receive(1_000, far)?.physical_ms(), 1_500);
 /// let mut trusting = Hlc::new(DriftPolicy::Off);

@@ -146,10 +146,11 @@ impl HlcStamp {
         Self((physical_ms << Self::LOGICAL_BITS) | (Self::LOGICAL_MAX - 1))
     }
 
-    /// Whether `later` is reached by the count alone, within the first half of the millisecond.
+    /// Whether `later` is in the same millisecond, with a logical counter in the lower half of its
+    /// range.
     ///
-    /// The second half stays free before a carry. If every count were accepted, two events would be
-    /// enough to move on by a millisecond.
+    /// The upper half is headroom before a carry. If every counter were accepted, two events could
+    /// advance the clock by a millisecond.
     pub(super) const fn is_near_by_count(self, later: Self) -> bool {
         self.physical_ms() == later.physical_ms() && later.logical() < Self::LOGICAL_HALF
     }
@@ -160,7 +161,7 @@ impl HlcStamp {
         self.physical_ms().saturating_add(has_carry as u64)
     }
 
-    /// The next timestamp; nothing after `HlcStamp::MAX`.
+    /// The next timestamp, or `None` after `HlcStamp::MAX`.
     pub(super) const fn next(self) -> Option<Self> {
         match self.0.checked_add(1) {
             Some(next) => Some(Self(next)),

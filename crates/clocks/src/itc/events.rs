@@ -48,11 +48,11 @@ impl Events {
     /// Joins `other` into this tree, and returns whether it changed.
     ///
     /// The join is the least upper bound: the greater count at each point. O(leaves of both).
-    /// Allocates nothing if they do not change.
+    /// Does not allocate if the tree is unchanged.
     ///
     /// # Errors
     ///
-    /// [`ClockError::TooManyLeaves`]. Nothing has changed then.
+    /// [`ClockError::TooManyLeaves`]. The tree is then unchanged.
     ///
     /// ```
     /// use clocks::itc::Stamp;
@@ -86,7 +86,7 @@ impl Events {
     ///
     /// # Errors
     ///
-    /// [`ClockError::TooManyLeaves`]. Nothing has changed then.
+    /// [`ClockError::TooManyLeaves`]. The tree is then unchanged.
     ///
     /// ```
     /// use clocks::itc::{Events, Stamp};
@@ -130,7 +130,7 @@ impl Events {
         }
     }
 
-    /// Whether these happened before `other`: the same as `self < other`.
+    /// Whether this tree happened before `other`: the same as `self < other`.
     ///
     /// ```
     /// use clocks::itc::{Events, Stamp};
@@ -144,7 +144,7 @@ impl Events {
         self.compare(other) == Causality::Before
     }
 
-    /// Whether each holds an event that the other does not.
+    /// Whether each tree contains an event that the other does not.
     ///
     /// ```
     /// use clocks::itc::Stamp;
@@ -180,7 +180,7 @@ impl Events {
         self.0.depth()
     }
 
-    /// Whether they hold no event.
+    /// Whether the tree contains no event.
     ///
     /// ```
     /// assert!(clocks::itc::Events::none().is_empty());
@@ -212,7 +212,7 @@ impl Events {
     }
 }
 
-/// No event anywhere.
+/// The empty event tree.
 impl Default for Events {
     fn default() -> Self {
         Self::none()
@@ -230,17 +230,17 @@ impl Clone for Events {
     }
 }
 
-/// Happened-before: `None` for concurrent ones.
+/// Happened-before: `None` for concurrent trees.
 impl PartialOrd for Events {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         self.compare(other).ordering()
     }
 }
 
-/// The counts of the halves, divided further where they differ, such as `((2, 1), 2)`.
+/// Formats the leaf counts as nested pairs, such as `((2, 1), 2)`.
 ///
-/// The paper writes the common part of a node's leaves at the node. It writes this value as `(1,
-/// (0, 1, 0), 1)`.
+/// The paper stores the common part of a node's leaves at the node, and writes the same value as
+/// `(1, (0, 1, 0), 1)`.
 impl fmt::Display for Events {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write_nested(f, self.0.leaves(), |&count| count)

@@ -15,7 +15,7 @@ impl Id {
         Self(Steps::constant(true))
     }
 
-    /// `None` for steps that own nothing.
+    /// Returns `None` if no leaf is owned.
     pub(crate) fn from_steps(steps: Steps<bool>) -> Option<Self> {
         let owns = steps.leaves().iter().any(|leaf| leaf.value);
         owns.then_some(Self(steps))
@@ -25,19 +25,23 @@ impl Id {
         &self.0
     }
 
-    /// The paper's `split`: into the two halves of the smallest node that holds the whole owned
-    /// part.
+    /// The paper's `split`: divides the identity between the two children of the smallest subtree
+    /// that contains all owned leaves.
     pub(super) fn split(&self) -> Result<(Self, Self), ClockError> {
         let leaves = self.0.leaves();
         let first = leaves.iter().position(|leaf| leaf.value);
         let last = leaves.iter().rposition(|leaf| leaf.value);
         let first = first.unwrap_or(0);
         let last = last.unwrap_or(0);
+
         let mut left = Steps::with_capacity(leaves.len() + 1);
         let mut right = Steps::with_capacity(leaves.len() + 1);
-        // Between its halves begins the greatest node after the first owned leaf.
+
+        // The right child is the largest subtree that starts after the first owned leaf. With only
+        // one owned leaf there is no cut, and that leaf is halved instead.
         let inner = leaves.iter().enumerate().take(last + 1).skip(first + 1);
         let cut = inner.min_by_key(|(_, leaf)| leaf.begins_at());
+
         for (index, leaf) in leaves.iter().enumerate() {
             match cut {
                 None if index == first => {
@@ -57,10 +61,11 @@ impl Id {
                 }
             }
         }
+
         Ok((Self(left.check_size()?), Self(right.check_size()?)))
     }
 
-    /// The paper's `sum`, defined for ids that share nothing.
+    /// The paper's `sum`: the union of two disjoint identities.
     pub(super) fn sum(&self, other: &Self) -> Result<Self, ClockError> {
         let mut sum = Steps::with_capacity(self.0.leaves().len().max(other.0.leaves().len()));
         let mut is_shared = false;
@@ -70,6 +75,7 @@ impl Id {
             sum.push(deeper(a, b, value));
             !is_shared
         });
+
         if is_shared {
             return Err(ClockError::OverlappingIds);
         }

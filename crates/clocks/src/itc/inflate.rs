@@ -12,11 +12,11 @@ use super::id::Id;
 use super::steps::{Leaf, Steps, deeper, overlay};
 use crate::ClockError;
 
-/// Counts one event of the owner of `id`.
+/// Records one event in the part of the interval that `id` owns.
 pub(super) fn inflate(id: &Id, events: &mut Events) -> Result<(), ClockError> {
     let (id, steps) = (id.steps(), events.steps_mut());
-    match survey(id, steps) {
-        Some(place) => grow(id, steps, place),
+    match find_grow_site(id, steps) {
+        Some(site) => grow(id, steps, site),
         None => {
             *steps = fill(id, steps).check_size()?;
             Ok(())
@@ -24,10 +24,10 @@ pub(super) fn inflate(id: &Id, events: &mut Events) -> Result<(), ClockError> {
     }
 }
 
-/// Checks that the owner of `id`, which has just counted an event, can count one more.
+/// Checks that the owner of `id`, which has just recorded an event, can record another.
 ///
-/// That event left a leaf that is owned in full, so the next adds no leaf. Nor does it fail while
-/// every count can grow: a node is raised only to a count that is there.
+/// The previous event left a fully owned leaf, so the next event adds no leaf. It can therefore
+/// fail only by overflow, which requires that some count is already `u64::MAX`.
 pub(super) fn check_next(id: &Id, events: &Events) -> Result<(), ClockError> {
     let mut counts = events.steps().leaves().iter().map(|leaf| leaf.value);
     if counts.any(|count| count == u64::MAX) {
@@ -36,20 +36,20 @@ pub(super) fn check_next(id: &Id, events: &Events) -> Result<(), ClockError> {
     Ok(())
 }
 
-/// A node of which every leaf was seen.
+/// A subtree whose leaves have all been visited.
 #[derive(Clone, Copy)]
 struct Node {
     depth: u16,
-    /// The smallest count in it.
+    /// The minimum count in the subtree.
     min: u64,
-    /// Whether all of it is owned, and so one leaf.
+    /// Whether the subtree is fully owned, and so collapses into one leaf.
     is_owned: bool,
-    /// Where its leaves begin, if they are written.
+    /// The index of the subtree's first leaf in the output of `fill`.
     start: usize,
 }
 
 impl Node {
-    /// The piece that two leaves cover, one a count, and one owned or not.
+    /// The node for the intersection of an event leaf and an identity leaf.
     fn piece(count: &Leaf<u64>, owned: &Leaf<bool>, start: usize) -> Self {
         Self {
             depth: count.depth().max(owned.depth()),
@@ -59,12 +59,12 @@ impl Node {
         }
     }
 
-    /// The smallest count once it is raised to that of its sibling, if it is owned.
+    /// The minimum count after `fill`, which raises an owned node to its sibling's minimum.
     fn raised(&self, sibling: &Self) -> u64 {
         if self.is_owned { self.min.max(sibling.min) } else { self.min }
     }
 
-    /// The parent, if this is the left child and `right` the other.
+    /// The parent of this node and its right sibling.
     fn parent(&self, right: &Self, min: u64) -> Self {
         Self {
             depth: self.depth.saturating_sub(1),
@@ -75,40 +75,44 @@ impl Node {
     }
 }
 
-/// The place where an event would be counted, and its cost.
+/// A position where `grow` can record an event, and the cost of doing so.
 #[derive(Clone, Copy)]
-struct Place {
-    /// The number of leaves that it adds, then its depth.
+struct GrowSite {
+    /// The number of added leaves, with the depth as a tie-breaker.
     cost: (u16, u16),
-    /// The leaf that counts.
+    /// The index of the event leaf to increment.
     leaf: usize,
-    /// The piece, among those on which both functions are constant.
+    /// The index of the piece, in the order in which `overlay` visits them.
     piece: usize,
 }
 
-/// The cheapest place to grow, the last if there are several; `None` if there is something to fill.
-fn survey(id: &Steps<bool>, events: &Steps<u64>) -> Option<Place> {
-    // Left children that wait for their siblings: each deeper than the one before, so they are few.
-    let mut waiting: Vec<Node> = Vec::new();
-    let mut best: Option<Place> = None;
+/// Finds the cheapest site for `grow`, preferring the rightmost. Returns `None` if `fill` would
+/// change the tree.
+fn find_grow_site(id: &Steps<bool>, events: &Steps<u64>) -> Option<GrowSite> {
+    // Left children whose siblings are not complete yet, at most one per level.
+    let mut stack: Vec<Node> = Vec::new();
+    let mut best: Option<GrowSite> = None;
     let mut is_filled = true;
     let (mut leaf, mut piece) = (0, 0);
+
     overlay(events, id, |count, owned| {
         let cost = (owned.depth().saturating_sub(count.depth()), owned.depth());
-        let covers = |place: &Leaf<u64>| core::ptr::eq(place, count);
+        let covers = |candidate: &Leaf<u64>| core::ptr::eq(candidate, count);
         if !events.leaves().get(leaf).is_some_and(covers) {
             leaf += 1;
         }
         if owned.value && best.is_none_or(|best| cost <= best.cost) {
-            best = Some(Place { cost, leaf, piece });
+            best = Some(GrowSite { cost, leaf, piece });
         }
         piece += 1;
+
+        // Fold completed siblings into their parent, checking whether `fill` would raise one.
         let mut node = Node::piece(count, owned, 0);
-        while let Some(left) = waiting.pop_if(|left| left.depth == node.depth) {
+        while let Some(left) = stack.pop_if(|left| left.depth == node.depth) {
             is_filled &= left.raised(&node) == left.min && node.raised(&left) == node.min;
             node = left.parent(&node, left.min.min(node.min));
         }
-        waiting.push(node);
+        stack.push(node);
         is_filled
     });
     best.filter(|_| is_filled)
@@ -117,21 +121,22 @@ fn survey(id: &Steps<bool>, events: &Steps<u64>) -> Option<Place> {
 /// The paper's `fill`.
 fn fill(id: &Steps<bool>, events: &Steps<u64>) -> Steps<u64> {
     let mut filled = Steps::with_capacity(events.leaves().len());
-    let mut waiting: Vec<Node> = Vec::new();
+    let mut stack: Vec<Node> = Vec::new();
+
     overlay(events, id, |count, owned| {
         let leaves = filled.leaves_mut();
         let mut node = Node::piece(count, owned, leaves.len());
         leaves.push(deeper(count, owned, count.value));
-        while let Some(left) = waiting.pop_if(|left| left.depth == node.depth) {
+        while let Some(left) = stack.pop_if(|left| left.depth == node.depth) {
             node = combine(left, node, leaves);
         }
-        waiting.push(node);
+        stack.push(node);
         true
     });
     filled
 }
 
-/// The parent of two siblings, once an owned one is raised and equal ones are made one leaf.
+/// Combines two siblings into their parent: raises an owned sibling, then coalesces equal leaves.
 fn combine(left: Node, right: Node, leaves: &mut Vec<Leaf<u64>>) -> Node {
     let (left_min, right_min) = (left.raised(&right), right.raised(&left));
     for (node, min) in [(left, left_min), (right, right_min)] {
@@ -142,6 +147,7 @@ fn combine(left: Node, right: Node, leaves: &mut Vec<Leaf<u64>>) -> Node {
             leaf.value = min;
         }
     }
+
     if let Some([first, second]) = leaves.get_mut(left.start..)
         && first.value == second.value
     {
@@ -151,22 +157,25 @@ fn combine(left: Node, right: Node, leaves: &mut Vec<Leaf<u64>>) -> Node {
     left.parent(&right, left_min.min(right_min))
 }
 
-/// The paper's `grow`: adds 1 at the position.
-fn grow(id: &Steps<bool>, events: &mut Steps<u64>, place: Place) -> Result<(), ClockError> {
-    let count = events.leaves_mut().get_mut(place.leaf);
+/// The paper's `grow`: increments the count at `site`.
+fn grow(id: &Steps<bool>, events: &mut Steps<u64>, site: GrowSite) -> Result<(), ClockError> {
+    let count = events.leaves_mut().get_mut(site.leaf);
     let count = count.ok_or(ClockError::CounterExhausted)?;
     let next = count.value.checked_add(1);
     let next = next.ok_or(ClockError::CounterExhausted)?;
-    if place.cost.0 == 0 {
-        // No sibling becomes equal: `fill` would have found it greater.
+
+    if site.cost.0 == 0 {
+        // The tree stays canonical: if the sibling were greater, `fill` would have applied instead.
         count.value = next;
         return Ok(());
     }
+
+    // Only part of the leaf is owned, so it must be subdivided.
     let leaves = events.leaves().len();
-    let mut grown = Steps::with_capacity(leaves.saturating_add(usize::from(place.cost.0)));
+    let mut grown = Steps::with_capacity(leaves.saturating_add(usize::from(site.cost.0)));
     let mut piece = 0;
     overlay(events, id, |count, owned| {
-        let value = if piece == place.piece { next } else { count.value };
+        let value = if piece == site.piece { next } else { count.value };
         piece += 1;
         grown.push(deeper(count, owned, value));
         true

@@ -78,7 +78,7 @@ impl<'de> Deserialize<'de> for Stamp {
             events: Events,
         }
         let Form { id, events } = Form::deserialize(deserializer)?;
-        let id = Id::from_steps(id).ok_or_else(|| D::Error::custom("a stamp that owns nothing"))?;
+        let id = Id::from_steps(id).ok_or_else(|| D::Error::custom("the identity is empty"))?;
         Ok(Self { id, events })
     }
 }

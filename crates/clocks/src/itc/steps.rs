@@ -5,19 +5,19 @@
 //! representation stores only the leaves, from left to right, with absolute values. So every
 //! operation is a single pass without recursion.
 //!
-//! A leaf has its depth, and the number of branches that open between the leaf before and itself.
-//! The start of a leaf determines the depth at which a right child begins there, so `depth - opens`
-//! depends on the position alone: two functions, walked side by side, agree on it wherever both
-//! begin a leaf.
+//! Each leaf stores its `depth`, and `opens`, the number of inner nodes whose leftmost leaf it is.
+//! In the notation `((2, 1), 2)`, that is the number of opening parentheses directly before it.
+//! `depth - opens` depends only on where the leaf starts, so two trees agree on it wherever both
+//! start a leaf.
 //!
 //! Invariants:
 //! - the leaves cover the interval exactly;
-//! - none is deeper than [`DEPTH_MAX`];
-//! - there are at most [`LEAVES_MAX`];
+//! - no leaf is deeper than [`DEPTH_MAX`];
+//! - there are at most [`LEAVES_MAX`] leaves;
 //! - no two siblings have the same value, which makes the form canonical.
 //!
-//! A leaf is a right child exactly if it opens no branch, so two siblings are a leaf that opens one
-//! and a next leaf that does not.
+//! A leaf is a right child exactly if `opens == 0`. Two consecutive leaves are therefore siblings
+//! if the first has `opens > 0` and the second has `opens == 0`.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -34,7 +34,7 @@ pub const DEPTH_MAX: u16 = 1 << 10;
 /// The maximum number of leaves in a stamp's trees, also enforced in decoding: 65,536 (1 MiB).
 pub const LEAVES_MAX: usize = 1 << 16;
 
-/// One step: where it lies in the tree, and its value.
+/// One step of the function: its position in the tree, and its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Leaf<V> {
     depth: u16,
@@ -43,17 +43,17 @@ pub(crate) struct Leaf<V> {
 }
 
 impl<V> Leaf<V> {
-    /// How many branches stand above it.
+    /// The distance from the root.
     pub(crate) const fn depth(&self) -> u16 {
         self.depth
     }
 
-    /// How many branches open between the leaf before and this one.
+    /// The number of inner nodes whose leftmost leaf this is.
     pub(crate) const fn opens(&self) -> u16 {
         self.opens
     }
 
-    /// The depth of the greatest node that begins where this leaf begins and not before.
+    /// The depth of the largest subtree that starts with this leaf.
     pub(super) const fn begins_at(&self) -> u16 {
         self.depth.saturating_sub(self.opens)
     }
@@ -63,17 +63,17 @@ impl<V> Leaf<V> {
         Leaf { depth: self.depth, opens: self.opens, value }
     }
 
-    /// The position of its left half.
+    /// The left half of this leaf, with `value`.
     pub(super) const fn left_half<W>(&self, value: W) -> Leaf<W> {
         Leaf { depth: self.depth.saturating_add(1), opens: self.opens.saturating_add(1), value }
     }
 
-    /// The position of its right half.
+    /// The right half of this leaf, with `value`.
     pub(super) const fn right_half<W>(&self, value: W) -> Leaf<W> {
         Leaf { depth: self.depth.saturating_add(1), opens: 0, value }
     }
 
-    /// The position of its parent, for a left child.
+    /// A leaf with `value` that replaces the parent of this left child.
     pub(super) const fn widened<W>(&self, value: W) -> Leaf<W> {
         Leaf { depth: self.depth.saturating_sub(1), opens: self.opens.saturating_sub(1), value }
     }
@@ -84,12 +84,12 @@ impl<V> Leaf<V> {
 pub(crate) struct Steps<V>(Vec<Leaf<V>>);
 
 impl<V: Copy + Eq> Steps<V> {
-    /// The same value everywhere.
+    /// Creates a constant function.
     pub(super) fn constant(value: V) -> Self {
         Self(vec![Leaf { depth: 0, opens: 0, value }])
     }
 
-    /// No leaf yet: to be filled by [`push`](Self::push).
+    /// Creates an empty list of leaves, to be filled by [`push`](Self::push).
     pub(super) fn with_capacity(leaves: usize) -> Self {
         Self(Vec::with_capacity(leaves))
     }
@@ -106,7 +106,7 @@ impl<V: Copy + Eq> Steps<V> {
         self.0.iter().map(Leaf::depth).max().unwrap_or(0)
     }
 
-    /// Appends a leaf, and makes one of siblings that have become equal.
+    /// Appends a leaf, and coalesces siblings with equal values.
     #[inline]
     pub(super) fn push(&mut self, mut leaf: Leaf<V>) {
         while leaf.opens == 0
@@ -117,7 +117,7 @@ impl<V: Copy + Eq> Steps<V> {
         self.0.push(leaf);
     }
 
-    /// Rejects more leaves than a stamp may have.
+    /// Rejects a tree with more than [`LEAVES_MAX`] leaves.
     pub(super) fn check_size(self) -> Result<Self, ClockError> {
         let (leaves, leaves_max) = (self.0.len(), LEAVES_MAX);
         if leaves > leaves_max {
@@ -138,26 +138,27 @@ impl<V: Copy> Clone for Steps<V> {
     }
 }
 
-/// Visits each piece of the interval on which both functions are constant, from left to right, with
-/// the two leaves that cover it, until `visit` stops it. The piece is the deeper of the two leaves.
+/// Visits each piece of the interval on which both functions are constant, from left to right,
+/// until `visit` returns `false`. `visit` receives the two leaves that cover the piece, and the
+/// deeper of them coincides with it.
 ///
 /// O(leaves of both).
 #[inline]
 pub(super) fn overlay<A, B>(
     left: &Steps<A>,
     right: &Steps<B>,
-    mut go_on: impl FnMut(&Leaf<A>, &Leaf<B>) -> bool,
+    mut visit: impl FnMut(&Leaf<A>, &Leaf<B>) -> bool,
 ) {
     let (mut left, mut right) = (left.0.iter(), right.0.iter());
     while let (Some(a), Some(b)) = (left.next(), right.next()) {
-        let goes_on = if a.depth == b.depth {
-            go_on(a, b)
+        let should_continue = if a.depth == b.depth {
+            visit(a, b)
         } else if a.depth > b.depth {
-            within(a, &mut left, b.depth, |a| go_on(a, b))
+            within(a, &mut left, b.depth, |a| visit(a, b))
         } else {
-            within(b, &mut right, a.depth, |b| go_on(a, b))
+            within(b, &mut right, a.depth, |b| visit(a, b))
         };
-        if !goes_on {
+        if !should_continue {
             return;
         }
     }
@@ -169,25 +170,26 @@ fn within<V>(
     first: &Leaf<V>,
     rest: &mut core::slice::Iter<'_, Leaf<V>>,
     depth: u16,
-    mut go_on: impl FnMut(&Leaf<V>) -> bool,
+    mut visit: impl FnMut(&Leaf<V>) -> bool,
 ) -> bool {
-    // How many nodes are still to come: each branch that opens adds one, each leaf is one.
+    // The number of unvisited subtrees. Each inner node adds one, and each leaf completes one.
     let mut pending = usize::from(first.depth.saturating_sub(depth));
-    if !go_on(first) {
+    if !visit(first) {
         return false;
     }
+
     while pending > 0
         && let Some(leaf) = rest.next()
     {
         pending = (pending + usize::from(leaf.opens)).saturating_sub(1);
-        if !go_on(leaf) {
+        if !visit(leaf) {
             return false;
         }
     }
     true
 }
 
-/// The deeper of two leaves that cover a piece, which is the piece, with a value.
+/// A leaf with `value` at the position of the deeper of two overlapping leaves.
 #[inline]
 pub(super) fn deeper<A, B, V>(left: &Leaf<A>, right: &Leaf<B>, value: V) -> Leaf<V> {
     if left.depth() < right.depth() { right.with(value) } else { left.with(value) }
@@ -197,7 +199,7 @@ pub(super) fn deeper<A, B, V>(left: &Leaf<A>, right: &Leaf<B>, value: V) -> Leaf
 #[derive(Debug)]
 pub(crate) struct Builder<V> {
     steps: Vec<Leaf<V>>,
-    /// The depths of the right children still to come, the next one last.
+    /// A stack with the depths of the right children that are still missing.
     pending: Vec<u16>,
     is_complete: bool,
 }
@@ -215,13 +217,15 @@ impl<V: Copy + Eq> Builder<V> {
         if self.is_complete || self.steps.len() == LEAVES_MAX {
             return Err(Defect::TooMany);
         }
+
         let begins_at = self.pending.last().copied().unwrap_or(0);
-        // A leaf that is shallower overlaps the one before.
+        // A shallower leaf would overlap the previous one.
         let opens = depth.checked_sub(begins_at).ok_or(Defect::NotCanonical)?;
         let is_equal_sibling = |last: &Leaf<V>| last.opens > 0 && last.value == value;
         if opens == 0 && self.steps.last().is_some_and(is_equal_sibling) {
             return Err(Defect::NotCanonical);
         }
+
         self.pending.pop();
         self.pending.extend(begins_at.saturating_add(1)..=depth);
         self.steps.push(Leaf { depth, opens, value });
@@ -246,6 +250,7 @@ pub(super) fn write_nested<V>(
             f.write_str("(")?;
         }
         write!(f, "{}", number(&leaf.value))?;
+
         let next = leaves.get(index + 1);
         for _ in next.map_or(0, Leaf::begins_at)..leaf.depth() {
             f.write_str(")")?;

@@ -1,17 +1,17 @@
 //! Portable kernels. They have no branch per entry, so that the compiler can vectorize them.
 
-/// Entries compared between two tests for an early exit. With 32, LLVM 22 unrolls the block before
-/// it looks for vectors, and finds none: four times slower with AVX2.
+/// The number of entries compared between early-exit checks. With 32, LLVM 22 unrolls the block and
+/// then fails to vectorize it, which is four times slower with AVX2.
 const BLOCK: usize = 64;
 
-/// Entries compared before the blocks: most concurrent clocks show it early.
+/// The number of entries checked up front. They suffice to detect most concurrent clocks.
 const PEEK: usize = 4;
 
-/// Raises each entry of `own` to that of `other`, up to the shorter length. Returns whether one
-/// changed.
+/// Sets `own` to the pointwise maximum with `other`, up to the shorter length. Returns whether any
+/// entry changed.
 ///
-/// It avoids `max`, of which the compiler makes masked stores for some targets, and here
-/// SSE2 code that is a seventh slower.
+/// Avoids `max`, which compiles to masked stores on some targets, and to SSE2 code that is a
+/// seventh slower.
 #[inline(always)]
 pub(super) fn join(own: &mut [u64], other: &[u64]) -> bool {
     let mut difference = 0;
@@ -21,6 +21,7 @@ pub(super) fn join(own: &mut [u64], other: &[u64]) -> bool {
             difference |= raise(own, other);
             continue;
         }
+
         let change = (*own ^ other) & mask(*own < other);
         difference |= change;
         *own ^= change;
@@ -28,8 +29,8 @@ pub(super) fn join(own: &mut [u64], other: &[u64]) -> bool {
     difference != 0
 }
 
-/// Lowers each entry of `own` to that of `other`, up to the shorter length. Returns whether one
-/// changed.
+/// Sets `own` to the pointwise minimum with `other`, up to the shorter length. Returns whether any
+/// entry changed.
 #[inline(always)]
 pub(super) fn meet(own: &mut [u64], other: &[u64]) -> bool {
     let mut difference = 0;
@@ -49,19 +50,21 @@ pub(super) fn join_into(out: &mut [u64], left: &[u64], right: &[u64]) {
     }
 }
 
-/// Whether an entry of `left` is smaller, and whether one of `right` is, up to the shorter length;
-/// once both are known it looks no further.
+/// Returns whether any entry of `left` is smaller, and whether any entry of `right` is, up to the
+/// shorter length. Exits early once both are true.
 #[inline(always)]
 pub(super) fn less(left: &[u64], right: &[u64]) -> (bool, bool) {
-    // The first entries take one branch together. One branch per entry would be unpredictable.
+    // Check the first entries with a single branch. One branch per entry would be unpredictable.
     if let (Some(left), Some(right)) = (left.first_chunk::<PEEK>(), right.first_chunk::<PEEK>())
-        && less_few(left, right) == (true, true)
+        && less_scalar(left, right) == (true, true)
     {
         return (true, true);
     }
+
     let shared = left.len().min(right.len());
     let (left_blocks, left_rest) = left.get(..shared).unwrap_or_default().as_chunks::<BLOCK>();
     let (right_blocks, right_rest) = right.get(..shared).unwrap_or_default().as_chunks::<BLOCK>();
+
     let (mut left_less, mut right_less) = (false, false);
     for (left, right) in left_blocks.iter().zip(right_blocks) {
         let block = less_in_block(left, right);
@@ -71,6 +74,7 @@ pub(super) fn less(left: &[u64], right: &[u64]) -> (bool, bool) {
             return (true, true);
         }
     }
+
     let rest = less_in_block(left_rest, right_rest);
     (left_less | rest.0, right_less | rest.1)
 }
@@ -85,24 +89,29 @@ fn less_in_block(left: &[u64], right: &[u64]) -> (bool, bool) {
     (left_less != 0, right_less != 0)
 }
 
-/// Changes each entry of `own` by `step`, as far as both slices reach, and returns whether one
+/// Applies `step` to each entry of `own`, up to the shorter length, and returns whether any
 /// changed.
 ///
-/// For a few entries, which vectors would take longer to fill than to use: pieces of known lengths,
-/// that the compiler unrolls in plain registers.
+/// Intended for slices too short to benefit from SIMD. It processes fixed-size chunks, which the
+/// compiler unrolls into scalar code.
 #[inline(always)]
-pub(super) fn few(own: &mut [u64], other: &[u64], step: fn(&mut u64, u64) -> u64) -> bool {
+pub(super) fn update_scalar(
+    own: &mut [u64],
+    other: &[u64],
+    step: fn(&mut u64, u64) -> u64,
+) -> bool {
     let (own, other) = shared(own, other);
     let (own, own_rest) = own.as_chunks_mut::<4>();
     let (other, other_rest) = other.as_chunks::<4>();
     let mut changes = 0;
     for (own, other) in own.iter_mut().zip(other) {
-        changes |= each(own, other, step);
+        changes |= update_array(own, other, step);
     }
+
     let (own, own_rest) = own_rest.as_chunks_mut::<2>();
     let (other, other_rest) = other_rest.as_chunks::<2>();
     if let ([own], [other]) = (own, other) {
-        changes |= each(own, other, step);
+        changes |= update_array(own, other, step);
     }
     if let ([own], [other]) = (own_rest, other_rest) {
         changes |= step(own, *other);
@@ -110,9 +119,9 @@ pub(super) fn few(own: &mut [u64], other: &[u64], step: fn(&mut u64, u64) -> u64
     changes != 0
 }
 
-/// Changes each entry of `own` by `step`. Returns zero if none changed.
+/// Applies `step` to each entry of `own`. Returns zero if none changed.
 #[inline(always)]
-pub(super) fn each<const N: usize>(
+pub(super) fn update_array<const N: usize>(
     own: &mut [u64; N],
     other: &[u64; N],
     step: fn(&mut u64, u64) -> u64,
@@ -124,26 +133,26 @@ pub(super) fn each<const N: usize>(
     changes
 }
 
-/// Raises an entry to `other`, and returns by how much. A maximum would become a vector operation
-/// on a target that has none for it, and take twice the time.
+/// Raises an entry to `other`, and returns the increase. `max` would be vectorized even on targets
+/// without a 64-bit maximum instruction, and take twice as long.
 #[inline(always)]
 pub(super) fn raise(own: &mut u64, other: u64) -> u64 {
-    let more = other.saturating_sub(*own);
-    *own = own.wrapping_add(more);
-    more
+    let increase = other.saturating_sub(*own);
+    *own = own.wrapping_add(increase);
+    increase
 }
 
-/// Lowers an entry to `other`, and returns by how much.
+/// Lowers an entry to `other`, and returns the decrease.
 #[inline(always)]
 pub(super) fn lower(own: &mut u64, other: u64) -> u64 {
-    let more = own.saturating_sub(other);
-    *own = own.wrapping_sub(more);
-    more
+    let decrease = own.saturating_sub(other);
+    *own = own.wrapping_sub(decrease);
+    decrease
 }
 
 /// As [`less`], for a few entries.
 #[inline(always)]
-pub(super) fn less_few(left: &[u64], right: &[u64]) -> (bool, bool) {
+pub(super) fn less_scalar(left: &[u64], right: &[u64]) -> (bool, bool) {
     let (mut left_less, mut right_less) = (false, false);
     for (left, right) in left.iter().zip(right) {
         left_less |= left < right;
@@ -160,7 +169,7 @@ pub(super) fn shared<'a, 'b>(own: &'a mut [u64], other: &'b [u64]) -> (&'a mut [
     (own, other.get(..shared).unwrap_or_default())
 }
 
-/// All bits or none.
+/// All ones if `condition` is true, otherwise zero.
 #[inline(always)]
 fn mask(condition: bool) -> u64 {
     u64::from(condition).wrapping_neg()

@@ -10,7 +10,7 @@ use archmage::{SimdToken, X64V2Token, X64V3Token, X64V4Token, X64V4xToken};
 use super::x86::{avx2, avx512_narrow, avx512_wide, sse42};
 use super::{Kernel, LINE, Line, has_event, loops};
 
-/// Loops that this processor can run, with the proof that it can.
+/// A kernel, with a token that proves that this CPU supports it.
 #[derive(Clone, Copy)]
 pub(super) enum Target {
     Baseline,
@@ -18,10 +18,10 @@ pub(super) enum Target {
     Sse42(X64V2Token),
     #[cfg(all(feature = "std", target_arch = "x86_64"))]
     Avx2(X64V3Token),
-    /// Vectors of 256 bits, for which no processor lowers its clock rate.
+    /// 256-bit vectors, which do not cause frequency throttling.
     #[cfg(all(feature = "std", target_arch = "x86_64"))]
     Avx512Narrow(X64V4Token),
-    /// Vectors of 512 bits, for processors as of Ice Lake and Zen 4.
+    /// 512-bit vectors, for Ice Lake, Zen 4 and later.
     #[cfg(all(feature = "std", target_arch = "x86_64"))]
     Avx512Wide(X64V4Token),
 }
@@ -29,7 +29,7 @@ pub(super) enum Target {
 #[cfg(all(feature = "std", target_arch = "x86_64"))]
 static BEST: OnceLock<Target> = OnceLock::new();
 
-/// The best loops that this processor can run, if [`find_best`] has looked for them.
+/// The cached result of [`find_best`], or `None` before its first call.
 #[inline(always)]
 pub(super) fn best() -> Option<Target> {
     #[cfg(all(feature = "std", target_arch = "x86_64"))]
@@ -38,7 +38,7 @@ pub(super) fn best() -> Option<Target> {
     return Some(Target::Baseline);
 }
 
-/// The best loops that this processor can run.
+/// The fastest kernel that this CPU supports.
 pub(super) fn find_best() -> Target {
     #[cfg(all(feature = "std", target_arch = "x86_64"))]
     return *BEST.get_or_init(Target::detect);
@@ -46,7 +46,7 @@ pub(super) fn find_best() -> Target {
     return Target::Baseline;
 }
 
-/// Calls a function of the loops that were chosen.
+/// Dispatches a call to the kernel module of `$target`.
 macro_rules! call {
     ($target:expr, $function:ident($($argument:expr),*)) => {
         match $target {
@@ -64,7 +64,7 @@ macro_rules! call {
 }
 
 impl Target {
-    /// The best that this processor can run.
+    /// Detects the fastest supported kernel.
     #[cfg(all(feature = "std", target_arch = "x86_64"))]
     fn detect() -> Self {
         let avx512 = || X64V4Token::summon().map(Self::avx512);
@@ -73,7 +73,7 @@ impl Target {
         avx512().or_else(avx2).or_else(sse42).unwrap_or(Self::Baseline)
     }
 
-    /// The loops of that name, or the baseline if this processor cannot run them.
+    /// The target for `kernel`, or the baseline if this CPU does not support it.
     pub(super) fn of(kernel: Kernel) -> Self {
         #[cfg(all(feature = "std", target_arch = "x86_64"))]
         let found = match kernel {
@@ -111,7 +111,7 @@ impl Target {
         }
     }
 
-    /// Whether these are the loops for an older processor with AVX-512.
+    /// Whether this is the 256-bit AVX-512 kernel for older CPUs.
     pub(super) const fn is_narrow(self) -> bool {
         #[cfg(all(feature = "std", target_arch = "x86_64"))]
         return matches!(self, Self::Avx512Narrow(_));
@@ -119,14 +119,14 @@ impl Target {
         return false;
     }
 
-    /// Raises each entry of `own` to that of `other`, up to the shorter length. Returns whether one
-    /// changed.
+    /// Sets `own` to the pointwise maximum with `other`, up to the shorter length. Returns whether
+    /// any entry changed.
     #[inline(always)]
     pub(super) fn join(self, own: &mut [Line], other: &[Line]) -> bool {
         call!(self, join(own, other))
     }
 
-    /// [`join`](Self::join) of entries of which none exceeds `bound`.
+    /// [`join`](Self::join) for entries that are all at most `bound`.
     #[inline(always)]
     pub(super) fn join_bounded(self, own: &mut [Line], other: &[Line], bound: u64) -> bool {
         // Direct branches for the kernels of current CPUs are cheaper than a jump table.
@@ -143,6 +143,7 @@ impl Target {
             }
             _ => {}
         }
+
         #[cfg(not(all(feature = "std", target_arch = "x86_64")))]
         let _ = bound;
         self.join_outlined(own, other)
@@ -156,7 +157,7 @@ impl Target {
     /// [`join`](Self::join) of one line, without a loop.
     #[inline(always)]
     pub(super) fn join_line(self, own: &mut Line, other: &Line) -> bool {
-        // An inline line is not aligned, so a 512-bit access would always span two cache lines.
+        // Inline storage is not aligned, so a 512-bit access would always span two cache lines.
         #[cfg(all(feature = "std", target_arch = "x86_64"))]
         if let Self::Avx512Wide(token) = self {
             return avx512_narrow::join_line(token, own, other);
@@ -169,8 +170,8 @@ impl Target {
         call!(self, join_line(own, other))
     }
 
-    /// Lowers each entry of `own` to that of `other`, or to zero beyond it. Returns whether one
-    /// changed.
+    /// Sets `own` to the pointwise minimum with `other`, whose missing entries count as zero.
+    /// Returns whether any entry changed.
     #[inline]
     pub(super) fn meet(self, own: &mut [Line], other: &[Line]) -> bool {
         let (shared, beyond) = own.split_at_mut(own.len().min(other.len()));
@@ -185,8 +186,8 @@ impl Target {
         call!(self, join_into(out, left, right));
     }
 
-    /// Whether an entry of `left` is smaller, and whether one of `right` is. The shorter counts as
-    /// zero beyond its end.
+    /// Returns whether any entry of `left` is smaller, and whether any entry of `right` is. Missing
+    /// entries count as zero.
     #[inline]
     pub(super) fn less(self, left: &[Line], right: &[Line]) -> (bool, bool) {
         if left.len() != right.len() {

@@ -1,4 +1,4 @@
-//! Tests of every kernel against the definition, for all lengths, offsets and fractions of changing
+//! Tests each kernel against a scalar reference, for all lengths, offsets and patterns of changed
 //! entries.
 
 use alloc::string::String;
@@ -11,8 +11,8 @@ use super::*;
 const LENGTH_MAX: usize = 130;
 const OFFSETS: usize = 8;
 
-/// Values whose order depends on all 64 bits, the sign bit of a signed compare among them, and the
-/// extremes.
+/// Generates entries that exercise all 64 bits, including the extremes and the values around the
+/// sign bit.
 fn entries(length: usize, seed: u64) -> Vec<u64> {
     (0..length as u64)
         .map(|index| match (index ^ seed) % 11 {
@@ -25,12 +25,12 @@ fn entries(length: usize, seed: u64) -> Vec<u64> {
         .collect()
 }
 
-/// `own` and the slice to join with it. By `share`, none of the latter's entries is greater, the
-/// one at `length / 2`, every other one, or all.
-fn pair(length: usize, seed: u64, share: usize) -> (Vec<u64>, Vec<u64>) {
+/// Generates two operands. `pattern` selects which entries of the second are greater: none (0), the
+/// middle one (1), every other one (2), or all (3).
+fn pair(length: usize, seed: u64, pattern: usize) -> (Vec<u64>, Vec<u64>) {
     let own: Vec<u64> = entries(length, seed);
     let other = own.iter().enumerate().map(|(index, &own)| {
-        let is_greater = match share {
+        let is_greater = match pattern {
             0 => false,
             1 => index == length / 2,
             2 => index % 2 == 0,
@@ -46,12 +46,12 @@ fn pair(length: usize, seed: u64, share: usize) -> (Vec<u64>, Vec<u64>) {
     (own, other)
 }
 
-/// Calls with every length, offset and share of changes.
+/// Calls `check` for every combination of length, offset and pattern.
 fn for_each_pair(mut check: impl FnMut(&[u64], &[u64])) {
     for length in 0..=LENGTH_MAX {
         for offset in 0..OFFSETS {
-            for share in 0..4 {
-                let (own, other) = pair(length + offset, length as u64, share);
+            for pattern in 0..4 {
+                let (own, other) = pair(length + offset, length as u64, pattern);
                 check(&own[offset..], &other[offset..]);
             }
             let (own, other) = (entries(length + offset, 1), entries(length + offset, 2));
@@ -60,16 +60,16 @@ fn for_each_pair(mut check: impl FnMut(&[u64], &[u64])) {
     }
 }
 
-/// The functions of a kernel, or those that clocks call.
-struct Loops {
+/// The kernel operations under test.
+struct Operations {
     join: fn(&mut [u64], &[u64]) -> bool,
     meet: fn(&mut [u64], &[u64]) -> bool,
     join_into: fn(&mut [u64], &[u64], &[u64]),
     compare: fn(&[u64], &[u64]) -> Causality,
 }
 
-impl Loops {
-    fn join_is_the_definition(&self) {
+impl Operations {
+    fn check_join(&self) {
         for_each_pair(|own, other| {
             let pairs = own.iter().zip(other);
             let expected: Vec<u64> = pairs.map(|(&a, &b)| if a < b { b } else { a }).collect();
@@ -77,24 +77,24 @@ impl Loops {
             let has_changed = (self.join)(&mut joined, other);
             assert_eq!(joined, expected);
             assert_eq!(has_changed, own != expected, "{} entries", own.len());
-            assert!(!(self.join)(&mut joined, other), "a second join is idle");
+            assert!(!(self.join)(&mut joined, other), "join is idempotent");
             assert_eq!(joined, expected);
         });
     }
 
-    fn meet_is_the_definition(&self) {
+    fn check_meet(&self) {
         for_each_pair(|own, other| {
             let pairs = own.iter().zip(other);
             let expected: Vec<u64> = pairs.map(|(&a, &b)| if b < a { b } else { a }).collect();
-            let mut met = own.to_vec();
-            let has_changed = (self.meet)(&mut met, other);
-            assert_eq!(met, expected);
+            let mut minimum = own.to_vec();
+            let has_changed = (self.meet)(&mut minimum, other);
+            assert_eq!(minimum, expected);
             assert_eq!(has_changed, own != expected, "{} entries", own.len());
-            assert!(!(self.meet)(&mut met, other), "a second meet is idle");
+            assert!(!(self.meet)(&mut minimum, other), "meet is idempotent");
         });
     }
 
-    fn join_into_is_the_definition(&self) {
+    fn check_join_into(&self) {
         for_each_pair(|own, other| {
             let pairs = own.iter().zip(other);
             let expected: Vec<u64> = pairs.map(|(&a, &b)| if a < b { b } else { a }).collect();
@@ -104,7 +104,7 @@ impl Loops {
         });
     }
 
-    fn compare_is_the_definition(&self) {
+    fn check_compare(&self) {
         for_each_pair(|left, right| {
             let left_less = left.iter().zip(right).any(|(a, b)| a < b);
             let right_less = left.iter().zip(right).any(|(a, b)| b < a);
@@ -119,22 +119,26 @@ impl Loops {
         });
     }
 
-    fn a_difference_in_any_single_entry_is_seen(&self) {
+    fn check_single_difference(&self) {
         for length in 1..=LENGTH_MAX {
             for slot in 0..length {
                 let mut left = entries(length, 4);
                 left[slot] >>= 1;
                 let mut right = left.clone();
                 assert_eq!((self.compare)(&left, &right), Causality::Equal);
+
                 right[slot] += 1;
                 assert_eq!((self.compare)(&left, &right), Causality::Before);
                 assert_eq!((self.compare)(&right, &left), Causality::After);
+
                 left.push(1);
                 assert_eq!((self.compare)(&left, &right), Causality::Concurrent);
                 assert_eq!((self.compare)(&right, &left), Causality::Concurrent);
+
                 left.pop();
                 assert!((self.join)(&mut left, &right), "slot {slot} of {length}");
                 assert_eq!(left, right);
+
                 right[slot] -= 1;
                 assert!((self.meet)(&mut left, &right), "slot {slot} of {length}");
                 assert_eq!(left, right);
@@ -142,7 +146,7 @@ impl Loops {
         }
     }
 
-    fn entries_beyond_an_end_count_as_zero(&self) {
+    fn check_missing_entries(&self) {
         for length in 0..40 {
             for shorter in 0..length {
                 let (long, zeros) = (entries(length, 6), alloc::vec![0; length]);
@@ -151,12 +155,15 @@ impl Loops {
                 let expected = if surplus { Causality::Before } else { Causality::Equal };
                 assert_eq!((self.compare)(short, &long), expected);
                 assert_eq!((self.compare)(&long, short), expected.reverse());
+
                 let mut joined = long.clone();
                 assert!(!(self.join)(&mut joined, short));
                 assert_eq!(joined, long);
-                let mut met = long.clone();
-                assert_eq!((self.meet)(&mut met, short), surplus);
-                assert_eq!((&met[..shorter], &met[shorter..]), (short, &zeros[shorter..]));
+
+                let mut minimum = long.clone();
+                assert_eq!((self.meet)(&mut minimum, short), surplus);
+                assert_eq!((&minimum[..shorter], &minimum[shorter..]), (short, &zeros[shorter..]));
+
                 let mut kept = short.to_vec();
                 assert!(!(self.join)(&mut kept, short));
                 assert!(!(self.meet)(&mut kept, &long));
@@ -166,70 +173,70 @@ impl Loops {
     }
 }
 
-macro_rules! every_law_for {
-    ($($room:ident: $kernel:expr;)*) => {$(
-        mod $room {
+macro_rules! test_kernels {
+    ($($module:ident: $kernel:expr;)*) => {$(
+        mod $module {
             use super::*;
 
-            const LOOPS: Loops = Loops {
+            const OPERATIONS: Operations = Operations {
                 join: |own, other| $kernel.join(own, other),
                 meet: |own, other| $kernel.meet(own, other),
                 join_into: |out, left, right| $kernel.join_into(out, left, right),
                 compare: |left, right| $kernel.compare(left, right),
             };
 
-            every_law!(LOOPS);
+            kernel_tests!(OPERATIONS);
         }
     )*};
 }
 
-macro_rules! every_law {
+macro_rules! kernel_tests {
     ($loops:expr) => {
         #[test]
-        fn join_is_the_definition() {
-            $loops.join_is_the_definition();
+        fn join_matches_reference() {
+            $loops.check_join();
         }
 
         #[test]
-        fn meet_is_the_definition() {
-            $loops.meet_is_the_definition();
+        fn meet_matches_reference() {
+            $loops.check_meet();
         }
 
         #[test]
-        fn join_into_is_the_definition() {
-            $loops.join_into_is_the_definition();
+        fn join_into_matches_reference() {
+            $loops.check_join_into();
         }
 
         #[test]
-        fn compare_is_the_definition() {
-            $loops.compare_is_the_definition();
+        fn compare_matches_reference() {
+            $loops.check_compare();
         }
 
         #[test]
-        fn a_difference_in_any_single_entry_is_seen() {
-            $loops.a_difference_in_any_single_entry_is_seen();
+        fn single_entry_difference_is_detected() {
+            $loops.check_single_difference();
         }
 
         #[test]
-        fn entries_beyond_an_end_count_as_zero() {
-            $loops.entries_beyond_an_end_count_as_zero();
+        fn missing_entries_count_as_zero() {
+            $loops.check_missing_entries();
         }
     };
 }
 
-// On a processor that lacks one, the baseline runs under its name: that must be right as well.
-every_law_for! {
+// An unsupported kernel falls back to the baseline, which must pass the same tests.
+test_kernels! {
     baseline: Kernel::Baseline;
     sse42: Kernel::Sse42;
     avx2: Kernel::Avx2;
     avx512: Kernel::Avx512;
 }
 
-/// The loops for both kinds of AVX-512, of which a processor selects one. It can run both.
+/// Tests both AVX-512 vector widths. Dispatch selects only one, but the CPU can run both.
 #[cfg(all(feature = "std", target_arch = "x86_64"))]
-macro_rules! every_law_for_avx512 {
-    ($($room:ident: $target:ident;)*) => {$(
-        mod $room {
+macro_rules! test_avx512_kernels {
+    ($($module:ident: $target:ident;)*) => {$(
+        mod $module {
             use archmage::{SimdToken, X64V4Token};
 
             use super::*;
@@ -238,55 +245,56 @@ macro_rules! every_law_for_avx512 {
                 X64V4Token::summon().map_or(Target::Baseline, Target::$target)
             }
 
-            const LOOPS: Loops = Loops {
+            const OPERATIONS: Operations = Operations {
                 join: |own, other| slices::join(target(), own, other),
                 meet: |own, other| slices::meet(target(), own, other),
                 join_into: |out, left, right| slices::join_into(target(), out, left, right),
                 compare: |left, right| causality(slices::less(target(), left, right)),
             };
 
-            every_law!(LOOPS);
+            kernel_tests!(OPERATIONS);
         }
     )*};
 }
 
 #[cfg(all(feature = "std", target_arch = "x86_64"))]
-every_law_for_avx512! {
+test_avx512_kernels! {
     avx512_narrow: Avx512Narrow;
     avx512_wide: Avx512Wide;
 }
 
-mod one_by_one {
+mod scalar {
     use super::*;
 
-    const LOOPS: Loops = Loops {
-        join: |own, other| loops::few(own, other, loops::raise),
+    const OPERATIONS: Operations = Operations {
+        join: |own, other| loops::update_scalar(own, other, loops::raise),
         meet: |own, other| match own.len() <= other.len() {
-            true => loops::few(own, other, loops::lower),
+            true => loops::update_scalar(own, other, loops::lower),
             false => meet(own, other),
         },
         join_into,
         compare,
     };
 
-    every_law!(LOOPS);
+    kernel_tests!(OPERATIONS);
 }
 
-mod as_clocks_call_them {
+mod dispatched {
     use super::*;
 
-    const LOOPS: Loops = Loops { join, meet, join_into, compare };
+    const OPERATIONS: Operations = Operations { join, meet, join_into, compare };
 
-    every_law!(LOOPS);
+    kernel_tests!(OPERATIONS);
 }
 
 #[test]
-fn the_selected_kernel_is_the_best_that_is_available() {
+fn best_available_kernel_is_selected() {
     let available: Vec<Kernel> = Kernel::available().collect();
     assert_eq!(available.first(), Some(&Kernel::Baseline));
     assert_eq!(available.last(), Some(&Kernel::selected()));
+
     let names: Vec<String> = available.iter().map(Kernel::to_string).collect();
-    // Written past the test harness, which hides the output of a passing test.
+    // Write to stderr directly, because the harness captures the output of passing tests.
     let absent = Kernel::ALL.iter().filter(|kernel| !kernel.is_available());
     let absent: Vec<String> = absent.map(Kernel::to_string).collect();
     let mut lines = std::format!("kernels tested: {}\n", names.join(", "));
@@ -299,19 +307,22 @@ fn the_selected_kernel_is_the_best_that_is_available() {
 /// Without `std` the processor cannot be queried.
 #[cfg(not(feature = "std"))]
 #[test]
-fn without_std_the_baseline_is_all_there_is() {
+fn no_std_has_only_baseline_kernel() {
     assert!(Kernel::available().eq([Kernel::Baseline]));
 }
 
 #[test]
-fn bounded_joins_and_joins_of_one_line_are_the_definition() {
+fn join_bounded_and_join_line_match_reference() {
     for target in Kernel::available().map(Target::of) {
-        // The greater counter has the smaller lower half, so a maximum of halves would be 2^32 + 1.
+        // The greater counter has the smaller low word, so a 32-bit maximum would give 2^32 + 1.
         let mut large = [[1 << 32; LINE]];
         assert!(!target.join_bounded(&mut large, &[[1; LINE]], 1 << 32));
+
         for bound in [u64::from(u32::MAX), (1 << 33) - 1, u64::MAX] {
-            for (lines, share) in (1..5).flat_map(|lines| (0..4).map(move |share| (lines, share))) {
-                let (own, other) = pair(lines * LINE, lines as u64, share);
+            for (lines, pattern) in
+                (1..5).flat_map(|lines| (0..4).map(move |pattern| (lines, pattern)))
+            {
+                let (own, other) = pair(lines * LINE, lines as u64, pattern);
                 let cut = |entries: Vec<u64>| entries.iter().map(|it| it & bound).collect();
                 let (own, other): (Vec<u64>, Vec<u64>) = (cut(own), cut(other));
                 let expected: Vec<u64> = own.iter().zip(&other).map(|(a, b)| *a.max(b)).collect();

@@ -57,12 +57,12 @@ pub(super) mod sse42 {
     }
 }
 
-/// The loops over lines, for a module that says how to load, combine and store one vector.
-macro_rules! loops_in_vectors {
+/// Defines the kernel loops. The calling module provides the load, combine and store primitives.
+macro_rules! simd_loops {
     ($token:ident, $lanes:literal) => {
         const LANES: usize = $lanes;
 
-        /// The vectors of a line.
+        /// The indices of the vectors in a line.
         const VECTORS: Range<usize> = 0..LINE / LANES;
 
         #[inline(always)]
@@ -77,18 +77,18 @@ macro_rules! loops_in_vectors {
 
         #[arcane]
         pub(in crate::kernel) fn join_line(_: $token, own: &mut Line, other: &Line) -> bool {
-            let mut changes = none();
+            let mut changes = zero_vector();
             for at in VECTORS {
                 let (own, other) = (vector_mut(own, at), vector(other, at));
                 let joined = greater(load(own), load(other), &mut changes);
                 store(own, joined);
             }
-            is_any(changes)
+            any_set(changes)
         }
 
         #[arcane]
         pub(in crate::kernel) fn join(_: $token, own: &mut [Line], other: &[Line]) -> bool {
-            let mut changes = none();
+            let mut changes = zero_vector();
             for line in 0..own.len().min(other.len()) {
                 for at in VECTORS {
                     let (own, other) = (vector_mut(&mut own[line], at), vector(&other[line], at));
@@ -96,20 +96,20 @@ macro_rules! loops_in_vectors {
                     store(own, joined);
                 }
             }
-            is_any(changes)
+            any_set(changes)
         }
 
         #[arcane]
         pub(in crate::kernel) fn meet(_: $token, own: &mut [Line], other: &[Line]) -> bool {
-            let mut changes = none();
+            let mut changes = zero_vector();
             for line in 0..own.len().min(other.len()) {
                 for at in VECTORS {
                     let (own, other) = (vector_mut(&mut own[line], at), vector(&other[line], at));
-                    let met = smaller(load(own), load(other), &mut changes);
-                    store(own, met);
+                    let minimum = smaller(load(own), load(other), &mut changes);
+                    store(own, minimum);
                 }
             }
-            is_any(changes)
+            any_set(changes)
         }
 
         #[arcane]
@@ -122,7 +122,7 @@ macro_rules! loops_in_vectors {
             for line in 0..out.len().min(left.len()).min(right.len()) {
                 for at in VECTORS {
                     let (left, right) = (vector(&left[line], at), vector(&right[line], at));
-                    let joined = greater(load(left), load(right), &mut none());
+                    let joined = greater(load(left), load(right), &mut zero_vector());
                     store(vector_mut(&mut out[line], at), joined);
                 }
             }
@@ -130,22 +130,22 @@ macro_rules! loops_in_vectors {
 
         #[arcane]
         pub(in crate::kernel) fn less(_: $token, left: &[Line], right: &[Line]) -> (bool, bool) {
-            let mut less = (none(), none());
+            let mut less = (zero_vector(), zero_vector());
             for line in 0..left.len().min(right.len()) {
                 for at in VECTORS {
                     let (left, right) = (vector(&left[line], at), vector(&right[line], at));
                     differ(load(left), load(right), &mut less);
                 }
-                if is_any(less.0) && is_any(less.1) {
+                if any_set(less.0) && any_set(less.1) {
                     return (true, true);
                 }
             }
-            (is_any(less.0), is_any(less.1))
+            (any_set(less.0), any_set(less.1))
         }
     };
 }
 
-/// Four entries at once.
+/// AVX2 kernels, with four entries per vector.
 pub(super) mod avx2 {
     use super::intrinsics::{
         __m256i, _mm256_blendv_epi8, _mm256_cmpgt_epi64, _mm256_loadu_si256, _mm256_max_epu32,
@@ -154,13 +154,13 @@ pub(super) mod avx2 {
     };
     use super::{LINE, Line, Range, X64V3Token, arcane};
 
-    loops_in_vectors!(X64V3Token, 4);
+    simd_loops!(X64V3Token, 4);
 
     /// [`join`] of entries below 2^32. AVX2 has a maximum of 32-bit numbers, which replaces four
     /// instructions.
     #[arcane]
     pub(in crate::kernel) fn join_small(_: X64V3Token, own: &mut [Line], other: &[Line]) -> bool {
-        let mut changes = none();
+        let mut changes = zero_vector();
         for line in 0..own.len().min(other.len()) {
             for at in VECTORS {
                 let own = vector_mut(&mut own[line], at);
@@ -187,18 +187,18 @@ pub(super) mod avx2 {
 
     #[target_feature(enable = "avx2")]
     #[inline]
-    fn none() -> __m256i {
+    fn zero_vector() -> __m256i {
         _mm256_setzero_si256()
     }
 
     #[target_feature(enable = "avx2")]
     #[inline]
-    fn is_any(entries: __m256i) -> bool {
+    fn any_set(entries: __m256i) -> bool {
         _mm256_movemask_epi8(entries) != 0
     }
 
-    /// All bits of the entries in which `left` is smaller. There is a comparison of signed numbers
-    /// only, and it orders unsigned ones once the highest bit of both is inverted.
+    /// A mask of the lanes in which `left < right`. AVX2 only has a signed comparison, so the sign
+    /// bits of both operands are flipped first.
     #[target_feature(enable = "avx2")]
     #[inline]
     fn is_less(left: __m256i, right: __m256i) -> __m256i {
@@ -240,7 +240,7 @@ macro_rules! avx512 {
         use super::intrinsics::{$load, $logic, $max, $min, $store, $test, $vector, $zero};
         use super::{LINE, Line, Range, X64V4Token, arcane};
 
-        loops_in_vectors!(X64V4Token, $lanes);
+        simd_loops!(X64V4Token, $lanes);
 
         #[target_feature(enable = "avx512f,avx512vl")]
         #[inline]
@@ -256,17 +256,17 @@ macro_rules! avx512 {
 
         #[target_feature(enable = "avx512f,avx512vl")]
         #[inline]
-        fn none() -> $vector {
+        fn zero_vector() -> $vector {
             $zero()
         }
 
         #[target_feature(enable = "avx512f,avx512vl")]
         #[inline]
-        fn is_any(changes: $vector) -> bool {
+        fn any_set(changes: $vector) -> bool {
             $test(changes, changes) != 0
         }
 
-        /// `changes`, and the bits in which the other two differ.
+        /// Computes `changes | (before ^ after)`.
         #[target_feature(enable = "avx512f,avx512vl")]
         #[inline]
         fn with_difference(changes: $vector, before: $vector, after: $vector) -> $vector {
@@ -285,9 +285,9 @@ macro_rules! avx512 {
         #[target_feature(enable = "avx512f,avx512vl")]
         #[inline]
         fn smaller(own: $vector, other: $vector, changes: &mut $vector) -> $vector {
-            let met = $min(own, other);
-            *changes = with_difference(*changes, own, met);
-            met
+            let minimum = $min(own, other);
+            *changes = with_difference(*changes, own, minimum);
+            minimum
         }
 
         #[target_feature(enable = "avx512f,avx512vl")]
@@ -300,7 +300,7 @@ macro_rules! avx512 {
     };
 }
 
-/// Four entries at once, with the instructions of AVX-512.
+/// AVX-512 kernels with four entries per vector.
 pub(super) mod avx512_narrow {
     avx512!(
         4,
@@ -315,7 +315,7 @@ pub(super) mod avx512_narrow {
     );
 }
 
-/// Eight entries at once.
+/// AVX-512 kernels with eight entries per vector.
 pub(super) mod avx512_wide {
     avx512!(
         8,
@@ -336,11 +336,11 @@ pub(super) mod avx512_wide {
         own: &mut [Line; 2],
         other: &[Line; 2],
     ) -> bool {
-        let mut changes = none();
+        let mut changes = zero_vector();
         for line in 0..2 {
             let joined = greater(load(&own[line]), load(&other[line]), &mut changes);
             store(&mut own[line], joined);
         }
-        is_any(changes)
+        any_set(changes)
     }
 }

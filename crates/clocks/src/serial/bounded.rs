@@ -7,13 +7,13 @@ use core::marker::PhantomData;
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-/// At most `MAX` items.
+/// A sequence of at most `MAX` items.
 ///
 /// Decoding rejects a longer sequence as soon as its length is known, and allocates only for the
 /// items actually received.
 pub(crate) struct Bounded<T, const MAX: usize>(pub(crate) Vec<T>);
 
-/// The bytes reserved for a claimed length alone.
+/// The maximum number of bytes preallocated for an untrusted length hint.
 const CLAIMED_BYTES_MAX: usize = 512;
 
 impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for Bounded<T, MAX> {
@@ -36,6 +36,7 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Visitor<'de> for BoundedVisitor
         if claimed > MAX {
             return Err(S::Error::invalid_length(claimed, &self));
         }
+
         let mut items = Vec::with_capacity(reserved::<T>(claimed));
         while let Some(item) = sequence.next_element()? {
             if items.len() == MAX {
@@ -47,7 +48,7 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Visitor<'de> for BoundedVisitor
     }
 }
 
-/// The number of items to reserve for a claimed length alone: at most half a KiB.
+/// The capacity to preallocate for an untrusted length hint: at most 512 bytes.
 pub(super) fn reserved<T>(claimed: usize) -> usize {
     claimed.min(CLAIMED_BYTES_MAX / size_of::<T>().max(1))
 }
@@ -57,21 +58,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_claimed_length_alone_reserves_at_most_half_a_kib() {
+    fn length_hint_preallocates_at_most_512_bytes() {
         for claimed in [0, 65, 1000, usize::MAX] {
             assert!(reserved::<u64>(claimed) * 8 <= CLAIMED_BYTES_MAX);
             assert!(reserved::<[u64; 7]>(claimed) * 56 <= CLAIMED_BYTES_MAX);
             assert!(reserved::<()>(claimed) <= CLAIMED_BYTES_MAX);
         }
-        assert_eq!(reserved::<u64>(5), 5, "a usual clock is decoded with one allocation");
+        assert_eq!(reserved::<u64>(5), 5, "a typical clock needs one allocation");
     }
 
     #[test]
-    fn a_sequence_is_refused_at_the_first_item_too_many() {
+    fn sequence_is_rejected_at_first_excess_item() {
         let read = |text| serde_json::from_str::<Bounded<u64, 3>>(text).map(|items| items.0);
         assert_eq!(read("[1,2,3]").unwrap(), [1, 2, 3]);
-        // The text ends there: a reader that went on would complain of that.
-        let refused = read("[1,2,3,4").unwrap_err();
-        assert!(refused.is_data(), "{refused}");
+
+        // The input is truncated, so reading further would give an EOF error instead.
+        let error = read("[1,2,3,4").unwrap_err();
+        assert!(error.is_data(), "{error}");
     }
 }

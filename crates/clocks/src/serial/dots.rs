@@ -1,11 +1,10 @@
 //! Serde support for sets of dots.
 //!
-//! - [`DotSet`]: the sequence of its actors, each with the sequence of its runs, each a pair of its
-//!   first and last event;
-//! - [`DotContext`]: `vector`, `beyond`.
+//! - [`DotSet`]: a sequence of `(actor, runs)` pairs, where each run is `(first, last)`;
+//! - [`DotContext`]: a struct with the fields `vector` and `beyond`.
 //!
-//! Decoding rejects actors and runs out of order, runs that touch each other or the vector, and
-//! more than [`DotSet::RUNS_MAX`] runs, and allocates only for the items actually received.
+//! Decoding rejects unsorted actors or runs, runs that overlap or adjoin each other or the vector,
+//! and more than [`DotSet::RUNS_MAX`] runs. It allocates only for the items actually received.
 
 use alloc::vec::Vec;
 
@@ -13,7 +12,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::sparse::{Sorted, SortedVisitor};
-use crate::dot_set::Run;
+use crate::dots::dot_set::Run;
 use crate::{DotContext, DotSet, VersionVector};
 
 impl Serialize for Run {

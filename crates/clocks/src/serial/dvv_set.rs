@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::bounded::Bounded;
 use crate::DvvSet;
-use crate::dvv_set::Entry;
+use crate::dots::dvv_set::Entry;
 
 /// The limits of every set: they do not depend on the type parameters.
 const ACTORS_MAX: usize = DvvSet::<(), ()>::ACTORS_MAX;

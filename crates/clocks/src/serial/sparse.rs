@@ -5,9 +5,8 @@
 //! - [`Span`]: `actor`, `after`, `last`;
 //! - [`Delta`]: the sequence of its spans; [`VectorDelta`]: `epoch`, `spans`.
 //!
-//! Each value is written in one form. Decoding a sequence rejects pairs and spans out of order, an
-//! actor that comes twice and a counter of zero, and allocates only for the items actually
-//! received.
+//! Serialization is canonical. Decoding a sequence rejects unsorted entries, duplicate actors and
+//! zero counters, and allocates only for the items actually received.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -120,6 +119,7 @@ impl<'de> Deserialize<'de> for VectorDelta {
             epoch: u64,
             spans: Delta<usize>,
         }
+
         let Form { epoch, spans } = Form::deserialize(deserializer)?;
         let spans = spans.into_spans();
         match spans.last() {
@@ -133,12 +133,12 @@ impl<'de> Deserialize<'de> for VectorDelta {
 
 /// An item of a sequence in strictly increasing order.
 pub(super) trait Sorted: Sized {
-    /// The form in which an item is written.
+    /// The serialized representation of an item.
     type Form;
 
     fn from_form(form: Self::Form) -> Result<Self, &'static str>;
 
-    /// Whether it may stand behind `previous`.
+    /// Whether this item may follow `previous`.
     fn follows(&self, previous: &Self) -> bool;
 }
 
@@ -166,7 +166,7 @@ impl<A: Ord> Sorted for Span<A> {
     }
 }
 
-/// Reads at most `length_max` of them.
+/// Deserializes a strictly sorted sequence of at most `length_max` items.
 pub(super) struct SortedVisitor<T> {
     length_max: usize,
     items: PhantomData<T>,
@@ -195,6 +195,7 @@ where
         if claimed > self.length_max {
             return Err(S::Error::invalid_length(claimed, &self));
         }
+
         let mut items: Vec<T> = Vec::with_capacity(reserved::<T>(claimed));
         while let Some(form) = sequence.next_element::<T::Form>()? {
             if items.len() == self.length_max {

@@ -14,8 +14,8 @@ use crate::{ClockError, Defect, DotContext, DotSet, DottedVersionVector, Span};
 ///
 /// let span: Span<String> = "a:4-5".parse()?;
 /// assert_eq!((span.after(), span.last()), (3, 5));
-/// let refused = ClockError::Malformed { offset: 4, defect: Defect::NotPrinted };
-/// assert_eq!("a:5-4".parse::<Span<String>>(), Err(refused));
+/// let error = ClockError::Malformed { offset: 4, defect: Defect::NotPrinted };
+/// assert_eq!("a:5-4".parse::<Span<String>>(), Err(error));
 /// # Ok::<(), ClockError>(())
 /// ```
 impl<A: FromStr> FromStr for Span<A> {
@@ -28,12 +28,12 @@ impl<A: FromStr> FromStr for Span<A> {
 
 impl Part<'_> {
     fn span<A: FromStr>(self) -> Result<Span<A>, ClockError> {
-        let (actor, numbers) = self.halves(':')?;
-        let (first, last) = numbers.halves('-')?;
+        let (actor, numbers) = self.split_last(':')?;
+        let (first, last) = numbers.split_last('-')?;
         let after = first.number()?.checked_sub(1);
         let after = after.ok_or(first.error(Defect::ZeroCounter))?;
-        let is_empty = last.error(Defect::NotPrinted);
-        Span::new(actor.name(Form::Span)?, after, last.number()?).ok_or(is_empty)
+        let empty_error = last.error(Defect::NotPrinted);
+        Span::new(actor.name(Form::Span)?, after, last.number()?).ok_or(empty_error)
     }
 
     fn spans<A: FromStr>(self) -> Result<Vec<Span<A>>, ClockError> {
@@ -98,8 +98,8 @@ impl<A: FromStr + Ord + Clone> FromStr for DotContext<A> {
 ///
 /// let write: DottedVersionVector<String> = "(a:4, {a:2, b:1})".parse()?;
 /// assert_eq!(write.past().get("b"), 1);
-/// let refused = ClockError::DotInPast { counter: 4, known: 4 };
-/// assert_eq!("(a:4, {a:4})".parse::<DottedVersionVector<String>>(), Err(refused));
+/// let error = ClockError::DotInPast { counter: 4, known: 4 };
+/// assert_eq!("(a:4, {a:4})".parse::<DottedVersionVector<String>>(), Err(error));
 /// # Ok::<(), ClockError>(())
 /// ```
 impl<A: FromStr + Ord + Clone> FromStr for DottedVersionVector<A> {

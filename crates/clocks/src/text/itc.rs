@@ -7,15 +7,15 @@ use super::Part;
 use crate::itc::{Builder, DEPTH_MAX, Events, Id, Stamp, Steps};
 use crate::{ClockError, Defect};
 
-/// Parses the `Display` format: `((2, 1), 2)`, the counts of the halves.
+/// Parses the `Display` format: nested pairs of leaf counts, such as `((2, 1), 2)`.
 ///
 /// ```
 /// use clocks::{ClockError, Defect, itc::Events};
 ///
 /// assert_eq!("((2, 1), 2)".parse::<Events>()?.to_string(), "((2, 1), 2)");
-/// // Two equal halves are one whole.
-/// let refused = ClockError::Malformed { offset: 4, defect: Defect::NotCanonical };
-/// assert_eq!("(1, 1)".parse::<Events>(), Err(refused));
+/// // Equal sibling leaves must be written as a single leaf.
+/// let error = ClockError::Malformed { offset: 4, defect: Defect::NotCanonical };
+/// assert_eq!("(1, 1)".parse::<Events>(), Err(error));
 /// # Ok::<(), ClockError>(())
 /// ```
 impl FromStr for Events {
@@ -38,14 +38,14 @@ impl FromStr for Events {
 /// stamp.event()?;
 /// assert_eq!(stamp.to_string(), "(1, 0): (1, 0)");
 /// assert_eq!(stamp.to_string().parse(), Ok(stamp));
-/// assert!("0: 1".parse::<Stamp>().is_err(), "it owns nothing");
+/// assert!("0: 1".parse::<Stamp>().is_err(), "the identity is empty");
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
 impl FromStr for Stamp {
     type Err = ClockError;
 
     fn from_str(text: &str) -> Result<Self, ClockError> {
-        let (id, events) = Part::whole(text).halves(':')?;
+        let (id, events) = Part::whole(text).split_last(':')?;
         let owned = id.tree(|part| match part.number()? {
             0 => Ok(false),
             1 => Ok(true),
@@ -58,7 +58,7 @@ impl FromStr for Stamp {
 }
 
 impl Part<'_> {
-    /// A number, or a pair of trees.
+    /// Parses a tree, which is either a number or a pair of trees.
     fn tree<V: Copy + Eq>(
         self,
         value_of: impl Fn(Self) -> Result<V, ClockError>,
@@ -66,7 +66,8 @@ impl Part<'_> {
         let mut builder = Builder::new();
         // For each pair that is open, whether its first half has been read.
         let mut open: Vec<bool> = Vec::new();
-        let mut rest = self.cut(0, self.text.len());
+        let mut rest = self.substring(0, self.text.len());
+
         loop {
             while let Ok(inner) = rest.after('(') {
                 if open.len() == usize::from(DEPTH_MAX) {
@@ -75,13 +76,16 @@ impl Part<'_> {
                 open.push(false);
                 rest = inner;
             }
+
             let digits = rest.text.bytes().take_while(u8::is_ascii_digit).count();
-            let number = rest.cut(0, digits);
-            // At most `DEPTH_MAX`.
+            let number = rest.substring(0, digits);
+            // The depth is at most `DEPTH_MAX`, so it fits.
             let depth = u16::try_from(open.len()).unwrap_or(u16::MAX);
             let pushed = builder.push(depth, value_of(number)?);
             pushed.map_err(|defect| number.error(defect))?;
-            rest = rest.cut(digits, rest.text.len());
+            rest = rest.substring(digits, rest.text.len());
+
+            // Close the completed pairs, then continue with the next right child.
             while open.pop_if(|is_half_read| *is_half_read).is_some() {
                 rest = rest.after(')')?;
             }
@@ -92,13 +96,14 @@ impl Part<'_> {
             }
             rest = rest.after(',')?;
         }
+
         builder.finish().map_err(|defect| rest.error(defect))
     }
 
-    /// The text after this character.
+    /// Consumes `expected`, and returns the remaining text.
     fn after(self, expected: char) -> Result<Self, ClockError> {
         match self.text.strip_prefix(expected) {
-            Some(_) => Ok(self.cut(expected.len_utf8(), self.text.len())),
+            Some(_) => Ok(self.substring(expected.len_utf8(), self.text.len())),
             None if self.text.is_empty() => Err(self.error(Defect::Ended)),
             None => Err(self.error(Defect::NotPrinted)),
         }

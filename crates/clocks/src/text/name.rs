@@ -41,6 +41,7 @@ impl Form {
             let rest = text.trim_end_matches(|it: char| it.is_ascii_digit());
             (rest.len() < text.len()).then(|| rest.trim_end())
         }
+
         let Some(rest) = before_number(text.trim_end()) else {
             return false;
         };
@@ -53,7 +54,7 @@ impl Form {
     }
 
     /// The position of the first separator that follows a counter within a bare name (rule 3).
-    fn fused_at(self, name: &str) -> Option<usize> {
+    fn missing_comma_at(self, name: &str) -> Option<usize> {
         if self == Self::Alone {
             return None;
         }
@@ -76,7 +77,7 @@ impl Form {
             || name.starts_with(QUOTES)
             || is_in_quotes(name)
             || name.trim() != name
-            || self.fused_at(name).is_some()
+            || self.missing_comma_at(name).is_some()
     }
 }
 
@@ -90,6 +91,7 @@ impl<A: fmt::Display> fmt::Display for Name<'_, A> {
         if !self.1.needs_quotes(&name) {
             return f.write_str(&name);
         }
+
         f.write_char('"')?;
         for character in name.chars() {
             match character {
@@ -106,11 +108,11 @@ impl<A: fmt::Display> fmt::Display for Name<'_, A> {
 }
 
 impl Part<'_> {
-    /// This part as the name of an actor (rules 1 and 3).
+    /// Parses this part as an actor name (rules 1 and 3).
     pub(super) fn name<A: FromStr>(self, form: Form) -> Result<A, ClockError> {
         let name = if is_in_quotes(self.text) {
             unquoted(self.text).ok_or(self.error(Defect::BadQuotes))?.parse()
-        } else if let Some(at) = form.fused_at(self.text) {
+        } else if let Some(at) = form.missing_comma_at(self.text) {
             let offset = self.offset + at;
             return Err(ClockError::Malformed { offset, defect: Defect::MissingComma });
         } else {
@@ -131,18 +133,19 @@ impl Part<'_> {
                     || form.ends_with_counter(before)
                     || (quoted > 0 && before.trim_end().len() == quoted)
             });
+
             let end = comma.map(|(before, _)| start + before.len());
             next = end.map(|end| end + 1);
-            Some(self.cut(start, end.unwrap_or(self.text.len())))
+            Some(self.substring(start, end.unwrap_or(self.text.len())))
         })
     }
 
-    /// The entry at the start of `name:3, {…}`, and what follows its comma.
+    /// Splits `name:3, {…}` into the leading entry and the text after its comma.
     pub(super) fn entry_and_rest(self) -> Option<(Self, Self)> {
         let quoted = quoted_prefix(self.text, Form::Counter);
         let (entry, _) = commas(self.text, quoted)
             .find(|(before, _)| Form::Counter.ends_with_counter(before))?;
-        Some((self.cut(0, entry.len()), self.cut(entry.len() + 1, self.text.len())))
+        Some((self.substring(0, entry.len()), self.substring(entry.len() + 1, self.text.len())))
     }
 }
 
@@ -159,6 +162,7 @@ fn quoted_prefix(item: &str, form: Form) -> usize {
     let Some(quote) = characters.next().filter(|first| QUOTES.contains(first)) else {
         return 0;
     };
+
     while let Some(character) = characters.next() {
         if character == '\\' {
             characters.next();
@@ -174,8 +178,8 @@ fn quoted_prefix(item: &str, form: Form) -> usize {
     0
 }
 
-/// Whether a name begins and ends with the same quote. This includes `\"name\"`, which a log that
-/// was escaped twice has.
+/// Whether a name begins and ends with the same quote. This includes `\"name\"`, as found in doubly
+/// escaped logs.
 fn is_in_quotes(name: &str) -> bool {
     let name = name.trim_start_matches('\\');
     QUOTES.iter().any(|&quote| name.strip_prefix(quote).is_some_and(|rest| rest.ends_with(quote)))
@@ -201,6 +205,7 @@ fn escaped(characters: &mut Chars<'_>) -> Option<char> {
         let unit = (0..4).try_fold(0, |unit, _| Some(unit * 16 + characters.next()?.to_digit(16)?));
         u16::try_from(unit?).ok()
     };
+
     match characters.next()? {
         same @ ('"' | '\'' | '\\' | '/') => Some(same),
         'b' => Some('\u{8}'),

@@ -1,11 +1,12 @@
 //! Storage of a version vector: a few entries inline, more on the heap.
 //!
-//! An entry is an `Option` only so that a slot can be empty while others move past it, without any
-//! unsafe code. It costs nothing: a counter is never zero, so `None` needs no byte of its own.
+//! Entries are `Option`s so that safe code can leave a slot empty while shifting the others. This
+//! takes no extra space, because `None` uses the niche of the non-zero counter.
 //!
-//! Invariants: every slot of [`Entries::as_slice`] is `Some`, in strictly increasing order of the
-//! actors, except inside one call that is about to fill it; slots in place beyond the length are
-//! `None`.
+//! Invariants:
+//! - between operations, every slot of [`Entries::as_slice`] is `Some`;
+//! - entries are strictly sorted by actor;
+//! - inline slots beyond the length are `None`.
 
 use alloc::vec::Vec;
 use core::borrow::Borrow;
@@ -13,7 +14,7 @@ use core::cmp::Ordering;
 
 use crate::Dot;
 
-/// How many entries need no allocation.
+/// The number of entries that are stored inline.
 pub(super) const INLINE: usize = 4;
 
 /// The last known event of an actor.
@@ -48,7 +49,7 @@ impl<A> Entries<A> {
         }
     }
 
-    /// Puts an entry in the position `index`, before the one that stands there. O(entries).
+    /// Inserts an entry at `index`, shifting the later ones. O(entries).
     pub(super) fn insert(&mut self, index: usize, dot: Dot<A>) {
         self.grow(self.as_slice().len() + 1);
         if let Some(tail) = self.as_mut_slice().get_mut(index..) {
@@ -59,7 +60,7 @@ impl<A> Entries<A> {
         }
     }
 
-    /// Adds empty slots at the end, up to `length` in all. Allocates at most once.
+    /// Extends the list to `length` with empty slots. Allocates at most once.
     pub(super) fn grow(&mut self, length: usize) {
         match self {
             Self::Inline { length: own, .. } if length <= INLINE => *own = length as u8,
@@ -86,7 +87,7 @@ impl<A> Entries<A> {
         }
     }
 
-    /// Drops the empty slots `start..end`: the slots after them move up.
+    /// Removes the empty slots `start..end`, shifting the later ones.
     pub(super) fn close_gap(&mut self, start: usize, end: usize) {
         match self {
             Self::Heap(heap) if end == heap.len() => heap.truncate(start),
@@ -132,7 +133,7 @@ impl<A: Clone> Clone for Entries<A> {
         }
     }
 
-    // An allocation is kept, also for few entries.
+    // Reuses a heap allocation even if the source would fit inline.
     fn clone_from(&mut self, source: &Self) {
         match self {
             Self::Heap(heap) => {
@@ -144,7 +145,7 @@ impl<A: Clone> Clone for Entries<A> {
     }
 }
 
-/// Where the actor's entry is, or where it would have to be inserted.
+/// Binary search for `actor`: `Ok` with its index, or `Err` with the insertion point.
 pub(super) fn search<A, Q>(entries: &[Entry<A>], actor: &Q) -> Result<usize, usize>
 where
     A: Borrow<Q>,

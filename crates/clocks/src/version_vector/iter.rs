@@ -63,7 +63,7 @@ impl<A> FusedIterator for VersionVectorIter<'_, A> {}
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
 #[derive(Debug)]
-pub struct VersionVectorIntoIter<A>(Flatten<Chain<InPlace<A>, OnHeap<A>>>);
+pub struct VersionVectorIntoIter<A>(Flatten<Chain<InlineIter<A>, HeapIter<A>>>);
 
 impl<A> VersionVectorIntoIter<A> {
     pub(super) fn new(entries: Entries<A>) -> Self {
@@ -75,8 +75,8 @@ impl<A> VersionVectorIntoIter<A> {
     }
 }
 
-type InPlace<A> = array::IntoIter<Entry<A>, INLINE>;
-type OnHeap<A> = vec::IntoIter<Entry<A>>;
+type InlineIter<A> = array::IntoIter<Entry<A>, INLINE>;
+type HeapIter<A> = vec::IntoIter<Entry<A>>;
 
 impl<A> Iterator for VersionVectorIntoIter<A> {
     type Item = Dot<A>;

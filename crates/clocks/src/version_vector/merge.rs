@@ -14,47 +14,47 @@ use super::entries::{Entries, Entry, INLINE};
 use super::order::{SKEW, missing, seek};
 use crate::Dot;
 
-/// From this many entries on, the saved memory is worth the additional walk.
-const EXACT_FROM: usize = 128;
+/// The length from which an extra pass to size the result exactly is worth the saved memory.
+const EXACT_SIZE_THRESHOLD: usize = 128;
 
-/// Raises every entry of `own` to that of `other`, and adds the actors that it lacks. Returns
-/// whether something changed.
+/// Sets `own` to the pointwise maximum with `other`, adding missing actors. Returns whether it
+/// changed.
 #[inline]
 pub(super) fn merge<A: Ord + Clone>(own: &mut Entries<A>, other: &[Entry<A>]) -> bool {
-    let (same, has_raised) = raise_in_step(own.as_mut_slice(), other);
-    if same == other.len() {
+    let (prefix_len, has_raised) = raise_common_prefix(own.as_mut_slice(), other);
+    if prefix_len == other.len() {
         return has_raised;
     }
-    merge_rest(own, other, same) | has_raised
+    merge_rest(own, other, prefix_len) | has_raised
 }
 
-/// Continues a merge after the first `same` entries, whose actors are equal.
-// Never inlined, so that a merge of equal actors saves no registers for it.
+/// Continues a merge after the first `prefix_len` entries, whose actors are equal.
+// Kept out of line so that the fast path need not save registers.
 #[inline(never)]
-fn merge_rest<A: Ord + Clone>(own: &mut Entries<A>, other: &[Entry<A>], same: usize) -> bool {
-    let rest = other.get(same..).unwrap_or_default();
+fn merge_rest<A: Ord + Clone>(own: &mut Entries<A>, other: &[Entry<A>], prefix_len: usize) -> bool {
+    let rest = other.get(prefix_len..).unwrap_or_default();
     if own.as_slice().len() / SKEW > other.len() {
-        return merge_few(own, rest);
+        return merge_skewed(own, rest);
     }
 
     let entries = own.as_mut_slice();
-    let own_rest = entries.get_mut(same..).unwrap_or_default();
+    let own_rest = entries.get_mut(prefix_len..).unwrap_or_default();
     let (at, from, has_raised) = raise_until_missing(own_rest, rest);
     match rest.get(from..) {
         None | Some([]) => has_raised,
         Some(rest) => {
-            weave_in(own, same + at, rest);
+            merge_new_actors(own, prefix_len + at, rest);
             true
         }
     }
 }
 
-/// Raises entries as long as both lists have the same actors. Returns their number, and whether one
-/// changed.
+/// Merges the prefix in which both lists have the same actors. Returns its length, and whether any
+/// entry changed.
 #[inline]
-fn raise_in_step<A: Ord>(own: &mut [Entry<A>], other: &[Entry<A>]) -> (usize, bool) {
+fn raise_common_prefix<A: Ord>(own: &mut [Entry<A>], other: &[Entry<A>]) -> (usize, bool) {
     let mut difference = 0;
-    let mut same = 0;
+    let mut prefix_len = 0;
     for (own, other) in own.iter_mut().zip(other) {
         let (Some(own), Some(other)) = (own, other) else {
             break;
@@ -63,13 +63,13 @@ fn raise_in_step<A: Ord>(own: &mut [Entry<A>], other: &[Entry<A>]) -> (usize, bo
             break;
         }
         difference |= raise(own, other.counter);
-        same += 1;
+        prefix_len += 1;
     }
-    (same, difference != 0)
+    (prefix_len, difference != 0)
 }
 
-/// Raises entries up to the first actor of `other` that is missing in `own`. Returns its position
-/// in `own`, which one it is, and whether an entry changed.
+/// Merges up to the first actor of `other` that `own` lacks. Returns that actor's insertion point
+/// in `own`, its index in `other`, and whether any entry changed.
 fn raise_until_missing<A: Ord>(own: &mut [Entry<A>], other: &[Entry<A>]) -> (usize, usize, bool) {
     let mut difference = 0;
     let (mut at, mut from) = (0, 0);
@@ -78,6 +78,7 @@ fn raise_until_missing<A: Ord>(own: &mut [Entry<A>], other: &[Entry<A>]) -> (usi
         if order == Ordering::Greater {
             break;
         }
+
         let is_shared = order == Ordering::Equal;
         let counter = select_unpredictable(is_shared, other.counter, NonZeroU64::MIN);
         difference |= raise(own, counter);
@@ -95,15 +96,14 @@ fn raise<A>(own: &mut Dot<A>, counter: NonZeroU64) -> u64 {
     difference
 }
 
-/// Joins `other`, of which at least one is missing from position `start` on, with the entries
-/// there.
-fn weave_in<A: Ord + Clone>(own: &mut Entries<A>, start: usize, other: &[Entry<A>]) {
+/// Merges `other` into `own[start..]`, which lacks at least one of its actors.
+fn merge_new_actors<A: Ord + Clone>(own: &mut Entries<A>, start: usize, other: &[Entry<A>]) {
     let length = own.as_slice().len();
     let tail = own.as_slice().get(start..).unwrap_or_default();
-    let added = if length <= INLINE || length >= EXACT_FROM {
+    let added = if length <= INLINE || length >= EXACT_SIZE_THRESHOLD {
         missing(tail, other)
     } else {
-        // The upper bound: the exact number takes another walk.
+        // Use an upper bound, because the exact number needs another pass.
         other.len()
     };
 
@@ -111,7 +111,7 @@ fn weave_in<A: Ord + Clone>(own: &mut Entries<A>, start: usize, other: &[Entry<A
     if needs_drop::<A>() {
         own.grow(length + added);
         let tail = own.as_mut_slice().get_mut(start..).unwrap_or_default();
-        let gap = weave_moving(tail, length - start, other);
+        let gap = merge_backward(tail, length - start, other);
         own.close_gap(start + gap.start, start + gap.end);
         return;
     }
@@ -120,13 +120,13 @@ fn weave_in<A: Ord + Clone>(own: &mut Entries<A>, start: usize, other: &[Entry<A
     joined.grow(length + added);
     let front = own.as_slice().get(..start).unwrap_or_default();
     copy(joined.as_mut_slice(), 0, front);
-    weave(&mut joined, start, tail, other);
+    merge_forward(&mut joined, start, tail, other);
     *own = joined;
 }
 
-/// Moves the first `length` entries of `own` towards its end, joined with `other`: from the back,
-/// so that no entry is overwritten before it has moved. Returns the slots that stay empty.
-fn weave_moving<A: Ord + Clone>(
+/// Merges `other` with the first `length` entries of `own`, in place. Works back to front, so that
+/// no entry is overwritten before it has moved. Returns the range of slots that stay empty.
+fn merge_backward<A: Ord + Clone>(
     own: &mut [Entry<A>],
     length: usize,
     other: &[Entry<A>],
@@ -143,6 +143,7 @@ fn weave_moving<A: Ord + Clone>(
             }
             _ => Ordering::Less,
         };
+
         end -= 1;
         if order == Ordering::Less {
             if let Some(slot) = own.get_mut(end) {
@@ -157,8 +158,8 @@ fn weave_moving<A: Ord + Clone>(
     at..end
 }
 
-/// As [`merge`], when `own` is much longer: seeks each actor instead of passing all others.
-fn merge_few<A: Ord + Clone>(own: &mut Entries<A>, other: &[Entry<A>]) -> bool {
+/// [`merge`] for a much longer `own`: searches for each actor instead of scanning the list.
+fn merge_skewed<A: Ord + Clone>(own: &mut Entries<A>, other: &[Entry<A>]) -> bool {
     let entries = own.as_mut_slice();
     let length = entries.len();
     let mut difference = 0;
@@ -172,21 +173,25 @@ fn merge_few<A: Ord + Clone>(own: &mut Entries<A>, other: &[Entry<A>]) -> bool {
             _ => missing += 1,
         }
     }
+
+    // Insert the missing actors back to front, so that each entry is shifted only once.
     if missing > 0 {
         own.grow(length + missing);
         let entries = own.as_mut_slice();
         let (mut at, mut end) = (length, length + missing);
         for other in other.iter().rev().flatten() {
             let known = entries.get(..at).unwrap_or_default();
-            let Err(place) = super::entries::search(known, &other.actor) else {
+            let Err(index) = super::entries::search(known, &other.actor) else {
                 continue;
             };
-            // The empty slots move from the end of this stretch to its front.
-            if let Some(stretch) = entries.get_mut(place..end) {
-                stretch.rotate_right(end - at);
+
+            // Shift these entries right, past the empty slots.
+            if let Some(shifted) = entries.get_mut(index..end) {
+                shifted.rotate_right(end - at);
             }
-            end -= at - place;
-            at = place;
+            end -= at - index;
+            at = index;
+
             end -= 1;
             if let Some(slot) = entries.get_mut(end) {
                 *slot = Some(other.clone());
@@ -196,38 +201,40 @@ fn merge_few<A: Ord + Clone>(own: &mut Entries<A>, other: &[Entry<A>]) -> bool {
     missing > 0 || difference != 0
 }
 
-/// Makes `out` the join of both lists, whatever it held before.
+/// Overwrites `out` with the join of both lists.
 pub(super) fn join_into<A: Ord + Clone>(
     out: &mut Entries<A>,
     left: &[Entry<A>],
     right: &[Entry<A>],
 ) {
-    let twins = left.iter().zip(right).take_while(|(left, right)| {
+    let common_prefix = left.iter().zip(right).take_while(|(left, right)| {
         let (left, right) = (left.as_ref(), right.as_ref());
         left.map(|dot| &dot.actor) == right.map(|dot| &dot.actor)
     });
-    let same = twins.count();
-    let front = left.get(..same).unwrap_or_default();
-    let left = left.get(same..).unwrap_or_default();
-    let right_rest = right.get(same..).unwrap_or_default();
-    let added = if same + left.len().max(right_rest.len()) <= INLINE {
+    let prefix_len = common_prefix.count();
+    let front = left.get(..prefix_len).unwrap_or_default();
+    let left = left.get(prefix_len..).unwrap_or_default();
+    let right_rest = right.get(prefix_len..).unwrap_or_default();
+
+    let added = if prefix_len + left.len().max(right_rest.len()) <= INLINE {
         missing(left, right_rest)
     } else {
-        // The upper bound: the exact number takes another walk.
+        // Use an upper bound, because the exact number needs another pass.
         right_rest.len()
     };
+
     out.truncate(0);
-    out.grow(same + left.len() + added);
+    out.grow(prefix_len + left.len() + added);
     copy(out.as_mut_slice(), 0, front);
-    raise_in_step(out.as_mut_slice().get_mut(..same).unwrap_or_default(), right);
-    weave(out, same, left, right_rest);
+    raise_common_prefix(out.as_mut_slice().get_mut(..prefix_len).unwrap_or_default(), right);
+    merge_forward(out, prefix_len, left, right_rest);
 }
 
-/// Fills `out` from position `start` on with the join of both lists, for which `out` has the slots.
+/// Writes the join of both lists to `out[start..]`, which must have enough slots.
 ///
-/// Each step waits for the one before, so it consists of little else than the comparison: a list
-/// that was used is replaced by its rest, and nothing is computed from positions.
-fn weave<A: Ord + Clone>(
+/// Each iteration depends on the previous one. To keep that dependency chain short, the loop
+/// advances slices instead of computing indices.
+fn merge_forward<A: Ord + Clone>(
     out: &mut Entries<A>,
     start: usize,
     mut left: &[Entry<A>],
@@ -235,8 +242,9 @@ fn weave<A: Ord + Clone>(
 ) {
     let slots = out.as_mut_slice();
     let end = slots.len();
-    let mut place = start;
+    let mut index = start;
     let mut free = slots.get_mut(start..).unwrap_or_default().iter_mut();
+
     while let ([Some(l), left_rest @ ..], [Some(r), right_rest @ ..]) = (left, right) {
         let Some(slot) = free.next() else {
             break;
@@ -245,24 +253,26 @@ fn weave<A: Ord + Clone>(
         *slot = Some(choose(order, l, r));
         left = select_unpredictable(order.is_le(), left_rest, left);
         right = select_unpredictable(order.is_ge(), right_rest, right);
-        place += 1;
+        index += 1;
     }
+
     for rest in [left, right] {
-        copy(slots, place, rest);
-        place += rest.len();
+        copy(slots, index, rest);
+        index += rest.len();
     }
-    out.close_gap(place, end);
+    out.close_gap(index, end);
 }
 
-/// The entry that comes first in the given order, joined with the other if both are equal in it.
+/// The entry with the smaller actor according to `order`, or the join of both if the actors are
+/// equal.
 fn choose<A: Clone>(order: Ordering, left: &Dot<A>, right: &Dot<A>) -> Dot<A> {
     let first = select_unpredictable(order.is_le(), left, right);
-    let twin = select_unpredictable(order.is_ge(), right, left);
-    Dot { actor: first.actor.clone(), counter: first.counter.max(twin.counter) }
+    let matching = select_unpredictable(order.is_ge(), right, left);
+    Dot { actor: first.actor.clone(), counter: first.counter.max(matching.counter) }
 }
 
-fn copy<A: Clone>(slots: &mut [Entry<A>], place: usize, entries: &[Entry<A>]) {
-    if let Some(slots) = slots.get_mut(place..place + entries.len()) {
+fn copy<A: Clone>(slots: &mut [Entry<A>], index: usize, entries: &[Entry<A>]) {
+    if let Some(slots) = slots.get_mut(index..index + entries.len()) {
         slots.clone_from_slice(entries);
     }
 }

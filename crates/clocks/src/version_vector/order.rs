@@ -5,20 +5,23 @@ use core::cmp::Ordering;
 use super::entries::{Entries, Entry};
 use crate::Causality;
 
-/// When one list is this many times longer than the other, seeking beats walking.
+/// The length ratio above which searching the longer list is faster than scanning it.
 pub(super) const SKEW: usize = 16;
 
-/// The order of two lists: an actor that one lacks counts there as zero.
+/// Compares two lists, treating a missing actor's counter as zero.
 pub(super) fn compare<A: Ord>(left: &[Entry<A>], right: &[Entry<A>]) -> Causality {
     if right.len() / SKEW > left.len() {
-        return compare_few(left, right);
+        return compare_skewed(left, right);
     }
     if left.len() / SKEW > right.len() {
-        return compare_few(right, left).reverse();
+        return compare_skewed(right, left).reverse();
     }
+
     // No counter is zero, so the longer list has an actor that the other lacks.
     let mut left_less = left.len() < right.len();
     let mut right_less = right.len() < left.len();
+
+    // Fast path for the prefix in which both lists have the same actors.
     let mut same = 0;
     for (l, r) in left.iter().zip(right) {
         let (Some(l), Some(r)) = (l, r) else {
@@ -31,6 +34,8 @@ pub(super) fn compare<A: Ord>(left: &[Entry<A>], right: &[Entry<A>]) -> Causalit
         right_less |= r.counter < l.counter;
         same += 1;
     }
+
+    // Scan the rest, stopping early once the lists are known to be concurrent.
     let (mut i, mut j) = (same, same);
     while let (false, Some(Some(l)), Some(Some(r))) =
         (left_less && right_less, left.get(i), right.get(j))
@@ -42,6 +47,7 @@ pub(super) fn compare<A: Ord>(left: &[Entry<A>], right: &[Entry<A>]) -> Causalit
         i += usize::from(order != Ordering::Greater);
         j += usize::from(order != Ordering::Less);
     }
+
     left_less |= j < right.len();
     right_less |= i < left.len();
     match (left_less, right_less) {
@@ -53,7 +59,7 @@ pub(super) fn compare<A: Ord>(left: &[Entry<A>], right: &[Entry<A>]) -> Causalit
 }
 
 /// As [`compare`], when `right` is much longer, and so has an actor that `left` lacks.
-fn compare_few<A: Ord>(left: &[Entry<A>], right: &[Entry<A>]) -> Causality {
+fn compare_skewed<A: Ord>(left: &[Entry<A>], right: &[Entry<A>]) -> Causality {
     let mut at = 0;
     let is_at_most = left.iter().flatten().all(|left| {
         at = seek(right, at, &left.actor);
@@ -63,25 +69,27 @@ fn compare_few<A: Ord>(left: &[Entry<A>], right: &[Entry<A>]) -> Causality {
     if is_at_most { Causality::Before } else { Causality::Concurrent }
 }
 
-/// Lowers every entry of `own` to that of `other`, and drops the actors that it lacks. Returns
-/// whether something changed.
+/// Sets `own` to the pointwise minimum with `other`, dropping the actors that `other` lacks.
+/// Returns whether it changed.
 pub(super) fn meet<A: Ord>(own: &mut Entries<A>, other: &[Entry<A>]) -> bool {
     let entries = own.as_mut_slice();
     let length = entries.len();
     let mut difference = 0;
     let (mut kept, mut at, mut from) = (0, 0, 0);
+
     while let (Some(Some(own)), Some(Some(other))) = (entries.get_mut(at), other.get(from)) {
         let order = own.actor.cmp(&other.actor);
         if order == Ordering::Equal {
-            let met = own.counter.min(other.counter);
-            difference |= own.counter.get() ^ met.get();
-            own.counter = met;
+            let minimum = own.counter.min(other.counter);
+            difference |= own.counter.get() ^ minimum.get();
+            own.counter = minimum;
             entries.swap(kept, at);
             kept += 1;
         }
         at += usize::from(order != Ordering::Greater);
         from += usize::from(order != Ordering::Less);
     }
+
     own.truncate(kept);
     difference != 0 || kept != length
 }

@@ -23,8 +23,8 @@ use crate::{ClockError, Dot, Roster, VectorClock};
 /// let kept = roster.to_sparse(&roster.clock())?;
 /// assert_eq!(kept.epoch(), 1);
 /// let next = roster.admit("c")?;
-/// let refused = next.to_dense(&kept);
-/// assert_eq!(refused, Err(ClockError::EpochMismatch { own: 2, other: 1 }));
+/// let result = next.to_dense(&kept);
+/// assert_eq!(result, Err(ClockError::EpochMismatch { own: 2, other: 1 }));
 /// assert_eq!(next.carry_forward(&roster.to_dense(&kept)?)?, next.clock());
 /// # Ok::<(), ClockError>(())
 /// ```
@@ -60,13 +60,13 @@ impl<A> NamedClock<A> {
         self.epoch
     }
 
-    /// Its actors and counters: never to be joined or compared with those of another epoch.
+    /// The actors and counters. Never merge or compare them with those of another epoch.
     #[must_use]
     pub const fn vector(&self) -> &VersionVector<A> {
         &self.vector
     }
 
-    /// Its actors and counters, without the epoch: see [`vector`](Self::vector).
+    /// The actors and counters, without the epoch: see [`vector`](Self::vector).
     #[must_use]
     pub fn into_vector(self) -> VersionVector<A> {
         self.vector
@@ -105,11 +105,13 @@ impl<A: Ord + Clone> Roster<A> {
         if own != other {
             return Err(ClockError::EpochMismatch { own, other });
         }
+
         let slots = self.actors().len();
         let mut beyond = clock.iter().skip(slots);
         if let Some((slot, _)) = beyond.find(|&(_, counter)| counter > 0) {
             return Err(ClockError::UnknownSlot { slot, slots });
         }
+
         let counters = self.actors().iter().zip(clock.as_slice());
         let dots = counters.filter_map(|(actor, &counter)| Dot::new(actor, counter));
         let vector = VersionVector::from_sorted(dots.map(|dot| dot.map(A::clone)));
@@ -133,8 +135,8 @@ impl<A: Ord + Clone> Roster<A> {
     /// let named = NamedClock::new(1, VersionVector::from_pairs([("paris", 3)])?);
     /// let clock = roster.to_dense(&named)?;
     /// assert_eq!((clock.epoch(), clock.as_slice()), (1, &[0, 3][..]));
-    /// let stranger = NamedClock::new(1, VersionVector::from_pairs([("oslo", 1)])?);
-    /// assert_eq!(roster.to_dense(&stranger), Err(ClockError::UnknownActor));
+    /// let unknown = NamedClock::new(1, VersionVector::from_pairs([("oslo", 1)])?);
+    /// assert_eq!(roster.to_dense(&unknown), Err(ClockError::UnknownActor));
     /// # Ok::<(), ClockError>(())
     /// ```
     pub fn to_dense(&self, clock: &NamedClock<A>) -> Result<VectorClock, ClockError> {
@@ -142,6 +144,7 @@ impl<A: Ord + Clone> Roster<A> {
         if own != other {
             return Err(ClockError::EpochMismatch { own, other });
         }
+
         let mut counters = vec![0; self.actors().len()];
         for (actor, counter) in clock.vector() {
             let slot = self.slot(actor).and_then(|slot| counters.get_mut(slot));

@@ -16,7 +16,7 @@ use crate::text::{Form, Name};
 impl<A: Ord + Clone> Extend<Dot<A>> for VersionVector<A> {
     fn extend<I: IntoIterator<Item = Dot<A>>>(&mut self, dots: I) {
         let mut dots: Vec<Dot<A>> = dots.into_iter().collect();
-        // The greatest dot of an actor comes last among its own, and stays.
+        // Sort in descending order, so that `dedup_by` keeps the greatest dot of each actor.
         dots.sort_unstable_by(|left, right| right.cmp(left));
         dots.dedup_by(|smaller, greater| smaller.actor == greater.actor);
         dots.reverse();
@@ -24,7 +24,7 @@ impl<A: Ord + Clone> Extend<Dot<A>> for VersionVector<A> {
     }
 }
 
-/// The smallest vector that contains the dots: an actor may come several times.
+/// The smallest vector that contains the dots. Actors may repeat.
 ///
 /// ```
 /// use clocks::{Dot, VersionVector};
@@ -41,9 +41,8 @@ impl<A: Ord + Clone> FromIterator<Dot<A>> for VersionVector<A> {
     }
 }
 
-/// The smallest vector with at least these counters: the greatest counts if an actor comes several
-/// times, and 0 means that there is no event. [`from_pairs`](VersionVector::from_pairs) rejects an
-/// actor that comes twice.
+/// Collects (actor, counter) pairs, ignoring zero counters. A repeated actor keeps its greatest
+/// counter, whereas [`from_pairs`](VersionVector::from_pairs) rejects it.
 ///
 /// ```
 /// use std::collections::BTreeMap;

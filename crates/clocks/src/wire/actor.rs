@@ -45,7 +45,7 @@ macro_rules! numbers {
             fn encode_after(&self, previous: Option<&Self>, out: &mut Vec<u8>) {
                 let gap = match previous {
                     None => *self,
-                    // Strictly greater, so the smallest gap is written as 0.
+                    // IDs strictly increase, so the smallest difference, 1, is encoded as 0.
                     Some(previous) => self.wrapping_sub(*previous).wrapping_sub(1),
                 };
                 write_u64(gap as u64, out);
@@ -68,7 +68,7 @@ macro_rules! numbers {
 
 numbers!(u8, u16, u32, u64, usize);
 
-/// A name of fixed length, such as a UUID, is written as it is.
+/// A fixed-length name, such as a UUID, is encoded verbatim.
 impl<const N: usize> WireActor for [u8; N] {
     const BYTES_MIN: usize = N;
 
@@ -92,8 +92,8 @@ impl WireActor for String {
         out.extend_from_slice(self.as_bytes());
     }
 
-    // Sharing the prefix with the name before would save bytes, but let a few bytes claim much
-    // text.
+    // Prefix compression would save bytes, but would let a small input decode to a large
+    // allocation.
     fn decode_after(previous: Option<&Self>, input: &mut Reader<'_>) -> Result<Self, ClockError> {
         let length = input.count(1, usize::MAX)?;
         let name = core::str::from_utf8(input.bytes(length)?);
@@ -111,7 +111,7 @@ impl<I: WireActor> WireActor for Actor<I> {
     const BYTES_MIN: usize = 2;
 
     fn encode_after(&self, previous: Option<&Self>, out: &mut Vec<u8>) {
-        // A byte says whether the id is that of the actor before.
+        // A flag byte indicates whether the ID equals that of the previous actor.
         match previous.filter(|previous| previous.id == self.id) {
             Some(previous) => {
                 out.push(1);

@@ -20,10 +20,12 @@ impl Wire for BloomClock {
         if hashes == 0 || hashes > Self::HASHES_MAX {
             return Err(input.malformed_before(Defect::NotAllowed));
         }
+
         let slots = input.count(1, Self::COUNTERS_MAX)?;
         if slots == 0 {
             return Err(input.malformed_before(Defect::NotAllowed));
         }
+
         let mut counters = Vec::with_capacity(slots);
         for _ in 0..slots {
             counters.push(input.u64()?);

@@ -103,7 +103,7 @@ pub struct DeltaSender {
     window_frames: u8,
     /// The number of the newest frame, 0 before the first.
     last: u64,
-    /// The newest that was acknowledged.
+    /// The newest acknowledged frame.
     base: Option<(u64, VectorClock)>,
     /// The later frames that may still be acknowledged, oldest first.
     sent: VecDeque<(u64, VectorClock)>,
@@ -143,9 +143,10 @@ impl DeltaSender {
         self.last = number;
         write_u64(self.stream, out);
         write_u64(number, out);
+
         let window = u64::from(self.window_frames);
         let base = self.base.as_ref().filter(|(base, held)| {
-            number.saturating_sub(*base) <= window && is_raised(held, stamp)
+            number.saturating_sub(*base) <= window && can_delta_encode(held, stamp)
         });
         match base {
             Some((base, held)) => {
@@ -157,6 +158,8 @@ impl DeltaSender {
                 stamp.encode(out);
             }
         }
+
+        // Keep the timestamp as a possible base, evicting those that have left the window.
         while self.sent.len() >= usize::from(self.window_frames) {
             if self.sent.pop_front().is_none() {
                 return Ok(number);
@@ -197,14 +200,17 @@ impl DeltaSender {
             let (own, other) = (self.stream, stream);
             return Err(ClockError::StreamMismatch { own, other });
         }
+
         if frame > self.last {
-            self.begin_anew();
+            self.reset_base();
             let last = self.last;
             return Err(ClockError::UnknownFrame { frame, last });
         }
         if frame == 0 {
-            return Ok(self.begin_anew());
+            return Ok(self.reset_base());
         }
+
+        // Ignore a duplicate acknowledgement, or one for a frame that is no longer kept.
         if self.sent.iter().all(|(sent, _)| *sent != frame) {
             return Ok(false);
         }
@@ -239,9 +245,9 @@ impl DeltaSender {
         (distance < u64::from(self.window_frames)).then_some(*base)
     }
 
-    /// Stops building on frames sent so far, and returns whether it did before.
-    fn begin_anew(&mut self) -> bool {
-        // A late acknowledgement may be that of a receiver which has lost its state since.
+    /// Stops using any frame sent so far as a base, and returns whether there was a base.
+    fn reset_base(&mut self) -> bool {
+        // A delayed acknowledgement of these frames may predate the receiver's loss of state.
         self.sent.clear();
         self.base.take().is_some()
     }
@@ -266,9 +272,9 @@ pub struct DeltaReceiver {
     stream: u64,
     window_frames: u8,
     slots_max: usize,
-    /// The timestamps on which a frame may build, in the order of their numbers.
+    /// The timestamps that can serve as a base, sorted by frame number.
     held: VecDeque<(u64, VectorClock)>,
-    /// Whether a frame came that is newer than all held, and builds on one that is not.
+    /// Whether a frame newer than all held frames has arrived with a missing base.
     lacks_base: bool,
 }
 
@@ -289,12 +295,14 @@ impl DeltaReceiver {
     ///
     /// # Errors
     ///
-    /// [`ClockError::StreamMismatch`] for a frame of another stream; [`ClockError::MissingBase`] if
-    /// it builds on a frame that is not held: it came very late, or this side has lost its state,
-    /// which the sender learns from the [`acknowledgement`](Self::acknowledgement);
-    /// [`ClockError::TooManySlots`]; [`ClockError::FrameConflict`] if a frame of that number
-    /// brought another timestamp; [`ClockError::Malformed`]. The held timestamps do not change
-    /// then.
+    /// - [`ClockError::StreamMismatch`] for a frame of another stream.
+    /// - [`ClockError::MissingBase`] if the base is not held. Either the frame is very late, or the
+    ///   receiver has lost its state, which the next [`acknowledgement`](Self::acknowledgement)
+    ///   reports to the sender.
+    /// - [`ClockError::FrameConflict`] if a frame with the same number had a different timestamp.
+    /// - [`ClockError::TooManySlots`] or [`ClockError::Malformed`].
+    ///
+    /// The held timestamps are then unchanged.
     ///
     /// ```
     /// use clocks::{ClockError, wire::DeltaReceiver};
@@ -312,10 +320,12 @@ impl DeltaReceiver {
         if own != other {
             return Err(ClockError::StreamMismatch { own, other });
         }
+
         let number = input.u64()?;
         if number == 0 {
             return Err(input.malformed_before(Defect::NotCanonical));
         }
+
         let stamp = match input.u64()? {
             0 => VectorClock::decode(&mut input)?,
             distance => {
@@ -330,6 +340,7 @@ impl DeltaReceiver {
             }
         };
         input.finish()?;
+
         let (slots, slots_max) = (stamp.slots(), self.slots_max);
         if slots > slots_max {
             return Err(ClockError::TooManySlots { slots, slots_max });
@@ -365,22 +376,23 @@ impl DeltaReceiver {
     }
 
     fn held(&self, number: u64) -> Option<&VectorClock> {
-        let place = self.held.binary_search_by_key(&number, |(held, _)| *held);
-        self.held.get(place.ok()?).map(|(_, stamp)| stamp)
+        let index = self.held.binary_search_by_key(&number, |(held, _)| *held);
+        self.held.get(index.ok()?).map(|(_, stamp)| stamp)
     }
 
     /// Keeps a timestamp, unless it is too old to be the base of a new frame.
     fn hold(&mut self, number: u64, stamp: &VectorClock) -> Result<(), ClockError> {
         match self.held.binary_search_by_key(&number, |(held, _)| *held) {
-            Ok(_) if self.held(number).is_some_and(|held| !is_same(held, stamp)) => {
+            Ok(_) if self.held(number).is_some_and(|held| !is_identical(held, stamp)) => {
                 return Err(ClockError::FrameConflict { frame: number });
             }
             Ok(_) => return Ok(()),
-            Err(place) => {
-                self.lacks_base &= place < self.held.len();
-                self.held.insert(place, (number, stamp.clone()));
+            Err(index) => {
+                self.lacks_base &= index < self.held.len();
+                self.held.insert(index, (number, stamp.clone()));
             }
         }
+
         let window = u64::from(self.window_frames);
         let oldest = self.newest().saturating_sub(window);
         while self.held.front().is_some_and(|(held, _)| *held < oldest) {
@@ -392,12 +404,12 @@ impl DeltaReceiver {
 
 /// Whether `stamp` can be encoded as a delta from `base`: same epoch and width, and no lower
 /// counter.
-fn is_raised(base: &VectorClock, stamp: &VectorClock) -> bool {
+fn can_delta_encode(base: &VectorClock, stamp: &VectorClock) -> bool {
     base.slots() == stamp.slots() && matches!(stamp.partial_cmp(base), Some(order) if order.is_ge())
 }
 
-/// Equal in width too: exactly the timestamp that was sent.
-fn is_same(left: &VectorClock, right: &VectorClock) -> bool {
+/// Like `==`, but also compares the width.
+fn is_identical(left: &VectorClock, right: &VectorClock) -> bool {
     left.epoch() == right.epoch() && left.as_slice() == right.as_slice()
 }
 
@@ -409,6 +421,7 @@ fn encode_changes(base: &VectorClock, stamp: &VectorClock, out: &mut Vec<u8>) {
             Some((slot, increment.checked_sub(1)?))
         })
     };
+
     write_count(changes().count(), out);
     let mut next = 0;
     for (slot, increment) in changes() {
@@ -427,6 +440,7 @@ fn decode_changes(base: &VectorClock, input: &mut Reader<'_>) -> Result<VectorCl
         let slot = gap.and_then(|gap| next.checked_add(gap));
         let slot = slot.filter(|&slot| slot < stamp.slots());
         let slot = slot.ok_or_else(|| input.malformed_before(Defect::TooLarge))?;
+
         let increment = input.u64()?;
         let raised = stamp.get(slot).checked_add(increment).and_then(|it| it.checked_add(1));
         stamp.set(slot, raised.ok_or_else(|| input.malformed_before(Defect::TooLarge))?);

@@ -1,15 +1,15 @@
 //! Encoding of sets of dots: the number of actors, and the runs of each.
 //!
-//! - `DotSet`: the count of actors; for each the actor (as [`WireActor`]), one less than the count
-//!   of its runs, and for each run how many events are missing before it, and how many follow its
-//!   first. Before every run but the first at least one event is missing, so one less is written.
-//! - `DotContext`: the vector, then the set beyond it.
+//! - `DotSet`: the number of actors, then for each actor its ID (as [`WireActor`]), its number of
+//!   runs minus one, and the runs. A run is the size of the gap before it, then its length minus
+//!   one. Gaps between runs are never empty, so they are also stored minus one.
+//! - `DotContext`: the version vector, then the `DotSet` of the remaining events.
 
 use alloc::vec::Vec;
 
 use super::sparse::next_actor;
 use super::{Reader, Wire, WireActor, write_count, write_u64};
-use crate::dot_set::Run;
+use crate::dots::dot_set::Run;
 use crate::{ClockError, Defect, DotContext, DotSet, VersionVector};
 
 impl<A: WireActor> Wire for DotSet<A> {
@@ -19,11 +19,12 @@ impl<A: WireActor> Wire for DotSet<A> {
         for (actor, history) in self.histories() {
             actor.encode_after(previous, out);
             write_count(history.runs.len().saturating_sub(1), out);
-            let mut free = 0_u64;
+
+            let mut after_min = 0_u64;
             for run in history.runs {
-                write_u64(run.after.saturating_sub(free), out);
+                write_u64(run.after.saturating_sub(after_min), out);
                 write_u64(run.last.saturating_sub(run.after).saturating_sub(1), out);
-                free = run.last.saturating_add(1);
+                after_min = run.last.saturating_add(1);
             }
             previous = Some(actor);
         }
@@ -36,13 +37,14 @@ impl<A: WireActor> Wire for DotSet<A> {
         for _ in 0..actors {
             let actor = next_actor(previous.as_ref(), input)?;
             previous = Some(actor.clone());
-            // The first run is not counted, but its two bytes are there too.
-            let more = input.count(2, Self::RUNS_MAX.saturating_sub(set.runs() + 1))?;
-            let mut runs = Vec::with_capacity(more + 1);
-            let mut free = Some(0_u64);
-            for _ in 0..=more {
-                let run = run(free, input)?;
-                free = run.last.checked_add(1);
+
+            // The count excludes the first run. Each run takes at least two bytes.
+            let extra_runs = input.count(2, Self::RUNS_MAX.saturating_sub(set.runs() + 1))?;
+            let mut runs = Vec::with_capacity(extra_runs + 1);
+            let mut after_min = Some(0_u64);
+            for _ in 0..=extra_runs {
+                let run = run(after_min, input)?;
+                after_min = run.last.checked_add(1);
                 runs.push(run);
             }
             set.push(actor, runs).map_err(|_| input.malformed(Defect::TooMany))?;
@@ -51,11 +53,12 @@ impl<A: WireActor> Wire for DotSet<A> {
     }
 }
 
-/// Reads the run whose events may begin after number `free`, if there is such a number.
-fn run(free: Option<u64>, input: &mut Reader<'_>) -> Result<Run, ClockError> {
+/// Reads a run whose gap is relative to `after_min`. That is `None` if the previous run ended at
+/// `u64::MAX`, so that no run can follow.
+fn run(after_min: Option<u64>, input: &mut Reader<'_>) -> Result<Run, ClockError> {
     let gap = input.u64()?;
     let beyond_first = input.u64()?;
-    let after = free.and_then(|free| free.checked_add(gap));
+    let after = after_min.and_then(|after_min| after_min.checked_add(gap));
     let first = after.and_then(|after| after.checked_add(1));
     let last = first.and_then(|first| first.checked_add(beyond_first));
     match (after, last) {

@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 
 use super::{Reader, Wire, WireActor, write_count, write_u64};
-use crate::dvv_set::Entry;
+use crate::dots::dvv_set::Entry;
 use crate::{ClockError, Defect, DvvSet};
 
 /// A value must take at least one byte.
@@ -26,7 +26,7 @@ impl<A: WireActor, V: Wire> Wire for DvvSet<A, V> {
     fn decode(input: &mut Reader<'_>) -> Result<Self, ClockError> {
         let count = input.count(A::BYTES_MIN.saturating_add(2), Self::ACTORS_MAX)?;
         let mut entries: Vec<Entry<A, V>> = Vec::new();
-        let mut room = Self::SIBLINGS_MAX;
+        let mut siblings_left = Self::SIBLINGS_MAX;
         for _ in 0..count {
             let previous = entries.last().map(|entry| &entry.actor);
             let actor = A::decode_after(previous, input)?;
@@ -34,14 +34,16 @@ impl<A: WireActor, V: Wire> Wire for DvvSet<A, V> {
             if counter == 0 {
                 return Err(input.malformed_before(Defect::ZeroCounter));
             }
+
             let known = usize::try_from(counter).unwrap_or(usize::MAX);
-            let length = input.count(1, known.min(room))?;
-            room = room.saturating_sub(length);
+            let length = input.count(1, known.min(siblings_left))?;
+            siblings_left = siblings_left.saturating_sub(length);
             // A value in memory may be much larger than its encoding, so nothing is reserved.
             let mut values = Vec::new();
             for _ in 0..length {
                 values.push(V::decode(input)?);
             }
+
             let entry = Entry::new(actor, counter, values);
             entries.push(entry.map_err(|defect| input.malformed(defect))?);
         }

@@ -18,7 +18,7 @@ impl<A: WireActor> Wire for Dot<A> {
     }
 }
 
-/// The number before the first event, and how many follow the first.
+/// Encoded as the actor, `after`, and the length minus one.
 impl<A: WireActor> Wire for Span<A> {
     fn encode(&self, out: &mut Vec<u8>) {
         self.actor.encode_after(None, out);

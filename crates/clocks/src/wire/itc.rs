@@ -19,6 +19,7 @@ impl Wire for Events {
             bits.write_leaf(leaf.opens());
         }
         bits.finish();
+
         let min = leaves.iter().map(|leaf| leaf.value).min().unwrap_or(0);
         write_u64(min, out);
         for leaf in leaves {
@@ -37,6 +38,7 @@ impl Wire for Events {
             depths.push(depth);
         }
         bits.finish()?;
+
         let min = input.u64()?;
         let mut builder = Builder::new();
         let mut has_min = false;
@@ -48,6 +50,8 @@ impl Wire for Events {
             let pushed = builder.push(depth, count);
             pushed.map_err(|defect| input.malformed_before(defect))?;
         }
+
+        // In the canonical form, `min` is the count of some leaf.
         if !has_min {
             return Err(input.malformed_before(Defect::NotCanonical));
         }
@@ -76,6 +80,7 @@ impl Wire for Stamp {
             pushed.map_err(|defect| bits.malformed(defect))?;
         }
         bits.finish()?;
+
         let id = Id::from_steps(finish(builder, input)?);
         // An identity that owns nothing is not allowed.
         let id = id.ok_or_else(|| input.malformed_before(Defect::NotCanonical))?;
@@ -87,9 +92,9 @@ fn finish<V: Copy + Eq>(builder: Builder<V>, input: &Reader<'_>) -> Result<Steps
     builder.finish().map_err(|defect| input.malformed_before(defect))
 }
 
-/// The position in a shape that is being read.
+/// Decoder state for a tree shape.
 struct Shape {
-    /// The depths of the nodes still to come, the next one last; at most one a depth.
+    /// A stack with the depths of the unread nodes, at most one per level.
     pending: Vec<u16>,
 }
 
@@ -98,7 +103,7 @@ impl Shape {
         Self { pending: alloc::vec![0] }
     }
 
-    /// The depth of the next leaf; nothing after the last.
+    /// The depth of the next leaf, or `None` after the last.
     fn next_leaf(&mut self, bits: &mut BitReader<'_, '_>) -> Result<Option<u16>, ClockError> {
         let Some(mut depth) = self.pending.pop() else {
             return Ok(None);
@@ -114,7 +119,7 @@ impl Shape {
     }
 }
 
-/// Appends bits, the lowest of a byte first.
+/// Appends bits, least significant first.
 struct BitWriter<'a> {
     out: &'a mut Vec<u8>,
     byte: u8,
@@ -149,7 +154,7 @@ impl<'a> BitWriter<'a> {
     }
 }
 
-/// Reads bits, the lowest of a byte first.
+/// Reads bits, least significant first.
 struct BitReader<'a, 'b> {
     input: &'a mut Reader<'b>,
     byte: u8,

@@ -5,7 +5,8 @@ use alloc::vec::Vec;
 use super::{Reader, Wire, write_count, write_u64};
 use crate::{ClockError, Defect, MatrixClock, VectorClock};
 
-/// No row is above the owner's, so a lag can always be written, and a row that claims more cannot.
+/// The local row dominates the others, so lags are never negative. A row that is ahead of it cannot
+/// be represented.
 impl Wire for MatrixClock {
     fn encode(&self, out: &mut Vec<u8>) {
         write_count(self.slot(), out);
@@ -24,11 +25,13 @@ impl Wire for MatrixClock {
         let own = VectorClock::decode(input)?;
         let width = own.slots();
         let others_count = width.saturating_sub(1);
+
         // An entry takes at least one byte, so a count beyond the rest of the input is rejected
         // before reserving.
         if others_count.saturating_mul(width) > input.left() {
             return Err(input.malformed_before(Defect::TooMany));
         }
+
         let mut others = Vec::with_capacity(others_count);
         for _ in 0..others_count {
             let mut row = Vec::with_capacity(width);

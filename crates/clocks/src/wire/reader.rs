@@ -2,10 +2,10 @@
 
 use crate::{ClockError, Defect};
 
-/// The maximum number of bytes that a number takes.
+/// The maximum length of a LEB128-encoded `u64`.
 const BYTES_MAX: usize = 10;
 
-/// Where the bits of the last of them go: of a 64-bit number only one is left.
+/// The shift of the tenth byte, which holds only the top bit of a `u64`.
 const LAST_SHIFT: u32 = 63;
 
 /// A cursor over encoded bytes that tracks its offset for error messages.
@@ -49,11 +49,11 @@ impl<'a> Reader<'a> {
     /// # Errors
     ///
     /// [`Defect::Ended`]; [`Defect::TooLarge`] above 64 bits; [`Defect::Overlong`] if the last byte
-    /// adds nothing.
+    /// is a redundant zero.
     #[inline]
     pub fn u64(&mut self) -> Result<u64, ClockError> {
         match self.bytes.get(self.offset..) {
-            // Most counters are small. A last byte of zero would add nothing.
+            // Fast paths for up to three bytes. They exclude overlong forms, which end in a zero.
             Some(&[first @ ..0x80, ..]) => {
                 self.offset += 1;
                 Ok(u64::from(first))
@@ -71,7 +71,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads a number of any length, or returns its defect.
+    /// The slow path of [`u64`](Self::u64), which handles every length and all errors.
     fn long_u64(&mut self) -> Result<u64, ClockError> {
         let rest = self.bytes.get(self.offset..).unwrap_or_default();
         let mut number = 0_u64;
@@ -81,6 +81,7 @@ impl<'a> Reader<'a> {
             if shift == LAST_SHIFT && bits > 1 {
                 return Err(self.malformed_before(Defect::TooLarge));
             }
+
             number |= bits << shift;
             if byte & 0x80 == 0 {
                 return if bits == 0 && shift > 0 {
@@ -90,6 +91,7 @@ impl<'a> Reader<'a> {
                 };
             }
         }
+
         if rest.len() < BYTES_MAX {
             Err(self.malformed(Defect::Ended))
         } else {

@@ -25,6 +25,7 @@ impl<A: WireActor> Wire for Roster<A> {
                 write_u64(*last, out);
             }
         }
+
         write_count(self.actors().len(), out);
         let mut previous = None;
         for actor in self.actors() {
@@ -46,6 +47,7 @@ impl<A: WireActor> Wire for Roster<A> {
             }
             _ => return Err(input.malformed_before(Defect::UnknownTag)),
         };
+
         let count = input.count(A::BYTES_MIN, VectorClock::SLOTS_MAX)?;
         let mut actors: Vec<A> = Vec::new();
         for _ in 0..count {

@@ -1,12 +1,10 @@
 //! Encoding of version vectors and deltas: the number of entries, then the entries in actor order.
 //!
-//! - `VersionVector`: the count; for each entry the actor (as [`WireActor`]) and its counter.
-//! - `Delta`: the count; for each span the actor, the number before its first event, and how many
-//!   events follow the first.
-//! - `VectorDelta`: twice the count, plus 1 if an epoch above 0 follows; for each span twice the
-//!   distance from the slot before, plus 1 if it has more than one event, then the number before
-//!   its first event, then how many events follow the second, if there is one. So the usual change
-//!   of a slot, one event, takes a byte more than its counter.
+//! - `VersionVector`: the count, then each entry's actor (as [`WireActor`]) and counter.
+//! - `Delta`: the count, then each span's actor, `after`, and length minus one.
+//! - `VectorDelta`: `count << 1 | has_epoch`, then the epoch unless it is 0. Each span is
+//!   `skipped_slots << 1 | (length > 1)`, then `after`, then the length minus two if the flag is
+//!   set. The common span of one event thus takes one byte more than its counter.
 
 use alloc::vec::Vec;
 
@@ -68,6 +66,7 @@ impl Wire for VectorDelta {
         if has_epoch {
             write_u64(self.epoch(), out);
         }
+
         let mut next_slot = 0;
         for span in self.spans() {
             let is_longer = span.len() > 1;
@@ -82,23 +81,26 @@ impl Wire for VectorDelta {
     }
 
     fn decode(input: &mut Reader<'_>) -> Result<Self, ClockError> {
-        let (count, has_epoch) = halves(input.u64()?);
+        let (count, has_epoch) = split_flag(input.u64()?);
         // The shortest span takes two bytes.
         if count > input.left() / 2 || count > VectorClock::SLOTS_MAX {
             return Err(input.malformed_before(Defect::TooMany));
         }
+
         let epoch = if has_epoch { input.u64()? } else { 0 };
         if has_epoch && epoch == 0 {
             return Err(input.malformed_before(Defect::NotCanonical));
         }
+
         let mut spans = Vec::with_capacity(count);
         let mut next_slot = 0_usize;
         for _ in 0..count {
-            let (gap, is_longer) = halves(input.u64()?);
+            let (gap, is_longer) = split_flag(input.u64()?);
             let slot = next_slot.saturating_add(gap);
             if slot >= VectorClock::SLOTS_MAX {
                 return Err(input.malformed_before(Defect::TooLarge));
             }
+
             let after = input.u64()?;
             let beyond_first = match is_longer {
                 true => input.u64()?.checked_add(1),
@@ -113,7 +115,7 @@ impl Wire for VectorDelta {
     }
 }
 
-/// Reads the actor after `previous`, and checks that a foreign [`WireActor`] keeps the order.
+/// Reads the actor after `previous`. Checks the order, in case a downstream [`WireActor`] does not.
 pub(super) fn next_actor<A: WireActor>(
     previous: Option<&A>,
     input: &mut Reader<'_>,
@@ -125,7 +127,7 @@ pub(super) fn next_actor<A: WireActor>(
     Ok(actor)
 }
 
-/// The span that was just read: its first event comes after number `after`.
+/// Builds a decoded span, and rejects one whose end overflows.
 fn span<A>(
     actor: A,
     after: u64,
@@ -138,8 +140,8 @@ fn span<A>(
     span.ok_or_else(|| input.malformed_before(Defect::TooLarge))
 }
 
-/// A number and the flag that was written below it.
-fn halves(number: u64) -> (usize, bool) {
-    let half = usize::try_from(number >> 1).unwrap_or(usize::MAX);
-    (half, number & 1 == 1)
+/// Splits `value << 1 | flag` into the value and the flag.
+fn split_flag(number: u64) -> (usize, bool) {
+    let value = usize::try_from(number >> 1).unwrap_or(usize::MAX);
+    (value, number & 1 == 1)
 }

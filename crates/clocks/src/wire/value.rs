@@ -16,7 +16,7 @@ impl Wire for u64 {
     }
 }
 
-/// Its length in bytes, and its bytes.
+/// Encoded as length-prefixed UTF-8.
 impl Wire for String {
     fn encode(&self, out: &mut Vec<u8>) {
         self.encode_after(None, out);
@@ -27,7 +27,7 @@ impl Wire for String {
     }
 }
 
-/// The number of bytes, and the bytes.
+/// Encoded as length-prefixed bytes.
 impl Wire for Vec<u8> {
     fn encode(&self, out: &mut Self) {
         write_count(self.len(), out);

@@ -8,11 +8,11 @@ use crate::{ArrayClock, ClockError, VectorClock};
 
 impl Wire for VectorClock {
     fn encode(&self, out: &mut Vec<u8>) {
-        let each = usual_bytes(self.as_slice());
-        out.reserve(HEAD.saturating_add(self.slots().saturating_mul(each)));
+        let counter_bytes = estimate_counter_bytes(self.as_slice());
+        out.reserve(HEADER_BYTES.saturating_add(self.slots().saturating_mul(counter_bytes)));
         write_u64(self.epoch(), out);
         write_count(self.slots(), out);
-        write_counters(self.as_slice(), each, out);
+        write_counters(self.as_slice(), counter_bytes, out);
     }
 
     fn decode(input: &mut Reader<'_>) -> Result<Self, ClockError> {
@@ -28,9 +28,9 @@ impl Wire for VectorClock {
 
 impl<const N: usize> Wire for ArrayClock<N> {
     fn encode(&self, out: &mut Vec<u8>) {
-        let each = usual_bytes(self.as_array());
-        out.reserve(N.saturating_mul(each));
-        write_counters(self.as_array(), each, out);
+        let counter_bytes = estimate_counter_bytes(self.as_array());
+        out.reserve(N.saturating_mul(counter_bytes));
+        write_counters(self.as_array(), counter_bytes, out);
     }
 
     fn decode(input: &mut Reader<'_>) -> Result<Self, ClockError> {
@@ -42,11 +42,11 @@ impl<const N: usize> Wire for ArrayClock<N> {
     }
 }
 
-/// Room for the usual epoch and width.
-const HEAD: usize = 6;
+/// The capacity reserved for a typical epoch and width.
+const HEADER_BYTES: usize = 6;
 
-/// The number of bytes into which each counter fits, but for the few that take more than 3.
-fn usual_bytes(counters: &[u64]) -> usize {
+/// The encoded size of the largest counter, capped at 3 bytes because larger ones are rare.
+fn estimate_counter_bytes(counters: &[u64]) -> usize {
     match counters.iter().fold(0, |bits, counter| bits | counter) {
         0..0x80 => 1,
         0x80..0x4000 => 2,
@@ -54,10 +54,10 @@ fn usual_bytes(counters: &[u64]) -> usize {
     }
 }
 
-/// Appends the counters, of so many bytes each, one after the other.
-fn write_counters(counters: &[u64], each: usize, out: &mut Vec<u8>) {
-    if each == 1 {
-        // Each is its own byte, and all are written at once.
+/// Appends the counters as LEB128. `counter_bytes` comes from [`estimate_counter_bytes`].
+fn write_counters(counters: &[u64], counter_bytes: usize, out: &mut Vec<u8>) {
+    if counter_bytes == 1 {
+        // Fast path: every counter encodes as a single byte.
         out.extend(counters.iter().map(|&counter| counter as u8));
         return;
     }

@@ -14,8 +14,8 @@ fn dense<const N: usize>(clock: &ArrayClock<N>) -> VectorClock {
     VectorClock::try_from(clock).unwrap()
 }
 
-/// Every operation beside that of the dense clock.
-fn agrees<const N: usize>() {
+/// Compares every operation of `ArrayClock<N>` with that of `VectorClock`.
+fn check_against_dense<const N: usize>() {
     for seed in 0..SEEDS {
         let mut g = Gen::from_size_and_seed(20, seed);
         let (a, b) = (ArrayClock::<N>::from(counters(&mut g)), ArrayClock::from(counters(&mut g)));
@@ -34,9 +34,9 @@ fn agrees<const N: usize>() {
         out.join_into(&a, &b);
         assert_eq!(out, joined);
 
-        let (mut met, mut dense_met) = (a, dense_a.clone());
-        assert_eq!(met.meet(&b), dense_met.meet(&dense_b).unwrap());
-        assert_eq!(dense(&met), dense_met);
+        let (mut lowered, mut dense_lowered) = (a, dense_a.clone());
+        assert_eq!(lowered.meet(&b), dense_lowered.meet(&dense_b).unwrap());
+        assert_eq!(dense(&lowered), dense_lowered);
 
         let delta = joined.diff(&b);
         assert_eq!(delta, dense_joined.diff(&dense_b).unwrap());
@@ -45,15 +45,16 @@ fn agrees<const N: usize>() {
         assert_eq!(peer, joined);
 
         for slot in 0..=N {
-            let (mut here, mut there) = (a, dense_a.clone());
-            assert_eq!(here.tick(slot), there.tick(slot));
-            assert_eq!(dense(&here), there);
-            assert_eq!(here.receive(slot, &b), there.receive(slot, &dense_b));
-            assert_eq!(dense(&here), there, "a refused receive merges nothing");
-            assert_eq!(here.get(slot), there.get(slot));
+            let (mut array, mut vector) = (a, dense_a.clone());
+            assert_eq!(array.tick(slot), vector.tick(slot));
+            assert_eq!(dense(&array), vector);
+            assert_eq!(array.receive(slot, &b), vector.receive(slot, &dense_b));
+            assert_eq!(dense(&array), vector, "a rejected receive merges nothing");
+            assert_eq!(array.get(slot), vector.get(slot));
             let dot = Dot::new(slot, u64::arbitrary(&mut g).max(1)).unwrap();
             assert_eq!(a.contains(dot), dense_a.contains(dot));
         }
+
         assert_eq!(ArrayClock::from_bytes(&a.to_bytes()), Ok(a));
         assert_eq!(ArrayClock::<N>::try_from(&dense_a), Ok(a));
         assert_eq!(a.is_empty(), dense_a.is_empty());
@@ -63,20 +64,21 @@ fn agrees<const N: usize>() {
 }
 
 #[test]
-fn an_array_clock_agrees_with_the_dense_clock() {
-    agrees::<0>();
-    agrees::<1>();
-    agrees::<3>();
-    agrees::<5>();
-    agrees::<7>();
-    agrees::<16>();
-    agrees::<17>();
-    agrees::<64>();
+fn array_clock_matches_vector_clock() {
+    check_against_dense::<0>();
+    check_against_dense::<1>();
+    check_against_dense::<3>();
+    check_against_dense::<5>();
+    check_against_dense::<7>();
+    check_against_dense::<16>();
+    check_against_dense::<17>();
+    check_against_dense::<64>();
 }
 
 #[test]
-fn no_operation_on_an_array_clock_allocates() {
+fn array_clock_operations_do_not_allocate() {
     let (start, other) = (ArrayClock::from_counters([3, 1, 4, 1, 5]), ArrayClock::from([2; 5]));
+
     let counted = allocation_counter::measure(|| {
         let mut clock = start;
         let mut out = ArrayClock::new();
@@ -93,10 +95,11 @@ fn no_operation_on_an_array_clock_allocates() {
 }
 
 #[test]
-fn no_merge_of_dense_clocks_of_equal_width_allocates() {
+fn equal_width_merges_do_not_allocate() {
     let start = VectorClock::from_counters(&(0..100).collect::<Vec<_>>()).unwrap();
     let other = VectorClock::from_counters(&(0..100).rev().collect::<Vec<_>>()).unwrap();
     let (mut clock, mut out) = (start.clone(), start.clone());
+
     let counted = allocation_counter::measure(|| {
         clock.merge(&other).unwrap();
         out.join_into(&start, &other).unwrap();
@@ -109,7 +112,7 @@ fn no_merge_of_dense_clocks_of_equal_width_allocates() {
 }
 
 #[test]
-fn a_dense_clock_of_up_to_eight_slots_allocates_nothing() {
+fn vector_clock_stores_eight_slots_inline() {
     let allocations = |slots: usize| {
         let counted = allocation_counter::measure(|| {
             let mut clock = VectorClock::new(slots).unwrap();
@@ -122,7 +125,7 @@ fn a_dense_clock_of_up_to_eight_slots_allocates_nothing() {
 }
 
 #[test]
-fn an_array_clock_takes_only_the_deltas_and_clocks_that_fit() {
+fn incompatible_clocks_and_deltas_are_rejected() {
     let wide = VectorClock::from_counters(&[1, 2, 0, 4]).unwrap();
     let slots = 3;
     assert_eq!(ArrayClock::<3>::try_from(&wide), Err(ClockError::UnknownSlot { slot: 3, slots }));
@@ -141,13 +144,14 @@ fn an_array_clock_takes_only_the_deltas_and_clocks_that_fit() {
     let delta = foreign.diff(&foreign).unwrap();
     let mismatch = Err(ClockError::EpochMismatch { own: 0, other: 2 });
     assert_eq!(clock.apply(&delta), mismatch);
-    assert!(clock.is_empty(), "a refused delta changes nothing");
+    assert!(clock.is_empty(), "a rejected delta changes nothing");
 }
 
 #[test]
-fn the_compact_form_of_an_array_clock_is_its_counters() {
+fn wire_format_is_bare_counters() {
     let clock = ArrayClock::from_counters([1, 0, 300]);
     assert_eq!(clock.to_bytes(), [1, 0, 0xac, 2]);
+
     let defect = Defect::Ended;
     assert_eq!(
         ArrayClock::<3>::from_bytes(&[1, 0]),
@@ -158,12 +162,13 @@ fn the_compact_form_of_an_array_clock_is_its_counters() {
         ArrayClock::<3>::from_bytes(&[1, 0, 2, 0]),
         Err(ClockError::Malformed { offset: 3, defect })
     );
+
     assert_eq!(format!("{clock:?}"), "ArrayClock[1, 0, 300]");
 }
 
 #[cfg(feature = "serde")]
 #[test]
-fn the_serde_form_of_an_array_clock_is_a_sequence_of_exactly_so_many_counters() {
+fn serde_requires_exactly_n_counters() {
     let clock = ArrayClock::from_counters([1, 0, 4]);
     assert_eq!(serde_json::to_string(&clock).unwrap(), "[1,0,4]");
     assert_eq!(serde_json::from_str::<ArrayClock<3>>("[1,0,4]").unwrap(), clock);
@@ -171,6 +176,7 @@ fn the_serde_form_of_an_array_clock_is_a_sequence_of_exactly_so_many_counters() 
     for text in ["[1,0]", "[1,0,4,0]", "[1,0,-4]", "{}", "7", "[1,0,18446744073709551616]"] {
         assert!(serde_json::from_str::<ArrayClock<3>>(text).is_err(), "{text}");
     }
+
     // Not every format rejects a longer sequence by itself.
     use serde::Deserialize as _;
     use serde::de::value::{Error, SeqDeserializer};

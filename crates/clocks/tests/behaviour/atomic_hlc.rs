@@ -1,4 +1,4 @@
-//! `AtomicHlc` under concurrent use.
+//! Tests of `AtomicHlc`: concurrent use, and equivalence with `Hlc`.
 
 use std::sync::Barrier;
 use std::thread;
@@ -7,7 +7,7 @@ use clocks::{AtomicHlc, ClockError, DriftPolicy, Hlc, HlcStamp};
 use quickcheck::{Arbitrary, Gen};
 
 #[test]
-fn stamps_of_all_threads_are_unique_and_grow_in_each() {
+fn concurrent_stamps_are_unique_and_monotonic() {
     const STAMPS: usize = 20_000;
     let clock = AtomicHlc::new(Hlc::new(DriftPolicy::Off));
     let start = Barrier::new(4);
@@ -15,12 +15,14 @@ fn stamps_of_all_threads_are_unique_and_grow_in_each() {
         start.wait();
         (0..STAMPS).map(|_| clock.tick(1_000).unwrap()).collect()
     };
-    let of_threads: Vec<Vec<HlcStamp>> = thread::scope(|scope| {
+
+    let per_thread: Vec<Vec<HlcStamp>> = thread::scope(|scope| {
         let threads = [0; 4].map(|_| scope.spawn(run));
         threads.map(|thread| thread.join().unwrap()).to_vec()
     });
-    assert!(of_threads.iter().all(|stamps| stamps.is_sorted()));
-    let mut all = of_threads.concat();
+
+    assert!(per_thread.iter().all(|stamps| stamps.is_sorted()));
+    let mut all = per_thread.concat();
     all.sort_unstable();
     all.dedup();
     assert_eq!(all.len(), 4 * STAMPS);
@@ -28,12 +30,13 @@ fn stamps_of_all_threads_are_unique_and_grow_in_each() {
 }
 
 #[test]
-fn on_one_thread_it_answers_as_the_owned_clock() {
+fn single_threaded_use_matches_hlc() {
     for seed in 0..500 {
         let mut g = Gen::from_size_and_seed(20, seed);
         let mut owned = Hlc::new(DriftPolicy::Reject { ahead_max_ms: 3 });
         owned.reserve_until(HlcStamp::new(12, 4).unwrap()).unwrap();
         let shared = AtomicHlc::new(owned.clone());
+
         for _ in 0..30 {
             let now_ms = u64::arbitrary(&mut g) % 16;
             if bool::arbitrary(&mut g) {
@@ -49,12 +52,12 @@ fn on_one_thread_it_answers_as_the_owned_clock() {
 }
 
 #[test]
-fn the_reserved_bound_never_falls() {
+fn reserved_bound_never_decreases() {
     let clock = AtomicHlc::new(Hlc::first_life(DriftPolicy::Off));
     let [low, high] = [1_000, 2_000].map(|physical_ms| HlcStamp::new(physical_ms, 0).unwrap());
     clock.reserve_until(high);
     clock.reserve_until(low);
     assert_eq!(clock.tick(2_000), Ok(high));
-    let refused = clock.tick(2_000).unwrap_err();
-    assert!(matches!(refused, ClockError::BeyondReserve { reserved, .. } if reserved == high));
+    let error = clock.tick(2_000).unwrap_err();
+    assert!(matches!(error, ClockError::BeyondReserve { reserved, .. } if reserved == high));
 }

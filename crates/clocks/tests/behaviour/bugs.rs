@@ -5,15 +5,16 @@ use clocks::{
     VersionVector,
 };
 
-/// Roster of epoch 1, its successor without `gone`, and a clock of everybody but `gone`, who has
-/// heard all two events of it.
+/// Returns a roster of epoch 1, its successor without the member `gone`, and the clocks of the two
+/// remaining members, which have seen both events of `gone`.
 fn retired() -> (Roster<&'static str>, Roster<&'static str>, [VectorClock; 2]) {
     let roster = Roster::new(1, ["a", "b", "gone"]).unwrap();
     let [mut a, mut b, mut gone] = [(); 3].map(|()| roster.clock());
     gone.tick(2).unwrap();
-    let farewell = gone.send(2).unwrap();
-    a.receive(0, farewell).unwrap();
-    b.receive(1, farewell).unwrap();
+    let final_message = gone.send(2).unwrap();
+    a.receive(0, final_message).unwrap();
+    b.receive(1, final_message).unwrap();
+
     let mut stability = Stability::new(roster.clone()).unwrap();
     stability.leave(&"gone", 2).unwrap();
     stability.report(&"a", &a).unwrap();
@@ -22,10 +23,10 @@ fn retired() -> (Roster<&'static str>, Roster<&'static str>, [VectorClock; 2]) {
     (roster, next, [a, b])
 }
 
-// akka #23324, the first repair of #23318: each node dropped the removed member's entry, and the
-// merge of two such clocks, or of one with an older one, had it again.
+// akka #23324, the first fix for #23318: each node dropped the removed member's entry, but a merge
+// with another pruned clock, or with an older one, restored it.
 #[test]
-fn akka_23324_no_merge_brings_an_entry_back_that_was_dropped() {
+fn akka_23324_merge_keeps_retired_entry_out() {
     let (_, next, old) = retired();
     let new = old.clone().map(|clock| next.carry_forward(&clock).unwrap());
     for own in 0..2 {
@@ -40,18 +41,18 @@ fn akka_23324_no_merge_brings_an_entry_back_that_was_dropped() {
     }
 }
 
-// akka.net #8484: a lagging peer brought a removed member back, as nobody could tell "was removed"
-// from "has not heard of it yet". The epoch tells: of two actors that a clock does not have, one
-// has a place in the next epoch, and one has not.
+// akka.net #8484: a lagging peer resurrected a removed member, because a missing entry could mean
+// either "removed" or "not yet seen". Here the epoch distinguishes the two.
 #[test]
-fn akka_net_8484_a_removed_member_is_told_from_one_not_heard_of_yet() {
+fn akka_net_8484_distinguishes_removed_from_unseen() {
     let (roster, next, [a, b]) = retired();
     let grown = next.admit("new").unwrap();
     assert_eq!((grown.slot(&"gone"), roster.slot(&"new")), (None, None));
     let mut leader = grown.carry_forward(&next.carry_forward(&a).unwrap()).unwrap();
     leader.tick(grown.slot(&"new").unwrap()).unwrap();
-    // The peer that lags two epochs behind catches up by what its roster says, not by what is
-    // missing.
+
+    // A clock that is two epochs behind must be converted through the rosters before it can be
+    // merged.
     assert!(leader.merge(&b).is_err());
     let lagging = grown.carry_forward(&next.carry_forward(&b).unwrap()).unwrap();
     leader.merge(&lagging).unwrap();
@@ -60,26 +61,26 @@ fn akka_net_8484_a_removed_member_is_told_from_one_not_heard_of_yet() {
     assert_eq!(leader.slots(), 3);
 }
 
-// riak_kv #1027: the second of the start was part of a server's name, so that two lives in one
-// second had one name. riak_kv #1643: a life that had lost its state went on under the name before.
+// riak_kv #1027: a server's ID contained its start time in seconds, so two incarnations within one
+// second shared an ID. riak_kv #1643: a server kept its ID after losing its state.
 #[test]
-fn riak_kv_1027_two_lives_of_an_actor_never_name_an_event_alike() {
+fn riak_kv_1027_incarnations_have_distinct_dots() {
     let first = Actor::new("paris", 1_700_000_000);
     let second = first.next_life().unwrap();
     let (mut before, mut after) = (VersionVector::new(), VersionVector::new());
     let lost: Dot<_> = before.tick(&first).unwrap();
     let fresh = after.tick(&second).unwrap();
+
     assert_ne!(lost, fresh);
     assert!(!before.contains(&fresh) && !after.contains(&lost));
     assert_eq!(after.compare(&before), Causality::Concurrent);
-    assert!(before.merge(&after), "the new event is news to its peers");
+    assert!(before.merge(&after), "peers treat the event as new");
 }
 
-// ctripcorp crdt-module #73: the comparison was wrong, and repaired after it had shipped. The cases
-// that are easily forgotten: an actor whom only one side has, on either side, with equal entries,
-// greater ones or none beside it.
+// ctripcorp crdt-module #73: a release had a wrong comparison. These cases cover an actor that only
+// one side has, combined with equal, greater or no other entries.
 #[test]
-fn ctrip_73_an_actor_that_only_one_side_has_counts_in_every_comparison() {
+fn ctrip_73_compare_counts_one_sided_actors() {
     for (left, right, expected) in [
         (&[1, 1][..], &[1][..], Causality::After),
         (&[1], &[1, 1], Causality::Before),
@@ -93,6 +94,7 @@ fn ctrip_73_an_actor_that_only_one_side_has_counts_in_every_comparison() {
         let dense = [left, right].map(|counters| VectorClock::from_counters(counters).unwrap());
         assert_eq!(dense[0].compare(&dense[1]), Ok(expected), "{dense:?}");
         assert_eq!(dense[1].compare(&dense[0]), Ok(expected.reverse()));
+
         let sparse = dense.map(|clock| {
             let dots = clock.iter().filter_map(|(slot, n)| Dot::new(slot, n));
             dots.collect::<VersionVector<usize>>()
@@ -102,11 +104,12 @@ fn ctrip_73_an_actor_that_only_one_side_has_counts_in_every_comparison() {
     }
 }
 
-// cockroach #23214, #25109, #124065: a jump of the wall clock, forth or back, stopped the process.
+// cockroach #23214, #25109, #124065: a forward or backward wall clock jump stopped the process.
 #[test]
-fn cockroach_23214_no_jump_of_the_wall_clock_stops_the_clock() {
+fn cockroach_23214_hlc_survives_wall_clock_jumps() {
     const HOUR_MS: u64 = 3_600_000;
     const START_MS: u64 = 1_700_000_000_000;
+
     for policy in [
         DriftPolicy::Reject { ahead_max_ms: 500 },
         DriftPolicy::Clamp { ahead_max_ms: 500 },
@@ -116,7 +119,7 @@ fn cockroach_23214_no_jump_of_the_wall_clock_stops_the_clock() {
         let mut last = HlcStamp::MIN;
         for hours in [0, 5, 1, 24, 2, 0, 24 * 365, 3] {
             let now_ms = START_MS + hours * HOUR_MS;
-            // Its own stamps are never rejected, nor is the echo of one that it has sent.
+            // Local events always succeed, and so does receiving the clock's own timestamp.
             let sent = clock.send(now_ms).unwrap();
             let received = clock.receive(now_ms, sent).unwrap();
             let ticked = clock.tick(now_ms).unwrap();
@@ -124,14 +127,14 @@ fn cockroach_23214_no_jump_of_the_wall_clock_stops_the_clock() {
             assert!(ticked.physical_ms() >= now_ms);
             last = ticked;
         }
-        assert_eq!(clock.ahead_ms(START_MS), 24 * 365 * HOUR_MS, "and says so");
+        assert_eq!(clock.ahead_ms(START_MS), 24 * 365 * HOUR_MS, "the drift is reported");
     }
 }
 
 // automerge #763 and classic #56, yjs #415, crdts #75: a clock was copied at every step, and each
 // copy allocated.
 #[test]
-fn yjs_415_a_copy_into_a_clock_of_the_same_width_allocates_nothing() {
+fn yjs_415_clone_from_does_not_allocate() {
     let allocations = |copy: &mut dyn FnMut()| allocation_counter::measure(copy).count_total;
     for slots in [0, 1, 7, 8, 64, 1_000] {
         let source = VectorClock::from_counters(&vec![7; slots]).unwrap();
@@ -139,7 +142,8 @@ fn yjs_415_a_copy_into_a_clock_of_the_same_width_allocates_nothing() {
         let counted = allocations(&mut || copy.clone_from(&source));
         assert_eq!((counted, &copy), (0, &source), "{slots} slots");
     }
-    // Up to four entries lie in the vector itself: even a new copy allocates nothing.
+
+    // Up to four entries are stored inline, so even `clone` does not allocate.
     for length in 0..=4_u64 {
         let dots = (0..length).filter_map(|actor| Dot::new(actor, actor + 1));
         let source: VersionVector<u64> = dots.collect();
@@ -149,6 +153,7 @@ fn yjs_415_a_copy_into_a_clock_of_the_same_width_allocates_nothing() {
         let counted = allocations(&mut || drop(source.clone()));
         assert_eq!(counted, 0, "{length} entries");
     }
+
     let dots = (0..64).filter_map(|actor| Dot::new(actor, actor + 1));
     let source: VersionVector<u64> = dots.collect();
     let mut copy = source.clone();

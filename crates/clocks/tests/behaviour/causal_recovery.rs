@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::broadcast::{Said, below, broadcast, check_next, listener, stamp};
+use crate::broadcast::{SentMessage, below, broadcast, check_next, listener, stamp};
 use clocks::{
     CausalBuffer, CausalMessage, ClockError, Dot, Receipt, Roster, Stability, VectorClock,
 };
@@ -21,12 +21,14 @@ fn needs(error: &ClockError) -> Option<Dot<usize>> {
     }
 }
 
-/// The held message waits for the first of 1, which needs the first of 2, which nobody asked for.
+/// The held message `b2` waits for `b1`, which depends on `c1`. Only the error for `b1` reveals
+/// that.
 #[test]
-fn a_full_buffer_says_what_the_message_that_it_waits_for_needs() {
+fn buffer_full_names_missing_dependency() {
     let mut buffer = CausalBuffer::new(stamp(&[0, 0, 0]), 0, 1).unwrap();
     assert_eq!(buffer.receive(1, stamp(&[0, 2, 1]), "b2"), Ok(Receipt::Held));
     assert!(buffer.missing().eq([dot(1, 1)]));
+
     let b1 = buffer.receive(1, stamp(&[0, 1, 1]), "b1").unwrap_err();
     let error = ClockError::BufferFull { messages_max: 1, needs: Some(dot(2, 1)) };
     assert_eq!(b1.error, error);
@@ -34,6 +36,7 @@ fn a_full_buffer_says_what_the_message_that_it_waits_for_needs() {
         error.to_string(),
         "the buffer is full with 1 held messages; message 2:1 is needed first"
     );
+
     buffer.receive(2, stamp(&[0, 0, 1]), "c1").unwrap();
     assert_eq!(buffer.pop().unwrap().message, "c1");
     let b1 = b1.value;
@@ -42,106 +45,110 @@ fn a_full_buffer_says_what_the_message_that_it_waits_for_needs() {
     assert_eq!(buffer.pop().unwrap().message, "b2");
 }
 
-/// Messages that wait for each other cannot be: no rejection names what is here already.
+/// Forged messages that depend on each other must not cause a request for a buffered message.
 #[test]
-fn a_refusal_names_nothing_that_is_here() {
+fn buffer_full_never_names_held_message() {
     let mut buffer = CausalBuffer::new(stamp(&[0, 0, 0, 0]), 0, 2).unwrap();
     buffer.receive(1, stamp(&[0, 1, 1, 0]), "b1").unwrap();
     buffer.receive(2, stamp(&[0, 1, 1, 0]), "c1").unwrap();
-    let refused = buffer.receive(3, stamp(&[0, 1, 1, 1]), "d1").unwrap_err();
-    assert_eq!(needs(&refused.error), None);
-    let refused = buffer.receive(3, stamp(&[0, 1, 1, 2]), "d2").unwrap_err();
-    assert_eq!(needs(&refused.error), Some(dot(3, 1)));
+    let rejected = buffer.receive(3, stamp(&[0, 1, 1, 1]), "d1").unwrap_err();
+    assert_eq!(needs(&rejected.error), None);
+    let rejected = buffer.receive(3, stamp(&[0, 1, 1, 2]), "d2").unwrap_err();
+    assert_eq!(needs(&rejected.error), Some(dot(3, 1)));
 }
 
-/// An actor who asks the others for what its buffer names, and for nothing else.
-struct Asking<'a> {
-    all: &'a [Said],
+/// A member that fetches only the messages that its buffer reports as missing.
+struct Fetcher<'a> {
+    all: &'a [SentMessage],
     buffer: CausalBuffer<usize>,
     delivered: BTreeSet<(usize, u64)>,
     fetched: usize,
 }
 
-impl Asking<'_> {
-    /// Offers a message, and tells what is needed first if it is rejected.
+impl Fetcher<'_> {
+    /// Offers a message to the buffer. If it is rejected, returns the dependency to fetch first.
     fn offer(&mut self, arrival: usize) -> Option<Dot<usize>> {
-        let said = &self.all[arrival];
-        let receipt = self.buffer.receive(said.dot.0, said.stamp.clone(), arrival);
+        let original = &self.all[arrival];
+        let receipt = self.buffer.receive(original.dot.0, original.stamp.clone(), arrival);
         while let Some(message) = self.buffer.pop() {
             check_next(&mut self.delivered, &self.all[message.message]);
         }
+
         let error = receipt.err()?.error;
-        // Nothing is ready, so it needs something.
+        // No message is ready, so the rejection must name a dependency.
         let needs = needs(&error).unwrap();
         let event = (needs.actor, needs.number());
-        assert!(said.after.contains(&event), "{said:?} does not need {needs}");
+        assert!(original.after.contains(&event), "{original:?} does not need {needs}");
         assert!(!self.delivered.contains(&event), "{needs} was delivered");
-        assert_eq!(self.buffer.waiting_for(needs), None, "{needs} is here");
+        assert_eq!(self.buffer.waiting_for(needs), None, "{needs} is already buffered");
         Some(needs)
     }
 
-    /// Offers a message and, as long as rejections name one, that one.
-    fn pursue(&mut self, arrival: usize) {
+    /// Offers a message, then the dependency named by each rejection, until one is accepted.
+    fn fetch_chain(&mut self, arrival: usize) {
         let mut wanted = Some(arrival);
-        let mut refusals = 0;
+        let mut rejections = 0;
         while let Some(needs) = wanted.and_then(|arrival| self.offer(arrival)) {
-            refusals += 1;
-            assert!(refusals < self.buffer.delivered().slots());
+            rejections += 1;
+            assert!(rejections < self.buffer.delivered().slots());
             wanted = self.find(needs);
         }
     }
 
-    /// The message that is named, from whoever has it.
+    /// Simulates fetching the message `dot` from a peer, and returns its index.
     fn find(&mut self, dot: Dot<usize>) -> Option<usize> {
         self.fetched += 1;
         let mut all = self.all.iter();
-        let arrival = all.position(|said| said.dot == (dot.actor, dot.number()));
+        let arrival = all.position(|original| original.dot == (dot.actor, dot.number()));
         assert!(arrival.is_some(), "{dot} was never sent");
         arrival
     }
 }
 
 #[test]
-fn who_fetches_only_what_the_buffer_names_delivers_everything() {
+fn fetching_reported_dependencies_delivers_everything() {
     let mut fetched = 0;
     for seed in 0..300 {
-        let mut source = Gen::from_size_and_seed(8, seed);
-        let actors = 1 + below(&mut source, 4);
-        let messages_max = below(&mut source, 5) as u32;
-        let all = broadcast(&mut source, actors, 30);
-        let mut actor = Asking {
+        let mut rng = Gen::from_size_and_seed(8, seed);
+        let actors = 1 + below(&mut rng, 4);
+        let messages_max = below(&mut rng, 5) as u32;
+        let all = broadcast(&mut rng, actors, 30);
+        let mut actor = Fetcher {
             all: &all,
             buffer: listener(actors, messages_max),
             delivered: BTreeSet::new(),
             fetched: 0,
         };
-        // Only some of the last arrive by themselves, and what they need must be fetched.
-        let arrived: Vec<usize> = (0..4).map(|_| 20 + below(&mut source, 10)).collect();
+
+        // Only a few late messages arrive unrequested. Their dependencies must be fetched.
+        let arrived: Vec<usize> = (0..4).map(|_| 20 + below(&mut rng, 10)).collect();
         for &arrival in &arrived {
             let mut tries = 0;
             while actor.offer(arrival).is_some() {
-                actor.pursue(arrival);
+                actor.fetch_chain(arrival);
                 tries += 1;
                 assert!(tries <= all.len(), "seed {seed}: stuck");
             }
         }
+
         let mut rounds = 0;
         while !actor.buffer.is_empty() {
             let missing: Vec<_> = actor.buffer.missing().collect();
             let before = (actor.delivered.len(), actor.buffer.len());
-            // Any of them will do.
-            let named = *source.choose(&missing).unwrap();
+            // Fetching any missing message must make progress.
+            let named = *rng.choose(&missing).unwrap();
             let arrival = actor.find(named).unwrap();
-            actor.pursue(arrival);
+            actor.fetch_chain(arrival);
             let after = (actor.delivered.len(), actor.buffer.len());
             assert!(after.0 > before.0 || after.1 > before.1, "seed {seed}");
             rounds += 1;
             assert!(rounds <= 2 * all.len(), "seed {seed}: stuck");
         }
+
         for &arrival in &arrived {
-            let said = &all[arrival];
-            assert!(actor.delivered.contains(&said.dot), "seed {seed}");
-            assert!(said.after.is_subset(&actor.delivered), "seed {seed}");
+            let original = &all[arrival];
+            assert!(actor.delivered.contains(&original.dot), "seed {seed}");
+            assert!(original.after.is_subset(&actor.delivered), "seed {seed}");
         }
         fetched += actor.fetched;
     }
@@ -149,32 +156,34 @@ fn who_fetches_only_what_the_buffer_names_delivers_everything() {
 }
 
 #[test]
-fn what_is_held_is_listed_with_what_it_waits_for_and_handed_back_at_the_end() {
+fn held_and_into_messages_list_buffered_messages() {
     for seed in 0..200 {
-        let mut source = Gen::from_size_and_seed(8, seed);
-        let all = broadcast(&mut source, 3, 24);
+        let mut rng = Gen::from_size_and_seed(8, seed);
+        let all = broadcast(&mut rng, 3, 24);
         let mut buffer = listener(3, 100);
         let mut arrived = BTreeSet::new();
         for _ in 0..12 {
-            let arrival = below(&mut source, 24);
-            let said = &all[arrival];
-            let _ = buffer.receive(said.dot.0, said.stamp.clone(), arrival);
+            let arrival = below(&mut rng, 24);
+            let original = &all[arrival];
+            let _ = buffer.receive(original.dot.0, original.stamp.clone(), arrival);
             arrived.insert(arrival);
         }
-        // Ready are those of which all that they need is here, and they are not listed.
-        let here: BTreeSet<_> = arrived.iter().map(|&arrival| all[arrival].dot).collect();
-        let waits = |&&arrival: &&usize| !all[arrival].after.is_subset(&here);
+
+        // A message whose dependencies have all arrived is ready, so `held` omits it.
+        let present: BTreeSet<_> = arrived.iter().map(|&arrival| all[arrival].dot).collect();
+        let waits = |&&arrival: &&usize| !all[arrival].after.is_subset(&present);
         let waiting: BTreeSet<usize> = arrived.iter().filter(waits).copied().collect();
         let mut listed = BTreeSet::new();
         for (held, needs) in buffer.held() {
-            let said = &all[held.message];
-            assert_eq!((held.from, &held.stamp), (said.dot.0, &said.stamp));
+            let original = &all[held.message];
+            assert_eq!((held.from, &held.stamp), (original.dot.0, &original.stamp));
             assert_eq!(buffer.waiting_for(held.dot().unwrap()), Some(needs));
-            assert!(said.after.contains(&(needs.actor, needs.number())));
+            assert!(original.after.contains(&(needs.actor, needs.number())));
             assert!(listed.insert(held.message), "listed twice");
         }
         assert_eq!(listed, waiting, "seed {seed}");
-        // In the end all come out, what is ready first and in order.
+
+        // `into_messages` returns the ready messages first, in causal order.
         let messages = buffer.into_messages();
         assert_eq!(messages.len(), arrived.len());
         let (ready, held) = messages.split_at(arrived.len() - waiting.len());
@@ -188,19 +197,21 @@ fn what_is_held_is_listed_with_what_it_waits_for_and_handed_back_at_the_end() {
 }
 
 #[test]
-fn who_fills_the_buffer_with_junk_can_be_thrown_out() {
+fn undeliverable_messages_can_be_evicted() {
     let mut buffer = CausalBuffer::new(VectorClock::new(3).unwrap(), 0, 8).unwrap();
-    for lie in 0..8 {
-        let junk = stamp(&[0, 0, 1000 + 2 * lie]);
+    for index in 0..8 {
+        let junk = stamp(&[0, 0, 1000 + 2 * index]);
         assert_eq!(buffer.receive(2, junk, "junk"), Ok(Receipt::Held));
     }
-    // In order passes, and the rejection of what is early names what is missing of it.
+
+    // In-order messages are still accepted, and an early one reports its missing dependency.
     assert_eq!(buffer.receive(1, stamp(&[0, 1, 0]), "b1"), Ok(Receipt::Ready));
     assert_eq!(buffer.pop().unwrap().message, "b1");
     let early = buffer.receive(1, stamp(&[0, 3, 0]), "b3").unwrap_err();
     assert_eq!(needs(&early.error), Some(dot(1, 2)));
-    let of_liar = buffer.held().filter(|(message, _)| message.from == 2);
-    let junk: Vec<_> = of_liar.filter_map(|(message, _)| message.dot()).collect();
+
+    let forged = buffer.held().filter(|(message, _)| message.from == 2);
+    let junk: Vec<_> = forged.filter_map(|(message, _)| message.dot()).collect();
     assert_eq!(junk.len(), 8);
     for dot in junk {
         assert_eq!(buffer.discard(dot).unwrap().message, "junk");
@@ -209,7 +220,7 @@ fn who_fills_the_buffer_with_junk_can_be_thrown_out() {
     assert!(buffer.missing().eq([dot(1, 2)]));
 }
 
-/// An actor of the group that changes, by its name.
+/// A group member with its buffer and delivery log.
 struct Member {
     name: &'static str,
     buffer: CausalBuffer<&'static str>,
@@ -239,8 +250,8 @@ impl Member {
         Ok(())
     }
 
-    /// The next epoch, with the same log.
-    fn follow(self, roster: &Roster<&'static str>) -> Self {
+    /// Moves the member to the next epoch, keeping its log.
+    fn enter_epoch(self, roster: &Roster<&'static str>) -> Self {
         let clock = roster.carry_forward(self.buffer.delivered()).unwrap();
         Self { log: self.log, ..Self::new(self.name, roster, clock) }
     }
@@ -248,9 +259,9 @@ impl Member {
 
 type Sent = CausalMessage<&'static str>;
 
-/// Birman and Joseph 1987: all who remain deliver the same messages before the group changes.
+/// Birman and Joseph 1987: the remaining members deliver the same messages before a view change.
 #[test]
-fn a_group_that_flushes_before_it_changes_delivers_what_was_in_flight() {
+fn flush_delivers_in_flight_messages() {
     let old = Roster::new(1, ["a", "b", "c"]).unwrap();
     let [mut a, mut b, mut c] = ["a", "b", "c"].map(|name| Member::new(name, &old, old.clock()));
     let in_flight = c.send(&old, "m1");
@@ -258,7 +269,7 @@ fn a_group_that_flushes_before_it_changes_delivers_what_was_in_flight() {
     a.receive(&last).unwrap();
     c.receive(&last).unwrap();
 
-    // b has left, and everybody has seen its last message: nothing else keeps it in the roster.
+    // `b` has left and all members have seen its last message, so it can be retired.
     let mut stability = Stability::new(old.clone()).unwrap();
     stability.leave(&"b", 1).unwrap();
     for member in [&a, &c] {
@@ -267,26 +278,26 @@ fn a_group_that_flushes_before_it_changes_delivers_what_was_in_flight() {
     }
     let new = old.retire(&"b", &stability.cut()).unwrap();
 
-    // Without a flush the message in flight is lost, and what follows it waits forever.
-    let mut hasty = Member::new("a", &new, new.carry_forward(a.buffer.delivered()).unwrap());
+    // Without a flush, the in-flight message is lost and its successors wait forever.
+    let mut unflushed = Member::new("a", &new, new.carry_forward(a.buffer.delivered()).unwrap());
     let error = ClockError::EpochMismatch { own: 2, other: 1 };
-    assert_eq!(hasty.receive(&in_flight), Err(error));
+    assert_eq!(unflushed.receive(&in_flight), Err(error));
 
-    // All who remain have stopped sending, and told what they have delivered.
+    // Flush: the remaining members stop sending and exchange their delivered clocks.
     let mut flushed = a.buffer.delivered().clone();
     flushed.merge(c.buffer.delivered()).unwrap();
     assert_eq!(c.buffer.delivered(), &flushed);
     assert_ne!(a.buffer.delivered(), &flushed, "a must wait");
-    let mut c = c.follow(&new);
+    let mut c = c.enter_epoch(&new);
     let next = c.send(&new, "m2");
     let error = ClockError::EpochMismatch { own: 1, other: 2 };
-    assert_eq!(a.receive(&next), Err(error), "too early for a: it is kept");
-    hasty.receive(&next).unwrap();
-    assert!(hasty.buffer.missing().eq([dot(1, 1)]), "nobody can send it");
+    assert_eq!(a.receive(&next), Err(error), "a is still in the old epoch");
+    unflushed.receive(&next).unwrap();
+    assert!(unflushed.buffer.missing().eq([dot(1, 1)]), "the lost message blocks delivery");
 
     a.receive(&in_flight).unwrap();
     assert_eq!(a.buffer.delivered(), &flushed);
-    let mut a = a.follow(&new);
+    let mut a = a.enter_epoch(&new);
     a.receive(&next).unwrap();
     assert!(a.buffer.is_empty());
     assert_eq!(a.log, ["bye", "m1", "m2"]);

@@ -27,8 +27,8 @@ fn small_clocks() -> Vec<[u64; 3]> {
 }
 
 #[test]
-fn every_pair_of_clocks_with_3_slots_and_counters_to_2_compares_as_defined() {
-    let mut answers = [0; 4];
+fn compare_matches_definition_exhaustively() {
+    let mut counts = [0; 4];
     for u in small_clocks() {
         for v in small_clocks() {
             let expected = definition(u, v);
@@ -40,15 +40,16 @@ fn every_pair_of_clocks_with_3_slots_and_counters_to_2_compares_as_defined() {
             assert_eq!(a > b, expected == Causality::After);
             assert_eq!(a.happened_before(&b), Ok(expected == Causality::Before));
             assert_eq!(a.is_concurrent(&b), Ok(expected == Causality::Concurrent));
-            answers[expected as usize] += 1;
+            counts[expected as usize] += 1;
         }
     }
+
     // Of 27 * 27 pairs, 27 are equal and 6 ^ 3 - 27 are ordered either way.
-    assert_eq!(answers, [27, 189, 189, 324]);
+    assert_eq!(counts, [27, 189, 189, 324]);
 }
 
 #[test]
-fn every_pair_of_clocks_with_3_slots_and_counters_to_2_merges_as_defined() {
+fn merge_matches_definition_exhaustively() {
     for u in small_clocks() {
         for v in small_clocks() {
             let mut merged = clock(&u);
@@ -66,7 +67,7 @@ fn clock(counters: &[u64]) -> VectorClock {
 
 const PROCESSES: usize = 4;
 
-/// One step of an execution. Numbers are taken modulo what there is to choose from.
+/// One step of an execution. Indices are taken modulo the number of choices.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Tick {
@@ -75,7 +76,8 @@ enum Step {
     Send {
         process: usize,
     },
-    /// Any message sent so far: late, out of order, twice, or one's own.
+    /// Receives any message sent so far, which covers delay, reordering, duplication and
+    /// self-delivery.
     Receive {
         process: usize,
         message: usize,
@@ -93,7 +95,7 @@ impl Arbitrary for Step {
     }
 }
 
-/// An event: its number, what the clocks made of it, and every event that can have caused it.
+/// An event with its timestamps and its causal history.
 #[derive(Clone)]
 struct Event {
     number: usize,
@@ -118,6 +120,7 @@ fn execute(steps: &[Step]) -> Vec<Event> {
     let mut processes: Vec<Process> = (0..PROCESSES).map(new).collect();
     let mut messages: Vec<Event> = Vec::new();
     let mut events: Vec<Event> = Vec::new();
+
     for &step in steps {
         let (Step::Tick { process: slot }
         | Step::Send { process: slot }
@@ -140,6 +143,7 @@ fn execute(steps: &[Step]) -> Vec<Event> {
                 process.lamport.receive(message.stamp.time).unwrap()
             }
         };
+
         let number = events.len();
         process.history.insert(number);
         let event = Event {
@@ -157,7 +161,7 @@ fn execute(steps: &[Step]) -> Vec<Event> {
 }
 
 /// Lamport 1978: `a` happened before `b` if a path leads from `a` to `b`.
-fn truth(a: &Event, b: &Event) -> Causality {
+fn causal_order(a: &Event, b: &Event) -> Causality {
     match (b.history.contains(&a.number), a.history.contains(&b.number)) {
         (true, true) => Causality::Equal,
         (true, false) => Causality::Before,
@@ -167,15 +171,15 @@ fn truth(a: &Event, b: &Event) -> Causality {
 }
 
 laws! {
-    /// The strong clock condition: the vector order is happened-before, both ways.
-    fn vector_clocks_order_events_exactly_as_their_causal_histories(steps: Vec<Step>) -> bool {
+    /// The strong clock condition: the vector order is equivalent to happened-before.
+    fn vector_order_matches_causal_history(steps: Vec<Step>) -> bool {
         let events = execute(&steps);
         events.iter().all(|a| {
-            events.iter().all(|b| a.vector.compare(&b.vector) == Ok(truth(a, b)))
+            events.iter().all(|b| a.vector.compare(&b.vector) == Ok(causal_order(a, b)))
         })
     }
 
-    fn a_vector_clock_counts_its_causal_history_by_process(steps: Vec<Step>) -> bool {
+    fn vector_entries_count_events_per_process(steps: Vec<Step>) -> bool {
         let events = execute(&steps);
         events.iter().all(|event| {
             (0..PROCESSES).all(|slot| {
@@ -186,22 +190,22 @@ laws! {
     }
 
     /// Lamport 1978, the Clock Condition: if `a` happened before `b` then `C(a) < C(b)`.
-    fn lamport_times_grow_along_happened_before(steps: Vec<Step>) -> bool {
+    fn lamport_time_respects_happened_before(steps: Vec<Step>) -> bool {
         let events = execute(&steps);
         events.iter().all(|a| {
             events.iter().all(|b| {
-                truth(a, b) != Causality::Before || a.stamp.time < b.stamp.time
+                causal_order(a, b) != Causality::Before || a.stamp.time < b.stamp.time
             })
         })
     }
 
     /// Lamport 1978: the order of timestamps is total, and extends happened-before.
-    fn lamport_stamps_are_unique_and_extend_happened_before(steps: Vec<Step>) -> bool {
+    fn lamport_stamps_totally_order_events(steps: Vec<Step>) -> bool {
         let events = execute(&steps);
         events.iter().all(|a| {
             events.iter().all(|b| {
                 (a.stamp == b.stamp) == (a.number == b.number)
-                    && (truth(a, b) != Causality::Before || a.stamp < b.stamp)
+                    && (causal_order(a, b) != Causality::Before || a.stamp < b.stamp)
             })
         })
     }

@@ -23,19 +23,19 @@ fn frame(sender: &mut DeltaSender, stamp: &VectorClock) -> Vec<u8> {
     out
 }
 
-fn held(frame: u64) -> Acknowledgement {
+fn ack_of(frame: u64) -> Acknowledgement {
     let stream = STREAM;
     Acknowledgement { stream, frame }
 }
 
-/// Whether the frame builds on another: its third number is not 0.
+/// Whether the frame is a delta, that is, its distance to the base is not 0.
 fn is_delta(frame: &[u8]) -> bool {
     let mut input = clocks::wire::Reader::new(frame);
     let [_stream, _number, distance] = [(); 3].map(|()| input.u64().unwrap());
     distance != 0
 }
 
-/// A clock as it grows: some slots count a few events, now and then the epoch or the width changes.
+/// Advances the clock by a few random events, or occasionally changes its epoch or width.
 fn grow(g: &mut Gen, clock: &mut VectorClock) {
     if below(g, 60) == 0 {
         let slots = below(g, 9) as usize;
@@ -44,6 +44,7 @@ fn grow(g: &mut Gen, clock: &mut VectorClock) {
             VectorClock::from_counters(&counters).unwrap().with_epoch(clock.epoch() + below(g, 2));
         return;
     }
+
     for _ in 0..below(g, 4) {
         let slot = below(g, clock.slots() as u64 + 1) as usize;
         if slot < clock.slots() {
@@ -54,49 +55,51 @@ fn grow(g: &mut Gen, clock: &mut VectorClock) {
     }
 }
 
-/// Takes some message out of the link: any of them, which stays there for a second time now and
-/// then.
+/// Takes a random message from the link, and sometimes leaves a duplicate behind.
 fn take<T: Clone>(g: &mut Gen, link: &mut Vec<T>) -> Option<T> {
-    let place = below(g, link.len().max(1) as u64) as usize;
-    let message = link.get(place)?.clone();
+    let index = below(g, link.len().max(1) as u64) as usize;
+    let message = link.get(index)?.clone();
     if below(g, 4) > 0 {
-        link.remove(place);
+        link.remove(index);
     }
     Some(message)
 }
 
-/// What the runs showed.
+/// Statistics accumulated over several runs.
 #[derive(Default)]
-struct Seen {
+struct Stats {
     read: u32,
     read_deltas: u32,
-    refused: u32,
+    rejected: u32,
     restarts: u32,
     other_streams: u32,
-    /// The most frames in a row that were newer than all and could not be read.
+    /// The longest sequence of new frames that could not be decoded.
     missed_in_a_row_max: u32,
 }
 
-/// A sender, a receiver, and two links that lose, repeat and reorder, and hold some 8 messages.
-struct Pair {
+/// A sender and a receiver, connected by two links that drop, duplicate and reorder messages. Each
+/// link holds up to 8 messages.
+struct Simulation {
     window_frames: u8,
     sender: DeltaSender,
     receiver: DeltaReceiver,
-    /// What was sent, by stream and number.
+    /// The sent timestamps, by stream and frame number.
     stamps: BTreeMap<(u64, u64), VectorClock>,
     frames: Vec<(u64, u64, Vec<u8>)>,
-    /// Each with the life of the receiver that said it.
+    /// In-flight acknowledgements, each with the incarnation of the receiver that sent it.
     acknowledgements: Vec<(u32, Acknowledgement)>,
+    /// The stream IDs of the sender and of the receiver.
     streams: (u64, u64),
-    receiver_life: u32,
-    /// The newest frame that this life of the receiver has read.
+    receiver_incarnation: u32,
+    /// The newest frame that the current receiver has decoded.
     newest: u64,
-    /// Every later frame that is newer than all is readable: the sender knows of this life.
+    /// The last frame sent before the sender learned of the current receiver. All new frames after
+    /// it must decode.
     readable_after: Option<u64>,
     missed_in_a_row: u32,
 }
 
-impl Pair {
+impl Simulation {
     fn new(window_frames: u8) -> Self {
         Self {
             window_frames,
@@ -106,7 +109,7 @@ impl Pair {
             frames: Vec::new(),
             acknowledgements: Vec::new(),
             streams: (STREAM, STREAM),
-            receiver_life: 0,
+            receiver_incarnation: 0,
             newest: 0,
             readable_after: Some(0),
             missed_in_a_row: 0,
@@ -120,7 +123,7 @@ impl Pair {
 
     fn restart_receiver(&mut self) {
         self.receiver = DeltaReceiver::new(self.streams.1, self.window_frames, 64);
-        self.receiver_life += 1;
+        self.receiver_incarnation += 1;
         self.newest = 0;
         self.readable_after = None;
     }
@@ -134,17 +137,18 @@ impl Pair {
         }
     }
 
-    fn receive(&mut self, g: &mut Gen, seen: &mut Seen) {
+    fn receive(&mut self, g: &mut Gen, stats: &mut Stats) {
         let Some((stream, number, bytes)) = take(g, &mut self.frames) else {
             return;
         };
         if stream > self.streams.1 {
-            // The sender began anew, and nobody has read of that stream before.
+            // The sender restarted with a new stream ID, so create a receiver for that stream.
             self.streams.1 = stream;
             self.restart_receiver();
             self.readable_after = Some(0);
         }
-        let said = self.receiver.acknowledgement();
+
+        let ack = self.receiver.acknowledgement();
         match self.receiver.decode(&bytes) {
             Ok(read) => {
                 let sent = &self.stamps[&(stream, number)];
@@ -155,126 +159,138 @@ impl Pair {
                     self.missed_in_a_row = 0;
                     assert_eq!(self.receiver.acknowledgement().frame, number);
                 } else {
-                    assert_eq!(self.receiver.acknowledgement(), said);
+                    assert_eq!(self.receiver.acknowledgement(), ack);
                 }
-                seen.read += 1;
-                seen.read_deltas += u32::from(is_delta(&bytes));
+                stats.read += 1;
+                stats.read_deltas += u32::from(is_delta(&bytes));
             }
             Err(ClockError::MissingBase { frame, .. }) => {
                 assert_eq!(frame, number);
-                seen.refused += 1;
+                stats.rejected += 1;
                 if number < self.newest {
-                    assert_eq!(self.receiver.acknowledgement(), said, "it was late");
+                    assert_eq!(self.receiver.acknowledgement(), ack, "a late frame has no effect");
                     return;
                 }
+
                 let readable = self.readable_after.is_some_and(|after| number > after);
-                assert!(!readable, "a frame newer than all can be read");
-                assert_eq!(self.receiver.acknowledgement().frame, 0, "lost");
+                assert!(!readable, "a new frame failed to decode");
+                assert_eq!(
+                    self.receiver.acknowledgement().frame,
+                    0,
+                    "expected a full-frame request"
+                );
                 self.missed_in_a_row += 1;
-                seen.missed_in_a_row_max = seen.missed_in_a_row_max.max(self.missed_in_a_row);
+                stats.missed_in_a_row_max = stats.missed_in_a_row_max.max(self.missed_in_a_row);
             }
             Err(ClockError::StreamMismatch { own, other }) => {
                 assert_eq!((own, other), (self.streams.1, stream));
-                seen.other_streams += 1;
+                stats.other_streams += 1;
             }
             Err(error) => panic!("{error}"),
         }
     }
 
-    fn acknowledge(&mut self, g: &mut Gen, seen: &mut Seen) {
+    fn acknowledge(&mut self, g: &mut Gen, stats: &mut Stats) {
         if below(g, 3) > 0 && self.acknowledgements.len() < 8 {
-            let said = self.receiver.acknowledgement();
-            self.acknowledgements.push((self.receiver_life, said));
+            let ack = self.receiver.acknowledgement();
+            self.acknowledgements.push((self.receiver_incarnation, ack));
         }
-        let Some((life, said)) = take(g, &mut self.acknowledgements) else {
+
+        let Some((incarnation, ack)) = take(g, &mut self.acknowledgements) else {
             return;
         };
-        let (own, other) = (self.streams.0, said.stream);
-        match self.sender.acknowledge(said) {
+        let (own, other) = (self.streams.0, ack.stream);
+        match self.sender.acknowledge(ack) {
             Ok(_) => assert_eq!(own, other),
             Err(error) => {
                 assert_ne!(own, other);
                 assert_eq!(error, ClockError::StreamMismatch { own, other });
-                seen.other_streams += 1;
+                stats.other_streams += 1;
                 return;
             }
         }
-        if said.frame == 0 && life == self.receiver_life && self.readable_after.is_none() {
+
+        if ack.frame == 0
+            && incarnation == self.receiver_incarnation
+            && self.readable_after.is_none()
+        {
             self.readable_after = Some(self.sender.last());
         }
     }
 }
 
-/// Frames and acknowledgements over two bad links, while either side loses its state in one round
-/// of 40, or never: the sender then takes a new stream number, the receiver keeps its own.
-fn run(seed: u64, window_frames: u8, restarts: bool, seen: &mut Seen) {
+/// Simulates a stream over faulty links. With `restarts`, one side loses its state in one round out
+/// of 40. A restarted sender takes a new stream ID, and a restarted receiver keeps its ID.
+fn run(seed: u64, window_frames: u8, restarts: bool, stats: &mut Stats) {
     let mut g = Gen::from_size_and_seed(30, seed);
-    let mut pair = Pair::new(window_frames);
+    let mut sim = Simulation::new(window_frames);
     let mut stamp = clock(&[0; 6]);
+
     for _ in 0..400 {
         match below(&mut g, 80) {
-            0 if restarts => pair.restart_sender(),
-            1 if restarts => pair.restart_receiver(),
+            0 if restarts => sim.restart_sender(),
+            1 if restarts => sim.restart_receiver(),
             _ => {}
         }
         grow(&mut g, &mut stamp);
-        pair.send(&mut g, &stamp);
+        sim.send(&mut g, &stamp);
         for _ in 0..below(&mut g, 3) {
-            pair.receive(&mut g, seen);
+            sim.receive(&mut g, stats);
         }
-        pair.acknowledge(&mut g, seen);
+        sim.acknowledge(&mut g, stats);
     }
-    seen.restarts += pair.receiver_life;
-    // The links are good again: frames can be read at once or after the next acknowledgement, and
-    // one acknowledgement later they are deltas.
-    if pair.streams.0 != pair.streams.1 {
-        pair.streams.1 = pair.streams.0;
-        pair.restart_receiver();
+    stats.restarts += sim.receiver_incarnation;
+
+    // Heal the links. Frames must decode after at most one acknowledgement, and be deltas after
+    // two.
+    if sim.streams.0 != sim.streams.1 {
+        sim.streams.1 = sim.streams.0;
+        sim.restart_receiver();
     }
     for round in 0..4 {
-        let bytes = frame(&mut pair.sender, &stamp);
+        let bytes = frame(&mut sim.sender, &stamp);
         assert!(round < 2 || is_delta(&bytes) || window_frames == 0);
-        match pair.receiver.decode(&bytes) {
+        match sim.receiver.decode(&bytes) {
             Ok(read) => assert_eq!(read, stamp),
             Err(error) => assert!(round == 0, "{error}"),
         }
-        let said = pair.receiver.acknowledgement();
-        pair.sender.acknowledge(said).unwrap();
+        let ack = sim.receiver.acknowledgement();
+        sim.sender.acknowledge(ack).unwrap();
     }
 }
 
 #[test]
-fn what_can_be_read_is_what_was_sent_whatever_the_links_do() {
-    let mut seen = Seen::default();
+fn stamps_survive_loss_duplication_and_reordering() {
+    let mut stats = Stats::default();
     for seed in 0..60 {
         for window_frames in [0, 1, 4, 32, 255] {
-            run(seed, window_frames, false, &mut seen);
+            run(seed, window_frames, false, &mut stats);
         }
     }
-    assert_eq!((seen.missed_in_a_row_max, seen.restarts), (0, 0));
-    assert!(seen.read > 10_000 && seen.read_deltas > 5_000, "{}", seen.read_deltas);
-    assert!(seen.refused > 100, "some came too late: {}", seen.refused);
+    assert_eq!((stats.missed_in_a_row_max, stats.restarts), (0, 0));
+    assert!(stats.read > 10_000 && stats.read_deltas > 5_000, "{}", stats.read_deltas);
+    assert!(stats.rejected > 100, "too few late frames: {}", stats.rejected);
 }
 
 #[test]
-fn a_restart_of_either_side_costs_a_few_frames_whatever_the_links_do() {
-    let mut seen = Seen::default();
+fn restart_loses_only_a_few_frames() {
+    let mut stats = Stats::default();
     for seed in 0..60 {
         for window_frames in [0, 1, 4, 32, 255] {
-            run(seed, window_frames, true, &mut seen);
+            run(seed, window_frames, true, &mut stats);
         }
     }
-    assert!(seen.read > 10_000 && seen.read_deltas > 5_000);
-    assert!(seen.restarts > 1_000, "{}", seen.restarts);
-    assert!(seen.other_streams > 1_000, "{}", seen.other_streams);
+    assert!(stats.read > 10_000 && stats.read_deltas > 5_000);
+    assert!(stats.restarts > 1_000, "{}", stats.restarts);
+    assert!(stats.other_streams > 1_000, "{}", stats.other_streams);
     // The links hold up to 8 messages each way, and lose every third acknowledgement.
-    let missed = seen.missed_in_a_row_max;
+    let missed = stats.missed_in_a_row_max;
     assert!((1..=12).contains(&missed), "{missed} in a row");
 }
 
-/// The sender takes the number for one of this life, and builds on what the receiver never had.
+/// Accepting it would make the sender use a base that the new receiver does not have.
 #[test]
-fn a_late_acknowledgement_of_a_former_life_of_the_sender_is_refused() {
+fn ack_for_previous_sender_incarnation_is_rejected() {
     let stamp = clock(&[1, 1]);
     let (mut sender, mut receiver) =
         (DeltaSender::new(STREAM, 32), DeltaReceiver::new(STREAM, 32, 8));
@@ -282,31 +298,36 @@ fn a_late_acknowledgement_of_a_former_life_of_the_sender_is_refused() {
         receiver.decode(&frame(&mut sender, &stamp)).unwrap();
     }
     let late = receiver.acknowledgement();
-    assert_eq!(late, held(3));
+    assert_eq!(late, ack_of(3));
+
     (sender, receiver) = (DeltaSender::new(2, 32), DeltaReceiver::new(2, 32, 8));
     receiver.decode(&frame(&mut sender, &stamp)).unwrap();
     for _lost in 2..=3 {
         frame(&mut sender, &stamp);
     }
+
     let (own, other) = (2, STREAM);
     let mismatch = Err(ClockError::StreamMismatch { own, other });
     assert_eq!(sender.acknowledge(late), mismatch);
     assert_eq!(sender.base(), None);
+
     for _ in 0..100 {
         assert_eq!(receiver.decode(&frame(&mut sender, &stamp)).unwrap(), stamp);
         sender.acknowledge(receiver.acknowledgement()).unwrap();
     }
 }
 
-/// The full frame is below the sender's base: without a word, no frame would be read for a window.
+/// A restarted receiver decodes a delayed full frame that is older than the sender's base. Unless
+/// it then acknowledges 0, no frame decodes for a whole window.
 #[test]
-fn a_receiver_made_anew_that_reads_a_late_frame_asks_for_a_full_one() {
+fn late_frame_does_not_mask_receiver_restart() {
     let mut sender = DeltaSender::new(STREAM, 32);
     let mut receiver = DeltaReceiver::new(STREAM, 32, 8);
     let stamp = clock(&[1, 1]);
     let late = frame(&mut sender, &stamp);
     receiver.decode(&frame(&mut sender, &stamp)).unwrap();
     sender.acknowledge(receiver.acknowledgement()).unwrap();
+
     receiver = DeltaReceiver::new(STREAM, 32, 8);
     receiver.decode(&late).unwrap();
     assert_eq!(sender.acknowledge(receiver.acknowledgement()), Ok(false));
@@ -314,35 +335,36 @@ fn a_receiver_made_anew_that_reads_a_late_frame_asks_for_a_full_one() {
         receiver.decode(&frame(&mut sender, &stamp)),
         Err(ClockError::MissingBase { frame: 3, base: 2 })
     );
-    assert_eq!(receiver.acknowledgement(), held(0));
+    assert_eq!(receiver.acknowledgement(), ack_of(0));
     receiver.decode(&late).unwrap();
-    assert_eq!(receiver.acknowledgement(), held(0), "it is not newer");
+    assert_eq!(receiver.acknowledgement(), ack_of(0), "an old frame does not cancel the request");
+
     assert_eq!(sender.acknowledge(receiver.acknowledgement()), Ok(true));
     for number in 4..100 {
         let bytes = frame(&mut sender, &stamp);
         assert_eq!(is_delta(&bytes), number > 4, "frame {number}");
         assert_eq!(receiver.decode(&bytes).unwrap(), stamp);
-        assert_eq!(receiver.acknowledgement(), held(number));
-        sender.acknowledge(held(number)).unwrap();
+        assert_eq!(receiver.acknowledgement(), ack_of(number));
+        sender.acknowledge(ack_of(number)).unwrap();
     }
 }
 
 #[test]
-fn what_was_sent_before_a_request_for_a_full_frame_is_no_base() {
+fn full_frame_request_invalidates_earlier_frames() {
     let mut sender = DeltaSender::new(STREAM, 32);
     let stamp = clock(&[1, 1]);
     frame(&mut sender, &stamp);
-    assert_eq!(sender.acknowledge(held(1)), Ok(true));
+    assert_eq!(sender.acknowledge(ack_of(1)), Ok(true));
     frame(&mut sender, &stamp);
-    assert_eq!(sender.acknowledge(held(0)), Ok(true), "the receiver began anew");
-    assert_eq!(sender.acknowledge(held(2)), Ok(false), "said by the former");
-    assert_eq!(sender.acknowledge(held(0)), Ok(false), "twice");
+    assert_eq!(sender.acknowledge(ack_of(0)), Ok(true), "the receiver restarted");
+    assert_eq!(sender.acknowledge(ack_of(2)), Ok(false), "sent before the restart");
+    assert_eq!(sender.acknowledge(ack_of(0)), Ok(false), "duplicate");
     assert!(!is_delta(&frame(&mut sender, &stamp)));
-    assert_eq!(sender.acknowledge(held(3)), Ok(true));
+    assert_eq!(sender.acknowledge(ack_of(3)), Ok(true));
 }
 
 #[test]
-fn a_forged_number_costs_bytes_and_no_frame_until_the_receiver_is_made_anew() {
+fn forged_frame_number_forces_full_frames() {
     let mut sender = DeltaSender::new(STREAM, 32);
     let mut receiver = DeltaReceiver::new(STREAM, 32, 8);
     let mut stamp = clock(&[1, 1]);
@@ -350,17 +372,21 @@ fn a_forged_number_costs_bytes_and_no_frame_until_the_receiver_is_made_anew() {
         receiver.decode(&frame(&mut sender, &stamp)).unwrap();
         sender.acknowledge(receiver.acknowledgement()).unwrap();
     }
-    let mut forged = held(u64::MAX).to_bytes();
+
+    let mut forged = ack_of(u64::MAX).to_bytes();
     forged.extend([0, 0, 2, 0, 0]);
     receiver.decode(&forged).unwrap();
+
     for last in 2..80 {
-        let (number, said) = (u64::MAX, receiver.acknowledgement());
+        let (number, ack) = (u64::MAX, receiver.acknowledgement());
         let unknown = ClockError::UnknownFrame { frame: number, last };
-        assert_eq!(sender.acknowledge(said), Err(unknown));
+        assert_eq!(sender.acknowledge(ack), Err(unknown));
         assert_eq!(sender.base(), None);
         stamp.tick(0).unwrap();
         assert_eq!(receiver.decode(&frame(&mut sender, &stamp)).unwrap(), stamp);
     }
+
+    // Recreating the receiver restores delta encoding.
     receiver = DeltaReceiver::new(STREAM, 32, 8);
     for _ in 0..2 {
         sender.acknowledge(receiver.acknowledgement()).unwrap();
@@ -371,7 +397,7 @@ fn a_forged_number_costs_bytes_and_no_frame_until_the_receiver_is_made_anew() {
 }
 
 #[test]
-fn a_repeat_that_differs_in_a_counter_the_epoch_or_the_width_is_a_conflict() {
+fn differing_duplicate_frame_is_a_conflict() {
     let mut receiver = DeltaReceiver::new(STREAM, 9, 8);
     let first = frame(&mut DeltaSender::new(STREAM, 9), &clock(&[5]));
     receiver.decode(&first).unwrap();
@@ -384,17 +410,18 @@ fn a_repeat_that_differs_in_a_counter_the_epoch_or_the_width_is_a_conflict() {
 }
 
 #[test]
-fn an_acknowledgement_is_two_numbers_on_the_wire() {
+fn acknowledgement_round_trips() {
     for frame in [0, 1, 300, u64::MAX] {
-        let said = Acknowledgement { frame, ..held(0) };
-        let bytes = said.to_bytes();
-        assert_eq!(Acknowledgement::from_bytes(&bytes), Ok(said));
+        let ack = Acknowledgement { frame, ..ack_of(0) };
+        let bytes = ack.to_bytes();
+        assert_eq!(Acknowledgement::from_bytes(&bytes), Ok(ack));
         assert!(Acknowledgement::from_bytes(&bytes[1..]).is_err());
+
         #[cfg(feature = "serde")]
         {
-            let text = serde_json::to_string(&said).unwrap();
+            let text = serde_json::to_string(&ack).unwrap();
             assert_eq!(text, format!("{{\"stream\":1,\"frame\":{frame}}}"));
-            assert_eq!(serde_json::from_str::<Acknowledgement>(&text).unwrap(), said);
+            assert_eq!(serde_json::from_str::<Acknowledgement>(&text).unwrap(), ack);
             let more = text.replace('}', ",\"more\":1}");
             assert!(serde_json::from_str::<Acknowledgement>(&more).is_err());
         }
@@ -402,10 +429,11 @@ fn an_acknowledgement_is_two_numbers_on_the_wire() {
 }
 
 #[test]
-fn a_frame_of_64_slots_has_at_most_17_bytes_if_4_changed_and_200_if_full() {
+fn frame_sizes_match_documentation() {
     let counters: Vec<u64> = (0..64).map(|slot| (1 << 20) - 1 - slot * 7).collect();
     let mut stamp = clock(&counters);
     assert!(stamp.to_bytes().len() <= 200, "{}", stamp.to_bytes().len());
+
     let mut sender = DeltaSender::new(STREAM, 32);
     let mut receiver = DeltaReceiver::new(STREAM, 32, 64);
     let mut lengths = Vec::new();
@@ -418,49 +446,53 @@ fn a_frame_of_64_slots_has_at_most_17_bytes_if_4_changed_and_200_if_full() {
         assert_eq!(receiver.decode(&bytes).unwrap(), stamp);
         sender.acknowledge(receiver.acknowledgement()).unwrap();
     }
+
     assert!(lengths[0] <= 200, "{}", lengths[0]);
     assert_eq!(lengths[1..].iter().max(), Some(&14));
 }
 
 #[test]
-fn frames_are_full_once_the_acknowledgements_are_lost_and_deltas_again_after_one() {
+fn lost_acks_cause_temporary_full_frames() {
     let (mut sender, mut receiver) =
         (DeltaSender::new(STREAM, 3), DeltaReceiver::new(STREAM, 3, 8));
     let mut stamp = clock(&[1, 1]);
     receiver.decode(&frame(&mut sender, &stamp)).unwrap();
-    sender.acknowledge(held(1)).unwrap();
+    sender.acknowledge(ack_of(1)).unwrap();
+
     for number in 2..20 {
         stamp.tick(0).unwrap();
         let bytes = frame(&mut sender, &stamp);
         assert_eq!(is_delta(&bytes), number <= 4, "frame {number}");
         assert_eq!(receiver.decode(&bytes).unwrap(), stamp);
     }
+
     assert_eq!(sender.base(), None);
-    assert_eq!(sender.acknowledge(held(2)), Ok(false), "too old to build on");
-    assert_eq!(sender.acknowledge(held(19)), Ok(true));
-    assert_eq!(sender.acknowledge(held(19)), Ok(false), "twice");
+    assert_eq!(sender.acknowledge(ack_of(2)), Ok(false), "too old to be a base");
+    assert_eq!(sender.acknowledge(ack_of(19)), Ok(true));
+    assert_eq!(sender.acknowledge(ack_of(19)), Ok(false), "duplicate");
     assert_eq!(sender.base(), Some(19));
     assert!(is_delta(&frame(&mut sender, &stamp)));
 }
 
 #[test]
-fn only_what_was_sent_can_be_acknowledged() {
+fn ack_of_unsent_frame_is_rejected() {
     let mut sender = DeltaSender::new(STREAM, 3);
     let unknown = |frame, last| Err(ClockError::UnknownFrame { frame, last });
-    assert_eq!(sender.acknowledge(held(0)), Ok(false));
-    assert_eq!(sender.acknowledge(held(1)), unknown(1, 0));
+    assert_eq!(sender.acknowledge(ack_of(0)), Ok(false));
+    assert_eq!(sender.acknowledge(ack_of(1)), unknown(1, 0));
     frame(&mut sender, &clock(&[1]));
-    assert_eq!(sender.acknowledge(held(2)), unknown(2, 1));
+    assert_eq!(sender.acknowledge(ack_of(2)), unknown(2, 1));
     assert_eq!(sender.base(), None);
-    assert_eq!(sender.acknowledge(held(1)), Ok(false), "sent before that");
+    assert_eq!(sender.acknowledge(ack_of(1)), Ok(false), "sent before the invalid ack");
+
     frame(&mut sender, &clock(&[1]));
-    assert_eq!(sender.acknowledge(held(2)), Ok(true));
-    assert_eq!(sender.acknowledge(held(3)), unknown(3, 2));
-    assert_eq!(sender.base(), None, "what the receiver holds is not known");
+    assert_eq!(sender.acknowledge(ack_of(2)), Ok(true));
+    assert_eq!(sender.acknowledge(ack_of(3)), unknown(3, 2));
+    assert_eq!(sender.base(), None, "an invalid ack resets the base");
 }
 
 #[test]
-fn a_stamp_that_is_not_above_the_base_is_full() {
+fn stamp_not_dominating_base_is_sent_full() {
     let (mut sender, mut receiver) =
         (DeltaSender::new(STREAM, 9), DeltaReceiver::new(STREAM, 9, 8));
     let stamps = [
@@ -472,6 +504,7 @@ fn a_stamp_that_is_not_above_the_base_is_full() {
         (clock(&[6, 4]).with_epoch(1), false),
         (clock(&[u64::MAX, 4]).with_epoch(1), true),
     ];
+
     for (stamp, expected) in stamps {
         let bytes = frame(&mut sender, &stamp);
         assert_eq!(is_delta(&bytes), expected, "{stamp:?}");
@@ -482,27 +515,30 @@ fn a_stamp_that_is_not_above_the_base_is_full() {
 }
 
 #[test]
-fn a_receiver_that_lost_its_state_gets_full_frames_by_acknowledging_nothing() {
+fn restarted_receiver_gets_full_frame() {
     let mut sender = DeltaSender::new(STREAM, 9);
     let mut receiver = DeltaReceiver::new(STREAM, 9, 8);
     let mut stamp = clock(&[1, 1]);
     receiver.decode(&frame(&mut sender, &stamp)).unwrap();
     sender.acknowledge(receiver.acknowledgement()).unwrap();
+
     receiver = DeltaReceiver::new(STREAM, 9, 8);
     stamp.tick(1).unwrap();
     assert_eq!(
         receiver.decode(&frame(&mut sender, &stamp)),
         Err(ClockError::MissingBase { frame: 2, base: 1 })
     );
+
     assert_eq!(sender.acknowledge(receiver.acknowledgement()), Ok(true));
     assert_eq!(receiver.decode(&frame(&mut sender, &stamp)).unwrap(), stamp);
     sender.acknowledge(receiver.acknowledgement()).unwrap();
     assert!(is_delta(&frame(&mut sender, &stamp)));
 }
 
-/// The likes of riak_kv #679: a sender that lost its state must not be taken for the one before.
+/// As in riak_kv #679, a sender that lost its state must not be mistaken for its previous
+/// incarnation.
 #[test]
-fn another_life_of_the_sender_is_another_stream() {
+fn restarted_sender_needs_new_stream() {
     let mut receiver = DeltaReceiver::new(STREAM, 9, 8);
     receiver.decode(&frame(&mut DeltaSender::new(STREAM, 9), &clock(&[5]))).unwrap();
     let (own, other) = (STREAM, 2);
@@ -518,7 +554,7 @@ fn another_life_of_the_sender_is_another_stream() {
 }
 
 #[test]
-fn neither_side_keeps_more_than_a_window() {
+fn memory_is_bounded_by_window() {
     let bytes_of = |run: &mut dyn FnMut()| allocation_counter::measure(run).bytes_current;
     let stamp = clock(&[7; 64]);
     let (mut sender, mut receiver) =
@@ -527,8 +563,10 @@ fn neither_side_keeps_more_than_a_window() {
     for _ in 0..50 {
         frames.push(frame(&mut sender, &stamp));
     }
+
     let grown = bytes_of(&mut || (0..50).for_each(|_| drop(frame(&mut sender, &stamp))));
     assert_eq!(grown, 0, "the sender");
+
     frames.iter().take(25).for_each(|frame| drop(receiver.decode(frame).unwrap()));
     let grown = bytes_of(&mut || {
         frames.iter().skip(25).for_each(|frame| drop(receiver.decode(frame).unwrap()));
@@ -537,11 +575,12 @@ fn neither_side_keeps_more_than_a_window() {
 }
 
 #[test]
-fn tiny_frames_keep_no_more_than_a_window_of_stamps_of_the_greatest_width() {
+fn receiver_memory_matches_documented_bound() {
     let (window_frames, slots) = (20_u8, 1024);
     let mut receiver = DeltaReceiver::new(STREAM, window_frames, slots);
     let mut sender = DeltaSender::new(STREAM, window_frames);
     let stamp = VectorClock::new(slots).unwrap();
+
     let kept = allocation_counter::measure(|| {
         for _ in 0..100 {
             receiver.decode(&frame(&mut sender, &stamp)).unwrap();
@@ -549,18 +588,20 @@ fn tiny_frames_keep_no_more_than_a_window_of_stamps_of_the_greatest_width() {
         }
         sender = DeltaSender::new(STREAM, window_frames);
     });
+
     let stamps = (i64::from(window_frames) + 1) * 8 * slots as i64;
     let bounds = stamps..stamps + stamps / 32;
     assert!(bounds.contains(&kept.bytes_current), "{}", kept.bytes_current);
 }
 
 #[test]
-fn a_frame_that_is_not_one_is_refused_and_changes_nothing() {
+fn malformed_frame_leaves_receiver_unchanged() {
     let mut receiver = DeltaReceiver::new(STREAM, 9, 3);
     receiver.decode(&[1, 5, 0, 0, 3, 1, 2, 3]).unwrap();
+
     let malformed = |offset, defect| Err(ClockError::Malformed { offset, defect });
     let (slots, slots_max) = (4, 3);
-    let refused = [
+    let rejected = [
         (&[][..], malformed(0, Defect::Ended)),
         (&[1, 0, 0, 0, 0], malformed(1, Defect::NotCanonical)),
         (&[1, 5, 5, 0], malformed(2, Defect::TooLarge)),
@@ -577,15 +618,16 @@ fn a_frame_that_is_not_one_is_refused_and_changes_nothing() {
         (&[1, 6, 0, 0, 4, 0, 0, 0, 0], Err(ClockError::TooManySlots { slots, slots_max })),
         (&[1, 6, 0, 0, 1], malformed(4, Defect::TooMany)),
     ];
-    for (bytes, expected) in refused {
+
+    for (bytes, expected) in rejected {
         assert_eq!(receiver.decode(bytes), expected, "{bytes:?}");
-        assert_eq!(receiver.acknowledgement(), held(5));
+        assert_eq!(receiver.acknowledgement(), ack_of(5));
     }
     assert_eq!(receiver.decode(&[1, 6, 1, 1, 2, 9]).unwrap(), clock(&[1, 2, 13]));
 }
 
 #[test]
-fn hostile_frames_never_panic_nor_allocate_beyond_what_they_bring_and_build_on() {
+fn corrupt_frames_decode_with_bounded_allocation() {
     for seed in 0..400 {
         let mut g = Gen::from_size_and_seed(40, seed);
         let mut receiver = DeltaReceiver::new(STREAM, 4, 64);
@@ -595,35 +637,38 @@ fn hostile_frames_never_panic_nor_allocate_beyond_what_they_bring_and_build_on()
             let mut bytes = frame(&mut sender, &stamp);
             stamp.tick(below(&mut g, 8) as usize).unwrap();
             for _ in 0..below(&mut g, 4) {
-                let place = below(&mut g, bytes.len() as u64) as usize;
-                bytes[place] = u8::arbitrary(&mut g);
+                let index = below(&mut g, bytes.len() as u64) as usize;
+                bytes[index] = u8::arbitrary(&mut g);
             }
             bytes.truncate(below(&mut g, 80) as usize);
-            let held = receiver.acknowledgement();
+
+            let ack_before = receiver.acknowledgement();
             let mut was_read = false;
             let counted =
                 allocation_counter::measure(|| was_read = receiver.decode(&bytes).is_ok());
             assert!(counted.bytes_max <= 4096, "{} bytes", counted.bytes_max);
-            let said = receiver.acknowledgement();
-            assert!(was_read || said == held || said.frame == 0);
-            let acknowledged = sender.acknowledge(said);
-            assert_eq!(acknowledged.is_ok(), said.frame <= sender.last());
+
+            let ack = receiver.acknowledgement();
+            assert!(was_read || ack == ack_before || ack.frame == 0);
+            let acknowledged = sender.acknowledge(ack);
+            assert_eq!(acknowledged.is_ok(), ack.frame <= sender.last());
         }
     }
 }
 
 #[test]
-fn hostile_clocks_never_panic_nor_allocate_beyond_a_small_multiple_of_their_bytes() {
+fn random_clock_bytes_decode_with_bounded_allocation() {
     for seed in 0..2_000 {
         let mut g = Gen::from_size_and_seed(60, seed);
         let mut bytes = Vec::<u8>::arbitrary(&mut g);
         if below(&mut g, 2) == 0 {
-            // A width that is not there.
+            // Declare a width far beyond the input length.
             bytes.splice(0..0, [0, 0xff, 0xff, 3]);
         }
+
         let counted = allocation_counter::measure(|| {
             if let Ok(clock) = VectorClock::from_bytes(&bytes) {
-                assert_eq!(clock.to_bytes(), bytes, "one encoding for each value");
+                assert_eq!(clock.to_bytes(), bytes, "the encoding is canonical");
             }
         });
         let bound = 40 * bytes.len() as u64 + 512;

@@ -1,4 +1,4 @@
-//! `DvvSet` against a model with full causal histories, and regression tests for bugs of other
+//! Tests `DvvSet` against a model with full causal histories, and for published bugs of other
 //! stores.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,10 +9,10 @@ use quickcheck::{Arbitrary, Gen};
 
 type Set = DvvSet<u8, u64>;
 
-/// A write by its number; values are the numbers of their writes.
+/// A set of write IDs. Each write stores its own ID as the value.
 type Writes = BTreeSet<u64>;
 
-/// A replica that remembers every write it knows, and which were overwritten.
+/// A reference replica that stores all known writes and all overwritten writes explicitly.
 #[derive(Clone, Default, Debug, PartialEq)]
 struct Model {
     known: Writes,
@@ -48,16 +48,16 @@ fn values(set: &Set) -> Writes {
     set.values().copied().collect()
 }
 
-/// The replicas, and what each client has read, beside the model of both.
-struct World {
+/// The replicas and the clients' read contexts, each paired with its model.
+struct Cluster {
     sets: Vec<Set>,
     models: Vec<Model>,
     read: Vec<(ReadContext<u8>, Writes)>,
-    /// What each write had seen.
+    /// The causal past of each write.
     seen: BTreeMap<u64, Writes>,
 }
 
-impl World {
+impl Cluster {
     fn new(servers: usize, clients: usize) -> Self {
         Self {
             sets: vec![Set::new(); servers],
@@ -71,6 +71,7 @@ impl World {
     fn step(&mut self, g: &mut Gen) {
         let server = usize::arbitrary(g) % self.sets.len();
         let client = usize::arbitrary(g) % self.read.len();
+
         match u8::arbitrary(g) % 9 {
             0 => {
                 let set = &self.sets[server];
@@ -111,19 +112,20 @@ impl World {
 }
 
 #[test]
-fn values_are_exactly_the_writes_that_no_known_write_had_seen() {
+fn values_and_order_match_model() {
     for seed in 0..300 {
         let g = &mut Gen::from_size_and_seed(10, seed);
-        let mut world = World::new(3, 4);
+        let mut cluster = Cluster::new(3, 4);
         for _ in 0..60 {
-            world.step(g);
-            for (set, model) in world.sets.iter().zip(&world.models) {
+            cluster.step(g);
+            for (set, model) in cluster.sets.iter().zip(&cluster.models) {
                 assert_eq!(values(set), model.values(), "seed {seed}");
                 assert_eq!(set.len(), model.values().len(), "seed {seed}");
             }
         }
-        for (a, model_a) in world.sets.iter().zip(&world.models) {
-            for (b, model_b) in world.sets.iter().zip(&world.models) {
+
+        for (a, model_a) in cluster.sets.iter().zip(&cluster.models) {
+            for (b, model_b) in cluster.sets.iter().zip(&cluster.models) {
                 let expected = match (model_a.is_at_most(model_b), model_b.is_at_most(model_a)) {
                     (true, true) => Causality::Equal,
                     (true, false) => Causality::Before,
@@ -143,28 +145,29 @@ fn values_are_exactly_the_writes_that_no_known_write_had_seen() {
 fn siblings_are_always_concurrent_writes() {
     for seed in 0..100 {
         let g = &mut Gen::from_size_and_seed(10, seed);
-        let mut world = World::new(3, 4);
+        let mut cluster = Cluster::new(3, 4);
         for _ in 0..60 {
-            world.step(g);
+            cluster.step(g);
         }
-        for set in &world.sets {
+
+        for set in &cluster.sets {
             for a in set.values() {
-                assert!(set.values().all(|b| !world.seen[b].contains(a)), "seed {seed}: {a}");
+                assert!(set.values().all(|b| !cluster.seen[b].contains(a)), "seed {seed}: {a}");
             }
         }
     }
 }
 
 #[test]
-fn a_value_that_is_gone_never_comes_back() {
+fn removed_values_never_reappear() {
     for seed in 0..100 {
         let g = &mut Gen::from_size_and_seed(10, seed);
-        let mut world = World::new(3, 4);
+        let mut cluster = Cluster::new(3, 4);
         let mut gone = vec![Writes::new(); 3];
         for _ in 0..80 {
-            let before: Vec<Writes> = world.sets.iter().map(values).collect();
-            world.step(g);
-            for (server, set) in world.sets.iter().enumerate() {
+            let before: Vec<Writes> = cluster.sets.iter().map(values).collect();
+            cluster.step(g);
+            for (server, set) in cluster.sets.iter().enumerate() {
                 gone[server].extend(before[server].difference(&values(set)));
                 assert!(values(set).is_disjoint(&gone[server]), "seed {seed}");
             }
@@ -172,11 +175,12 @@ fn a_value_that_is_gone_never_comes_back() {
     }
 }
 
-/// A set of two actors with all their writes up to the counters, of which the last few have values.
+/// Builds a set of two actors from each actor's (counter, number of live values).
 fn set_of(shape: [(u64, u64); 2]) -> Set {
     let mut bytes = Vec::new();
     let present = (0..2_u8).filter(|&actor| shape[usize::from(actor)].0 > 0);
     clocks::wire::write_count(present.clone().count(), &mut bytes);
+
     let mut previous = None;
     for actor in present {
         clocks::wire::WireActor::encode_after(&actor, previous.as_ref(), &mut bytes);
@@ -189,7 +193,7 @@ fn set_of(shape: [(u64, u64); 2]) -> Set {
     Set::from_bytes(&bytes).unwrap()
 }
 
-/// Every number of writes up to 3 and of live values among them, for two actors: 100 sets.
+/// All 100 sets of two actors with up to 3 writes each.
 fn all_small() -> Vec<([(u64, u64); 2], Set)> {
     let one: Vec<(u64, u64)> = (0..=3).flat_map(|n| (0..=n).map(move |l| (n, l))).collect();
     let pairs = one.iter().flat_map(|&a| one.iter().map(move |&b| [a, b]));
@@ -204,7 +208,7 @@ fn merged(a: &Set, b: &Set) -> Set {
 }
 
 #[test]
-fn merge_is_the_join_of_writes_and_overwritten_writes_for_all_small_sets() {
+fn merge_matches_definition_exhaustively() {
     let all = all_small();
     for (shape_a, a) in &all {
         for (shape_b, b) in &all {
@@ -214,6 +218,7 @@ fn merge_is_the_join_of_writes_and_overwritten_writes_for_all_small_sets() {
                     (counter, counter - (a.0 - a.1).max(b.0 - b.1))
                 })
                 .collect();
+
             let join = merged(a, b);
             assert_eq!(join, set_of([joined[0], joined[1]]), "{a:?} and {b:?}");
             assert_eq!(a.compare(&join).ordering().map(|order| order.is_le()), Some(true));
@@ -240,8 +245,8 @@ fn merge_is_commutative_associative_and_idempotent() {
     }
 }
 
-/// A server with one version vector for all siblings together: a write whose context is not the
-/// current vector is taken for concurrent with everything.
+/// A server with one version vector for all siblings. It treats a write with a stale context as
+/// concurrent with every sibling.
 #[derive(Default)]
 struct PlainVersionVector {
     counter: u64,
@@ -258,15 +263,16 @@ impl PlainVersionVector {
     }
 }
 
-/// riak_kv #746: two clients that read and write by turns made siblings without end, though never
-/// more than two writes are concurrent.
+/// riak_kv #746: two clients that alternated read-write cycles created unbounded siblings, although
+/// at most two writes were concurrent.
 #[test]
-fn interleaved_read_and_write_cycles_never_explode() {
+fn interleaved_writers_cause_no_sibling_explosion() {
     let (mut dotted, mut plain) = (Set::new(), PlainVersionVector::default());
     let mut read = [dotted.context(), dotted.context()];
     let mut plain_read = [0, 0];
+
     for round in 0..100_usize {
-        // Each has read before the other's last write, and so is always one behind.
+        // Each client's context lacks the other client's latest write.
         let client = round % 2;
         dotted.update(&read[client], &0, round as u64).unwrap();
         plain.write(plain_read[client], round as u64);
@@ -278,12 +284,13 @@ fn interleaved_read_and_write_cycles_never_explode() {
 }
 
 #[test]
-fn siblings_never_outnumber_the_clients_of_a_server_that_read_before_they_write() {
+fn read_modify_write_bounds_siblings_by_clients() {
     for seed in 0..50 {
         let g = &mut Gen::from_size_and_seed(10, seed);
         let clients = 1 + usize::arbitrary(g) % 5;
         let mut set = Set::new();
         let mut read: Vec<Option<ReadContext<u8>>> = vec![None; clients];
+
         for write in 0..200 {
             let client = usize::arbitrary(g) % clients;
             match read[client].take() {
@@ -297,54 +304,54 @@ fn siblings_never_outnumber_the_clients_of_a_server_that_read_before_they_write(
     }
 }
 
-/// riak_kv #679, #1094, #1643, and #1027 (lives told apart by the second only): a server lost its
-/// state and counted from 1 again, so that its new writes had the names of old ones, and vanished
-/// with the next merge.
+/// riak_kv #679, #1094, #1643 and #1027 (incarnations with one-second resolution): a server lost
+/// its state and restarted its counter at 1. Its new writes reused old dots, and the next merge
+/// dropped them.
 #[test]
-fn a_write_after_a_loss_of_state_survives_under_the_next_incarnation() {
+fn new_incarnation_keeps_writes_after_state_loss() {
     let blind = ReadContext::new();
-    let life = Actor::new("paris", 1);
+    let incarnation = Actor::new("paris", 1);
     let mut rome = DvvSet::new();
     for number in 1..=3 {
-        rome.update(&rome.context(), &life, number).unwrap();
+        rome.update(&rome.context(), &incarnation, number).unwrap();
     }
 
     // Without a new incarnation the write is lost.
-    let mut amnesiac = DvvSet::new();
-    amnesiac.update(&blind, &life, 99).unwrap();
-    amnesiac.merge(&rome).unwrap();
-    assert!(amnesiac.values().eq(&[3]), "what this test is about");
+    let mut wiped = DvvSet::new();
+    wiped.update(&blind, &incarnation, 99).unwrap();
+    wiped.merge(&rome).unwrap();
+    assert!(wiped.values().eq(&[3]), "the reused dot loses the write");
 
-    // With one it stays beside what the server has forgotten.
+    // With a new incarnation, the write becomes a sibling of the earlier value.
     let mut restored = DvvSet::new();
-    let next_life = life.next_life().unwrap();
-    restored.update(&blind, &next_life, 99).unwrap();
+    let next_incarnation = incarnation.next_life().unwrap();
+    restored.update(&blind, &next_incarnation, 99).unwrap();
     restored.merge(&rome).unwrap();
     rome.merge(&restored).unwrap();
     assert!(restored.values().eq(&[3, 99]));
     assert_eq!(restored, rome);
 }
 
-/// The same loss, noticed: a client remembers more of the server than the server does.
+/// A loss of state is detected when a client's context has writes that the server has forgotten.
 #[test]
-fn a_context_that_is_ahead_of_its_server_is_refused_and_the_value_handed_back() {
+fn context_ahead_of_server_is_rejected() {
     let mut rome = DvvSet::new();
     rome.update(&ReadContext::new(), &"paris", 1).unwrap();
     rome.update(&rome.context(), &"paris", 2).unwrap();
     let context = rome.context();
 
-    let mut amnesiac = DvvSet::new();
+    let mut wiped = DvvSet::new();
     let error = ClockError::ContextAhead { claimed: 2, known: 0 };
-    let refused = amnesiac.update(&context, &"paris", 3).unwrap_err();
-    assert_eq!((refused.value, refused.error), (3, error.clone()));
-    assert_eq!(amnesiac.remove(&context, &"paris"), Err(error));
-    assert_eq!(amnesiac, DvvSet::new());
-    assert!(!amnesiac.covers(&context) && rome.covers(&context));
+    let rejected = wiped.update(&context, &"paris", 3).unwrap_err();
+    assert_eq!((rejected.value, rejected.error), (3, error.clone()));
+    assert_eq!(wiped.remove(&context, &"paris"), Err(error));
+    assert_eq!(wiped, DvvSet::new());
+    assert!(!wiped.covers(&context) && rome.covers(&context));
 }
 
-/// rust-crdt #160: a removal whose context carries no new dot was dropped in silence.
+/// rust-crdt #160: a removal whose context had no new dot was silently dropped.
 #[test]
-fn a_removal_needs_no_dot_of_its_own() {
+fn remove_replicates_without_new_dot() {
     let mut paris = Set::new();
     paris.update(&ReadContext::new(), &0, 1).unwrap();
     let mut rome = paris.clone();
@@ -353,14 +360,14 @@ fn a_removal_needs_no_dot_of_its_own() {
     assert_eq!(paris.remove(&paris.context(), &0), Ok(true));
     assert!(paris.is_empty());
     assert_eq!(rome.merge(&paris), Ok(true));
-    assert_eq!(values(&rome), [2].into(), "only what the remover had seen");
+    assert_eq!(values(&rome), [2].into(), "the concurrent write survives");
     paris.merge(&rome).unwrap();
     assert_eq!(paris, rome);
 }
 
-/// rust-crdt #56: a context is lent, not used up, and two writes with one context are concurrent.
+/// rust-crdt #56: a context can be reused, and two writes with the same context are concurrent.
 #[test]
-fn a_context_used_twice_makes_siblings_not_losses() {
+fn reused_context_creates_siblings() {
     let mut set = Set::new();
     set.update(&ReadContext::new(), &0, 1).unwrap();
     let context = set.context();
@@ -369,17 +376,18 @@ fn a_context_used_twice_makes_siblings_not_losses() {
     assert_eq!(values(&set), [2, 3].into());
 }
 
-/// The reference keeps the winner under the last dot of its actor, so that replicas that chose and
-/// replicas that did not could hold different values for one dot, forever.
+/// The reference implementation stores the winner under its actor's last dot. Reconciled and
+/// unreconciled replicas can then permanently hold different values for one dot.
 #[test]
-fn a_reconciled_value_reaches_every_replica() {
+fn reconciled_value_replicates() {
     let mut paris = Set::new();
     for value in [7, 5] {
         paris.update(&ReadContext::new(), &0, value).unwrap();
     }
     let mut rome = paris.clone();
     let chosen = paris.last_writer_wins(Ord::cmp).copied().unwrap();
-    assert_eq!((chosen, paris.len()), (7, 2), "a choice changes nothing");
+    assert_eq!((chosen, paris.len()), (7, 2), "`last_writer_wins` keeps all siblings");
+
     paris.reconcile(&0, |siblings| siblings.copied().max().unwrap()).unwrap();
     assert_eq!(rome.merge(&paris), Ok(true));
     assert_eq!(values(&rome), [7].into());
@@ -387,7 +395,7 @@ fn a_reconciled_value_reaches_every_replica() {
 }
 
 #[test]
-fn equal_siblings_have_the_same_winner_at_every_replica() {
+fn last_writer_wins_breaks_ties_deterministically() {
     let mut set = DvvSet::new();
     for (actor, value) in [(1, "b"), (0, "a"), (1, "c")] {
         set.update(&ReadContext::new(), &actor, value).unwrap();
@@ -396,37 +404,39 @@ fn equal_siblings_have_the_same_winner_at_every_replica() {
     assert_eq!(winner, set.values().last());
 }
 
-/// The number of a hostile context: nothing wraps, nothing panics.
+/// A forged counter of `u64::MAX` must not cause an overflow or a panic.
 #[test]
-fn a_claim_of_the_greatest_number_costs_a_server_its_numbers_and_nothing_else() {
+fn forged_max_counter_blocks_only_that_server() {
     let forged: ReadContext<u8> = ReadContext::from_bytes(
         // Actor 1, counter u64::MAX.
         &[1, 1, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1],
     )
     .unwrap();
     assert_eq!(forged.get(&1), u64::MAX);
+
     let mut paris = Set::new();
     paris.update(&ReadContext::new(), &0, 1).unwrap();
-    assert!(!paris.covers(&forged), "a strict server would stop here");
+    assert!(!paris.covers(&forged), "`covers` detects the forgery");
     paris.update(&forged, &0, 2).unwrap();
     assert_eq!(values(&paris), [1, 2].into());
 
-    // The victim has no number left, and hands every value back.
+    // The affected server's counter is exhausted, so its writes are rejected.
     let mut rome = Set::new();
     rome.update(&ReadContext::new(), &1, 3).unwrap();
     rome.merge(&paris).unwrap();
-    assert_eq!(values(&rome), [1, 2].into(), "its write is taken for overwritten");
+    assert_eq!(values(&rome), [1, 2].into(), "its write counts as overwritten");
     let before = rome.clone();
-    let refused = rome.update(&rome.context(), &1, 4).unwrap_err();
-    assert_eq!((refused.value, refused.error), (4, ClockError::CounterExhausted));
+    let rejected = rome.update(&rome.context(), &1, 4).unwrap_err();
+    assert_eq!((rejected.value, rejected.error), (4, ClockError::CounterExhausted));
     assert_eq!(rome, before);
-    // Others go on.
+
+    // Other servers can still write.
     rome.update(&rome.context(), &2, 5).unwrap();
     assert_eq!(values(&rome), [5].into());
 }
 
 #[test]
-fn siblings_above_the_limit_are_refused_and_a_reader_makes_room() {
+fn sibling_limit_is_enforced_and_recoverable() {
     let mut set = Set::new();
     let blind = ReadContext::new();
     for value in 0..Set::SIBLINGS_MAX as u64 {
@@ -436,8 +446,8 @@ fn siblings_above_the_limit_are_refused_and_a_reader_makes_room() {
         siblings: Set::SIBLINGS_MAX + 1,
         siblings_max: Set::SIBLINGS_MAX,
     };
-    let refused = set.update(&blind, &0, 77).unwrap_err();
-    assert_eq!((refused.value, refused.error), (77, error.clone()));
+    let rejected = set.update(&blind, &0, 77).unwrap_err();
+    assert_eq!((rejected.value, rejected.error), (77, error.clone()));
 
     let mut other = Set::new();
     other.update(&blind, &1, 88).unwrap();
@@ -451,7 +461,7 @@ fn siblings_above_the_limit_are_refused_and_a_reader_makes_room() {
 }
 
 #[test]
-fn actors_above_the_limit_are_refused() {
+fn actor_limit_is_enforced() {
     type Wide = DvvSet<u32, u64>;
     let mut bytes = Vec::new();
     clocks::wire::write_count(Wide::ACTORS_MAX, &mut bytes);
@@ -460,20 +470,22 @@ fn actors_above_the_limit_are_refused() {
         bytes.extend([0, 1, 0]);
     }
     let mut full = Wide::from_bytes(&bytes).unwrap();
+
     let error =
         ClockError::TooManyActors { actors: Wide::ACTORS_MAX + 1, actors_max: Wide::ACTORS_MAX };
     let newcomer = u32::MAX;
-    let refused = full.update(&ReadContext::new(), &newcomer, 1).unwrap_err();
-    assert_eq!((refused.value, refused.error), (1, error.clone()));
+    let rejected = full.update(&ReadContext::new(), &newcomer, 1).unwrap_err();
+    assert_eq!((rejected.value, rejected.error), (1, error.clone()));
+
     let mut other = Wide::new();
     other.update(&ReadContext::new(), &newcomer, 1).unwrap();
     assert_eq!(full.merge(&other), Err(error.clone()));
     assert_eq!(full.remove(&other.context(), &0), Err(error));
-    assert!(full.update(&full.context(), &0, 1).is_ok(), "the old ones go on");
+    assert!(full.update(&full.context(), &0, 1).is_ok(), "existing actors can write");
 }
 
 #[test]
-fn encodings_that_no_set_has_are_refused() {
+fn malformed_encodings_are_rejected() {
     for (bytes, offset, defect) in [
         // An actor without a write.
         (&[1, 0, 0, 0][..], 2, Defect::ZeroCounter),
@@ -486,19 +498,20 @@ fn encodings_that_no_set_has_are_refused() {
         (&[1, 0, 1, 1], 3, Defect::TooMany),
         (&[0, 0], 1, Defect::Surplus),
     ] {
-        let refused = ClockError::Malformed { offset, defect };
-        assert_eq!(Set::from_bytes(bytes), Err(refused), "{bytes:?}");
+        let rejected = ClockError::Malformed { offset, defect };
+        assert_eq!(Set::from_bytes(bytes), Err(rejected), "{bytes:?}");
     }
 }
 
 #[test]
-fn cut_encodings_are_refused_and_arbitrary_bytes_never_panic() {
-    let mut world = World::new(3, 4);
+fn decode_handles_truncated_and_random_input() {
+    let mut cluster = Cluster::new(3, 4);
     let g = &mut Gen::from_size_and_seed(10, 5);
     for _ in 0..60 {
-        world.step(g);
+        cluster.step(g);
     }
-    for set in &world.sets {
+
+    for set in &cluster.sets {
         let bytes = set.to_bytes();
         assert_eq!(Set::from_bytes(&bytes).as_ref(), Ok(set));
         for end in 0..bytes.len() {
@@ -507,17 +520,18 @@ fn cut_encodings_are_refused_and_arbitrary_bytes_never_panic() {
         let context = set.context();
         assert_eq!(ReadContext::from_bytes(&context.to_bytes()), Ok(context));
     }
+
     for _ in 0..20_000 {
         let bytes: Vec<u8> = (0..12).map(|_| u8::arbitrary(g) % 6).collect();
         if let Ok(set) = Set::from_bytes(&bytes) {
-            assert_eq!(set.to_bytes(), bytes, "one encoding for each set");
+            assert_eq!(set.to_bytes(), bytes, "the encoding is canonical");
         }
     }
 }
 
 #[cfg(feature = "serde")]
 #[test]
-fn the_serde_form_is_returned_as_it_was_and_checked() {
+fn serde_round_trips_and_validates() {
     let mut set = Set::new();
     for actor in [1, 0, 1] {
         set.update(&ReadContext::new(), &actor, u64::from(actor)).unwrap();
@@ -529,15 +543,17 @@ fn the_serde_form_is_returned_as_it_was_and_checked() {
     );
     assert_eq!(text, expected);
     assert_eq!(serde_json::from_str::<Set>(&text).unwrap(), set);
-    for refused in [
+
+    for rejected in [
         r#"[{"actor":0,"counter":0,"values":[]}]"#,
         r#"[{"actor":0,"counter":1,"values":[1,2]}]"#,
         r#"[{"actor":1,"counter":1,"values":[]},{"actor":1,"counter":1,"values":[]}]"#,
         r#"[{"actor":1,"counter":1,"values":[]},{"actor":0,"counter":1,"values":[]}]"#,
         r#"[{"actor":1,"counter":1,"values":[],"more":1}]"#,
     ] {
-        assert!(serde_json::from_str::<Set>(refused).is_err(), "{refused}");
+        assert!(serde_json::from_str::<Set>(rejected).is_err(), "{rejected}");
     }
+
     let context = set.context();
     let text = serde_json::to_string(&context).unwrap();
     assert_eq!(text, "[[0,1],[1,2]]");

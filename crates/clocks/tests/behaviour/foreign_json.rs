@@ -1,4 +1,4 @@
-//! JSON as other libraries and languages write it.
+//! JSON interoperability with other libraries and languages.
 
 #![cfg(feature = "serde")]
 
@@ -8,7 +8,7 @@ use serde_json::json;
 type Named = VersionVector<String>;
 
 #[test]
-fn a_map_from_actor_to_counter_is_read_in_any_order() {
+fn version_vector_deserializes_from_unordered_map() {
     let expected: Named = "{alice:3, bob:1}".parse().unwrap();
     for text in [
         r#"{"alice": 3, "bob": 1}"#,
@@ -17,31 +17,34 @@ fn a_map_from_actor_to_counter_is_read_in_any_order() {
     ] {
         assert_eq!(serde_json::from_str::<Named>(text).unwrap(), expected, "{text}");
     }
+
     let numbered: VersionVector<u64> = serde_json::from_str(r#"{"10": 1, "9": 2}"#).unwrap();
     assert_eq!(numbered.to_string(), "{9:2, 10:1}");
     assert_eq!(serde_json::to_value(expected).unwrap(), json!([["alice", 3], ["bob", 1]]));
 }
 
 #[test]
-fn a_map_that_says_two_things_of_an_actor_is_refused() {
-    let refused = serde_json::from_str::<Named>(r#"{"bob": 1, "alice": 3, "bob": 2}"#);
-    let text = refused.unwrap_err().to_string();
+fn invalid_map_is_rejected() {
+    let result = serde_json::from_str::<Named>(r#"{"bob": 1, "alice": 3, "bob": 2}"#);
+    let text = result.unwrap_err().to_string();
     assert!(text.starts_with("the actor at index 2 is a duplicate"), "{text}");
     assert!(serde_json::from_str::<Named>(r#"{"bob": -1}"#).is_err());
     assert!(serde_json::from_str::<Named>(r#""bob""#).is_err());
 }
 
 #[test]
-fn a_hybrid_stamp_is_read_as_number_and_as_text() {
+fn hlc_stamp_deserializes_from_number_or_text() {
     let stamp = HlcStamp::new(1_700_000_000_000, 1).unwrap();
     let number = stamp.as_u64();
     assert_eq!(serde_json::to_value(stamp).unwrap(), json!(number));
     let text = clocks::as_text::serialize(&stamp, serde_json::value::Serializer).unwrap();
     assert_eq!(text, json!("1700000000000+1"));
+
     for form in [json!(number), text, json!(number.to_string())] {
         assert_eq!(serde_json::from_value::<HlcStamp>(form.clone()).unwrap(), stamp);
         assert_eq!(clocks::as_text::deserialize(form).unwrap(), stamp);
     }
+
     for form in [json!(-1), json!(1.5), json!("1700000000000"), json!("1+65536"), json!(null)] {
         let read = serde_json::from_value::<HlcStamp>(form.clone());
         assert_eq!(read.is_ok(), form == json!("1700000000000"), "{form}");
@@ -49,7 +52,7 @@ fn a_hybrid_stamp_is_read_as_number_and_as_text() {
 }
 
 #[test]
-fn a_hybrid_stamp_is_a_key_of_a_json_object() {
+fn hlc_stamp_works_as_object_key() {
     let stamp = HlcStamp::new(1_700_000_000_000, 1).unwrap();
     let events = std::collections::BTreeMap::from([(stamp, "write")]);
     let text = serde_json::to_string(&events).unwrap();

@@ -6,7 +6,7 @@ use quickcheck::{Arbitrary, Gen};
 
 const SEEDS: u64 = 200;
 
-/// Runs `check` with a generator of each numbered seed.
+/// Runs `check` once per seed.
 fn for_seeds(mut check: impl FnMut(u64, &mut Gen)) {
     for seed in 0..SEEDS {
         check(seed, &mut Gen::from_size_and_seed(64, seed));
@@ -21,7 +21,8 @@ fn below(g: &mut Gen, bound: u64) -> u64 {
     u64::arbitrary(g) % bound
 }
 
-/// A timestamp near the edges: of a millisecond, of the bound of a policy, of time.
+/// A random timestamp, biased towards the boundaries of a millisecond, of the drift bound, and of
+/// the range.
 fn any_stamp(g: &mut Gen) -> HlcStamp {
     let physical = *g.choose(&[0, 1, 999, 1_000, 1_001, 1_499, 1_500, 1_501]).unwrap();
     let logical = *g.choose(&[0, 1, 7, 0x7fff, 0x8000, 0xfffd, 0xfffe, 0xffff]).unwrap();
@@ -46,21 +47,21 @@ fn any_now(g: &mut Gen) -> u64 {
     *g.choose(&[0, 999, 1_000, 1_001, HlcStamp::PHYSICAL_MS_MAX, u64::MAX]).unwrap()
 }
 
-/// A clock whose last timestamp is `last`, and which need not reserve.
+/// A clock without reservations whose last timestamp is `last`.
 fn clock_at(policy: DriftPolicy, last: HlcStamp) -> Hlc {
     let mut clock = Hlc::restore(policy, last, 0, u64::MAX).unwrap();
     clock.reserve_until(HlcStamp::MAX).unwrap();
     clock
 }
 
-/// Figure 5 of the paper, with its pairs and its distinction of cases, and a 128-bit count.
+/// A direct transcription of figure 5 of Kulkarni et al. (2014), with a 128-bit logical counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Paper {
+struct ReferenceHlc {
     l: u64,
     c: u128,
 }
 
-impl Paper {
+impl ReferenceHlc {
     fn tick(self, pt: u64) -> Self {
         let l = self.l.max(pt);
         let c = if l == self.l { self.c + 1 } else { 0 };
@@ -80,46 +81,49 @@ impl Paper {
 }
 
 #[test]
-fn without_a_carry_the_stamps_are_those_of_figure_5() {
+fn stamps_match_reference_without_carry() {
     for_seeds(|seed, g| {
         let mut clocks = [const { Hlc::new(DriftPolicy::Off) }; 3];
-        let mut papers = [Paper { l: 0, c: 0 }; 3];
+        let mut references = [ReferenceHlc { l: 0, c: 0 }; 3];
         let mut now_ms = 1_000;
+
         for _ in 0..200 {
             now_ms += below(g, 3);
             let local_ms = now_ms + below(g, 20) - 10;
             let (to, from) = (below(g, 3) as usize, below(g, 3) as usize);
             let issued = if to == from {
-                papers[to] = papers[to].tick(local_ms);
+                references[to] = references[to].tick(local_ms);
                 clocks[to].tick(local_ms).unwrap()
             } else {
                 let remote = clocks[from].last();
-                papers[to] = papers[to].receive(local_ms, papers[from]);
+                references[to] = references[to].receive(local_ms, references[from]);
                 clocks[to].receive(local_ms, remote).unwrap()
             };
-            let Paper { l, c } = papers[to];
+
+            let ReferenceHlc { l, c } = references[to];
             assert_eq!((issued.physical_ms(), u128::from(issued.logical())), (l, c), "seed {seed}");
         }
     });
 }
 
 #[test]
-fn a_stamp_is_above_both_inputs_and_not_below_now_or_nothing_changes() {
+fn operations_advance_clock_or_change_nothing() {
     for_seeds(|seed, g| {
         for _ in 0..200 {
             let (policy, now_ms, last, remote) =
                 (any_policy(g), any_now(g), any_stamp(g), any_stamp(g));
             let mut clock = clock_at(policy, last);
             let context = format!("seed {seed}: {policy:?}, now {now_ms}, {last}, {remote}");
+
             let before = clock.clone();
             match clock.receive(now_ms, remote) {
                 Ok(issued) => {
                     let is_clamped = match policy {
                         DriftPolicy::Clamp { ahead_max_ms } => {
-                            let receipt = u128::from(remote.as_u64()) + 1;
+                            let receive_stamp = u128::from(remote.as_u64()) + 1;
                             let is_near = last.physical_ms() == remote.physical_ms()
                                 && remote.logical() < 0x8000;
-                            receipt >> 16 > u128::from(now_ms) + u128::from(ahead_max_ms)
+                            receive_stamp >> 16 > u128::from(now_ms) + u128::from(ahead_max_ms)
                                 && !is_near
                         }
                         _ => false,
@@ -130,6 +134,7 @@ fn a_stamp_is_above_both_inputs_and_not_below_now_or_nothing_changes() {
                 }
                 Err(_) => assert_eq!(clock, before, "{context}"),
             }
+
             let before = clock.clone();
             match clock.tick(now_ms) {
                 Ok(issued) => {
@@ -143,72 +148,76 @@ fn a_stamp_is_above_both_inputs_and_not_below_now_or_nothing_changes() {
 }
 
 #[test]
-fn a_message_is_refused_exactly_if_it_moves_the_clock_beyond_the_bound() {
+fn reject_policy_enforces_exact_bound() {
     for_seeds(|seed, g| {
         for _ in 0..200 {
             let (now_ms, last, remote) = (1_000, any_stamp(g), any_stamp(g));
             let is_near = last.physical_ms() == remote.physical_ms() && remote.logical() < 0x8000;
             let ahead_max_ms = *g.choose(&[0, 1, 500]).unwrap();
             let mut clock = clock_at(DriftPolicy::Reject { ahead_max_ms }, last);
-            let receipt = u128::from(remote.as_u64()) + 1;
-            let is_beyond = receipt >> 16 > u128::from(now_ms + ahead_max_ms);
+            let receive_stamp = u128::from(remote.as_u64()) + 1;
+            let is_beyond = receive_stamp >> 16 > u128::from(now_ms + ahead_max_ms);
+
             let result = clock.receive(now_ms, remote);
-            let is_refused = matches!(result, Err(ClockError::TooFarAhead { .. }));
+            let is_rejected = matches!(result, Err(ClockError::TooFarAhead { .. }));
             assert_eq!(
-                is_refused,
+                is_rejected,
                 is_beyond && remote > last && !is_near,
                 "seed {seed}: {last}, {remote}, {ahead_max_ms}"
             );
             if let Err(ClockError::TooFarAhead { ahead_ms, ahead_max_ms: bound }) = result {
                 assert_eq!(bound, ahead_max_ms, "seed {seed}");
-                assert_eq!(u128::from(ahead_ms + now_ms), receipt >> 16, "seed {seed}");
+                assert_eq!(u128::from(ahead_ms + now_ms), receive_stamp >> 16, "seed {seed}");
             }
         }
     });
 }
 
 #[test]
-fn clamping_receives_the_message_as_if_it_stood_at_the_bound() {
+fn clamp_policy_caps_stamp_at_bound() {
     let mut clock = Hlc::new(DriftPolicy::Clamp { ahead_max_ms: 500 });
     let remote = stamp(9_000, 0);
     let first = clock.receive(1_000, remote).unwrap();
-    assert_eq!(first, stamp(1_500, 0xffff), "the last stamp of the bound");
-    assert!(first < remote, "the order against this message is given up");
+    assert_eq!(first, stamp(1_500, 0xffff), "the last stamp within the bound");
+    assert!(first < remote, "clamping does not order the receive after the send");
     let second = clock.receive(1_000, remote).unwrap();
-    assert!(second > first, "but never that against the own last stamp");
+    assert!(second > first, "local stamps stay monotonic");
 }
 
 #[test]
-fn happened_before_implies_less_under_skewed_and_jumping_wall_clocks() {
+fn causality_holds_under_skew_and_jumps() {
     for_seeds(|seed, g| {
         let ahead_max_ms = 2_000;
         let nodes = 2 + below(g, 4) as usize;
         let mut clocks = vec![Hlc::new(DriftPolicy::Reject { ahead_max_ms }); nodes];
-        // What each node knows: the events, by number, that happened before its next one.
+        // The causal past of each node, as a bitmap indexed by event number.
         let mut known: Vec<Vec<bool>> = vec![Vec::new(); nodes];
         let mut events: Vec<(HlcStamp, Vec<bool>)> = Vec::new();
         let mut messages: Vec<usize> = Vec::new();
         let mut true_ms = 10_000;
+
         for _ in 0..120 {
             true_ms += below(g, 5);
             let node = below(g, nodes as u64) as usize;
             // Each reading is off by up to a second, so that it also jumps back.
             let now_ms = true_ms + below(g, 2_000) - 1_000;
             let issued = if !messages.is_empty() && bool::arbitrary(g) {
-                // Late, repeated and reordered messages alike.
+                // Picking any earlier message covers delay, duplication and reordering.
                 let sent = messages[below(g, messages.len() as u64) as usize];
                 let (remote, history) = events[sent].clone();
-                let receipt = clocks[node].receive(now_ms, remote).unwrap();
-                learn(&mut known[node], &history, sent);
-                receipt
+                let receive_stamp = clocks[node].receive(now_ms, remote).unwrap();
+                add_history(&mut known[node], &history, sent);
+                receive_stamp
             } else {
                 messages.push(events.len());
                 clocks[node].send(now_ms).unwrap()
             };
+
             let history = known[node].clone();
-            learn(&mut known[node], &history, events.len());
+            add_history(&mut known[node], &history, events.len());
             events.push((issued, history));
         }
+
         for (later, history) in &events {
             for (earlier, _) in events.iter().zip(history).filter(|(_, knows)| **knows) {
                 assert!(earlier.0 < *later, "seed {seed}: {} {later}", earlier.0);
@@ -218,7 +227,7 @@ fn happened_before_implies_less_under_skewed_and_jumping_wall_clocks() {
 }
 
 /// Adds the event and all that happened before it.
-fn learn(known: &mut Vec<bool>, history: &[bool], event: usize) {
+fn add_history(known: &mut Vec<bool>, history: &[bool], event: usize) {
     known.resize(known.len().max(history.len()).max(event + 1), false);
     for (own, other) in known.iter_mut().zip(history) {
         *own |= other;
@@ -227,26 +236,30 @@ fn learn(known: &mut Vec<bool>, history: &[bool], event: usize) {
 }
 
 #[test]
-fn no_adversary_moves_a_clock_beyond_now_and_the_bound() {
+fn malicious_peer_cannot_exceed_drift_bound() {
     for_seeds(|seed, g| {
         let ahead_max_ms = *g.choose(&[0, 1, 500]).unwrap();
         for policy in [DriftPolicy::Reject { ahead_max_ms }, DriftPolicy::Clamp { ahead_max_ms }] {
             let mut clock = Hlc::new(policy);
             let mut now_ms = 10_000;
             let mut carried = 0;
+
             for _ in 0..400 {
                 now_ms += below(g, 2);
                 let bound = stamp(now_ms + ahead_max_ms, 0xffff).as_u64();
                 let before = clock.last();
-                // Random, just at the edge, or just above the victim's last stamp.
+                // Send a random stamp, one just above the clock's last stamp, or one near the
+                // bound.
                 let remote = match below(g, 4) {
                     0 => any_stamp(g).as_u64(),
                     1 => before.as_u64() + 1 + below(g, 3),
                     _ => bound - below(g, 4) + below(g, 3),
                 };
+
                 let received = clock.receive(now_ms, HlcStamp::from_u64(remote));
                 if received.is_ok_and(|issued| issued.as_u64() > bound) {
-                    // Beyond the bound an event counts one, or within half of a millisecond.
+                    // Beyond the bound, the clock advances by one, or within the lower half of the
+                    // logical counter's range.
                     let (issued, next) = (clock.last(), before.as_u64() + 1);
                     let is_near =
                         issued.physical_ms() == before.physical_ms() && issued.logical() <= 0x8000;
@@ -254,7 +267,8 @@ fn no_adversary_moves_a_clock_beyond_now_and_the_bound() {
                     carried += 1;
                 }
             }
-            // In 400 events that is one carry, and half of the millisecond after it.
+
+            // 400 events allow at most one carry, plus half of the next millisecond.
             assert!(carried <= 400);
             let limit = stamp(now_ms + ahead_max_ms + 1, 0x8000).as_u64() + carried;
             assert!(clock.last().as_u64() <= limit, "seed {seed}");
@@ -262,26 +276,28 @@ fn no_adversary_moves_a_clock_beyond_now_and_the_bound() {
     });
 }
 
-/// hlc-gen 2.0.0 gives no timestamp after 4,194,304 events in one millisecond. Here the count
-/// carries over.
+/// hlc-gen 2.0.0 stops issuing timestamps after 4,194,304 events in one millisecond. Here the
+/// counter carries, and beyond the bound a peer needs at least 32,768 events per carry.
 #[test]
-fn beyond_the_bound_a_peer_cannot_make_a_millisecond_of_less_than_32_768_events() {
+fn forced_carry_takes_32_768_events() {
     let ahead_max_ms = 500;
     for policy in [DriftPolicy::Reject { ahead_max_ms }, DriftPolicy::Clamp { ahead_max_ms }] {
         let mut clock = clock_at(policy, stamp(1_000, 0));
         let _ = clock.receive(1_000, stamp(1_500, 0xfffe)).unwrap();
         let mut events = 0_u64;
+
         for _ in 0..100_000 {
-            // The greatest count that is accepted in the last millisecond, or else one of its own.
+            // Push the logical counter as far as the policy allows, then tick.
             let last_ms = clock.last().physical_ms();
             for logical in [0xfffe, 0x8000, 0x7fff] {
-                let greedy = stamp(last_ms, logical);
-                if greedy > clock.last() && clock.receive(1_000, greedy).is_ok() {
+                let forged = stamp(last_ms, logical);
+                if forged > clock.last() && clock.receive(1_000, forged).is_ok() {
                     events += 1;
                 }
             }
             let _ = clock.tick(1_000).unwrap();
             events += 1;
+
             let beyond_ms = clock.ahead_ms(1_000) - ahead_max_ms;
             assert!(beyond_ms <= 1 + events / 32_768, "{policy:?}: {events} events");
         }
@@ -289,7 +305,7 @@ fn beyond_the_bound_a_peer_cannot_make_a_millisecond_of_less_than_32_768_events(
 }
 
 #[test]
-fn a_frozen_wall_clock_costs_a_millisecond_of_drift_for_65_536_events() {
+fn frozen_clock_carries_every_65_536_events() {
     let mut clock = Hlc::new(DriftPolicy::Reject { ahead_max_ms: 0 });
     let mut last = HlcStamp::MIN;
     for event in 0..200_000_u64 {
@@ -302,46 +318,49 @@ fn a_frozen_wall_clock_costs_a_millisecond_of_drift_for_65_536_events() {
 }
 
 #[test]
-fn the_end_of_time_is_reached_and_not_passed() {
+fn time_overflow_is_an_error() {
     let mut clock = clock_at(DriftPolicy::Off, HlcStamp::from_u64(u64::MAX - 1));
     assert_eq!(clock.tick(0), Ok(HlcStamp::MAX));
     assert_eq!(clock.tick(0), Err(ClockError::TimeExhausted));
     assert_eq!(clock.receive(0, HlcStamp::MIN), Err(ClockError::TimeExhausted));
     assert_eq!(clock.upper_bound(0, 1), Err(ClockError::TimeExhausted));
 
-    let mut young = Hlc::new(DriftPolicy::Off);
+    let mut fresh = Hlc::new(DriftPolicy::Off);
     for now_ms in [1 << 48, u64::MAX] {
-        assert_eq!(young.tick(now_ms), Err(ClockError::TimeExhausted));
-        let received = young.receive(now_ms, HlcStamp::MIN);
+        assert_eq!(fresh.tick(now_ms), Err(ClockError::TimeExhausted));
+        let received = fresh.receive(now_ms, HlcStamp::MIN);
         assert_eq!(received, Err(ClockError::TimeExhausted));
         let restored = Hlc::restore(DriftPolicy::Off, HlcStamp::MIN, now_ms, 0);
         assert_eq!(restored, Err(ClockError::TimeExhausted));
-        assert_eq!(young.upper_bound(now_ms, 0), Err(ClockError::TimeExhausted));
+        assert_eq!(fresh.upper_bound(now_ms, 0), Err(ClockError::TimeExhausted));
         assert_eq!(HlcStamp::new(now_ms, 0), Err(ClockError::TimeExhausted));
     }
-    assert_eq!(young, Hlc::new(DriftPolicy::Off));
-    assert_eq!(young.receive(0, HlcStamp::MAX), Err(ClockError::TimeExhausted));
+    assert_eq!(fresh, Hlc::new(DriftPolicy::Off));
+    assert_eq!(fresh.receive(0, HlcStamp::MAX), Err(ClockError::TimeExhausted));
 }
 
 #[test]
-fn no_stamp_is_above_the_reserved_bound_also_across_restarts() {
+fn reserved_bound_holds_across_restarts() {
     for_seeds(|seed, g| {
         let policy = DriftPolicy::Reject { ahead_max_ms: 50 };
         let mut now_ms = 10_000;
         let mut persisted = HlcStamp::MIN;
         let mut clock = Hlc::restore(policy, persisted, now_ms, 0).unwrap();
         let mut greatest = HlcStamp::MIN;
+
         for _ in 0..200 {
             now_ms = now_ms + below(g, 40) - 15;
             if below(g, 20) == 0 {
                 clock = Hlc::restore(policy, persisted, now_ms, 100_000).unwrap();
             }
+
             let remote = stamp(now_ms + below(g, 60), u16::arbitrary(g));
             let before = clock.clone();
             let issued = match bool::arbitrary(g) {
                 true => clock.tick(now_ms),
                 false => clock.receive(now_ms, remote),
             };
+
             match issued {
                 Ok(issued) => {
                     assert!(issued <= persisted && issued > greatest, "seed {seed}");
@@ -363,19 +382,19 @@ fn no_stamp_is_above_the_reserved_bound_also_across_restarts() {
 }
 
 #[test]
-fn a_bound_below_an_issued_stamp_cannot_be_reserved() {
+fn reserve_below_last_stamp_is_rejected() {
     let mut clock = Hlc::new(DriftPolicy::Off);
     let issued = clock.tick(1_000).unwrap();
     let bound = stamp(999, 0xffff);
-    let refused = ClockError::BeyondReserve { stamp: issued, reserved: bound };
-    assert_eq!(clock.reserve_until(bound), Err(refused));
+    let expected = ClockError::BeyondReserve { stamp: issued, reserved: bound };
+    assert_eq!(clock.reserve_until(bound), Err(expected));
     assert_eq!(clock.reserved(), HlcStamp::MAX);
     clock.reserve_until(issued).unwrap();
     assert!(clock.tick(1_000).is_err());
 }
 
 #[test]
-fn bytes_text_and_numbers_keep_the_order_and_lose_nothing() {
+fn representations_round_trip_and_preserve_order() {
     for_seeds(|_, g| {
         let (a, b) = (any_stamp(g), any_stamp(g));
         assert_eq!(a.cmp(&b), a.to_be_bytes().cmp(&b.to_be_bytes()));
@@ -387,6 +406,7 @@ fn bytes_text_and_numbers_keep_the_order_and_lose_nothing() {
         assert_eq!(HlcStamp::from_bytes(&a.to_bytes()), Ok(a));
         assert_eq!(a.to_bytes(), a.to_be_bytes());
     });
+
     for length in (0..20).filter(|&length| length != 8) {
         assert!(HlcStamp::from_bytes(&vec![0; length]).is_err(), "{length}");
     }
@@ -394,7 +414,7 @@ fn bytes_text_and_numbers_keep_the_order_and_lose_nothing() {
 
 #[cfg(feature = "serde")]
 #[test]
-fn the_serde_form_is_the_number() {
+fn serde_encodes_stamp_as_number() {
     let text = serde_json::to_string(&stamp(1, 2)).unwrap();
     assert_eq!(text, "65538");
     assert_eq!(serde_json::from_str::<HlcStamp>(&text).unwrap(), stamp(1, 2));
@@ -405,7 +425,7 @@ fn the_serde_form_is_the_number() {
 
 #[cfg(feature = "std")]
 #[test]
-fn a_system_time_is_rounded_down_and_one_out_of_range_is_an_error() {
+fn system_time_conversion_truncates_and_checks_range() {
     use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
     let millisecond = Duration::from_millis(1);

@@ -10,38 +10,40 @@ fn stamp(physical_ms: u64, logical: u16) -> HlcStamp {
     HlcStamp::new(physical_ms, logical).unwrap()
 }
 
-/// A clock whose last timestamp is `last`, at a wall clock that stands in the same millisecond.
+/// A clock without reservations whose last timestamp is `last`.
 fn clock_at(last: HlcStamp) -> Hlc {
     let mut clock = Hlc::restore(POLICY, last, last.physical_ms(), 0).unwrap();
     clock.reserve_until(HlcStamp::MAX).unwrap();
     clock
 }
 
-// calimero core #2635: at equal times the count stayed where it was, so the receipt was not above.
+// calimero core #2635: with equal physical times the counter was not incremented, so the receive
+// was not ordered after the send.
 #[test]
-fn a_receipt_in_the_same_millisecond_is_above_both_counts() {
+fn same_millisecond_receive_exceeds_both_counters() {
     for (own, remote) in [(3, 3), (3, 7), (7, 3)] {
         let received = clock_at(stamp(NOW_MS, own)).receive(NOW_MS, stamp(NOW_MS, remote));
         assert_eq!(received, Ok(stamp(NOW_MS, 8.min(own.max(remote) + 1))));
     }
 }
 
-// calimero core #2662: at a greater remote time the count was set to 0, below the message's.
+// calimero core #2662: a later remote time reset the counter to 0, below that of the message.
 #[test]
-fn a_receipt_from_a_later_millisecond_continues_the_count_of_the_message() {
+fn later_remote_time_continues_remote_counter() {
     let received = clock_at(stamp(NOW_MS, 3)).receive(NOW_MS, stamp(NOW_MS + 9, 7));
     assert_eq!(received, Ok(stamp(NOW_MS + 9, 8)));
 }
 
-/// Eight hours, by which the wall clocks below were fast before they were repaired.
+/// How far ahead the wall clocks were before being corrected: eight hours.
 const FAST_MS: u64 = 8 * 3_600 * 1_000;
 
-// cockroach #74909: a clock that had been 8 h fast left the cluster stuck after it was repaired.
+// cockroach #74909: correcting a clock that had been 8 hours fast left the cluster stuck.
 #[test]
-fn peers_that_ran_ahead_in_one_millisecond_go_on_after_their_wall_clocks_are_repaired() {
+fn equally_drifted_peers_survive_clock_correction() {
     let (mut a, mut b) = (Hlc::new(POLICY), Hlc::new(POLICY));
     let sent = a.send(NOW_MS + FAST_MS).unwrap();
     let mut last = b.receive(NOW_MS + FAST_MS, sent).unwrap();
+
     for round in 0..1_000 {
         let now_ms = NOW_MS + round * 1_000;
         for (from, to) in [(0, 1), (1, 0)] {
@@ -51,51 +53,60 @@ fn peers_that_ran_ahead_in_one_millisecond_go_on_after_their_wall_clocks_are_rep
             assert!(sent < received && last < received, "round {round}");
             last = received;
         }
-        // They do not run away: the lead falls as time goes by.
+
+        // The drift shrinks as wall time advances.
         assert_eq!(a.ahead_ms(now_ms), FAST_MS - round * 1_000);
     }
 }
 
-// cockroach #74909, the part that no rule mends: clocks that lead by different times.
+// cockroach #74909: clocks that are ahead by different amounts cannot recover immediately without
+// an operator.
 #[test]
-fn a_peer_whose_stamp_is_above_is_refused_until_now_catches_up_or_the_operator_decides() {
+fn unequal_drift_needs_time_or_policy_change() {
     let fast_ms = NOW_MS + FAST_MS;
     let (mut a, mut b) = (clock_at(stamp(fast_ms, 7)), clock_at(stamp(fast_ms + 9, 7)));
-    // Each can issue, and is told by how much it leads.
+
+    // The clock still issues timestamps, and reports its drift.
     let sent = a.send(NOW_MS).unwrap();
     assert_eq!(a.ahead_ms(NOW_MS), FAST_MS);
-    // What cannot move the receiver is understood, however far ahead of its wall clock.
+
+    // A timestamp that does not advance the receiver is accepted regardless of drift.
     assert!(b.receive(NOW_MS, sent).unwrap() > sent);
-    // A timestamp that would advance it is rejected until `now` plus the bound reaches it.
+
+    // A timestamp that would advance the receiver is rejected until it is within the bound.
     let above = b.send(NOW_MS).unwrap();
-    let refused = ClockError::TooFarAhead { ahead_ms: FAST_MS + 9, ahead_max_ms: 500 };
-    assert_eq!(a.receive(NOW_MS, above), Err(refused.clone()));
+    let error = ClockError::TooFarAhead { ahead_ms: FAST_MS + 9, ahead_max_ms: 500 };
+    assert_eq!(a.receive(NOW_MS, above), Err(error.clone()));
     assert!(a.clone().receive(fast_ms + 9 - 501, above).is_err());
     assert!(a.clone().receive(fast_ms + 9 - 500, above).unwrap() > above);
-    // The operator's first way out: to give up the order against these messages.
+
+    // Remedy 1: clamp, which gives up the ordering with respect to these messages.
     let mut clamped = a.clone();
     clamped.set_policy(DriftPolicy::Clamp { ahead_max_ms: 500 });
     let received = clamped.receive(NOW_MS, above).unwrap();
     assert!(a.last() < received && received < above);
-    // The second: a greater bound for as long as they lead.
+
+    // Remedy 2: raise the bound temporarily.
     a.set_policy(DriftPolicy::Reject { ahead_max_ms: b.ahead_ms(NOW_MS) });
     let received = a.receive(NOW_MS, above).unwrap();
     assert!(received > above);
     a.set_policy(POLICY);
-    // Now they are in the same millisecond, and go on under the bound of before.
+
+    // Both clocks are now in the same millisecond, so the original bound works again.
     let sent = a.send(NOW_MS).unwrap();
     assert!(b.receive(NOW_MS, sent).unwrap() > sent);
 }
 
-// yugabyte #10628: a persisted time from too far ahead was taken over, and could not be undone.
+// yugabyte #10628: a persisted time far in the future was adopted irreversibly.
 #[test]
-fn a_persisted_time_from_too_far_ahead_is_refused_when_restored() {
+fn restore_rejects_far_future_bound() {
     let persisted = stamp(NOW_MS + YEAR_MS, 0);
-    let refused = ClockError::TooFarAhead { ahead_ms: YEAR_MS, ahead_max_ms: 60_000 };
+    let error = ClockError::TooFarAhead { ahead_ms: YEAR_MS, ahead_max_ms: 60_000 };
     for policy in [POLICY, DriftPolicy::Clamp { ahead_max_ms: 500 }, DriftPolicy::Off] {
         let restored = Hlc::restore(policy, persisted, NOW_MS, 60_000);
-        assert_eq!(restored, Err(refused.clone()), "{policy:?}");
+        assert_eq!(restored, Err(error.clone()), "{policy:?}");
     }
+
     let mut accepted = Hlc::restore(POLICY, persisted, NOW_MS, u64::MAX).unwrap();
     accepted.reserve_until(HlcStamp::MAX).unwrap();
     assert!(accepted.tick(NOW_MS).unwrap() > persisted);
@@ -104,7 +115,7 @@ fn a_persisted_time_from_too_far_ahead_is_refused_when_restored() {
 // zenoh-plugin-ros2dds #40: a robot that had been offline, with its wall clock behind, was
 // rejected.
 #[test]
-fn stamps_from_long_ago_are_accepted() {
+fn old_stamps_are_accepted() {
     let mut clock = clock_at(stamp(NOW_MS, 0));
     for old_ms in [0, 1, NOW_MS - YEAR_MS, NOW_MS - 501] {
         let before = clock.last();
@@ -115,7 +126,7 @@ fn stamps_from_long_ago_are_accepted() {
 
 // elixir hlclock #22, first part: abs() in the check rejected old stamps as if they were ahead.
 #[test]
-fn a_stamp_far_behind_is_not_taken_for_one_far_ahead() {
+fn drift_check_applies_only_to_future_stamps() {
     let mut clock = Hlc::new(DriftPolicy::Reject { ahead_max_ms: 0 });
     assert!(clock.receive(NOW_MS, stamp(NOW_MS - 10_000, 0)).is_ok());
     assert!(clock.receive(NOW_MS, stamp(NOW_MS + 10_000, 0)).is_err());
@@ -123,9 +134,9 @@ fn a_stamp_far_behind_is_not_taken_for_one_far_ahead() {
 
 // elixir hlclock #22, second part: the check on sending failed after the machine had slept.
 #[test]
-fn sending_is_never_refused_for_drift() {
+fn send_is_not_checked_for_drift() {
     let mut clock = clock_at(stamp(NOW_MS, 0));
-    // It wakes up far ahead of its last stamp, and later its wall clock is set back by a year.
+    // The machine resumes a year later, and then its wall clock is set back by a year.
     assert!(clock.send(NOW_MS + YEAR_MS).is_ok());
     let sent = clock.send(NOW_MS).unwrap();
     assert_eq!(sent, stamp(NOW_MS + YEAR_MS, 1));
@@ -134,19 +145,19 @@ fn sending_is_never_refused_for_drift() {
 
 // evolu #709: one bound served as tolerance for peers, for the local clock, and for stored stamps.
 #[test]
-fn the_bound_for_peers_does_not_bind_the_own_clock_nor_what_is_restored() {
+fn drift_bound_applies_only_to_peers() {
     let persisted = stamp(NOW_MS + 10_000, 0);
     let mut clock = Hlc::restore(POLICY, persisted, NOW_MS, 20_000).unwrap();
     clock.reserve_until(HlcStamp::MAX).unwrap();
-    assert!(clock.tick(NOW_MS).unwrap() > persisted, "it may lead");
-    assert_eq!(clock.ahead_ms(NOW_MS), 10_000, "and says so");
+    assert!(clock.tick(NOW_MS).unwrap() > persisted, "the local clock may be ahead");
+    assert_eq!(clock.ahead_ms(NOW_MS), 10_000, "the drift is reported");
     let peer = stamp(NOW_MS + 10_001, 0);
-    assert!(clock.receive(NOW_MS, peer).is_err(), "a peer may not push it");
+    assert!(clock.receive(NOW_MS, peer).is_err(), "a peer cannot advance it further");
 }
 
 // actualpy #196: the count overflowed after 65,536 stamps in one millisecond.
 #[test]
-fn the_count_carries_into_the_milliseconds() {
+fn counter_carries_into_milliseconds() {
     let mut clock = clock_at(stamp(NOW_MS, 0xffff));
     assert_eq!(clock.tick(NOW_MS), Ok(stamp(NOW_MS + 1, 0)));
     let received = clock.receive(NOW_MS, stamp(NOW_MS + 1, 0xffff));
@@ -155,40 +166,42 @@ fn the_count_carries_into_the_milliseconds() {
 
 // hlc-gen 2.0.0: a drift bound of 0, also its default, meant that nothing was checked.
 #[test]
-fn a_bound_of_0_refuses_a_stamp_from_a_year_ahead() {
+fn zero_bound_rejects_future_stamp() {
     let mut clock = Hlc::new(DriftPolicy::Reject { ahead_max_ms: 0 });
-    let refused = ClockError::TooFarAhead { ahead_ms: YEAR_MS, ahead_max_ms: 0 };
+    let error = ClockError::TooFarAhead { ahead_ms: YEAR_MS, ahead_max_ms: 0 };
     let received = clock.receive(NOW_MS, stamp(NOW_MS + YEAR_MS, 0));
-    assert_eq!(received, Err(refused));
+    assert_eq!(received, Err(error));
     assert_eq!(clock.last(), HlcStamp::MIN);
 }
 
-// What uhlc 0.9.0 does right: a hostile peer moves the clock once, and then not before time does.
+// As in uhlc 0.9.0, a malicious peer can advance the clock once, and then only as wall time
+// advances.
 #[test]
-fn a_peer_at_the_bound_moves_the_clock_once() {
+fn peer_cannot_ratchet_clock() {
     let mut clock = clock_at(stamp(NOW_MS, 0));
     let mut accepted = 0;
     for _ in 0..1_000 {
-        let greedy = clock.last().physical_ms() + 499;
-        accepted += usize::from(clock.receive(NOW_MS, stamp(greedy, 0)).is_ok());
+        let forged_ms = clock.last().physical_ms() + 499;
+        accepted += usize::from(clock.receive(NOW_MS, stamp(forged_ms, 0)).is_ok());
     }
     assert_eq!(accepted, 1);
     assert_eq!(clock.ahead_ms(NOW_MS), 499);
-    // To the very edge, carry included, and no further.
+
+    // A stamp at the bound is accepted, unless the receive would carry past the bound.
     let edge = stamp(NOW_MS + 500, 0xfffe);
     assert!(clock.receive(NOW_MS, edge).is_ok());
     assert!(clock_at(stamp(NOW_MS, 0)).receive(NOW_MS, stamp(NOW_MS + 500, 0xffff)).is_err());
     assert_eq!(clock.ahead_ms(NOW_MS), 500);
 }
 
-// MongoDB SERVER-29396: with a bound of 0 the count broke whenever a new second began.
+// MongoDB SERVER-29396: with a bound of 0, the counter failed at the start of each second.
 #[test]
-fn a_bound_of_0_holds_across_the_turn_of_the_millisecond() {
+fn zero_bound_works_across_millisecond_boundary() {
     let policy = DriftPolicy::Reject { ahead_max_ms: 0 };
     let (mut a, mut b) = (Hlc::new(policy), Hlc::new(policy));
     let mut last = HlcStamp::MIN;
     for step in 0..1_000 {
-        // `b` reads the same wall clock as `a`, which turns every third step.
+        // Both use the same wall clock, which advances every third step.
         let now_ms = NOW_MS + step / 3;
         let sent = a.send(now_ms).unwrap();
         let received = b.receive(now_ms, sent).unwrap();
@@ -199,7 +212,7 @@ fn a_bound_of_0_holds_across_the_turn_of_the_millisecond() {
 
 // restate-clock (restate #4109): the count overflows unchecked, by design.
 #[test]
-fn the_count_after_the_last_millisecond_is_an_error() {
+fn overflow_in_last_millisecond_is_an_error() {
     let last_ms = HlcStamp::PHYSICAL_MS_MAX;
     let mut clock = clock_at(stamp(last_ms, 0xffff));
     assert_eq!(clock.tick(last_ms), Err(ClockError::TimeExhausted));
@@ -208,14 +221,14 @@ fn the_count_after_the_last_millisecond_is_an_error() {
     assert_eq!(clock.last(), HlcStamp::MAX);
 }
 
-// nodedb #264: the rule for receipt existed, and nothing called it. Here the receipt's stamp is
-// `#[must_use]`; the doctest of `Hlc::receive` shows that dropping it does not compile. What is
-// left to show is that a receipt cannot be skipped without the order noticing.
+// nodedb #264: the receive rule was implemented but never called. Here the result of `Hlc::receive`
+// is `#[must_use]`, as its doctest checks. This test shows the effect of skipping the call.
 #[test]
-fn a_send_without_the_receipt_before_it_is_not_above_the_message() {
+fn skipping_receive_breaks_causal_order() {
     let remote = stamp(NOW_MS + 100, 0);
-    let mut forgetful = clock_at(stamp(NOW_MS, 0));
-    assert!(forgetful.send(NOW_MS).unwrap() < remote);
+    let mut faulty = clock_at(stamp(NOW_MS, 0));
+    assert!(faulty.send(NOW_MS).unwrap() < remote);
+
     let mut correct = clock_at(stamp(NOW_MS, 0));
     let received = correct.receive(NOW_MS, remote).unwrap();
     assert!(received > remote && correct.send(NOW_MS).unwrap() > received);

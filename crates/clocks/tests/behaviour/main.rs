@@ -1,4 +1,4 @@
-//! The guarantees of the crate, one topic per module, in a single test binary.
+//! Integration tests of the crate's guarantees, with one module per topic.
 
 #[path = "../common/broadcast.rs"]
 mod broadcast;
@@ -15,15 +15,15 @@ mod causality;
 mod delta_stream;
 mod dotted;
 mod dvv_set;
+mod errors;
 mod events_wire;
 mod foreign_json;
-mod group_forms;
 mod hlc;
 mod hlc_bugs;
 mod other_rosters;
 mod plot;
-mod refusals;
 mod retirement;
+mod roster_encoding;
 mod serde;
 mod sparse_serde;
 mod text;

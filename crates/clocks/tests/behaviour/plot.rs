@@ -1,4 +1,4 @@
-//! The pictures of the README, which rustdoc embeds as data URLs.
+//! Checks the README's images against their base64 copies for rustdoc, and against its example.
 
 fn base64(bytes: &[u8]) -> String {
     let digits: Vec<char> =
@@ -14,7 +14,7 @@ fn base64(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn rustdoc_shows_the_plot_of_the_readme() {
+fn embedded_plot_is_up_to_date() {
     let svg = include_str!("../../merge.svg").replace("\r\n", "\n");
     let is_current = include_str!("../../merge.svg.base64").trim_end() == base64(svg.as_bytes());
     assert!(is_current, "in crates/clocks, run: base64 -w0 merge.svg > merge.svg.base64");
@@ -23,7 +23,7 @@ fn rustdoc_shows_the_plot_of_the_readme() {
 const DIAGRAM: &str = include_str!("../../docs/events.svg");
 
 #[test]
-fn rustdoc_shows_the_diagram_of_the_readme() {
+fn embedded_diagram_is_up_to_date() {
     let encoded = base64(DIAGRAM.replace("\r\n", "\n").as_bytes());
     let is_current = include_str!("../../docs/events.svg.base64").trim_end() == encoded;
     assert!(is_current, "in crates/clocks/docs, run: base64 -w0 events.svg > events.svg.base64");
@@ -31,7 +31,7 @@ fn rustdoc_shows_the_diagram_of_the_readme() {
 
 /// The example is a doctest, so the diagram shows what the code computes.
 #[test]
-fn the_example_of_the_readme_asserts_every_vector_of_the_diagram() {
+fn diagram_matches_readme_example() {
     let labels = DIAGRAM.lines().filter_map(|line| line.strip_suffix("]</text>"));
     let events: Vec<(&str, &str)> =
         labels.filter_map(|label| label.rsplit_once('>')?.1.split_once(" [")).collect();

@@ -5,14 +5,14 @@ use clocks::{Causality, ClockError, Dot, MatrixClock, Roster, Stability, VectorC
 use quickcheck::{Arbitrary, Gen};
 
 /// A random number below `bound`.
-fn below(source: &mut Gen, bound: usize) -> usize {
-    usize::arbitrary(source) % bound
+fn below(rng: &mut Gen, bound: usize) -> usize {
+    usize::arbitrary(rng) % bound
 }
 
-/// Actors that exchange messages at random: late, twice, out of order, or never.
+/// Actors that exchange messages at random, with delay, duplication, reordering and loss.
 struct Execution {
     clocks: Vec<VectorClock>,
-    /// The clock after each event, and of each message.
+    /// The timestamp of every event. Any of them can be received as a message.
     stamps: Vec<VectorClock>,
 }
 
@@ -24,53 +24,57 @@ impl Execution {
         }
     }
 
-    /// An event of the actor in `slot`: its own, or the receipt of any message so far.
-    fn step(&mut self, slot: usize, source: &mut Gen) {
-        if bool::arbitrary(source) {
+    /// Performs a local event, or receives a random earlier message, at the actor in `slot`.
+    fn step(&mut self, slot: usize, rng: &mut Gen) {
+        if bool::arbitrary(rng) {
             self.clocks[slot].tick(slot).unwrap();
         } else {
-            let message = self.stamps[below(source, self.stamps.len())].clone();
+            let message = self.stamps[below(rng, self.stamps.len())].clone();
             self.clocks[slot].receive(slot, &message).unwrap();
         }
         self.stamps.push(self.clocks[slot].clone());
     }
 }
 
-/// An execution in which `gone` leaves half-way, and all others learn its last event; the roster
-/// after it was retired.
+/// Runs an execution in which one actor leaves halfway and is then retired. Returns the old roster,
+/// that actor's slot and final count, the execution, and the new roster.
 fn retirement(seed: u64) -> (Roster<u8>, usize, u64, Execution, Roster<u8>) {
-    let mut source = Gen::from_size_and_seed(8, seed);
-    let width = 2 + below(&mut source, 4);
+    let mut rng = Gen::from_size_and_seed(8, seed);
+    let width = 2 + below(&mut rng, 4);
     let roster = Roster::new(seed, (0..width as u8).map(|actor| actor * 3)).unwrap();
-    let gone = below(&mut source, width);
+    let gone = below(&mut rng, width);
     let mut execution = Execution::new(&roster);
     for _ in 0..20 {
-        let slot = below(&mut source, width);
-        execution.step(slot, &mut source);
+        let slot = below(&mut rng, width);
+        execution.step(slot, &mut rng);
     }
+
     let last = execution.clocks[gone].clone();
     let mut stability = Stability::new(roster.clone()).unwrap();
     let name = *roster.actor(gone).unwrap();
     stability.leave(&name, last.get(gone)).unwrap();
+
     let others: Vec<usize> = (0..width).filter(|&slot| slot != gone).collect();
     for _ in 0..20 {
-        let slot = others[below(&mut source, others.len())];
-        execution.step(slot, &mut source);
+        let slot = others[below(&mut rng, others.len())];
+        execution.step(slot, &mut rng);
     }
+
     for &slot in &others {
         let is_last_missing = execution.clocks[slot].get(gone) < last.get(gone);
         let is_retired = roster.retire(&name, &stability.cut()).is_ok();
-        assert!(!(is_last_missing && is_retired), "seed {seed}: {slot} has not seen all");
+        assert!(!(is_last_missing && is_retired), "seed {seed}: retired too early for {slot}");
         execution.clocks[slot].receive(slot, &last).unwrap();
         execution.stamps.push(execution.clocks[slot].clone());
         let name = roster.actor(slot).unwrap();
         stability.report(name, &execution.clocks[slot]).unwrap();
     }
+
     let next = roster.retire(&name, &stability.cut()).unwrap();
     (roster, gone, last.get(gone), execution, next)
 }
 
-/// What is left of a clock by just dropping an entry, as pruning does.
+/// Naive pruning: the counters without the entry in `slot`.
 fn pruned(clock: &VectorClock, slot: usize) -> Vec<u64> {
     let entries = clock.iter().filter(|&(other, _)| other != slot);
     entries.map(|(_, counter)| counter).collect()
@@ -82,17 +86,18 @@ fn order(left: &[u64], right: &[u64]) -> Causality {
 }
 
 #[test]
-fn a_clock_is_carried_over_exactly_if_that_changes_no_order() {
-    let (mut carried_count, mut refused_count) = (0, 0);
+fn carry_forward_succeeds_iff_order_is_preserved() {
+    let (mut carried_count, mut rejected_count) = (0, 0);
     for seed in 0..300 {
         let (_, gone, last, execution, next) = retirement(seed);
         for stamp in &execution.stamps {
-            // The clock that knows what this one knows, and all of the actor that has left.
+            // The same clock, plus all events of the departed actor.
             let mut counters = stamp.as_slice().to_vec();
             counters[gone] = last;
             let complete = VectorClock::from_counters(&counters).unwrap().with_epoch(seed);
             let before = stamp.compare(&complete).unwrap();
             let after = order(&pruned(stamp, gone), &pruned(&complete, gone));
+
             match next.carry_forward(stamp) {
                 Ok(carried) => {
                     carried_count += 1;
@@ -101,7 +106,7 @@ fn a_clock_is_carried_over_exactly_if_that_changes_no_order() {
                     assert_eq!(carried.epoch(), seed + 1);
                 }
                 Err(error) => {
-                    refused_count += 1;
+                    rejected_count += 1;
                     let known = stamp.get(gone);
                     assert_eq!(error, ClockError::MissingEvents { known, last });
                     assert_ne!(before, after, "seed {seed}: {stamp}");
@@ -109,11 +114,11 @@ fn a_clock_is_carried_over_exactly_if_that_changes_no_order() {
             }
         }
     }
-    assert!(carried_count > 1000 && refused_count > 1000, "{carried_count}, {refused_count}");
+    assert!(carried_count > 1000 && rejected_count > 1000, "{carried_count}, {rejected_count}");
 }
 
 #[test]
-fn the_order_of_clocks_is_the_same_in_both_epochs() {
+fn retirement_preserves_clock_order() {
     for seed in 0..100 {
         let (_, _, _, execution, next) = retirement(seed);
         let carried = execution.stamps.iter().filter_map(|stamp| {
@@ -121,12 +126,14 @@ fn the_order_of_clocks_is_the_same_in_both_epochs() {
             Some((stamp, carried))
         });
         let carried: Vec<_> = carried.collect();
+
         for (old, new) in &carried {
-            assert_eq!(next.carry_back(new).as_ref(), Ok(*old), "there and back");
+            assert_eq!(next.carry_back(new).as_ref(), Ok(*old), "round trip");
             for (other_old, other_new) in &carried {
                 assert_eq!(old.compare(other_old), new.compare(other_new), "seed {seed}");
             }
-            // Who stays behind is still compared, in the old epoch.
+
+            // Clocks that cannot be carried forward are still comparable in the old epoch.
             for stamp in &execution.stamps {
                 let back = next.carry_back(new).unwrap();
                 assert_eq!(stamp.compare(&back), stamp.compare(old), "seed {seed}");
@@ -136,7 +143,7 @@ fn the_order_of_clocks_is_the_same_in_both_epochs() {
 }
 
 #[test]
-fn an_old_stamp_is_merged_by_carrying_the_clock_back() {
+fn old_stamp_merges_via_carry_back() {
     for seed in 0..100 {
         let (_, _, _, execution, next) = retirement(seed);
         let complete = execution.stamps.last().unwrap();
@@ -155,7 +162,7 @@ fn an_old_stamp_is_merged_by_carrying_the_clock_back() {
 // super-productivity #8755: a stored clock was pruned, and a concurrent write then compared greater
 // and was accepted, so that the stored one was lost.
 #[test]
-fn super_productivity_8755_a_stored_stamp_is_not_cut_down_to_look_older() {
+fn super_productivity_8755_retirement_keeps_concurrency() {
     let roster = Roster::new(1, ["a", "b", "gone"]).unwrap();
     let clock = |counters: &[u64]| VectorClock::from_counters(counters).unwrap().with_epoch(1);
     let mut stability = Stability::new(roster.clone()).unwrap();
@@ -164,7 +171,7 @@ fn super_productivity_8755_a_stored_stamp_is_not_cut_down_to_look_older() {
     stability.report(&"b", &clock(&[0, 2, 3])).unwrap();
     let next = roster.retire(&"gone", &stability.cut()).unwrap();
 
-    // Concurrent: one knows a's second event, the other the last of who is gone.
+    // Only `write` has the second event of `a`, and only `stored` has the last event of `gone`.
     let (stored, write) = (clock(&[1, 0, 3]), clock(&[2, 0, 1]));
     assert_eq!(stored.compare(&write), Ok(Causality::Concurrent));
     assert_eq!(order(&pruned(&write, 2), &pruned(&stored, 2)), Causality::After);
@@ -174,18 +181,18 @@ fn super_productivity_8755_a_stored_stamp_is_not_cut_down_to_look_older() {
     assert_eq!(back.compare(&write), Ok(Causality::Concurrent));
 }
 
-// akka #13226, #23318, #23339: a removed member came back with the gossip of a node that had not
-// heard of the removal.
+// akka #13226, #23318, #23339: gossip from a node that had not seen a removal resurrected the
+// removed member.
 #[test]
-fn akka_23318_a_removed_member_does_not_come_back_with_a_lagging_peer_s_gossip() {
+fn akka_23318_stale_gossip_cannot_resurrect_member() {
     let roster = Roster::new(1, ["a", "gone", "lagging"]).unwrap();
     let (mut a, mut lagging) = (roster.clock(), roster.clock());
     let mut gone = roster.clock();
     let early = gone.send(1).unwrap().clone();
-    let farewell = gone.send(1).unwrap().clone();
+    let final_message = gone.send(1).unwrap().clone();
     lagging.receive(2, &early).unwrap();
     let in_flight = lagging.send(2).unwrap().clone();
-    a.receive(0, &farewell).unwrap();
+    a.receive(0, &final_message).unwrap();
 
     let mut stability = Stability::new(roster.clone()).unwrap();
     stability.leave(&"gone", 2).unwrap();
@@ -194,13 +201,13 @@ fn akka_23318_a_removed_member_does_not_come_back_with_a_lagging_peer_s_gossip()
     let error = ClockError::MissingEvents { known: 1, last: 2 };
     assert_eq!(roster.retire(&"gone", &stability.cut()), Err(error.clone()));
 
-    lagging.receive(2, &farewell).unwrap();
+    lagging.receive(2, &final_message).unwrap();
     stability.report(&"lagging", &lagging).unwrap();
     let next = roster.retire(&"gone", &stability.cut()).unwrap();
     let mut a = next.carry_forward(&a).unwrap();
     let before = a.clone();
 
-    // The gossip of the old epoch, from before and after it had seen the farewell.
+    // Gossip of the old epoch is rejected, whether or not it includes the final message.
     for gossip in [&in_flight, &lagging] {
         assert_eq!(a.merge(gossip), Err(ClockError::EpochMismatch { own: 2, other: 1 }));
     }
@@ -211,15 +218,16 @@ fn akka_23318_a_removed_member_does_not_come_back_with_a_lagging_peer_s_gossip()
     assert_eq!(a.get(next.slot(&"lagging").unwrap()), 3);
 }
 
-// riak_core #613, riak_kv #37: clocks were pruned by size, and two nodes with other limits made
-// siblings of equal values forever.
+// riak_core #613, riak_kv #37: clocks were pruned by size, so two nodes with different limits kept
+// creating siblings of equal values.
 #[test]
-fn riak_core_613_two_nodes_that_retired_agree_on_every_order() {
+fn riak_core_613_retirement_keeps_clocks_equal() {
     let roster = Roster::new(1, 0..9_u32).unwrap();
     let mut clock = roster.clock();
     for slot in 0..9 {
         clock.tick(slot).unwrap();
     }
+
     let mut stability = Stability::new(roster.clone()).unwrap();
     for member in 0..8 {
         stability.report(&member, &clock).unwrap();
@@ -227,8 +235,9 @@ fn riak_core_613_two_nodes_that_retired_agree_on_every_order() {
     assert_eq!(roster.retire(&8, &stability.cut()), Err(ClockError::StillMember));
     stability.leave(&8, 1).unwrap();
     let next = roster.retire(&8, &stability.cut()).unwrap();
+
     let handed_off = clock.clone();
-    // However often a value is handed off, it is the same value.
+    // The clock stays equal after any number of handoffs.
     for _ in 0..100 {
         let mine = next.carry_forward(&clock).unwrap();
         let theirs = next.carry_forward(&handed_off).unwrap();
@@ -237,10 +246,10 @@ fn riak_core_613_two_nodes_that_retired_agree_on_every_order() {
     }
 }
 
-// super-productivity #9105, yjs #415: each installation took a new id, until clocks were full of
-// ids that nobody used.
+// super-productivity #9105, yjs #415: each installation took a new ID, so clocks filled up with
+// unused IDs.
 #[test]
-fn super_productivity_9105_a_churn_of_ids_keeps_clocks_narrow() {
+fn super_productivity_9105_churn_keeps_clocks_small() {
     let mut roster = Roster::new(0, ["server".to_string()]).unwrap();
     let mut server = roster.clock();
     let mut stability = Stability::new(roster.clone()).unwrap();
@@ -267,7 +276,7 @@ fn super_productivity_9105_a_churn_of_ids_keeps_clocks_narrow() {
 }
 
 #[test]
-fn a_name_that_comes_back_is_another_actor() {
+fn readmitted_name_is_a_new_actor() {
     let roster = Roster::new(1, ["a", "b"]).unwrap();
     let (mut a, mut b) = (roster.clock(), roster.clock());
     a.receive(0, b.send(1).unwrap()).unwrap();
@@ -275,17 +284,19 @@ fn a_name_that_comes_back_is_another_actor() {
     stability.report(&"a", &a).unwrap();
     stability.leave(&"b", 1).unwrap();
     let without = roster.retire(&"b", &stability.cut()).unwrap();
+
     let again = without.admit("b").unwrap();
     let mut new = again.carry_forward(&without.carry_forward(&a).unwrap()).unwrap();
-    assert_eq!(new.get(1), 0, "it counts from the start");
+    assert_eq!(new.get(1), 0, "the counter restarts");
     assert!(again.carry_back(&new).is_ok());
+
     new.tick(1).unwrap();
     let error = ClockError::UnknownSlot { slot: 1, slots: 1 };
-    assert_eq!(again.carry_back(&new), Err(error), "its new first event is not its old one");
+    assert_eq!(again.carry_back(&new), Err(error), "new events cannot be carried back");
 }
 
 #[test]
-fn a_clock_of_another_epoch_is_carried_nowhere() {
+fn carry_validates_epoch_and_width() {
     let first = Roster::new(5, ["a", "c"]).unwrap();
     let next = first.admit("b").unwrap();
     let mismatch = |own, other| Err(ClockError::EpochMismatch { own, other });
@@ -293,6 +304,7 @@ fn a_clock_of_another_epoch_is_carried_nowhere() {
     assert_eq!(first.carry_back(&first.clock()), mismatch(5, 5));
     assert_eq!(next.carry_forward(&next.clock()), mismatch(5, 6));
     assert_eq!(next.carry_back(&first.clock()), mismatch(6, 5));
+
     let wide = VectorClock::from_counters(&[0, 0, 1]).unwrap();
     let error = ClockError::UnknownSlot { slot: 2, slots: 2 };
     assert_eq!(next.carry_forward(&wide.with_epoch(5)), Err(error));
@@ -304,24 +316,24 @@ fn a_clock_of_another_epoch_is_carried_nowhere() {
 }
 
 #[test]
-fn a_clock_beyond_the_last_event_of_who_left_is_refused() {
+fn event_after_final_count_is_rejected() {
     let roster = Roster::new(1, ["a", "b"]).unwrap();
     let mut stability = Stability::new(roster.clone()).unwrap();
     stability.leave(&"b", 0).unwrap();
     let next = roster.retire(&"b", &stability.cut()).unwrap();
-    let liar = VectorClock::from_counters(&[0, 9]).unwrap().with_epoch(1);
+    let forged = VectorClock::from_counters(&[0, 9]).unwrap().with_epoch(1);
     let error = ClockError::BeyondLast { counter: 9, last: 0 };
-    assert_eq!(next.carry_forward(&liar), Err(error.clone()));
+    assert_eq!(next.carry_forward(&forged), Err(error.clone()));
     let before = stability.clone();
-    assert_eq!(stability.report(&"a", &liar), Err(error));
+    assert_eq!(stability.report(&"a", &forged), Err(error));
     assert_eq!(stability, before);
 }
 
 #[test]
-fn retire_wants_the_cut_of_its_own_roster() {
+fn retire_rejects_cut_of_other_roster() {
     let roster = Roster::new(1, ["a", "b"]).unwrap();
-    // What every member of another roster has seen says nothing of this one's, even where the
-    // epoch, the width and a name are the same.
+    // A cut of another roster proves nothing about this one, even if the epoch, the width and some
+    // names match.
     let (epoch, names) =
         (ClockError::EpochMismatch { own: 1, other: 2 }, ClockError::RosterMismatch);
     for (other, actors, error) in [
@@ -335,13 +347,15 @@ fn retire_wants_the_cut_of_its_own_roster() {
         let mut stability = Stability::new(other).unwrap();
         let cut = stability.cut();
         assert_eq!(roster.retire(&"b", &cut), Err(error.clone()), "{actors:?}");
-        // Whoever has left there has not left here.
+
+        // Nor does a departure from the other roster count.
         if let Some(last) = actors.last().filter(|_| actors.len() > 1) {
             stability.leave(last, 0).unwrap();
         }
         let cut = stability.cut();
         assert_eq!(roster.retire(&"b", &cut), Err(error), "{actors:?}");
     }
+
     let stability = Stability::new(roster.clone()).unwrap();
     let own = stability.cut();
     assert_eq!(own.roster(), &roster);
@@ -350,7 +364,7 @@ fn retire_wants_the_cut_of_its_own_roster() {
 }
 
 #[test]
-fn a_cut_of_the_same_names_with_another_past_retires_nobody() {
+fn retire_rejects_cut_with_different_succession() {
     let before = Roster::new(1, ["a", "b", "c"]).unwrap();
     let retire = |last| {
         let mut stability = Stability::new(before.clone()).unwrap();
@@ -361,15 +375,16 @@ fn a_cut_of_the_same_names_with_another_past_retires_nobody() {
         }
         before.retire(&"c", &stability.cut()).unwrap()
     };
+
     let (here, there) = (retire(3), retire(4));
     let mut stability = Stability::new(there).unwrap();
     stability.leave(&"b", 0).unwrap();
-    let refused = here.retire(&"b", &stability.cut());
-    assert_eq!(refused, Err(ClockError::RosterMismatch));
+    let result = here.retire(&"b", &stability.cut());
+    assert_eq!(result, Err(ClockError::RosterMismatch));
 }
 
 #[test]
-fn the_greatest_epoch_has_no_successor() {
+fn max_epoch_has_no_successor() {
     let roster = Roster::new(u64::MAX, ["a", "b"]).unwrap();
     assert_eq!(roster.admit("c"), Err(ClockError::EpochExhausted));
     let mut stability = Stability::new(roster.clone()).unwrap();
@@ -378,7 +393,7 @@ fn the_greatest_epoch_has_no_successor() {
 }
 
 #[test]
-fn a_roster_admits_nobody_twice_and_no_more_than_fit() {
+fn admit_rejects_duplicates_and_overflow() {
     let roster = Roster::new(1, 0..VectorClock::SLOTS_MAX).unwrap();
     assert_eq!(roster.admit(7), Err(ClockError::DuplicateActor { index: 7 }));
     let (slots, slots_max) = (VectorClock::SLOTS_MAX + 1, VectorClock::SLOTS_MAX);
@@ -387,32 +402,34 @@ fn a_roster_admits_nobody_twice_and_no_more_than_fit() {
 }
 
 #[test]
-fn the_cut_is_what_every_remaining_member_was_heard_to_know() {
+fn cut_is_meet_of_reports() {
     for seed in 0..200 {
-        let mut source = Gen::from_size_and_seed(8, seed);
-        let width = 1 + below(&mut source, 4);
+        let mut rng = Gen::from_size_and_seed(8, seed);
+        let width = 1 + below(&mut rng, 4);
         let roster = Roster::new(seed, 0..width as u8).unwrap();
         let mut execution = Execution::new(&roster);
         let mut stability = Stability::new(roster.clone()).unwrap();
-        let mut heard = vec![vec![roster.clock()]; width];
+        let mut reports = vec![vec![roster.clock()]; width];
+
         for _ in 0..40 {
-            let slot = below(&mut source, width);
-            execution.step(slot, &mut source);
-            // Any stamp of that member so far: late, repeated, or the latest.
+            let slot = below(&mut rng, width);
+            execution.step(slot, &mut rng);
+            // Report a random stamp, which may be stale or a duplicate.
             let own: Vec<_> = execution.stamps.iter().filter(|s| s.get(slot) > 0).collect();
-            if let Some(&stamp) = source.choose(&own) {
-                let news = !heard[slot].iter().any(|known| stamp <= known);
-                let mut known = heard[slot].last().unwrap().clone();
+            if let Some(&stamp) = rng.choose(&own) {
+                let is_new = !reports[slot].iter().any(|known| stamp <= known);
+                let mut known = reports[slot].last().unwrap().clone();
                 known.merge(stamp).unwrap();
-                heard[slot].push(known);
-                assert_eq!(stability.report(&(slot as u8), stamp), Ok(news));
+                reports[slot].push(known);
+                assert_eq!(stability.report(&(slot as u8), stamp), Ok(is_new));
             }
         }
+
         let cut = stability.cut();
         for slot in 0..width {
             for counter in 1..=40 {
                 let dot = Dot::new(slot, counter).unwrap();
-                let is_known = heard.iter().all(|known| known.last().unwrap().contains(dot));
+                let is_known = reports.iter().all(|known| known.last().unwrap().contains(dot));
                 assert_eq!(cut.contains(dot), is_known, "seed {seed}: {dot}");
             }
         }
@@ -420,7 +437,7 @@ fn the_cut_is_what_every_remaining_member_was_heard_to_know() {
 }
 
 #[test]
-fn a_silent_member_holds_the_cut_until_it_has_left() {
+fn silent_member_blocks_cut_until_it_leaves() {
     let roster = Roster::new(1, ["a", "b", "silent"]).unwrap();
     let mut stability = Stability::new(roster.clone()).unwrap();
     let mut clock = roster.clock();
@@ -434,13 +451,14 @@ fn a_silent_member_holds_the_cut_until_it_has_left() {
 }
 
 #[test]
-fn what_stability_cannot_use_is_refused_and_changes_nothing() {
+fn stability_rejects_invalid_input_unchanged() {
     let roster = Roster::new(1, ["a", "b"]).unwrap();
     let mut stability = Stability::new(roster.clone()).unwrap();
     let mut clock = roster.clock();
     clock.tick(1).unwrap();
     stability.report(&"a", &clock).unwrap();
     let before = stability.clone();
+
     assert_eq!(stability.report(&"c", &clock), Err(ClockError::UnknownActor));
     let old = clock.clone().with_epoch(0);
     let error = ClockError::EpochMismatch { own: 1, other: 0 };
@@ -450,15 +468,16 @@ fn what_stability_cannot_use_is_refused_and_changes_nothing() {
     assert_eq!(stability.report(&"a", &wide), Err(error));
     assert_eq!(stability.leave(&"c", 0), Err(ClockError::UnknownActor));
     let error = ClockError::BeyondLast { counter: 1, last: 0 };
-    assert_eq!(stability.leave(&"b", 0), Err(error), "a knows an event of b");
+    assert_eq!(stability.leave(&"b", 0), Err(error), "a reported an event of b");
     assert_eq!(stability, before);
+
     stability.leave(&"b", 1).unwrap();
     assert_eq!(stability.leave(&"a", 0), Err(ClockError::LastMember));
     assert_eq!(stability.leave(&"b", 2), Err(ClockError::LeftAlready { last: 1 }));
 }
 
 #[test]
-fn stability_follows_the_roster() {
+fn carry_forward_keeps_reports_and_departures() {
     let roster = Roster::new(1, ["a", "b", "c", "d"]).unwrap();
     let clock = |counters: &[u64]| VectorClock::from_counters(counters).unwrap().with_epoch(1);
     let mut stability = Stability::new(roster.clone()).unwrap();
@@ -467,10 +486,12 @@ fn stability_follows_the_roster() {
     stability.report(&"a", &clock(&[3, 2, 1, 0])).unwrap();
     stability.report(&"c", &clock(&[2, 2, 4, 1])).unwrap();
     stability.report(&"d", &clock(&[0, 1, 0, 1])).unwrap();
+
     let next = roster.retire(&"b", &stability.cut()).unwrap();
     let mut carried = stability.carry_forward(next.clone()).unwrap();
     assert_eq!(carried.cut().clock().as_slice(), [2, 1, 0]);
-    assert_eq!(carried.cut().last(2), Some(1), "d has still left");
+    assert_eq!(carried.cut().last(2), Some(1), "d's departure is kept");
+
     let error = ClockError::MissingEvents { known: 0, last: 1 };
     assert_eq!(next.retire(&"d", &carried.cut()), Err(error));
     let new = VectorClock::from_counters(&[3, 4, 1]).unwrap().with_epoch(2);
@@ -481,52 +502,57 @@ fn stability_follows_the_roster() {
 }
 
 #[test]
-fn a_matrix_clock_knows_of_others_what_they_told_and_no_more() {
+fn matrix_rows_match_last_seen_clocks() {
     for seed in 0..200 {
-        let mut source = Gen::from_size_and_seed(8, seed);
-        let width = 1 + below(&mut source, 4);
+        let mut rng = Gen::from_size_and_seed(8, seed);
+        let width = 1 + below(&mut rng, 4);
         let roster = Roster::new(seed, 0..width as u8).unwrap();
         let matrix = |slot| MatrixClock::of(&roster, &slot).unwrap();
         let mut clocks: Vec<MatrixClock> = (0..width as u8).map(matrix).collect();
-        // The model: for each actor, the vector clock of each actor at the last event of it that
-        // the first has heard of.
+
+        // `history[k][n]` is the vector clock of actor `k` after its event `n`. Row `k` of a matrix
+        // must equal that clock for the latest event of `k` that the matrix contains.
         let mut history = vec![vec![roster.clock()]; width];
         let mut messages = Vec::new();
         for _ in 0..40 {
-            let slot = below(&mut source, width);
+            let slot = below(&mut rng, width);
             let clock = &mut clocks[slot];
-            match source.choose(&messages).cloned() {
-                Some(message) if bool::arbitrary(&mut source) => {
+            match rng.choose(&messages).cloned() {
+                Some(message) if bool::arbitrary(&mut rng) => {
                     clock.receive(&message).unwrap();
                 }
                 _ => messages.push(clock.send().unwrap().clone()),
             }
             history[slot].push(clocks[slot].clock().clone());
+
             let clock = &clocks[slot];
             for (other, row) in clock.rows().enumerate() {
-                let heard = usize::try_from(clock.clock().get(other)).unwrap();
-                assert_eq!(row, &history[other][heard], "seed {seed}: row {other} of {slot}");
+                let latest_seen = usize::try_from(clock.clock().get(other)).unwrap();
+                assert_eq!(row, &history[other][latest_seen], "seed {seed}: row {other} of {slot}");
             }
-            let everybody = |dot| (0..width).all(|other| clock.knows(other, dot));
+
+            let seen_by_all = |dot| (0..width).all(|other| clock.knows(other, dot));
             for counter in 1..10 {
                 let dot = Dot::new(slot, counter).unwrap();
-                assert_eq!(clock.cut().contains(dot), everybody(dot));
+                assert_eq!(clock.cut().contains(dot), seen_by_all(dot));
             }
         }
     }
 }
 
 #[test]
-fn a_matrix_clock_refuses_other_groups_and_changes_nothing() {
+fn matrix_clock_rejects_other_rosters() {
     let roster = Roster::new(1, ["a", "b"]).unwrap();
     let mut clock = MatrixClock::of(&roster, &"a").unwrap();
     clock.tick().unwrap();
     let before = clock.clone();
+
     let other = Roster::new(2, ["a", "b"]).unwrap();
     let error = ClockError::EpochMismatch { own: 1, other: 2 };
     let remote = MatrixClock::of(&other, &"b").unwrap();
     assert_eq!(clock.receive(&remote), Err(error.clone()));
     assert_eq!(clock.merge(&remote), Err(error));
+
     let other = Roster::new(1, ["a", "b", "c"]).unwrap();
     let error = ClockError::WidthMismatch { own: 2, other: 3 };
     let remote = MatrixClock::of(&other, &"b").unwrap();
@@ -534,60 +560,65 @@ fn a_matrix_clock_refuses_other_groups_and_changes_nothing() {
     let mut stability = Stability::new(roster).unwrap();
     assert_eq!(stability.report_matrix(&remote), Err(error));
     assert_eq!(clock, before);
+
     let other = Roster::new(2, ["a", "b", "c"]).unwrap();
     let error = ClockError::EpochMismatch { own: 1, other: 2 };
     let remote = MatrixClock::of(&other, &"b").unwrap();
     assert_eq!(clock.merge(&remote), Err(error));
     assert_eq!(clock, before);
+
     let wide = Roster::new(1, 0..=MatrixClock::SLOTS_MAX).unwrap();
     assert!(matches!(MatrixClock::of(&wide, &0), Err(ClockError::TooManySlots { .. })));
 }
 
 #[test]
-fn a_matrix_clock_with_one_row_too_far_is_not_heard_at_all() {
+fn report_matrix_is_atomic() {
     let roster = Roster::new(1, ["a", "b", "c"]).unwrap();
     let mut clocks = ["a", "b", "c"].map(|actor| MatrixClock::of(&roster, &actor).unwrap());
     let [a, b, c] = &mut clocks;
     b.receive(a.send().unwrap()).unwrap();
     b.receive(c.send().unwrap()).unwrap();
+
     let mut stability = Stability::new(roster).unwrap();
     stability.leave(&"c", 0).unwrap();
     let before = stability.clone();
     let error = ClockError::BeyondLast { counter: 1, last: 0 };
     assert_eq!(stability.report_matrix(b), Err(error));
-    assert_eq!(stability, before, "nor is the row of a, which says nothing of c");
+    assert_eq!(stability, before, "the valid row of a is not recorded either");
 }
 
 #[test]
-fn a_matrix_clock_that_cannot_count_a_receipt_learns_nothing_from_it() {
+fn matrix_receive_with_exhausted_counter_merges_nothing() {
     let mut bytes = vec![1, 1, 2, 0];
     clocks::wire::write_u64(u64::MAX, &mut bytes);
-    // The other's row lags by all of it.
+    // The other row is zero, so its lags equal the local counters.
     bytes.push(0);
     clocks::wire::write_u64(u64::MAX, &mut bytes);
     let mut full = MatrixClock::from_bytes(&bytes).unwrap();
     let mut other = MatrixClock::of(&Roster::new(1, ["a", "b"]).unwrap(), &"a").unwrap();
     other.tick().unwrap();
+
     let before = full.clone();
     assert_eq!(full.receive(&other), Err(ClockError::CounterExhausted));
     assert_eq!(full, before);
-    // The peer, who knows of the last number, can still count its own.
+
+    // An exhausted remote counter does not prevent the peer from ticking.
     assert!(other.receive(&full).is_ok());
 }
 
 #[test]
-fn a_matrix_clock_that_would_learn_its_own_last_number_learns_nothing() {
-    // Slot 1 of 2 in epoch 1, which claims the last event of slot 0 and none of its own; the
-    // other's row does not lag.
+fn matrix_receive_of_forged_max_merges_nothing() {
+    // The clock of slot 1 of 2 in epoch 1, with `[u64::MAX, 0]` in both rows.
     let mut bytes = vec![1, 1, 2];
     clocks::wire::write_u64(u64::MAX, &mut bytes);
     bytes.extend([0, 0, 0]);
     let remote = MatrixClock::from_bytes(&bytes).unwrap();
     assert_eq!(remote.clock().as_slice(), [u64::MAX, 0]);
+
     let mut clock = MatrixClock::of(&Roster::new(1, ["a", "b"]).unwrap(), &"a").unwrap();
     clock.tick().unwrap();
     let before = clock.clone();
     assert_eq!(clock.receive(&remote), Err(ClockError::CounterExhausted));
     assert_eq!(clock, before);
-    assert!(clock.tick().is_ok(), "its own next number is still there");
+    assert!(clock.tick().is_ok(), "the local counter is not exhausted");
 }

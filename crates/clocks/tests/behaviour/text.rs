@@ -10,37 +10,39 @@ use clocks::{
 };
 use quickcheck::{Arbitrary, Gen};
 
-fn comes_back<T: Display + FromStr<Err = ClockError> + PartialEq + Debug>(value: T) {
+fn assert_round_trip<T: Display + FromStr<Err = ClockError> + PartialEq + Debug>(value: T) {
     assert_eq!(value.to_string().parse(), Ok(value));
 }
 
 #[test]
-fn what_is_printed_is_read_back() {
+fn clocks_and_dots_round_trip() {
     let names = ["alice", "10.0.0.1:2379", "a b", "", "ü#1", "{x}", "[y]"];
     for seed in 0..300 {
         let mut g = Gen::from_size_and_seed(12, seed);
         let counters = Vec::<u64>::arbitrary(&mut g);
-        comes_back(VectorClock::from_counters(&counters).unwrap());
-        comes_back(ArrayClock::from_counters([u64::arbitrary(&mut g); 3]));
-        comes_back(HlcStamp::from_u64(u64::arbitrary(&mut g)));
-        comes_back(Lamport::from_time(u64::arbitrary(&mut g)));
+        assert_round_trip(VectorClock::from_counters(&counters).unwrap());
+        assert_round_trip(ArrayClock::from_counters([u64::arbitrary(&mut g); 3]));
+        assert_round_trip(HlcStamp::from_u64(u64::arbitrary(&mut g)));
+        assert_round_trip(Lamport::from_time(u64::arbitrary(&mut g)));
+
         let pairs = names.map(|name| (name.to_owned(), u64::arbitrary(&mut g) % 3));
-        comes_back(VersionVector::from_pairs(pairs).unwrap());
+        assert_round_trip(VersionVector::from_pairs(pairs).unwrap());
         let number = u64::arbitrary(&mut g).max(1);
         let name = Actor::new((*g.choose(&names).unwrap()).to_owned(), number);
-        comes_back(name.clone());
-        comes_back(Dot::new(name, number).unwrap());
+        assert_round_trip(name.clone());
+        assert_round_trip(Dot::new(name, number).unwrap());
     }
-    comes_back(VectorClock::default());
-    comes_back(ArrayClock::<0>::new());
-    comes_back(VersionVector::<u64>::new());
-    for answer in [Causality::Equal, Causality::Before, Causality::After, Causality::Concurrent] {
-        comes_back(answer);
+
+    assert_round_trip(VectorClock::default());
+    assert_round_trip(ArrayClock::<0>::new());
+    assert_round_trip(VersionVector::<u64>::new());
+    for order in [Causality::Equal, Causality::Before, Causality::After, Causality::Concurrent] {
+        assert_round_trip(order);
     }
 }
 
 #[test]
-fn sets_rosters_and_dotted_vectors_are_read_back() {
+fn sets_rosters_and_dotted_vectors_round_trip() {
     let names = ["alice", "10.0.0.1:2379", "a b", "", "ü#1", "{x}", "a-b"];
     for seed in 0..300 {
         let mut g = Gen::from_size_and_seed(12, seed);
@@ -50,64 +52,68 @@ fn sets_rosters_and_dotted_vectors_are_read_back() {
             let after = u64::arbitrary(&mut g) % 6;
             Span::new(actor, after, after + 1 + u64::arbitrary(&mut g) % 3).unwrap()
         });
-        comes_back(spans[0].clone());
+        assert_round_trip(spans[0].clone());
         let set = DotSet::from_spans(spans).unwrap();
         let mut context = DotContext::new();
         context.apply(&set).unwrap();
-        comes_back(set);
-        comes_back(context);
+        assert_round_trip(set);
+        assert_round_trip(context);
 
         let pairs = names.map(|name| (name.to_owned(), u64::arbitrary(&mut g) % 3));
         let past = VersionVector::from_pairs(pairs).unwrap();
         let dot = Dot::new(actors[0].clone(), 3).unwrap();
-        comes_back(DottedVersionVector::new(dot, past.clone()).unwrap());
+        assert_round_trip(DottedVersionVector::new(dot, past.clone()).unwrap());
         let epoch = u64::arbitrary(&mut g);
-        comes_back(NamedClock::new(epoch, past));
-        comes_back(LamportStamp::new(epoch, actors[1].clone()));
+        assert_round_trip(NamedClock::new(epoch, past));
+        assert_round_trip(LamportStamp::new(epoch, actors[1].clone()));
         let members = usize::arbitrary(&mut g) % (names.len() + 1);
-        comes_back(Roster::new(epoch, names[..members].iter().map(ToString::to_string)).unwrap());
+        assert_round_trip(
+            Roster::new(epoch, names[..members].iter().map(ToString::to_string)).unwrap(),
+        );
     }
-    comes_back(DotSet::<u64>::new());
-    comes_back(Roster::new(1, [String::new()]).unwrap());
+    assert_round_trip(DotSet::<u64>::new());
+    assert_round_trip(Roster::new(1, [String::new()]).unwrap());
 }
 
 #[test]
-fn interval_tree_clocks_are_read_back() {
+fn interval_tree_clocks_round_trip() {
     for seed in 0..100 {
         let mut g = Gen::from_size_and_seed(12, seed);
         let mut stamps = vec![Stamp::seed()];
         for _ in 0..20 {
-            let place = usize::arbitrary(&mut g) % stamps.len();
+            let actor_index = usize::arbitrary(&mut g) % stamps.len();
             match u8::arbitrary(&mut g) % 3 {
                 0 => {
-                    let other = stamps[place].fork().unwrap();
+                    let other = stamps[actor_index].fork().unwrap();
                     stamps.push(other);
                 }
-                1 => stamps[place].event().unwrap(),
+                1 => stamps[actor_index].event().unwrap(),
                 _ => {
-                    let news = stamps[0].peek().clone();
-                    stamps[place].receive(&news).unwrap();
+                    let message = stamps[0].peek().clone();
+                    stamps[actor_index].receive(&message).unwrap();
                 }
             }
         }
+
         for stamp in stamps {
-            comes_back(stamp.peek().clone());
-            comes_back(stamp);
+            assert_round_trip(stamp.peek().clone());
+            assert_round_trip(stamp);
         }
     }
 }
 
 #[test]
-fn other_trees_are_refused_where_they_go_wrong() {
-    let refused = |offset, defect| Err(ClockError::Malformed { offset, defect });
+fn malformed_tree_reports_offset() {
+    let malformed = |offset, defect| Err(ClockError::Malformed { offset, defect });
     let events = |text: &str| text.parse::<Events>();
-    assert_eq!(events("(1, 2"), refused(5, Defect::Ended));
-    assert_eq!(events("(1 2)"), refused(3, Defect::NotPrinted));
-    assert_eq!(events("(1, 2, 3)"), refused(5, Defect::NotPrinted));
-    assert_eq!(events("(1, 2) 3"), refused(7, Defect::Surplus));
-    assert_eq!(events("(, 2)"), refused(1, Defect::NotPrinted));
+    assert_eq!(events("(1, 2"), malformed(5, Defect::Ended));
+    assert_eq!(events("(1 2)"), malformed(3, Defect::NotPrinted));
+    assert_eq!(events("(1, 2, 3)"), malformed(5, Defect::NotPrinted));
+    assert_eq!(events("(1, 2) 3"), malformed(7, Defect::Surplus));
+    assert_eq!(events("(, 2)"), malformed(1, Defect::NotPrinted));
     let depth = usize::from(DEPTH_MAX);
-    assert_eq!(events(&"(".repeat(depth + 9)), refused(depth, Defect::TooDeep));
+    assert_eq!(events(&"(".repeat(depth + 9)), malformed(depth, Defect::TooDeep));
+
     let stamp = |text: &str| text.parse::<Stamp>().err();
     let not_allowed = |offset| {
         let defect = Defect::NotAllowed;
@@ -118,28 +124,32 @@ fn other_trees_are_refused_where_they_go_wrong() {
 }
 
 #[test]
-fn other_text_is_refused_where_it_goes_wrong() {
-    let refused = |offset, defect| Some(ClockError::Malformed { offset, defect });
+fn malformed_text_reports_offset() {
+    let malformed = |offset, defect| Some(ClockError::Malformed { offset, defect });
     let vector = |text: &str| text.parse::<VersionVector<u8>>().err();
-    assert_eq!(vector("1:2"), refused(0, Defect::NotPrinted));
-    assert_eq!(vector(" {1:2"), refused(5, Defect::Ended));
-    assert_eq!(vector("{1:2, 3}"), refused(6, Defect::NotPrinted));
-    assert_eq!(vector("{1:2, 300:1}"), refused(6, Defect::NotPrinted));
-    assert_eq!(vector("{1:2, 1:+3}"), refused(8, Defect::NotPrinted));
+    assert_eq!(vector("1:2"), malformed(0, Defect::NotPrinted));
+    assert_eq!(vector(" {1:2"), malformed(5, Defect::Ended));
+    assert_eq!(vector("{1:2, 3}"), malformed(6, Defect::NotPrinted));
+    assert_eq!(vector("{1:2, 300:1}"), malformed(6, Defect::NotPrinted));
+    assert_eq!(vector("{1:2, 1:+3}"), malformed(8, Defect::NotPrinted));
     assert_eq!(vector("{1:2, 1:3}"), Some(ClockError::DuplicateActor { index: 1 }));
+
     let clock = |text: &str| text.parse::<VectorClock>().err();
-    assert_eq!(clock("[1, , 2]"), refused(4, Defect::NotPrinted));
-    assert_eq!(clock("[1,  18446744073709551616]"), refused(5, Defect::TooLarge));
+    assert_eq!(clock("[1, , 2]"), malformed(4, Defect::NotPrinted));
+    assert_eq!(clock("[1,  18446744073709551616]"), malformed(5, Defect::TooLarge));
     assert_eq!(clock("[ 1, 2 ] "), None);
+
     let stamp = |text: &str| text.parse::<HlcStamp>().err();
-    assert_eq!(stamp("1020"), refused(0, Defect::NotPrinted));
-    assert_eq!(stamp("281474976710656+0"), refused(0, Defect::TooLarge));
+    assert_eq!(stamp("1020"), malformed(0, Defect::NotPrinted));
+    assert_eq!(stamp("281474976710656+0"), malformed(0, Defect::TooLarge));
+
     let span = |text: &str| text.parse::<Span<u8>>().err();
-    assert_eq!(span("1:0-3"), refused(2, Defect::ZeroCounter));
-    assert_eq!(span("1:3-2"), refused(4, Defect::NotPrinted));
+    assert_eq!(span("1:0-3"), malformed(2, Defect::ZeroCounter));
+    assert_eq!(span("1:3-2"), malformed(4, Defect::NotPrinted));
+
     let roster = |text: &str| text.parse::<Roster<u8>>().err();
-    assert_eq!(roster("4: 1, 2"), refused(0, Defect::NotPrinted));
-    assert_eq!(roster("epoch 4: 1, x"), refused(12, Defect::NotPrinted));
+    assert_eq!(roster("4: 1, 2"), malformed(0, Defect::NotPrinted));
+    assert_eq!(roster("epoch 4: 1, x"), malformed(12, Defect::NotPrinted));
 }
 
 fn vector(pairs: &[(&str, u64)]) -> VersionVector<String> {
@@ -153,7 +163,7 @@ fn roster(names: &[&str]) -> Roster<String> {
 
 /// <https://github.com/syncany/syncany/issues/123>
 #[test]
-fn a_comma_after_a_counter_ends_an_entry_whatever_follows() {
+fn comma_after_counter_ends_entry() {
     for gap in ["", " ", "\t", "\n", "\r\n  ", "\u{a0}"] {
         let expected = vector(&[("alice", 3), ("bob", 1)]);
         assert_eq!(format!("{{alice:3,{gap}bob:1}}").parse(), Ok(expected.clone()));
@@ -168,7 +178,7 @@ fn a_comma_after_a_counter_ends_an_entry_whatever_follows() {
 }
 
 #[test]
-fn entries_without_a_comma_are_rejected_and_not_fused() {
+fn missing_comma_is_rejected() {
     let missing = |offset| Some(ClockError::Malformed { offset, defect: Defect::MissingComma });
     for gap in [";", "; ", " ", "\t", "\n", "\u{a0}"] {
         assert_eq!(format!("{{a:3{gap}b:1}}").parse::<VersionVector<String>>().err(), missing(4));
@@ -183,7 +193,7 @@ fn entries_without_a_comma_are_rejected_and_not_fused() {
 
 /// <https://github.com/DistributedClocks/shiviz/issues/70>
 #[test]
-fn quotes_are_not_part_of_a_name() {
+fn quoted_names_are_unescaped() {
     let expected = vector(&[("alice", 3), ("bob", 1)]);
     for text in [r#"{"alice":3, "bob":1}"#, r#"{"bob" : 1,"alice":3}"#, "{'alice': 3, bob: 1}"] {
         assert_eq!(text.parse(), Ok(expected.clone()), "{text}");
@@ -192,6 +202,7 @@ fn quotes_are_not_part_of_a_name() {
     assert_eq!(text.parse(), Ok(vector(&[("a:1, b", 2), ("ü😀/\"\n", 1)])));
     assert_eq!(r#"epoch 4: "a","b, c" ,d"#.parse(), Ok(roster(&["a", "b, c", "d"])));
     assert_eq!(r#"{"7":1}"#.parse(), VersionVector::from_pairs([(7_u8, 1)]));
+
     for name in [r#""a" "b""#, r#""\x""#, r#""\ud83d""#, r#""\u12""#, r#"\"a\""#] {
         let rejected = ClockError::Malformed { offset: 1, defect: Defect::BadQuotes };
         assert_eq!(format!("{{{name}:1}}").parse::<VersionVector<String>>(), Err(rejected));
@@ -199,7 +210,7 @@ fn quotes_are_not_part_of_a_name() {
 }
 
 #[test]
-fn bare_names_that_earlier_releases_printed_keep_their_value() {
+fn unquoted_names_from_earlier_releases_parse() {
     let names = [
         "thread[x,5,main]",
         "10.0.0.1:2379",
@@ -216,6 +227,7 @@ fn bare_names_that_earlier_releases_printed_keep_their_value() {
         assert_eq!(format!("{{{name}:3, z:1}}").parse(), Ok(vector(&[(name, 3), ("z", 1)])));
         assert_eq!(format!("epoch 4: {name}, z").parse(), Ok(roster(&[name, "z"])));
     }
+
     assert_eq!("a, b:3".parse(), Ok(Dot::new("a, b".to_owned(), 3).unwrap()));
     let write: DottedVersionVector<String> = "(a, b:3, {})".parse().unwrap();
     assert_eq!(write.to_string(), r#"("a, b":3, {})"#);
@@ -226,7 +238,7 @@ fn bare_names_that_earlier_releases_printed_keep_their_value() {
 }
 
 #[test]
-fn any_name_is_read_back() {
+fn arbitrary_names_round_trip() {
     let pieces = [
         "a", "1", ":", ":2", "-3", ",", ", ", " ", ";", "\"", "'", "\\", "\n", "\u{1}", "\u{a0}",
         "{", "}", "#", "@",
@@ -240,20 +252,23 @@ fn any_name_is_read_back() {
         if one == other {
             continue;
         }
+
         let past = vector(&[(&one, 1), (&other, 2)]);
-        comes_back(past.clone());
-        comes_back(roster(&[&one, &other]));
-        comes_back(DottedVersionVector::new(Dot::new(one.clone(), 3).unwrap(), past).unwrap());
-        comes_back(LamportStamp::new(7, one.clone()));
+        assert_round_trip(past.clone());
+        assert_round_trip(roster(&[&one, &other]));
+        assert_round_trip(
+            DottedVersionVector::new(Dot::new(one.clone(), 3).unwrap(), past).unwrap(),
+        );
+        assert_round_trip(LamportStamp::new(7, one.clone()));
         let actors = [one.clone(), other.clone()].map(|id| (Actor::new(id, 2), 1));
-        comes_back(VersionVector::from_pairs(actors).unwrap());
+        assert_round_trip(VersionVector::from_pairs(actors).unwrap());
         let spans = [one, other].map(|name| Span::new(name, 1, 3).unwrap());
-        comes_back(DotSet::from_spans(spans).unwrap());
+        assert_round_trip(DotSet::from_spans(spans).unwrap());
     }
 }
 
 #[test]
-fn the_clock_of_a_roster_is_read_back_in_its_epoch() {
+fn parse_clock_uses_roster_epoch() {
     let roster = roster(&["a", "b"]);
     let mut clock = roster.clock();
     clock.tick(0).unwrap();
@@ -263,6 +278,7 @@ fn the_clock_of_a_roster_is_read_back_in_its_epoch() {
         assert_eq!(roster.parse_clock(text), Ok(clock.clone()));
         assert_eq!(roster.parse_clock(text).unwrap().slots(), 2);
     }
+
     let mismatch = ClockError::EpochMismatch { own: 4, other: 0 };
     assert_eq!(roster.parse_clock("epoch 0: [1, 0]"), Err(mismatch));
     assert_eq!(roster.parse_clock("[0, 0, 1]"), Err(ClockError::UnknownSlot { slot: 2, slots: 2 }));
@@ -270,7 +286,7 @@ fn the_clock_of_a_roster_is_read_back_in_its_epoch() {
 
 /// <https://github.com/cachapa/sql_crdt/issues/2>
 #[test]
-fn the_fixed_width_text_of_hybrid_stamps_sorts_as_the_stamps() {
+fn fixed_width_hlc_text_sorts_correctly() {
     let times = [0, 9, 10, 1_700_000_000_000, 10_u64.pow(14) - 1, HlcStamp::PHYSICAL_MS_MAX];
     let counts = [0, 2, 10, 9_999, u16::MAX];
     let stamps = times.map(|ms| counts.map(|count| HlcStamp::new(ms, count).unwrap())).concat();

@@ -24,30 +24,34 @@ fn all(actors: u8, counter_max: u64) -> Vec<Vector> {
     vectors.map(|pairs| Vector::from_pairs(pairs).unwrap()).collect()
 }
 
-fn is_true(claim: TruncatedOrder, truth: Causality) -> bool {
+fn is_consistent(claim: TruncatedOrder, actual: Causality) -> bool {
     match claim {
-        TruncatedOrder::Certain(causality) => truth == causality,
-        TruncatedOrder::NotBefore => matches!(truth, Causality::After | Causality::Concurrent),
-        TruncatedOrder::NotAfter => matches!(truth, Causality::Before | Causality::Concurrent),
+        TruncatedOrder::Certain(causality) => actual == causality,
+        TruncatedOrder::NotBefore => matches!(actual, Causality::After | Causality::Concurrent),
+        TruncatedOrder::NotAfter => matches!(actual, Causality::Before | Causality::Concurrent),
         TruncatedOrder::Unknown => true,
     }
 }
 
 #[test]
-fn every_claim_is_true_of_the_originals_for_all_small_vectors() {
+fn compare_is_sound_for_small_vectors() {
     let all = all(3, 2);
     for a in &all {
         for b in &all {
-            let truth = a.compare(b);
+            let actual = a.compare(b);
             for own_max in 0..=3 {
-                let cut = a.truncate(own_max);
-                let claim = cut.compare(b);
-                assert!(is_true(claim, truth), "{cut:?} of {a} and {b}: {claim:?}");
+                let truncated = a.truncate(own_max);
+                let claim = truncated.compare(b);
+                assert!(is_consistent(claim, actual), "{truncated:?} of {a} and {b}: {claim:?}");
+
                 for other_max in 0..=3 {
                     let other = b.truncate(other_max);
-                    let claim = cut.compare_truncated(&other);
-                    assert!(is_true(claim, truth), "{a}: {cut}, {b}: {other}: {claim:?}");
-                    assert_eq!(other.compare_truncated(&cut), claim.reverse());
+                    let claim = truncated.compare_truncated(&other);
+                    assert!(
+                        is_consistent(claim, actual),
+                        "{a}: {truncated}, {b}: {other}: {claim:?}"
+                    );
+                    assert_eq!(other.compare_truncated(&truncated), claim.reverse());
                 }
             }
         }
@@ -55,7 +59,7 @@ fn every_claim_is_true_of_the_originals_for_all_small_vectors() {
 }
 
 #[test]
-fn a_vector_that_needed_no_cut_is_compared_exactly() {
+fn untruncated_vector_compares_exactly() {
     let all = all(3, 2);
     for a in &all {
         for b in &all {
@@ -66,16 +70,17 @@ fn a_vector_that_needed_no_cut_is_compared_exactly() {
     }
 }
 
-/// All vectors that could be behind the cut one: what is kept, and as many other actors as dropped.
-fn originals<'a>(cut: &Truncated<u8>, all: &'a [Vector]) -> Vec<&'a Vector> {
-    let is_kept = |vector: &Vector| cut.iter().all(|(actor, counter)| vector.get(actor) == counter);
-    let entries = cut.iter().len() + cut.dropped();
+/// The vectors of `all` that have the kept entries, plus as many other actors as were dropped.
+fn originals<'a>(truncated: &Truncated<u8>, all: &'a [Vector]) -> Vec<&'a Vector> {
+    let is_kept =
+        |vector: &Vector| truncated.iter().all(|(actor, counter)| vector.get(actor) == counter);
+    let entries = truncated.iter().len() + truncated.dropped();
     let all = all.iter();
     all.filter(|vector| vector.len() == entries && is_kept(vector)).collect()
 }
 
-/// The strongest claim that is true of all these answers.
-fn strongest(truths: &[Causality]) -> TruncatedOrder {
+/// The most precise result that is consistent with all the given orders.
+fn strongest(actual_orders: &[Causality]) -> TruncatedOrder {
     let claims = [
         TruncatedOrder::Certain(Causality::Equal),
         TruncatedOrder::Certain(Causality::Before),
@@ -85,46 +90,50 @@ fn strongest(truths: &[Causality]) -> TruncatedOrder {
         TruncatedOrder::NotAfter,
     ];
     let mut claims = claims.into_iter();
-    let claim = claims.find(|&claim| truths.iter().all(|&truth| is_true(claim, truth)));
+    let claim =
+        claims.find(|&claim| actual_orders.iter().all(|&actual| is_consistent(claim, actual)));
     claim.unwrap_or(TruncatedOrder::Unknown)
 }
 
 #[test]
-fn no_more_could_be_said() {
-    // Two actors that are kept or not, and two more that can only be among the dropped. A dropped
-    // counter goes up to 3, above every kept one.
-    let world = all(4, 3);
-    let mut cuts = Vec::new();
+fn compare_is_maximally_precise() {
+    // Actors 0 and 1 may be kept, while actors 2 and 3 can only be dropped. Dropped counters go up
+    // to 3, which exceeds every kept counter.
+    let universe = all(4, 3);
+    let mut truncations = Vec::new();
     for kept in all(2, 2) {
         for dropped in 0..=2 {
             let mut bytes = vec![dropped];
             bytes.extend(kept.to_bytes());
-            cuts.push(Truncated::<u8>::from_bytes(&bytes).unwrap());
+            truncations.push(Truncated::<u8>::from_bytes(&bytes).unwrap());
         }
     }
-    let behind: Vec<Vec<&Vector>> = cuts.iter().map(|cut| originals(cut, &world)).collect();
+    let candidates: Vec<Vec<&Vector>> =
+        truncations.iter().map(|truncated| originals(truncated, &universe)).collect();
+
     let mut seen = std::collections::BTreeSet::new();
-    for (a, originals_a) in cuts.iter().zip(&behind) {
-        for (b, originals_b) in cuts.iter().zip(&behind) {
-            let mut truths = Vec::new();
+    for (a, originals_a) in truncations.iter().zip(&candidates) {
+        for (b, originals_b) in truncations.iter().zip(&candidates) {
+            let mut actual_orders = Vec::new();
             for x in originals_a {
                 for y in originals_b {
-                    let truth = x.compare(y);
-                    if !truths.contains(&truth) {
-                        truths.push(truth);
+                    let actual = x.compare(y);
+                    if !actual_orders.contains(&actual) {
+                        actual_orders.push(actual);
                     }
                 }
             }
+
             let claim = a.compare_truncated(b);
-            assert_eq!(claim, strongest(&truths), "{a} and {b}");
+            assert_eq!(claim, strongest(&actual_orders), "{a} and {b}");
             seen.insert(format!("{claim:?}"));
         }
     }
-    assert_eq!(seen.len(), 7, "every kind of answer was among them: {seen:?}");
+    assert_eq!(seen.len(), 7, "not every result occurred: {seen:?}");
 }
 
 #[test]
-fn the_greatest_counters_are_kept_and_of_equal_ones_the_first_actors() {
+fn truncate_keeps_highest_counters() {
     let vector = Vector::from_pairs([(1, 3), (2, 9), (3, 3), (4, 1), (5, 3)]).unwrap();
     assert_eq!(vector.truncate(0).to_string(), "{5 more}");
     assert_eq!(vector.truncate(1).to_string(), "{2:9, and 4 more}");
@@ -133,56 +142,55 @@ fn the_greatest_counters_are_kept_and_of_equal_ones_the_first_actors() {
 }
 
 #[test]
-fn whether_an_event_is_known_is_answered_only_if_certain() {
+fn contains_returns_none_when_uncertain() {
     for vector in all(3, 2) {
         for entries_max in 0..=3 {
-            let cut = vector.truncate(entries_max);
+            let truncated = vector.truncate(entries_max);
             for actor in 0..3 {
                 for counter in 1..=3 {
                     let event = Dot::new(actor, counter).unwrap();
-                    let truth = vector.contains(&event);
-                    let claim = cut.contains(&event);
-                    assert!(claim.is_none_or(|claim| claim == truth), "{cut} {event}");
+                    let actual = vector.contains(&event);
+                    let claim = truncated.contains(&event);
+                    assert!(claim.is_none_or(|claim| claim == actual), "{truncated} {event}");
                     let is_certain =
-                        cut.is_complete() || cut.iter().any(|(kept, _)| *kept == actor);
-                    assert_eq!(claim.is_some(), is_certain, "{cut} {event}");
+                        truncated.is_complete() || truncated.iter().any(|(kept, _)| *kept == actor);
+                    assert_eq!(claim.is_some(), is_certain, "{truncated} {event}");
                 }
             }
         }
     }
 }
 
-/// super-productivity #8755: a stored clock was cut by size, a concurrent write then compared as
-/// greater than it, and was accepted: the stored change was lost.
+/// super-productivity #8755: a stored clock was pruned by size. A concurrent write then compared as
+/// greater and was accepted, so the stored change was lost.
 #[test]
-fn a_write_that_is_concurrent_to_a_cut_clock_is_never_called_its_successor() {
+fn concurrent_write_is_not_reported_as_successor() {
     let stored = VersionVector::from_pairs([("desk", 9), ("phone", 1), ("web", 4)]).unwrap();
     let write = VersionVector::from_pairs([("desk", 9), ("tablet", 1), ("web", 4)]).unwrap();
     assert_eq!(stored.compare(&write), Causality::Concurrent);
 
-    let cut = stored.truncate(2);
-    let taken_for_whole = VersionVector::from_pairs(cut.iter().map(|(&a, n)| (a, n))).unwrap();
-    assert_eq!(taken_for_whole.compare(&write), Causality::Before, "what this test is about");
-    assert_eq!(cut.compare(&write), TruncatedOrder::Unknown);
+    let truncated = stored.truncate(2);
+    let pruned = VersionVector::from_pairs(truncated.iter().map(|(&a, n)| (a, n))).unwrap();
+    assert_eq!(pruned.compare(&write), Causality::Before, "naive pruning gives the wrong order");
+    assert_eq!(truncated.compare(&write), TruncatedOrder::Unknown);
     let later = VersionVector::from_pairs([("desk", 9), ("tablet", 1), ("web", 5)]).unwrap();
-    assert_eq!(cut.compare(&later), TruncatedOrder::NotAfter, "before or concurrent");
+    assert_eq!(truncated.compare(&later), TruncatedOrder::NotAfter, "before or concurrent");
 }
 
-/// riak_core #613 and riak_kv #37: replicas that cut their clocks, or cut them to different sizes,
-/// never agreed, and made siblings with each exchange. Here a clock only grows, and is exchanged
-/// whole.
+/// riak_core #613 and riak_kv #37: replicas that pruned their clocks, possibly to different sizes,
+/// never converged, and created siblings at each exchange. Here clocks are exchanged in full.
 #[test]
-fn replicas_agree_after_one_exchange_because_nothing_is_cut_by_size() {
+fn unpruned_replicas_converge_after_one_exchange() {
     let whole = Vector::from_pairs((0..50).map(|actor| (actor, 1))).unwrap();
-    let cut_and_used_as_whole = |size: usize| -> Vector {
-        let cut = whole.truncate(size);
-        Vector::from_pairs(cut.iter().map(|(&actor, counter)| (actor, counter))).unwrap()
+    let prune = |size: usize| -> Vector {
+        let truncated = whole.truncate(size);
+        Vector::from_pairs(truncated.iter().map(|(&actor, counter)| (actor, counter))).unwrap()
     };
-    let (mut small, mut big) = (cut_and_used_as_whole(10), cut_and_used_as_whole(20));
+    let (mut small, mut big) = (prune(10), prune(20));
     small.tick(&7).unwrap();
-    assert!(small.is_concurrent(&big), "a successor looks concurrent: a sibling is made");
+    assert!(small.is_concurrent(&big), "pruning makes a successor look concurrent");
     big.merge(&small);
-    assert_ne!(small, big, "and the two never agree while one is cut again");
+    assert_ne!(small, big, "the pruned clocks do not converge");
 
     let (mut paris, mut rome) = (whole.clone(), whole);
     paris.tick(&7).unwrap();
@@ -190,32 +198,34 @@ fn replicas_agree_after_one_exchange_because_nothing_is_cut_by_size() {
     rome.merge(&paris);
     assert_eq!(rome, paris);
     assert_eq!(rome.len(), 50);
-    // Cuts of one vector to two sizes do not contradict each other.
+
+    // Truncating one vector to two sizes produces no false conflict.
     let (ten, twenty) = (paris.truncate(10), rome.truncate(20));
     assert_eq!(ten.compare_truncated(&twenty), TruncatedOrder::Unknown);
     assert_eq!(ten.compare(&rome), TruncatedOrder::Unknown);
 }
 
 #[test]
-fn the_encoding_is_returned_as_it_was_and_checked() {
+fn wire_format_round_trips_and_validates() {
     for vector in all(3, 2) {
         for entries_max in 0..=3 {
-            let cut = vector.truncate(entries_max);
-            let bytes = cut.to_bytes();
-            assert_eq!(Truncated::from_bytes(&bytes), Ok(cut));
+            let truncated = vector.truncate(entries_max);
+            let bytes = truncated.to_bytes();
+            assert_eq!(Truncated::from_bytes(&bytes), Ok(truncated));
             assert!(Truncated::<u8>::from_bytes(&bytes[..bytes.len() - 1]).is_err());
         }
     }
-    let mut hostile = Vec::new();
-    clocks::wire::write_u64(Vector::ENTRIES_MAX as u64, &mut hostile);
-    hostile.extend([1, 0, 1]);
-    let (offset, defect) = (hostile.len() - 1, Defect::TooMany);
-    let refused = ClockError::Malformed { offset, defect };
-    assert_eq!(Truncated::<u8>::from_bytes(&hostile), Err(refused));
+
+    let mut oversized = Vec::new();
+    clocks::wire::write_u64(Vector::ENTRIES_MAX as u64, &mut oversized);
+    oversized.extend([1, 0, 1]);
+    let (offset, defect) = (oversized.len() - 1, Defect::TooMany);
+    let error = ClockError::Malformed { offset, defect };
+    assert_eq!(Truncated::<u8>::from_bytes(&oversized), Err(error));
 }
 
 #[test]
-fn arbitrary_bytes_never_panic_and_each_value_has_one_encoding() {
+fn decoding_random_bytes_is_canonical() {
     let g = &mut Gen::from_size_and_seed(10, 3);
     let mut decoded = 0;
     for _ in 0..20_000 {
@@ -232,11 +242,12 @@ fn arbitrary_bytes_never_panic_and_each_value_has_one_encoding() {
 
 #[cfg(feature = "serde")]
 #[test]
-fn the_serde_form_is_returned_as_it_was_and_checked() {
-    let cut = Vector::from_pairs([(1, 3), (2, 9)]).unwrap().truncate(1);
-    let text = serde_json::to_string(&cut).unwrap();
+fn serde_round_trips_and_validates() {
+    let truncated = Vector::from_pairs([(1, 3), (2, 9)]).unwrap().truncate(1);
+    let text = serde_json::to_string(&truncated).unwrap();
     assert_eq!(text, r#"{"kept":[[2,9]],"dropped":1}"#);
-    assert_eq!(serde_json::from_str::<Truncated<u8>>(&text).unwrap(), cut);
+    assert_eq!(serde_json::from_str::<Truncated<u8>>(&text).unwrap(), truncated);
+
     let greatest = format!(r#"{{"kept":[],"dropped":{}}}"#, u64::MAX);
     assert!(serde_json::from_str::<Truncated<u8>>(&greatest).is_err());
     assert!(serde_json::from_str::<Truncated<u8>>(r#"{"kept":[[1,0]],"dropped":0}"#).is_err());

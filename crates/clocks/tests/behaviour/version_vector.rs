@@ -14,8 +14,8 @@ const SEEDS: u64 = 3_000;
 
 type Vector = VersionVector<u16>;
 
-/// Actors and counters so few that all four orders are common; lengths on both sides of 4, up to
-/// which there is no allocation.
+/// A random vector. The ranges are small so that all four causal orders are common, and the lengths
+/// cover both inline and heap storage.
 fn vector(g: &mut Gen) -> Vector {
     let (length, actors) = *g.choose(&[(3, 3), (6, 8), (40, 60)]).unwrap();
     let dots = (0..usize::arbitrary(g) % (length + 1))
@@ -31,10 +31,10 @@ fn join(a: &Vector, b: &Vector) -> Vector {
 }
 
 fn meet(a: &Vector, b: &Vector) -> Vector {
-    let mut met = a.clone();
-    assert_eq!(met.meet(b), met != *a);
-    check_canonical(&met);
-    met
+    let mut minimum = a.clone();
+    assert_eq!(minimum.meet(b), minimum != *a);
+    check_canonical(&minimum);
+    minimum
 }
 
 fn check_canonical(vector: &Vector) {
@@ -48,7 +48,7 @@ fn hash(vector: &Vector) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(vector)
 }
 
-fn for_each_three(mut check: impl FnMut(&Vector, &Vector, &Vector)) {
+fn for_each_triple(mut check: impl FnMut(&Vector, &Vector, &Vector)) {
     for seed in 0..SEEDS {
         let g = &mut Gen::from_size_and_seed(100, seed);
         check(&vector(g), &vector(g), &vector(g));
@@ -56,8 +56,8 @@ fn for_each_three(mut check: impl FnMut(&Vector, &Vector, &Vector)) {
 }
 
 #[test]
-fn join_and_meet_are_a_distributive_lattice() {
-    for_each_three(|a, b, c| {
+fn join_and_meet_form_distributive_lattice() {
+    for_each_triple(|a, b, c| {
         assert_eq!(join(a, b), join(b, a));
         assert_eq!(meet(a, b), meet(b, a));
         assert_eq!(join(&join(a, b), c), join(a, &join(b, c)));
@@ -71,8 +71,8 @@ fn join_and_meet_are_a_distributive_lattice() {
 }
 
 #[test]
-fn the_order_is_partial_and_that_of_the_lattice() {
-    for_each_three(|a, b, c| {
+fn partial_order_matches_lattice() {
+    for_each_triple(|a, b, c| {
         assert_eq!(a <= b, join(a, b) == *b);
         assert_eq!(a <= b, meet(a, b) == *a);
         assert_eq!(a.compare(b), b.compare(a).reverse());
@@ -87,32 +87,34 @@ fn the_order_is_partial_and_that_of_the_lattice() {
 }
 
 #[test]
-fn applying_the_difference_is_merging() {
-    for_each_three(|a, b, c| {
+fn applying_diff_equals_merge() {
+    for_each_triple(|a, b, c| {
         let delta = a.diff(b);
         let mut caught_up = b.clone();
         assert_eq!(caught_up.apply(&delta), Ok(!delta.is_empty()));
         assert_eq!(caught_up, join(a, b));
         check_canonical(&caught_up);
-        assert_eq!(caught_up.apply(&delta), Ok(false), "a delta may come twice");
+        assert_eq!(caught_up.apply(&delta), Ok(false), "apply is idempotent");
         assert_eq!(delta.is_empty(), a <= b);
-        // Whoever knows at least the base learns the same news.
+
+        // Any vector that contains the base can apply the delta.
         let mut further = join(b, c);
         further.apply(&delta).unwrap();
         assert_eq!(further, join(&join(a, b), c));
-        // Whoever does not is told so, and unchanged.
-        let mut stranger = c.clone();
+
+        // Any other vector either applies it too, or reports a gap and is unchanged.
+        let mut unrelated = c.clone();
         let gap = delta.spans().iter().find(|span| span.after() > c.get(&span.actor));
-        match (stranger.apply(&delta), gap) {
+        match (unrelated.apply(&delta), gap) {
             (Ok(_), None) => {
-                let lasts = delta.spans().iter();
-                let news = lasts.filter_map(|span| Dot::new(span.actor, span.last()));
-                assert_eq!(stranger, join(c, &news.collect()));
+                let spans = delta.spans().iter();
+                let new_dots = spans.filter_map(|span| Dot::new(span.actor, span.last()));
+                assert_eq!(unrelated, join(c, &new_dots.collect()));
             }
             (Err(error), Some(span)) => {
                 let (after, known) = (span.after(), c.get(&span.actor));
                 assert_eq!(error, ClockError::DeltaGap { after, known });
-                assert_eq!(stranger, *c);
+                assert_eq!(unrelated, *c);
             }
             (result, gap) => panic!("{result:?} with {gap:?}"),
         }
@@ -120,15 +122,17 @@ fn applying_the_difference_is_merging() {
 }
 
 #[test]
-fn equal_vectors_hash_alike_however_they_were_made() {
-    for_each_three(|a, b, _| {
-        let (there, back) = (join(a, b), join(b, a));
-        assert_eq!(hash(&there), hash(&back));
-        // Lowered from many entries on the heap, or built from few in place.
+fn equal_vectors_have_equal_hashes() {
+    for_each_triple(|a, b, _| {
+        let (ab, ba) = (join(a, b), join(b, a));
+        assert_eq!(hash(&ab), hash(&ba));
+
+        // The hash must not depend on whether the entries are inline or on the heap.
         let few: Vector = a.clone().into_iter().take(2).collect();
-        let lowered = meet(&there, &few);
+        let lowered = meet(&ab, &few);
         assert_eq!(lowered, few);
         assert_eq!(hash(&lowered), hash(&few));
+
         let mut copied = b.clone();
         copied.clone_from(a);
         assert_eq!((&copied, hash(&copied)), (a, hash(a)));
@@ -136,14 +140,16 @@ fn equal_vectors_hash_alike_however_they_were_made() {
 }
 
 #[test]
-fn a_vector_is_built_from_its_own_pairs_and_dots() {
-    for_each_three(|a, b, _| {
+fn vector_rebuilds_from_pairs_and_dots() {
+    for_each_triple(|a, b, _| {
         let pairs = a.iter().map(|(&actor, counter)| (actor, counter));
         assert_eq!(Vector::from_pairs(pairs.rev()).as_ref(), Ok(a));
         assert_eq!(&a.clone().into_iter().collect::<Vector>(), a);
+
         let mut extended = a.clone();
         extended.extend(b.clone().into_iter().chain(a.clone()));
         assert_eq!(extended, join(a, b));
+
         let mut witnessed = a.clone();
         for dot in b.clone() {
             assert_eq!(witnessed.witness(dot), !witnessed_before(a, dot));
@@ -158,8 +164,8 @@ fn witnessed_before(vector: &Vector, dot: Dot<u16>) -> bool {
 }
 
 #[test]
-fn receiving_is_merging_and_then_ticking() {
-    for_each_three(|a, b, _| {
+fn receive_equals_merge_then_tick() {
+    for_each_triple(|a, b, _| {
         let mut stepwise = a.clone();
         stepwise.merge(b);
         let dot = stepwise.tick(&7).unwrap();
@@ -171,8 +177,8 @@ fn receiving_is_merging_and_then_ticking() {
 }
 
 #[test]
-fn an_actor_beyond_the_limit_is_refused_before_anything_is_merged() {
-    for_each_three(|a, b, _| {
+fn merge_within_enforces_limit_atomically() {
+    for_each_triple(|a, b, _| {
         let joined = join(a, b);
         for actors_max in 0..joined.len() + 2 {
             let mut merged = a.clone();
@@ -190,10 +196,10 @@ fn an_actor_beyond_the_limit_is_refused_before_anything_is_merged() {
 }
 
 #[test]
-fn a_roster_gives_names_to_slots_and_slots_to_names() {
+fn roster_converts_between_sparse_and_dense() {
     let roster = Roster::new(3, (0..60).rev()).unwrap();
     let named = |vector: Vector| NamedClock::new(3, vector);
-    for_each_three(|a, b, _| {
+    for_each_triple(|a, b, _| {
         let (named_a, named_b) = (named(a.clone()), named(b.clone()));
         let dense_a = roster.to_dense(&named_a).unwrap();
         let dense_b = roster.to_dense(&named_b).unwrap();
@@ -203,17 +209,19 @@ fn a_roster_gives_names_to_slots_and_slots_to_names() {
         merged.merge(&dense_b).unwrap();
         assert_eq!(roster.to_sparse(&merged), Ok(named(join(a, b))));
     });
-    let stranger = named(Vector::from_pairs([(60, 1)]).unwrap());
-    assert_eq!(roster.to_dense(&stranger), Err(ClockError::UnknownActor));
+
+    let unrelated = named(Vector::from_pairs([(60, 1)]).unwrap());
+    assert_eq!(roster.to_dense(&unrelated), Err(ClockError::UnknownActor));
     let other_epoch = roster.clock().with_epoch(4);
     assert_eq!(roster.to_sparse(&other_epoch), Err(ClockError::EpochMismatch { own: 3, other: 4 }));
+
     let mut wider = VectorClock::new(61).unwrap().with_epoch(3);
     assert_eq!(roster.to_sparse(&wider), Ok(named(Vector::new())));
     wider.tick(60).unwrap();
     assert_eq!(roster.to_sparse(&wider), Err(ClockError::UnknownSlot { slot: 60, slots: 60 }));
 }
 
-/// Pseudo-random actors, as many as are asked for.
+/// A vector with `length` pseudorandom actors.
 fn wide(length: u64, seed: u64) -> VersionVector<u64> {
     let actor = |index: u64| (index ^ seed).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let pairs = (0..length).map(|index| (actor(index), 1 + (index * 7 + seed) % 5));
@@ -225,7 +233,7 @@ fn allocations(work: impl FnOnce()) -> u64 {
 }
 
 #[test]
-fn a_merge_of_the_same_or_fewer_actors_allocates_nothing() {
+fn merge_without_new_actors_does_not_allocate() {
     for length in [1, 4, 5, 16, 64, 1_000] {
         let mut own = wide(length, 0);
         let same: VersionVector<u64> =
@@ -240,7 +248,7 @@ fn a_merge_of_the_same_or_fewer_actors_allocates_nothing() {
 }
 
 #[test]
-fn a_merge_with_new_actors_allocates_once() {
+fn merge_with_new_actors_allocates_once() {
     for (length, more) in [(3, 2), (16, 16), (64, 64), (500, 500), (1_000, 3), (3, 1_000)] {
         let (mut own, other) = (wide(length, 0), wide(more, 1 << 40));
         assert_eq!(allocations(|| assert!(own.merge(&other))), 1, "{length} {more}");
@@ -265,7 +273,7 @@ fn four_entries_need_no_allocation() {
 }
 
 #[test]
-fn a_join_into_a_used_vector_reuses_its_room() {
+fn join_into_reuses_allocation() {
     let (left, right) = (wide(40, 0), wide(40, 1 << 40));
     let mut out = VersionVector::new();
     assert_eq!(allocations(|| out.join_into(&left, &right)), 1);
@@ -274,13 +282,14 @@ fn a_join_into_a_used_vector_reuses_its_room() {
     assert_eq!(out, left);
 }
 
-/// However much the bytes claim, decoding takes no more memory than a small multiple of them.
+/// The bound must hold regardless of the counts that the input declares.
 #[test]
-fn hostile_bytes_allocate_no_more_than_a_small_multiple_of_them() {
+fn decode_allocation_is_proportional_to_input() {
     fn check<T: Wire>(bytes: &[u8]) {
         let taken = allocation_counter::measure(|| drop(T::from_bytes(bytes))).bytes_max;
         assert!(taken <= 64 * bytes.len() as u64 + 256, "{taken} of {bytes:?}");
     }
+
     for seed in 0..SEEDS {
         let g = &mut Gen::from_size_and_seed(40, seed);
         let mut bytes = Vec::new();
@@ -294,7 +303,8 @@ fn hostile_bytes_allocate_no_more_than_a_small_multiple_of_them() {
         check::<DotSet<String>>(&bytes);
         check::<DotContext<u64>>(&bytes);
     }
-    // Many runs of one actor with a long name: the name is kept once.
+
+    // With many runs of one actor, its long name must be stored only once.
     let mut bytes = vec![1];
     "name".repeat(1_000).encode_name(&mut bytes);
     write_count(9_999, &mut bytes);
@@ -314,7 +324,7 @@ impl EncodeName for String {
 }
 
 #[test]
-fn a_vector_is_shown_with_its_actors_and_counters() {
+fn display_and_debug_list_entries() {
     let vector = VersionVector::from_pairs([("b", 4), ("a", 1)]).unwrap();
     assert_eq!(format!("{vector}"), "{a:1, b:4}");
     assert_eq!(format!("{vector:?}"), r#"VersionVector{"a": 1, "b": 4}"#);
@@ -324,10 +334,10 @@ fn a_vector_is_shown_with_its_actors_and_counters() {
     assert_eq!(format!("{:?}", context.beyond()), r#"DotSet{"a": [(3, 3)]}"#);
 }
 
-/// crdts 7.3.2: a deserialised `{7:0}` compares `Greater` with `{}`, and `{}` with it. Here a
-/// counter of zero is dropped, or rejected where it was decoded.
+/// crdts 7.3.2: a deserialized `{7:0}` and `{}` each compare as greater than the other. Here
+/// `from_pairs` drops a zero counter, and decoding rejects it.
 #[test]
-fn crdts_a_zero_entry_is_not_greater_than_none() {
+fn crdts_zero_entry_equals_missing_entry() {
     let zero = Vector::from_pairs([(7, 0)]).unwrap();
     assert_eq!(zero, Vector::new());
     assert_eq!(zero.compare(&Vector::new()), Causality::Equal);
@@ -338,10 +348,10 @@ fn crdts_a_zero_entry_is_not_greater_than_none() {
     );
 }
 
-/// crdts 7.3.2: `inc` at the greatest counter loses the event in release builds, and panics in
-/// others. vclock 0.4.4 wraps a `u8` counter from 255 to 0, vector_clock 0.0.0 a `u32`.
+/// crdts 7.3.2: `inc` at the maximum counter loses the event in release builds, and panics
+/// otherwise. vclock 0.4.4 wraps a `u8` counter, and vector_clock 0.0.0 wraps a `u32`.
 #[test]
-fn an_event_that_cannot_be_counted_is_refused_and_changes_nothing() {
+fn counter_overflow_leaves_vector_unchanged() {
     let full = Vector::from_pairs([(7, u64::MAX), (9, 1)]).unwrap();
     let mut vector = full.clone();
     assert_eq!(vector.tick(&7), Err(ClockError::CounterExhausted));
@@ -349,9 +359,11 @@ fn an_event_that_cannot_be_counted_is_refused_and_changes_nothing() {
     let other = Vector::from_pairs([(8, 3)]).unwrap();
     assert_eq!(vector.receive(&7, &other), Err(ClockError::CounterExhausted));
     assert_eq!(vector, full);
+
     let mut vector = other.clone();
     assert_eq!(vector.receive(&7, &full), Err(ClockError::CounterExhausted));
     assert_eq!(vector, other);
+
     for before in [u64::from(u8::MAX), u64::from(u32::MAX)] {
         let mut vector = Vector::from_pairs([(7, before)]).unwrap();
         assert_eq!(vector.tick(&7).unwrap().number(), before + 1);
@@ -359,18 +371,18 @@ fn an_event_that_cannot_be_counted_is_refused_and_changes_nothing() {
 }
 
 /// vclock 0.4.4: the first `incr` of an actor yields 0, so that `{a:0}` is greater than `{}` and
-/// the first event cannot be told from none.
+/// the first event cannot be distinguished from no event.
 #[test]
-fn vclock_the_first_event_has_number_one() {
+fn vclock_first_event_has_counter_one() {
     let mut vector = Vector::new();
     assert_eq!(vector.tick(&7).unwrap().number(), 1);
     assert!(Vector::new() < vector);
 }
 
-/// Voldemort #21 (2009): the resolver of inconsistent versions was incorrect. A version is resolved
-/// away exactly when it happened before another; which comes first in the list does not matter.
+/// Voldemort #21 (2009): the conflict resolver was incorrect. A version is obsolete exactly if it
+/// happened before another, regardless of their order in the list.
 #[test]
-fn voldemort_21_only_what_happened_before_another_version_is_resolved_away() {
+fn voldemort_21_only_dominated_versions_are_obsolete() {
     let version = |pairs: &[(u16, u64)]| Vector::from_pairs(pairs.iter().copied()).unwrap();
     let mut versions = [
         version(&[(1, 1)]),
@@ -379,6 +391,7 @@ fn voldemort_21_only_what_happened_before_another_version_is_resolved_away() {
         version(&[(2, 1), (3, 1)]),
         version(&[(3, 1)]),
     ];
+
     for _ in 0..versions.len() {
         versions.rotate_left(1);
         let is_obsolete = |version: &&Vector| versions.iter().any(|other| *version < other);
@@ -395,7 +408,7 @@ fn voldemort_21_only_what_happened_before_another_version_is_resolved_away() {
 /// Hazelcast #1683 (2014): two clocks with the same counters of different members were mistaken for
 /// each other.
 #[test]
-fn hazelcast_1683_the_same_counters_of_other_actors_are_concurrent() {
+fn hazelcast_1683_different_actors_are_concurrent() {
     let own = Vector::from_pairs([(1, 2), (2, 1)]).unwrap();
     let other = Vector::from_pairs([(1, 2), (3, 1)]).unwrap();
     assert_eq!(own.compare(&other), Causality::Concurrent);
@@ -403,14 +416,15 @@ fn hazelcast_1683_the_same_counters_of_other_actors_are_concurrent() {
     assert_ne!(own, other);
 }
 
-/// GoVector #69 (2023): an actor that only the other clock has was not looked at. #62 (2020): the
-/// comparison ended at the first entry that was greater, before a later one that was smaller.
+/// GoVector #69 (2023): actors that only the other clock had were ignored. #62 (2020): the
+/// comparison stopped at the first greater entry, and missed a later smaller one.
 #[test]
-fn govector_62_and_69_every_entry_of_both_clocks_counts() {
+fn govector_62_69_compare_checks_all_entries() {
     let own = Vector::from_pairs([(1, 1)]).unwrap();
     let other = Vector::from_pairs([(1, 1), (2, 1)]).unwrap();
     assert_eq!(own.compare(&other), Causality::Before);
     assert_eq!(other.compare(&own), Causality::After);
+
     let first = Vector::from_pairs([(1, 2), (2, 1)]).unwrap();
     let second = Vector::from_pairs([(1, 1), (2, 2)]).unwrap();
     assert_eq!(first.compare(&second), Causality::Concurrent);

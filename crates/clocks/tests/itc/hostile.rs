@@ -14,7 +14,7 @@ fn defect<T: std::fmt::Debug>(result: Result<T, ClockError>) -> Defect {
     }
 }
 
-/// The bytes of events with this shape and these numbers.
+/// Encodes an event tree from its shape bits, followed by its minimum count and leaf offsets.
 fn bytes(shape: &[u8], numbers: &[u64]) -> Vec<u8> {
     let shape: Vec<bool> = shape.iter().map(|&bit| bit == 1).collect();
     let mut bytes = pack(&shape);
@@ -25,7 +25,7 @@ fn bytes(shape: &[u8], numbers: &[u64]) -> Vec<u8> {
 }
 
 #[test]
-fn every_small_value_has_the_bytes_of_the_documented_form() {
+fn small_values_use_documented_encoding() {
     let none = PaperEvents::Leaf(0);
     for id in ids(2) {
         let stamp = stamp(&id, &none);
@@ -36,20 +36,22 @@ fn every_small_value_has_the_bytes_of_the_documented_form() {
         assert_eq!(Events::from_bytes(&encoded).unwrap().to_bytes(), encoded);
     }
     let seed = Stamp::seed().to_bytes();
-    assert_eq!(seed, [0b10, 0, 0, 0], "an owned leaf; a leaf, 0, and 0 above it");
+    assert_eq!(seed, [0b10, 0, 0, 0], "identity, event shape, minimum, offset");
 }
 
 #[test]
-fn what_is_not_canonical_is_refused() {
+fn malformed_event_tree_is_rejected() {
     let from = |shape: &[u8], numbers: &[u64]| Events::from_bytes(&bytes(shape, numbers));
     assert!(from(&[1, 0, 0], &[5, 0, 1]).is_ok());
     assert_eq!(defect(from(&[1, 0, 0], &[5, 0, 0])), Defect::NotCanonical, "equal siblings");
-    assert_eq!(defect(from(&[1, 0, 0], &[5, 1, 2])), Defect::NotCanonical, "not the smallest");
+    assert_eq!(defect(from(&[1, 0, 0], &[5, 1, 2])), Defect::NotCanonical, "wrong minimum");
     assert_eq!(defect(from(&[0], &[5, 1])), Defect::NotCanonical);
-    assert_eq!(defect(from(&[0, 1], &[5, 0])), Defect::NotCanonical, "the rest of the byte");
-    // Equal neighbours that are no siblings are fine.
+    assert_eq!(defect(from(&[0, 1], &[5, 0])), Defect::NotCanonical, "non-zero padding");
+
+    // Adjacent leaves may be equal if they are not siblings.
     assert!(from(&[1, 1, 0, 0, 1, 0, 0], &[0, 0, 1, 1, 0]).is_ok());
     assert!(from(&[1, 0, 1, 0, 0], &[0, 1, 1, 0]).is_ok());
+
     assert_eq!(defect(from(&[0], &[u64::MAX, 1])), Defect::TooLarge);
     assert_eq!(defect(from(&[0], &[0])), Defect::Ended);
     assert_eq!(defect(from(&[1, 0], &[])), Defect::Ended);
@@ -57,13 +59,13 @@ fn what_is_not_canonical_is_refused() {
 }
 
 #[test]
-fn a_stamp_that_owns_nothing_is_refused() {
+fn empty_identity_is_rejected() {
     assert_eq!(defect(Stamp::from_bytes(&[0b00, 0, 0, 0])), Defect::NotCanonical);
     assert_eq!(defect(Stamp::from_bytes(&[0b0001, 0, 0, 0])), Defect::NotCanonical);
 }
 
 #[test]
-fn a_tree_deeper_than_allowed_is_refused_and_one_as_deep_is_not() {
+fn decode_enforces_depth_limit() {
     let tree = |depth: usize| {
         let mut shape = vec![1; depth];
         shape.extend(vec![0; depth + 1]);
@@ -71,6 +73,7 @@ fn a_tree_deeper_than_allowed_is_refused_and_one_as_deep_is_not() {
         numbers.extend((0..=depth as u64).map(|leaf| leaf % 2));
         Events::from_bytes(&bytes(&shape, &numbers))
     };
+
     let depth_max = usize::from(DEPTH_MAX);
     assert_eq!(tree(depth_max).unwrap().depth(), DEPTH_MAX);
     assert_eq!(defect(tree(depth_max + 1)), Defect::TooDeep);
@@ -79,7 +82,7 @@ fn a_tree_deeper_than_allowed_is_refused_and_one_as_deep_is_not() {
     assert_eq!(defect(Stamp::from_bytes(&[0xff; 1 << 10])), Defect::TooDeep);
 }
 
-/// A full tree of `leaves`, a power of two.
+/// Encodes a complete binary tree. `leaves` must be a power of two.
 fn full_tree(leaves: usize) -> Vec<u8> {
     fn shape(leaves: usize, bits: &mut Vec<u8>) {
         if leaves == 1 {
@@ -90,6 +93,7 @@ fn full_tree(leaves: usize) -> Vec<u8> {
             shape(leaves / 2, bits);
         }
     }
+
     let mut bits = Vec::new();
     shape(leaves, &mut bits);
     let mut numbers = vec![0];
@@ -98,38 +102,41 @@ fn full_tree(leaves: usize) -> Vec<u8> {
 }
 
 #[test]
-fn a_tree_of_too_many_leaves_is_refused() {
-    let most = Events::from_bytes(&full_tree(LEAVES_MAX)).unwrap();
-    assert_eq!(most.leaves(), LEAVES_MAX);
-    let refused = Events::from_bytes(&full_tree(LEAVES_MAX * 2));
-    assert_eq!(defect(refused), Defect::TooMany);
+fn decode_enforces_leaf_limit() {
+    let largest = Events::from_bytes(&full_tree(LEAVES_MAX)).unwrap();
+    assert_eq!(largest.leaves(), LEAVES_MAX);
+    let rejection = Events::from_bytes(&full_tree(LEAVES_MAX * 2));
+    assert_eq!(defect(rejection), Defect::TooMany);
 }
 
 #[test]
-fn a_tree_that_would_have_too_many_leaves_is_refused_and_nothing_changes() {
-    let most = Events::from_bytes(&full_tree(LEAVES_MAX)).unwrap();
-    // An owner far below the leaves of the full tree.
+fn exceeding_leaf_limit_leaves_stamp_unchanged() {
+    let largest = Events::from_bytes(&full_tree(LEAVES_MAX)).unwrap();
+    // An identity that is deeper than the leaves of the complete tree.
     let mut deep = Stamp::seed();
     for _ in 0..18 {
         let _ = deep.fork().unwrap();
     }
     let mut other = deep.clone();
     deep.event().unwrap();
+
     let before = deep.clone();
-    let refused = ClockError::TooManyLeaves { leaves: LEAVES_MAX + 2, leaves_max: LEAVES_MAX };
-    assert_eq!(deep.merge(&most), Err(refused.clone()));
-    assert_eq!(deep.receive(&most), Err(refused.clone()));
+    let rejection = ClockError::TooManyLeaves { leaves: LEAVES_MAX + 2, leaves_max: LEAVES_MAX };
+    assert_eq!(deep.merge(&largest), Err(rejection.clone()));
+    assert_eq!(deep.receive(&largest), Err(rejection.clone()));
     let mut out = Events::none();
-    assert_eq!(out.join_into(deep.peek(), &most), Err(refused));
+    assert_eq!(out.join_into(deep.peek(), &largest), Err(rejection));
     assert_eq!((&deep, &out), (&before, &Events::none()));
-    // Known in full, it leaves no room for an event below its leaves.
-    assert_eq!(other.merge(&most), Ok(true));
+
+    // The tree itself can be merged, but an event would then have to split a leaf.
+    assert_eq!(other.merge(&largest), Ok(true));
     let before = other.clone();
     assert!(matches!(other.event(), Err(ClockError::TooManyLeaves { .. })));
     assert_eq!(other, before);
 }
 
-/// A stamp without events, that owns every other one of so many leaves in one half of the line.
+/// A stamp without events that divides one half of the interval into `leaves` leaves, and owns
+/// every other one.
 fn scattered(leaves: usize, is_left: bool) -> Stamp {
     fn alternate(leaves: usize, owned: &mut bool, bits: &mut Vec<bool>) {
         if leaves == 1 {
@@ -141,6 +148,7 @@ fn scattered(leaves: usize, is_left: bool) -> Stamp {
             alternate(leaves - leaves / 2, owned, bits);
         }
     }
+
     let (empty, mut bits) = ([false, false], vec![true]);
     if !is_left {
         bits.extend(empty);
@@ -149,13 +157,14 @@ fn scattered(leaves: usize, is_left: bool) -> Stamp {
     if is_left {
         bits.extend(empty);
     }
+
     let mut bytes = pack(&bits);
     bytes.extend([0, 0, 0]);
     Stamp::from_bytes(&bytes).unwrap()
 }
 
 #[test]
-fn identities_that_would_have_too_many_leaves_are_not_joined_and_nothing_changes() {
+fn join_enforces_identity_leaf_limit() {
     let half = LEAVES_MAX / 2;
     let mut left = scattered(half, true);
     left.join(scattered(half, false)).unwrap();
@@ -167,39 +176,42 @@ fn identities_that_would_have_too_many_leaves_are_not_joined_and_nothing_changes
     let error = ClockError::TooManyLeaves { leaves: LEAVES_MAX + 1, leaves_max: LEAVES_MAX };
     assert_eq!(left.joined_id_leaves(&right), Err(error.clone()));
     assert_eq!(left.sync(&mut right), Err(error.clone()));
-    let refused = left.join(right.clone()).unwrap_err();
-    assert_eq!((refused.error, &*refused.value), (error, &right));
+    let rejection = left.join(right.clone()).unwrap_err();
+    assert_eq!((rejection.error, &*rejection.value), (error, &right));
     assert_eq!((left, right), before);
 }
 
 #[test]
-fn a_message_after_which_nothing_more_could_be_counted_is_refused() {
+fn receive_guarantees_next_event_succeeds() {
     let mut owner = Stamp::seed();
     let _other = owner.fork().unwrap();
     owner.event().unwrap();
     let before = owner.clone();
-    // The other half at the greatest count: the receipt would raise the owner to it.
-    let greatest = Events::from_bytes(&bytes(&[1, 0, 0], &[0, 0, u64::MAX])).unwrap();
-    assert_eq!(owner.receive(&greatest), Err(ClockError::CounterExhausted));
+
+    // The sibling's count is `u64::MAX`, and the receive would raise the owned leaf to it.
+    let at_max = Events::from_bytes(&bytes(&[1, 0, 0], &[0, 0, u64::MAX])).unwrap();
+    assert_eq!(owner.receive(&at_max), Err(ClockError::CounterExhausted));
     assert_eq!(owner, before);
-    let great = Events::from_bytes(&bytes(&[1, 0, 0], &[0, 0, u64::MAX - 1])).unwrap();
-    owner.receive(&great).unwrap();
+
+    let below_max = Events::from_bytes(&bytes(&[1, 0, 0], &[0, 0, u64::MAX - 1])).unwrap();
+    owner.receive(&below_max).unwrap();
     owner.event().unwrap();
     assert_eq!(owner.event(), Err(ClockError::CounterExhausted));
-    // A count that is the greatest where the owner is not raised to it does no harm.
+
+    // A count of `u64::MAX` is harmless if the owned leaf is not raised to it.
     let mut apart = before.clone();
     let harmless = Events::from_bytes(&bytes(&[1, 0, 1, 0, 0], &[0, 0, 0, u64::MAX])).unwrap();
     apart.receive(&harmless).unwrap();
     assert_eq!(apart.event(), Ok(()));
 
-    // Leaves never come to an end so: the receipt leaves one that is owned, where the next counts.
-    let most = Events::from_bytes(&full_tree(LEAVES_MAX)).unwrap();
+    // The next event never hits the leaf limit, because a receive leaves a fully owned leaf.
+    let largest = Events::from_bytes(&full_tree(LEAVES_MAX)).unwrap();
     for forks in 0..18 {
         let mut deep = Stamp::seed();
         for _ in 0..forks {
             let _ = deep.fork().unwrap();
         }
-        let received = deep.receive(&most);
+        let received = deep.receive(&largest);
         assert_eq!(received.is_ok(), forks <= 16, "{forks}: {received:?}");
         assert_eq!(deep.event(), Ok(()), "{forks}");
         assert_eq!(deep.event(), Ok(()), "{forks}");
@@ -207,7 +219,7 @@ fn a_message_after_which_nothing_more_could_be_counted_is_refused() {
 }
 
 #[test]
-fn no_bytes_lead_to_a_panic_and_what_is_read_is_what_was_written() {
+fn decoding_corrupt_bytes_is_canonical() {
     let valid = {
         let mut stamp = Stamp::seed();
         let mut others: Vec<Stamp> = (0..6).map(|_| stamp.fork().unwrap()).collect();
@@ -216,6 +228,7 @@ fn no_bytes_lead_to_a_panic_and_what_is_read_is_what_was_written() {
         }
         stamp.to_bytes()
     };
+
     for seed in 0..3_000 {
         let g = &mut Gen::from_size_and_seed(40, seed);
         let mut bytes = match seed % 3 {
@@ -228,6 +241,7 @@ fn no_bytes_lead_to_a_panic_and_what_is_read_is_what_was_written() {
         } else if seed % 3 == 2 {
             bytes.truncate(usize::arbitrary(g) % bytes.len());
         }
+
         if let Ok(mut stamp) = Stamp::from_bytes(&bytes) {
             assert_eq!(stamp.to_bytes(), bytes, "seed {seed}");
             let _ = stamp.event();
@@ -249,7 +263,7 @@ mod serde_form {
     }
 
     #[test]
-    fn it_is_the_leaves_with_their_depths() {
+    fn serializes_leaves_with_depths() {
         let mut stamp = Stamp::seed();
         let _other = stamp.fork().unwrap();
         stamp.event().unwrap();
@@ -259,7 +273,7 @@ mod serde_form {
     }
 
     #[test]
-    fn what_is_not_canonical_or_not_complete_is_refused() {
+    fn non_canonical_or_incomplete_tree_is_rejected() {
         let owned = "[[0,true]]";
         assert!(parse(owned, "[[1,1],[1,0]]").is_ok());
         for (id, events) in [
@@ -279,14 +293,14 @@ mod serde_form {
     }
 
     #[test]
-    fn too_many_leaves_are_refused_at_the_first_too_many() {
-        // Every leaf is alike, so the tree is deep enough to go on forever only by its leaves.
+    fn deserialize_enforces_leaf_limit() {
+        // All leaves are at depth 17, so the tree is valid apart from its number of leaves.
         let endless = (0..).map(|leaf: u64| (17_u16, leaf % 2));
         let input = serde::de::value::SeqDeserializer::<_, serde::de::value::Error>::new(
             endless.take(LEAVES_MAX * 2).map(|(depth, value)| Pair(depth, value)),
         );
-        let refused = <Events as serde::Deserialize>::deserialize(input).unwrap_err();
-        assert!(refused.to_string().contains("item count exceeds"), "{refused}");
+        let rejection = <Events as serde::Deserialize>::deserialize(input).unwrap_err();
+        assert!(rejection.to_string().contains("item count exceeds"), "{rejection}");
     }
 
     struct Pair(u16, u64);

@@ -15,7 +15,7 @@ fn below(g: &mut Gen, bound: usize) -> usize {
     usize::arbitrary(g) % bound
 }
 
-/// The definition: the set of the events that are known.
+/// The reference model: a causal history as a set of event IDs.
 type History = BTreeSet<u32>;
 
 fn inclusion(a: &History, b: &History) -> Causality {
@@ -27,7 +27,7 @@ fn inclusion(a: &History, b: &History) -> Causality {
     }
 }
 
-/// A system whose actors come and go, with every clock beside its history.
+/// A system with changing membership, in which each clock is paired with its causal history.
 struct System {
     actors: Vec<(Stamp, History)>,
     messages: Vec<(Events, History)>,
@@ -43,7 +43,7 @@ impl System {
         }
     }
 
-    fn count(&mut self, actor: usize) {
+    fn record_event(&mut self, actor: usize) {
         self.events += 1;
         self.actors[actor].1.insert(self.events);
     }
@@ -51,6 +51,7 @@ impl System {
     fn step(&mut self, g: &mut Gen) {
         let actor = below(g, self.actors.len());
         let other = below(g, self.actors.len());
+
         match below(g, 10) {
             0 | 1 if self.actors.len() < 8 => {
                 let forked = self.actors[actor].0.fork().unwrap();
@@ -59,9 +60,9 @@ impl System {
             }
             2 if actor != other => {
                 let (left, history) = self.actors.swap_remove(actor.max(other));
-                let heir = &mut self.actors[actor.min(other)];
-                heir.0.join(left).unwrap();
-                heir.1.extend(history);
+                let target = &mut self.actors[actor.min(other)];
+                target.0.join(left).unwrap();
+                target.1.extend(history);
             }
             3 if actor != other => {
                 let (front, back) = self.actors.split_at_mut(actor.max(other));
@@ -72,12 +73,12 @@ impl System {
             }
             4 | 5 => {
                 let sent = self.actors[actor].0.send().unwrap();
-                self.count(actor);
+                self.record_event(actor);
                 let history = self.actors[actor].1.clone();
                 self.messages.push((sent, history));
             }
             6 | 7 => {
-                // Late, repeated and reordered messages alike.
+                // Picking any earlier message covers delay, duplication and reordering.
                 let (message, history) = &self.messages[below(g, self.messages.len())];
                 let is_merge = bool::arbitrary(g);
                 let (stamp, known) = &mut self.actors[actor];
@@ -87,12 +88,12 @@ impl System {
                     assert_eq!(stamp.merge(message), Ok(is_new));
                 } else {
                     stamp.receive(message).unwrap();
-                    self.count(actor);
+                    self.record_event(actor);
                 }
             }
             _ => {
                 self.actors[actor].0.event().unwrap();
-                self.count(actor);
+                self.record_event(actor);
             }
         }
     }
@@ -116,7 +117,7 @@ impl System {
 }
 
 #[test]
-fn stamps_order_events_exactly_as_their_causal_histories() {
+fn order_matches_causal_history() {
     for seed in 0..60 {
         let g = &mut Gen::from_size_and_seed(64, seed);
         let mut system = System::new();
@@ -130,13 +131,13 @@ fn stamps_order_events_exactly_as_their_causal_histories() {
 }
 
 #[test]
-fn every_stamp_stays_in_its_canonical_form_and_ids_stay_disjoint() {
+fn stamps_stay_canonical_and_disjoint() {
     for seed in 0..60 {
         let g = &mut Gen::from_size_and_seed(64, seed);
         let mut system = System::new();
         for _ in 0..80 {
             system.step(g);
-            // Decoding rejects whatever is not canonical.
+            // A round trip proves that the form is canonical, because decoding rejects any other.
             for (stamp, _) in &system.actors {
                 assert_eq!(Stamp::from_bytes(&stamp.to_bytes()).as_ref(), Ok(stamp));
             }
@@ -144,19 +145,20 @@ fn every_stamp_stays_in_its_canonical_form_and_ids_stay_disjoint() {
                 assert_eq!(Events::from_bytes(&events.to_bytes()).as_ref(), Ok(events));
             }
         }
-        // All that was forked can be joined, and then nothing is missing.
-        let (mut heir, _) = system.actors.pop().unwrap();
+
+        // Joining all stamps must restore the whole interval.
+        let (mut target, _) = system.actors.pop().unwrap();
         for (stamp, _) in system.actors {
-            heir.join(stamp).unwrap();
+            target.join(stamp).unwrap();
         }
-        heir.event().unwrap();
-        assert_eq!(heir.id_leaves(), 1, "seed {seed}");
-        assert_eq!(heir.peek().leaves(), 1, "seed {seed}");
+        target.event().unwrap();
+        assert_eq!(target.id_leaves(), 1, "seed {seed}");
+        assert_eq!(target.peek().leaves(), 1, "seed {seed}");
     }
 }
 
 #[test]
-fn long_runs_of_every_operation_give_what_the_paper_defines() {
+fn random_operations_match_reference() {
     for seed in 0..100 {
         let g = &mut Gen::from_size_and_seed(64, seed);
         let mut actors = vec![(Stamp::seed(), PaperId::One, PaperEvents::Leaf(0))];
@@ -174,17 +176,17 @@ fn long_runs_of_every_operation_give_what_the_paper_defines() {
                 }
                 1 if at != other && step % 3 == 0 => {
                     let (stamp, id, events) = actors.swap_remove(at.max(other));
-                    let heir = &mut actors[at.min(other)];
-                    heir.0.join(stamp).unwrap();
-                    heir.1 = heir.1.sum(&id);
-                    heir.2 = heir.2.join(&events);
+                    let target = &mut actors[at.min(other)];
+                    target.0.join(stamp).unwrap();
+                    target.1 = target.1.sum(&id);
+                    target.2 = target.2.join(&events);
                 }
                 2 if at != other => {
                     let message = actors[other].0.peek().clone();
                     let events = actors[other].2.clone();
-                    let heir = &mut actors[at];
-                    heir.0.merge(&message).unwrap();
-                    heir.2 = heir.2.join(&events);
+                    let target = &mut actors[at];
+                    target.0.merge(&message).unwrap();
+                    target.2 = target.2.join(&events);
                 }
                 _ => {
                     let (stamp, id, events) = &mut actors[at];
@@ -192,6 +194,7 @@ fn long_runs_of_every_operation_give_what_the_paper_defines() {
                     *events = events.event(id);
                 }
             }
+
             for (stamp, id, events) in &actors {
                 let expected = format!("{id}: {events}");
                 assert_eq!(stamp.to_string(), expected, "seed {seed}, step {step}");
@@ -203,17 +206,20 @@ fn long_runs_of_every_operation_give_what_the_paper_defines() {
 }
 
 #[test]
-fn every_small_pair_of_id_and_events_is_split_and_inflated_as_the_paper_defines() {
+fn event_and_fork_match_reference_exhaustively() {
     let ids = paper::ids(3);
     let events = paper::events(2, 2);
     assert_eq!((ids.len(), events.len()), (255, 81));
+
     for id in &ids {
         for known in &events {
             let mut stamp = paper::stamp(id, known);
             assert_eq!(stamp.to_string(), format!("{id}: {known}"));
+
             stamp.event().unwrap();
             let expected = known.event(id);
             assert_eq!(stamp.to_string(), format!("{id}: {expected}"), "{known}");
+
             let forked = stamp.fork().unwrap();
             let (kept, given) = id.split();
             assert_eq!(stamp.to_string(), format!("{kept}: {expected}"));
@@ -223,7 +229,7 @@ fn every_small_pair_of_id_and_events_is_split_and_inflated_as_the_paper_defines(
 }
 
 #[test]
-fn every_small_pair_of_ids_is_summed_as_the_paper_defines_or_refused() {
+fn identity_join_matches_reference_exhaustively() {
     let ids = paper::ids(2);
     let none = PaperEvents::Leaf(0);
     for a in &ids {
@@ -235,10 +241,10 @@ fn every_small_pair_of_ids_is_summed_as_the_paper_defines_or_refused() {
                     assert!(a.is_disjoint(b));
                     assert_eq!(stamp.to_string(), format!("{}: 0", a.sum(b)));
                 }
-                Err(refused) => {
+                Err(rejection) => {
                     assert!(!a.is_disjoint(b));
-                    assert_eq!(refused.error, ClockError::OverlappingIds);
-                    assert_eq!((stamp, *refused.value), (before, other));
+                    assert_eq!(rejection.error, ClockError::OverlappingIds);
+                    assert_eq!((stamp, *rejection.value), (before, other));
                 }
             }
         }
@@ -246,7 +252,7 @@ fn every_small_pair_of_ids_is_summed_as_the_paper_defines_or_refused() {
 }
 
 #[test]
-fn every_small_pair_of_events_is_joined_and_compared_as_the_paper_defines() {
+fn merge_and_compare_match_reference_exhaustively() {
     let all = paper::events(2, 2);
     let decoded: Vec<Events> = all.iter().map(paper::decoded).collect();
     for (a, x) in all.iter().zip(&decoded) {
@@ -258,10 +264,12 @@ fn every_small_pair_of_events_is_joined_and_compared_as_the_paper_defines() {
                 (false, false) => Causality::Concurrent,
             };
             assert_eq!(x.compare(y), expected, "{a}, {b}");
+
             let mut joined = x.clone();
             let has_changed = joined.merge(y).unwrap();
             assert_eq!(joined.to_string(), a.join(b).to_string(), "{a}, {b}");
             assert_eq!(has_changed, joined != *x, "{a}, {b}");
+
             let mut out = Events::none();
             out.join_into(x, y).unwrap();
             assert_eq!(out, joined);
@@ -270,13 +278,14 @@ fn every_small_pair_of_events_is_joined_and_compared_as_the_paper_defines() {
 }
 
 #[test]
-fn merge_is_a_join_and_the_order_is_that_of_the_semilattice() {
+fn merge_obeys_semilattice_laws() {
     let all: Vec<Events> = paper::events(2, 1).iter().map(paper::decoded).collect();
     let join = |a: &Events, b: &Events| {
         let mut joined = a.clone();
         joined.merge(b).unwrap();
         joined
     };
+
     for a in &all {
         assert_eq!(join(a, a), *a);
         assert_eq!(join(a, &Events::none()), *a);
@@ -294,28 +303,32 @@ fn merge_is_a_join_and_the_order_is_that_of_the_semilattice() {
     }
 }
 
-// Almeida, Baquero and Fonte 2008: three processes, from the seed to one leaf again.
+// The three-process example of Almeida, Baquero and Fonte (2008).
 #[test]
-fn the_papers_worked_example() {
+fn worked_example_matches_paper() {
     let text = |stamp: &Stamp| stamp.to_string();
     let mut a = Stamp::seed();
     let mut b = a.fork().unwrap();
     assert_eq!((text(&a), text(&b)), ("(1, 0): 0".into(), "(0, 1): 0".into()));
+
     a.event().unwrap();
     assert_eq!(text(&a), "(1, 0): (1, 0)");
     b.event().unwrap();
     b.event().unwrap();
     assert_eq!(text(&b), "(0, 1): (0, 2)");
+
     let c = a.fork().unwrap();
     assert_eq!(text(&a), "((1, 0), 0): (1, 0)");
     assert_eq!(text(&c), "((0, 1), 0): (1, 0)");
     a.event().unwrap();
     assert_eq!(text(&a), "((1, 0), 0): ((2, 1), 0)");
+
     b.join(c).unwrap();
     assert_eq!(text(&b), "((0, 1), 1): (1, 2)");
     let d = b.fork().unwrap();
     assert_eq!(text(&b), "((0, 1), 0): (1, 2)");
     assert_eq!(text(&d), "(0, 1): (1, 2)");
+
     a.join(b).unwrap();
     assert_eq!(text(&a), "(1, 0): ((2, 1), 2)");
     a.event().unwrap();
@@ -323,67 +336,73 @@ fn the_papers_worked_example() {
 }
 
 #[test]
-fn a_clone_has_the_same_identity_and_cannot_be_joined() {
+fn joining_a_clone_is_rejected() {
     let mut stamp = Stamp::seed();
     let _other = stamp.fork().unwrap();
     let mut copy = stamp.clone();
     copy.event().unwrap();
     let before = stamp.clone();
-    let refused = stamp.join(copy.clone()).unwrap_err();
-    assert_eq!(refused.error, ClockError::OverlappingIds);
-    assert_eq!((&stamp, &*refused.value), (&before, &copy));
+    let rejection = stamp.join(copy.clone()).unwrap_err();
+    assert_eq!(rejection.error, ClockError::OverlappingIds);
+    assert_eq!((&stamp, &*rejection.value), (&before, &copy));
+
     let (first, second) = (stamp.clone(), copy.clone());
     assert_eq!(stamp.sync(&mut copy), Err(ClockError::OverlappingIds));
     assert_eq!((stamp, copy), (first, second));
 }
 
 #[test]
-fn forks_reach_the_greatest_depth_and_no_further() {
+fn fork_enforces_depth_limit() {
     let mut stamp = Stamp::seed();
     let mut children = Vec::new();
     for _ in 0..DEPTH_MAX {
         children.push(stamp.fork().unwrap());
     }
     assert_eq!(stamp.id_depth(), DEPTH_MAX);
+
     let before = stamp.clone();
-    let refused = ClockError::TooDeep { depth_max: DEPTH_MAX };
-    assert_eq!(stamp.fork(), Err(refused.clone()));
+    let rejection = ClockError::TooDeep { depth_max: DEPTH_MAX };
+    assert_eq!(stamp.fork(), Err(rejection.clone()));
     assert_eq!(stamp, before);
-    // It works on at that depth.
+
+    // The other operations still work at the maximum depth.
     let message = stamp.send().unwrap();
     assert_eq!(message.depth(), DEPTH_MAX);
     let mut deep = children.pop().unwrap();
-    assert_eq!(deep.fork(), Err(refused));
+    assert_eq!(deep.fork(), Err(rejection));
     deep.receive(&message).unwrap();
     assert!(message < *deep.peek());
     assert_eq!(Stamp::from_bytes(&deep.to_bytes()), Ok(deep.clone()));
-    // A join makes room again.
+
+    // A join reduces the depth, so forking works again.
     stamp.join(deep).unwrap();
     assert!(stamp.fork().is_ok());
 }
 
 #[test]
-fn a_count_reaches_the_greatest_number_and_no_further() {
+fn counter_overflow_is_an_error() {
     let full = paper::decoded(&PaperEvents::Leaf(u64::MAX));
     let mut stamp = Stamp::seed();
     let mut other = stamp.fork().unwrap();
     stamp.merge(&paper::decoded(&PaperEvents::Leaf(u64::MAX - 1))).unwrap();
     let last = stamp.send().unwrap();
+
     let before = stamp.clone();
     assert_eq!(stamp.event(), Err(ClockError::CounterExhausted));
     assert_eq!(stamp.send(), Err(ClockError::CounterExhausted));
     assert_eq!(stamp.receive(&last), Err(ClockError::CounterExhausted));
     assert_eq!(stamp, before);
+
     let before = other.clone();
     assert_eq!(other.receive(&full), Err(ClockError::CounterExhausted));
-    assert_eq!(other, before, "a refused receipt has learned nothing");
+    assert_eq!(other, before, "a rejected receive merges nothing");
     assert_eq!(other.merge(&full), Ok(true));
 }
 
-// treeclocks 0.5.1: a tree that lies wholly below a single leaf is neither less than it, nor is the
-// leaf greater: `(0, 1, 0)` and `2` count as concurrent, so an update looks like a conflict.
+// treeclocks 0.5.1: a tree whose counts are all below that of a single leaf, such as `(0, 1, 0)`
+// and `2`, compared as concurrent with it, so an update looked like a conflict.
 #[test]
-fn a_tree_below_a_single_leaf_happened_before_it() {
+fn tree_is_before_greater_single_leaf() {
     let mut a = Stamp::seed();
     let b = a.fork().unwrap();
     let early = a.send().unwrap();
@@ -396,9 +415,9 @@ fn a_tree_below_a_single_leaf_happened_before_it() {
     assert_eq!(late.compare(&early), Causality::After);
 }
 
-// treeclocks 0.5.1: joining two that own the same part gives the greater part, without a word.
+// treeclocks 0.5.1: joining overlapping identities silently returned the larger one.
 #[test]
-fn overlapping_parts_of_different_size_are_refused_too() {
+fn join_rejects_nested_identities() {
     let mut whole = Stamp::seed();
     let mut half = whole.clone();
     let _other = half.fork().unwrap();
@@ -406,19 +425,22 @@ fn overlapping_parts_of_different_size_are_refused_too() {
     assert_eq!(half.join(whole).unwrap_err().error, ClockError::OverlappingIds);
 }
 
-// treeclocks 0.5.1: who knows `2` and learns its own past `(0, 1, 0)` then knows `(2, 1, 0)`, an
-// event that never happened. No join with a leaf collapses a tree, so under churn trees only grow.
+// treeclocks 0.5.1: merging `2` with its own past `(0, 1, 0)` gave `(2, 1, 0)`, which contains an
+// event that never happened. Joins with a leaf never collapsed a tree, so trees only grew under
+// churn.
 #[test]
-fn to_learn_the_own_past_changes_nothing() {
+fn merging_own_past_changes_nothing() {
     let mut a = Stamp::seed();
     let b = a.fork().unwrap();
     let past = a.send().unwrap();
     a.join(b).unwrap();
     a.event().unwrap();
     a.event().unwrap();
+
     let before = a.clone();
     assert_eq!(a.merge(&past), Ok(false));
     assert_eq!(a, before);
+
     let mut joined = Events::none();
     joined.join_into(&past, before.peek()).unwrap();
     assert_eq!(joined, *before.peek());

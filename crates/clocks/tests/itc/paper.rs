@@ -1,5 +1,5 @@
-//! A reference implementation that follows sections 5.2 and 5.3 of the paper: recursive trees with
-//! relative counts.
+//! A reference implementation of interval tree clocks, as recursive trees with relative counts. It
+//! follows sections 5.2 and 5.3 of Almeida, Baquero and Fonte (2008).
 
 use std::fmt;
 
@@ -233,14 +233,14 @@ impl fmt::Display for PaperId {
     }
 }
 
-/// With whole counts at the leaves, as this crate writes them.
+/// Prints absolute counts at the leaves, in the format of `Events`.
 impl fmt::Display for PaperEvents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write(f, 0)
     }
 }
 
-/// Every id up to a depth, but for the anonymous one.
+/// All non-empty identities up to `depth`.
 pub(crate) fn ids(depth: usize) -> Vec<PaperId> {
     let mut all = vec![PaperId::Zero, PaperId::One];
     for _ in 0..depth {
@@ -277,11 +277,11 @@ pub(crate) fn events(depth: usize, count_max: u64) -> Vec<PaperEvents> {
     all
 }
 
-/// The compact form, written independently of the crate.
+/// Packs bits into bytes, least significant first, independently of the crate's encoder.
 pub(crate) fn pack(bits: &[bool]) -> Vec<u8> {
     let byte = |bits: &[bool]| {
-        let weighed = bits.iter().enumerate().map(|(i, &bit)| u8::from(bit) << i);
-        weighed.sum()
+        let shifted = bits.iter().enumerate().map(|(i, &bit)| u8::from(bit) << i);
+        shifted.sum()
     };
     bits.chunks(8).map(byte).collect()
 }

@@ -1,5 +1,5 @@
-//! Bloom clocks against vector clocks over random executions: "concurrent" is never wrong, and
-//! "before" is wrong as often as predicted.
+//! Tests Bloom clocks against vector clocks in random executions: "concurrent" is always correct,
+//! and the false-positive rate of "before" matches the prediction.
 
 use clocks::wire::Wire;
 use clocks::{BloomClock, BloomOrder, Causality, ClockError, Defect, Dot, VectorClock};
@@ -12,27 +12,28 @@ struct Stamp {
     bloom: BloomClock,
 }
 
-/// The timestamps of all events; the actor in a slot goes by the number `names` and its slot.
+/// The timestamps of all events. An actor's ID is `first_id` plus its slot.
 struct Execution {
-    names: u64,
+    first_id: u64,
     stamps: Vec<Stamp>,
 }
 
-/// All events of a random execution: each actor's event is local, or receives the latest state of
-/// another actor that it may hear.
-fn execution(g: &mut Gen, events: usize, shape: (usize, u8), hears: &[&[usize]]) -> Execution {
+/// Runs a random execution. Each event is either local, or receives the current clock of one of the
+/// actor's `peers`.
+fn execution(g: &mut Gen, events: usize, shape: (usize, u8), peers: &[&[usize]]) -> Execution {
     let bloom = BloomClock::new(shape.0, shape.1).unwrap();
-    let exact = VectorClock::new(hears.len()).unwrap();
-    // Other names in each execution, so that the hits differ too.
-    let names = u64::arbitrary(g) >> 8;
-    let mut states = vec![Stamp { exact, bloom }; hears.len()];
+    let exact = VectorClock::new(peers.len()).unwrap();
+    // Vary the actor IDs between executions, so that the hashes vary too.
+    let first_id = u64::arbitrary(g) >> 8;
+    let mut states = vec![Stamp { exact, bloom }; peers.len()];
     let mut stamps = Vec::new();
+
     for _ in 0..events {
-        let slot = usize::arbitrary(g) % hears.len();
-        let heard = g.choose(hears[slot]).filter(|_| u8::arbitrary(g) % 2 == 0);
+        let slot = usize::arbitrary(g) % peers.len();
+        let peer = g.choose(peers[slot]).filter(|_| u8::arbitrary(g) % 2 == 0);
         let counter = states[slot].exact.get(slot) + 1;
-        let next = Dot::new(names + slot as u64, counter).unwrap();
-        match heard.map(|&sender| states[sender].clone()) {
+        let next = Dot::new(first_id + slot as u64, counter).unwrap();
+        match peer.map(|&sender| states[sender].clone()) {
             Some(message) => {
                 states[slot].exact.receive(slot, &message.exact).unwrap();
                 states[slot].bloom.receive(&next, &message.bloom).unwrap();
@@ -44,17 +45,18 @@ fn execution(g: &mut Gen, events: usize, shape: (usize, u8), hears: &[&[usize]])
         }
         stamps.push(states[slot].clone());
     }
-    Execution { names, stamps }
+    Execution { first_id, stamps }
 }
 
-const ALL: [&[usize]; 6] = [&[0, 1, 2, 3, 4, 5]; 6];
+const FULL_MESH: [&[usize]; 6] = [&[0, 1, 2, 3, 4, 5]; 6];
 
 #[test]
-fn ordered_events_are_never_called_concurrent() {
+fn ordered_events_never_compare_as_concurrent() {
     for seed in 0..20 {
         let g = &mut Gen::from_size_and_seed(10, seed);
         let Execution { stamps, .. } =
-            execution(g, 60, (1 + seed as usize, 1 + seed as u8 % 4), &ALL);
+            execution(g, 60, (1 + seed as usize, 1 + seed as u8 % 4), &FULL_MESH);
+
         for a in &stamps {
             for b in &stamps {
                 let bloom = a.bloom.compare(&b.bloom).unwrap();
@@ -73,24 +75,26 @@ fn ordered_events_are_never_called_concurrent() {
 }
 
 #[test]
-fn an_event_of_the_past_is_never_denied() {
+fn may_contain_has_no_false_negatives() {
     for seed in 0..20 {
         let g = &mut Gen::from_size_and_seed(10, seed);
-        let Execution { names, stamps } = execution(g, 60, (20, 3), &ALL);
+        let Execution { first_id, stamps } = execution(g, 60, (20, 3), &FULL_MESH);
         for stamp in stamps {
             for (slot, counter) in stamp.exact.iter().filter(|&(_, counter)| counter > 0) {
-                assert!(stamp.bloom.may_contain(&Dot::new(names + slot as u64, counter).unwrap()));
+                assert!(
+                    stamp.bloom.may_contain(&Dot::new(first_id + slot as u64, counter).unwrap())
+                );
             }
         }
     }
 }
 
-/// The shares of concurrent pairs that look ordered, as measured and as predicted.
-fn false_positives(shape: (usize, u8), events: usize, hears: &[&[usize]]) -> (f64, f64) {
+/// The measured and predicted fractions of concurrent pairs that appear ordered.
+fn false_positives(shape: (usize, u8), events: usize, peers: &[&[usize]]) -> (f64, f64) {
     let (mut pairs, mut measured, mut predicted) = (0.0, 0.0, 0.0);
     for seed in 0..100 {
         let g = &mut Gen::from_size_and_seed(10, seed);
-        let Execution { stamps, .. } = execution(g, events, shape, hears);
+        let Execution { stamps, .. } = execution(g, events, shape, peers);
         for (index, a) in stamps.iter().enumerate().step_by(3) {
             for b in stamps.iter().skip(index).step_by(2) {
                 if a.exact.compare(&b.exact) != Ok(Causality::Concurrent) {
@@ -105,6 +109,7 @@ fn false_positives(shape: (usize, u8), events: usize, hears: &[&[usize]]) -> (f6
             }
         }
     }
+
     println!(
         "m = {}, k = {}, {events} events: measured {:.6}, predicted {:.6} of {pairs} pairs",
         shape.0,
@@ -115,21 +120,22 @@ fn false_positives(shape: (usize, u8), events: usize, hears: &[&[usize]]) -> (f6
     (measured / pairs, predicted / pairs)
 }
 
-/// The formula's own supposition: independent hits, none lost to a merge.
+/// This matches the formula's assumptions: hits are independent, and no merge hides any.
 #[test]
-fn events_of_strangers_look_ordered_as_often_as_predicted() {
-    let alone: [&[usize]; 6] = [&[0], &[1], &[2], &[3], &[4], &[5]];
+fn isolated_actors_match_predicted_error_rate() {
+    let isolated: [&[usize]; 6] = [&[0], &[1], &[2], &[3], &[4], &[5]];
     for shape in [(8, 1), (16, 2), (32, 2)] {
-        let (measured, predicted) = false_positives(shape, 60, &alone);
+        let (measured, predicted) = false_positives(shape, 60, &isolated);
         assert!(measured > 0.01, "{shape:?}: too rare to measure");
         let ratio = measured / predicted;
         assert!((0.9..1.1).contains(&ratio), "{shape:?}: {ratio}");
     }
 }
 
-/// A merge keeps the greater counter, not the sum, so groups that talk within are a little off.
+/// A merge takes the maximum instead of the sum, so messages within a group cause a small
+/// deviation.
 #[test]
-fn events_of_unrelated_groups_look_ordered_about_as_often_as_predicted() {
+fn isolated_groups_approximate_predicted_error_rate() {
     let groups: [&[usize]; 6] =
         [&[0, 1, 2], &[0, 1, 2], &[0, 1, 2], &[3, 4, 5], &[3, 4, 5], &[3, 4, 5]];
     for shape in [(8, 1), (16, 2), (32, 2), (64, 3)] {
@@ -139,22 +145,22 @@ fn events_of_unrelated_groups_look_ordered_about_as_often_as_predicted() {
     }
 }
 
-/// A shared past makes concurrent clocks alike: there the formula promises too much, and more so
-/// the longer the past. More counters help all the same.
+/// A shared past makes concurrent clocks similar, so the formula underestimates the error rate,
+/// increasingly as that past grows. More counters still reduce the rate.
 #[test]
-fn related_events_look_ordered_more_often_than_predicted() {
+fn shared_past_exceeds_predicted_error_rate() {
     for events in [60, 240] {
-        let mut smaller = 1.0;
+        let mut previous_rate = 1.0;
         for shape in [(16, 2), (64, 3), (256, 4)] {
-            let (measured, predicted) = false_positives(shape, events, &ALL);
+            let (measured, predicted) = false_positives(shape, events, &FULL_MESH);
             assert!(predicted < measured, "{shape:?}: {measured}");
-            assert!(measured < smaller / 2.0, "{shape:?}: {measured}");
-            smaller = measured;
+            assert!(measured < previous_rate / 2.0, "{shape:?}: {measured}");
+            previous_rate = measured;
         }
     }
 }
 
-fn full(counters: Vec<u64>) -> BloomClock {
+fn with_counters(counters: Vec<u64>) -> BloomClock {
     let mut bytes = vec![1];
     clocks::wire::write_count(counters.len(), &mut bytes);
     for counter in counters {
@@ -164,18 +170,18 @@ fn full(counters: Vec<u64>) -> BloomClock {
 }
 
 #[test]
-fn an_event_without_room_in_a_counter_is_refused_and_changes_nothing() {
+fn counter_overflow_leaves_clock_unchanged() {
     let event = Dot::new(1_u64, 1).unwrap();
-    let mut clock = full(vec![u64::MAX]);
+    let mut clock = with_counters(vec![u64::MAX]);
     assert_eq!(clock.tick(&event), Err(ClockError::CounterExhausted));
     assert_eq!(clock.as_slice(), [u64::MAX]);
 
     let mut fresh = BloomClock::new(1, 1).unwrap();
     let hostile = clock;
     assert_eq!(fresh.receive(&event, &hostile), Err(ClockError::CounterExhausted));
-    assert_eq!(fresh.as_slice(), [0], "a refused receive has merged nothing");
+    assert_eq!(fresh.as_slice(), [0], "a rejected receive merges nothing");
 
-    // Both hits of an event fall on the only counter, which has room for one.
+    // Both hashes hit the only counter, which can be incremented only once.
     let mut bytes = vec![2, 1];
     clocks::wire::write_u64(u64::MAX - 1, &mut bytes);
     let mut twice = BloomClock::from_bytes(&bytes).unwrap();
@@ -184,7 +190,7 @@ fn an_event_without_room_in_a_counter_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn clocks_of_different_shapes_never_meet() {
+fn mismatched_shapes_are_rejected() {
     let event = Dot::new(1_u64, 1).unwrap();
     let mut clock = BloomClock::new(8, 2).unwrap();
     for other in [BloomClock::new(9, 2).unwrap(), BloomClock::new(8, 3).unwrap()] {
@@ -200,21 +206,21 @@ fn clocks_of_different_shapes_never_meet() {
 }
 
 #[test]
-fn impossible_shapes_are_refused() {
+fn invalid_shapes_are_rejected() {
     let (counters_max, hashes_max) = (BloomClock::COUNTERS_MAX, BloomClock::HASHES_MAX);
     assert!(BloomClock::new(counters_max, hashes_max).is_ok());
     for (counters, hashes) in [(0, 1), (counters_max + 1, 1), (8, 0), (8, hashes_max + 1)] {
-        let refused = ClockError::BloomShape { counters, hashes };
-        assert_eq!(BloomClock::new(counters, hashes), Err(refused));
+        let rejected = ClockError::BloomShape { counters, hashes };
+        assert_eq!(BloomClock::new(counters, hashes), Err(rejected));
     }
 }
 
 #[test]
-fn every_answer_about_hostile_counters_is_a_probability() {
+fn extreme_counters_yield_valid_probability() {
     let edges = [0, 1, 65_536, 65_537, u64::MAX];
     for a in edges {
         for b in edges {
-            let (early, late) = (full(vec![a, b, a]), full(vec![b, a, a]));
+            let (early, late) = (with_counters(vec![a, b, a]), with_counters(vec![b, a, a]));
             let chance = early.false_positive(&late).unwrap();
             assert!((0.0..=1.0).contains(&chance), "{early:?} {late:?}: {chance}");
         }
@@ -222,15 +228,16 @@ fn every_answer_about_hostile_counters_is_a_probability() {
 }
 
 #[test]
-fn the_encoding_is_returned_as_it_was() {
+fn wire_format_round_trips_and_validates() {
     let g = &mut Gen::from_size_and_seed(10, 1);
-    for stamp in execution(g, 20, (12, 3), &ALL).stamps {
+    for stamp in execution(g, 20, (12, 3), &FULL_MESH).stamps {
         let bytes = stamp.bloom.to_bytes();
         assert_eq!(BloomClock::from_bytes(&bytes), Ok(stamp.bloom.clone()));
         for end in 0..bytes.len() {
             assert!(BloomClock::from_bytes(&bytes[..end]).is_err());
         }
     }
+
     for (bytes, offset, defect) in [
         (&[0, 1, 0][..], 0, Defect::NotAllowed),
         (&[33, 1, 0], 0, Defect::NotAllowed),
@@ -238,13 +245,13 @@ fn the_encoding_is_returned_as_it_was() {
         (&[1, 2, 0], 1, Defect::TooMany),
         (&[1, 1, 0, 0], 3, Defect::Surplus),
     ] {
-        let refused = ClockError::Malformed { offset, defect };
-        assert_eq!(BloomClock::from_bytes(bytes), Err(refused));
+        let rejected = ClockError::Malformed { offset, defect };
+        assert_eq!(BloomClock::from_bytes(bytes), Err(rejected));
     }
 }
 
 #[test]
-fn arbitrary_bytes_never_panic_and_each_clock_has_one_encoding() {
+fn decoding_random_bytes_is_canonical() {
     let g = &mut Gen::from_size_and_seed(10, 3);
     let mut decoded = 0;
     for _ in 0..20_000 {
@@ -260,19 +267,21 @@ fn arbitrary_bytes_never_panic_and_each_clock_has_one_encoding() {
 
 #[cfg(feature = "serde")]
 #[test]
-fn the_serde_form_is_returned_as_it_was_and_checked() {
+fn serde_round_trips_and_validates() {
     let mut clock = BloomClock::new(3, 1).unwrap();
     clock.tick(&Dot::new(7_u64, 1).unwrap()).unwrap();
     let text = serde_json::to_string(&clock).unwrap();
     assert_eq!(serde_json::from_str::<BloomClock>(&text).unwrap(), clock);
-    for refused in [
+
+    for rejected in [
         r#"{"hashes":0,"counters":[1]}"#,
         r#"{"hashes":33,"counters":[1]}"#,
         r#"{"hashes":1,"counters":[]}"#,
         r#"{"hashes":1,"counters":[1],"more":1}"#,
     ] {
-        assert!(serde_json::from_str::<BloomClock>(refused).is_err(), "{refused}");
+        assert!(serde_json::from_str::<BloomClock>(rejected).is_err(), "{rejected}");
     }
+
     let mut many = String::from(r#"{"hashes":1,"counters":[0"#);
     many.push_str(&",0".repeat(BloomClock::COUNTERS_MAX));
     many.push_str("]}");

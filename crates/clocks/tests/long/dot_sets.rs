@@ -1,4 +1,4 @@
-//! Sets of dots and contexts against the definition: a plain set of actors and numbers.
+//! Tests `DotSet` and `DotContext` against a plain set of (actor, counter) pairs.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ const SEEDS: u64 = 3_000;
 
 type Events = BTreeSet<(u8, u64)>;
 
-/// Few actors and numbers, so that runs touch, overlap and leave gaps all the time.
+/// Random events from small ranges, so that runs often adjoin, overlap and leave gaps.
 fn events(g: &mut Gen) -> Events {
     let length = usize::arbitrary(g) % 24;
     (0..length).map(|_| (u8::arbitrary(g) % 3, 1 + u64::arbitrary(g) % 9)).collect()
@@ -23,8 +23,8 @@ fn dot(&(actor, number): &(u8, u64)) -> Dot<u8> {
 
 fn shuffled(events: &Events, g: &mut Gen) -> Vec<(u8, u64)> {
     let mut order: Vec<_> = events.iter().copied().collect();
-    for place in (1..order.len()).rev() {
-        order.swap(place, usize::arbitrary(g) % (place + 1));
+    for index in (1..order.len()).rev() {
+        order.swap(index, usize::arbitrary(g) % (index + 1));
     }
     order
 }
@@ -53,7 +53,7 @@ fn events_of<'a>(spans: impl Iterator<Item = Span<&'a u8>>) -> Events {
     spans.flat_map(numbers).collect()
 }
 
-/// Runs in order, a missing event between any two of an actor: there is one such form only.
+/// Asserts the canonical form: runs are sorted, and those of one actor are separated by gaps.
 fn check_canonical<'a>(spans: impl Iterator<Item = Span<&'a u8>>) {
     let spans: Vec<_> = spans.collect();
     for pair in spans.windows(2) {
@@ -100,10 +100,11 @@ fn for_each_pair(mut check: impl FnMut(&Events, &Events, &mut Gen)) {
 }
 
 #[test]
-fn sets_agree_with_the_definition() {
+fn dot_set_matches_model() {
     for_each_pair(|events_a, events_b, g| {
         let (a, b) = (set(events_a, g), set(events_b, g));
         check_set(&a, events_a);
+
         let union = events_a | events_b;
         let mut merged = a.clone();
         assert_eq!(merged.merge(&b), Ok(!events_b.is_subset(events_a)));
@@ -112,19 +113,23 @@ fn sets_agree_with_the_definition() {
         let mut out = b.clone();
         out.join_into(&a, &b).unwrap();
         assert_eq!(out, merged);
-        let mut met = a.clone();
-        assert_eq!(met.meet(&b), Ok(!events_a.is_subset(events_b)));
-        check_set(&met, &(events_a & events_b));
-        let news = a.diff(&b).unwrap();
-        check_set(&news, &(events_a - events_b));
+
+        let mut intersection = a.clone();
+        assert_eq!(intersection.meet(&b), Ok(!events_a.is_subset(events_b)));
+        check_set(&intersection, &(events_a & events_b));
+
+        let delta = a.diff(&b).unwrap();
+        check_set(&delta, &(events_a - events_b));
         let mut caught_up = b.clone();
-        assert_eq!(caught_up.apply(&news), Ok(!news.is_empty()));
+        assert_eq!(caught_up.apply(&delta), Ok(!delta.is_empty()));
         assert_eq!(caught_up, merged);
+
         assert_eq!(a.compare(&b), order(events_a, events_b));
         assert_eq!(a.happened_before(&b), a < b);
         assert_eq!(a.is_concurrent(&b), a.partial_cmp(&b).is_none());
         assert_eq!(a.partial_cmp(&b), order(events_a, events_b).ordering());
         assert_eq!(a == b, events_a == events_b);
+
         for actor in 0..3 {
             for number in 1..12 {
                 let event = (actor, number);
@@ -135,10 +140,11 @@ fn sets_agree_with_the_definition() {
 }
 
 #[test]
-fn contexts_agree_with_the_definition() {
+fn dot_context_matches_model() {
     for_each_pair(|events_a, events_b, g| {
         let (a, b) = (context(events_a, g), context(events_b, g));
         check_context(&a, events_a);
+
         let union = events_a | events_b;
         let mut merged = a.clone();
         assert_eq!(merged.merge(&b), Ok(!events_b.is_subset(events_a)));
@@ -147,15 +153,18 @@ fn contexts_agree_with_the_definition() {
         let mut out = b.clone();
         out.join_into(&a, &b).unwrap();
         assert_eq!(out, merged);
-        let mut met = a.clone();
-        assert_eq!(met.meet(&b), Ok(!events_a.is_subset(events_b)));
-        check_context(&met, &(events_a & events_b));
-        let news = a.diff(&b).unwrap();
-        check_set(&news, &(events_a - events_b));
+
+        let mut intersection = a.clone();
+        assert_eq!(intersection.meet(&b), Ok(!events_a.is_subset(events_b)));
+        check_context(&intersection, &(events_a & events_b));
+
+        let delta = a.diff(&b).unwrap();
+        check_set(&delta, &(events_a - events_b));
         let mut caught_up = b.clone();
-        assert_eq!(caught_up.apply(&news), Ok(!news.is_empty()));
+        assert_eq!(caught_up.apply(&delta), Ok(!delta.is_empty()));
         assert_eq!(caught_up, merged);
         assert_eq!(caught_up.apply(&set(events_a, g)), Ok(false));
+
         assert_eq!(a.compare(&b), order(events_a, events_b));
         assert_eq!(a.happened_before(&b), a < b);
         assert_eq!(a.is_concurrent(&b), a.partial_cmp(&b).is_none());
@@ -165,11 +174,12 @@ fn contexts_agree_with_the_definition() {
 }
 
 #[test]
-fn spans_are_inserted_like_their_dots() {
+fn insert_span_equals_inserting_each_dot() {
     for seed in 0..times(SEEDS) {
         let g = &mut Gen::from_size_and_seed(100, seed);
         let mut expected = events(g);
         let (mut set, mut context) = (set(&expected, g), context(&expected, g));
+
         for _ in 0..4 {
             let (actor, after) = (u8::arbitrary(g) % 3, u64::arbitrary(g) % 9);
             let span = Span::new(actor, after, after + 1 + u64::arbitrary(g) % 4).unwrap();
@@ -185,7 +195,7 @@ fn spans_are_inserted_like_their_dots() {
 }
 
 #[test]
-fn contexts_without_gaps_are_their_vectors() {
+fn gapless_context_behaves_like_version_vector() {
     for seed in 0..times(SEEDS) {
         let g = &mut Gen::from_size_and_seed(100, seed);
         let mut vector = || -> VersionVector<u8> {
@@ -194,9 +204,10 @@ fn contexts_without_gaps_are_their_vectors() {
             dots.collect()
         };
         let (a, b) = (vector(), vector());
-        let (mut merged, mut met) = (a.clone(), a.clone());
+        let (mut merged, mut intersection) = (a.clone(), a.clone());
         merged.merge(&b);
-        met.meet(&b);
+        intersection.meet(&b);
+
         let (context_a, context_b) = (DotContext::from(a.clone()), DotContext::from(b.clone()));
         assert_eq!(context_a.compare(&context_b), a.compare(&b));
         let mut joined = context_a.clone();
@@ -204,7 +215,7 @@ fn contexts_without_gaps_are_their_vectors() {
         assert_eq!(*joined.vector(), merged);
         let mut lowered = context_a.clone();
         lowered.meet(&context_b).unwrap();
-        assert_eq!(*lowered.vector(), met);
+        assert_eq!(*lowered.vector(), intersection);
         assert!(joined.is_gapless() && lowered.is_gapless());
     }
 }
@@ -221,10 +232,11 @@ fn join_and_meet_are_a_lattice() {
             joined
         };
         let meet = |a: &DotContext<u8>, b: &DotContext<u8>| {
-            let mut met = a.clone();
-            met.meet(b).unwrap();
-            met
+            let mut intersection = a.clone();
+            intersection.meet(b).unwrap();
+            intersection
         };
+
         assert_eq!(join(&a, &b), join(&b, &a));
         assert_eq!(meet(&a, &b), meet(&b, &a));
         assert_eq!(join(&join(&a, &b), &c), join(&a, &join(&b, &c)));
@@ -236,10 +248,10 @@ fn join_and_meet_are_a_lattice() {
     }
 }
 
-/// crdts keeps every exception of its private `vvwe` as an entry of its own, so a stranger's single
-/// dot with a high counter fills the memory with all those before it.
+/// The private `vvwe` module of the `crdts` crate stores each missing event separately, so one
+/// untrusted dot with a high counter exhausts memory.
 #[test]
-fn crdts_a_dot_with_a_huge_counter_costs_one_run() {
+fn crdts_huge_counter_costs_one_run() {
     let mut context = DotContext::new();
     context.insert(&Dot::new(7, u64::MAX).unwrap()).unwrap();
     assert_eq!((context.beyond().runs(), context.vector().len()), (1, 0));
@@ -251,56 +263,58 @@ fn crdts_a_dot_with_a_huge_counter_costs_one_run() {
 }
 
 #[test]
-fn a_run_too_many_is_refused_and_changes_nothing() {
+fn run_limit_is_enforced_atomically() {
     let even = |number: usize| Span::new(1, 2 * number as u64 + 1, 2 * number as u64 + 2).unwrap();
     let runs_max = DotSet::<u8>::RUNS_MAX;
     let mut set = DotSet::from_spans((0..runs_max).map(even)).unwrap();
-    let refused = ClockError::TooManyRuns { runs_max };
+    let error = ClockError::TooManyRuns { runs_max };
     let full = set.clone();
-    assert_eq!(set.insert_span(&even(runs_max)), Err(refused.clone()));
-    assert_eq!(set.insert(&Dot::new(2, 1).unwrap()), Err(refused.clone()));
+
+    assert_eq!(set.insert_span(&even(runs_max)), Err(error.clone()));
+    assert_eq!(set.insert(&Dot::new(2, 1).unwrap()), Err(error.clone()));
     let other = DotSet::from_spans(Span::new(2, 0, 1)).unwrap();
-    assert_eq!(set.merge(&other), Err(refused.clone()));
+    assert_eq!(set.merge(&other), Err(error.clone()));
     let everything = DotSet::from_spans(Span::new(1, 0, u64::MAX)).unwrap();
-    assert_eq!(everything.diff(&set), Err(refused.clone()));
+    assert_eq!(everything.diff(&set), Err(error.clone()));
     assert_eq!(set, full);
-    // What needs no further run is still learned.
+
+    // An event that needs no new run is still accepted.
     assert_eq!(set.insert(&Dot::new(1, 3).unwrap()), Ok(true));
     assert_eq!(set.runs(), runs_max - 1);
 
     let mut context = DotContext::new();
     context.apply(&full).unwrap();
     let before = context.clone();
-    assert_eq!(context.insert(&Dot::new(2, 2).unwrap()), Err(refused.clone()));
+    assert_eq!(context.insert(&Dot::new(2, 2).unwrap()), Err(error.clone()));
     let other = DotSet::from_spans(Span::new(2, 1, 2)).unwrap();
-    assert_eq!(context.apply(&other), Err(refused));
+    assert_eq!(context.apply(&other), Err(error));
     assert_eq!(context, before);
     assert_eq!(context.insert(&Dot::new(2, 1).unwrap()), Ok(true));
 }
 
-/// yrs #525 (2025): the state vector of an update names the last block of each client, also when it
-/// lies beyond a gap, so that a peer never sends what is missing. Ours names the last event before
-/// the first gap.
+/// yrs #525 (2025): the state vector of an update named each client's last block even if it
+/// followed a gap, so peers never sent the missing blocks. Here the vector ends before the first
+/// gap.
 #[test]
-fn yrs_525_the_vector_stops_at_the_first_gap() {
+fn yrs_525_vector_stops_at_first_gap() {
     let mut context = DotContext::new();
     for number in [1, 2, 5] {
         context.insert(&Dot::new("a", number).unwrap()).unwrap();
     }
     assert_eq!(context.vector().get(&"a"), 2);
     let peer = DotContext::from(VersionVector::from_pairs([("a", 5)]).unwrap());
-    let news = peer.diff(&context).unwrap();
-    assert_eq!(news.to_string(), "{a:3-4}", "the gap is sent, and nothing else");
-    context.apply(&news).unwrap();
+    let delta = peer.diff(&context).unwrap();
+    assert_eq!(delta.to_string(), "{a:3-4}", "the delta is exactly the gap");
+    context.apply(&delta).unwrap();
     assert_eq!(context, peer);
 }
 
 #[test]
-fn the_next_dot_is_new_also_behind_a_gap() {
+fn next_dot_does_not_fill_gap() {
     let mut context = DotContext::new();
     context.insert(&Dot::new("a", 4).unwrap()).unwrap();
     let dot = context.next_dot(&"a").unwrap();
-    assert_eq!(Some(dot), Dot::new("a", 5), "2 and 3 may be on their way");
+    assert_eq!(Some(dot), Dot::new("a", 5), "earlier events may be in flight");
     assert_eq!(context.tick(&"a"), Ok(dot));
     assert!(context.contains(&dot));
     assert_eq!(context.beyond().runs(), 1);

@@ -1,5 +1,5 @@
-//! Clocks under many random executions: the size of timestamps, the errors of Bloom clocks, every
-//! order of arrival, and sets against their definitions.
+//! Long-running randomized tests: timestamp sizes, Bloom clock error rates, causal delivery, dot
+//! sets, wire encodings and tree clocks.
 
 #[path = "../common/broadcast.rs"]
 mod broadcast;

@@ -11,7 +11,7 @@ use transport::testing::times;
 
 const SEEDS: u64 = 2_000;
 
-/// A small counter, or one that only just fits.
+/// A random counter, biased towards the boundaries of LEB128 lengths and of `u64`.
 fn counter(g: &mut Gen) -> u64 {
     *g.choose(&[1, 2, 3, 127, 128, 1 << 20, u64::MAX - 1, u64::MAX]).unwrap()
 }
@@ -29,7 +29,7 @@ fn name(g: &mut Gen) -> String {
     (*g.choose(&["", "a", "ab", "b", "é"]).unwrap()).into()
 }
 
-fn life(g: &mut Gen) -> Actor<u64> {
+fn incarnation(g: &mut Gen) -> Actor<u64> {
     Actor::new(number(g), number(g))
 }
 
@@ -51,23 +51,25 @@ fn context<A: Ord + Clone>(g: &mut Gen, actor: fn(&mut Gen) -> A) -> DotContext<
     context
 }
 
-/// The value is read again from its bytes, and from no others that resemble them.
+/// Checks that the value round-trips, that truncated encodings are rejected, and that corrupted
+/// ones are rejected or canonical.
 fn check<T: Wire + PartialEq + std::fmt::Debug>(value: &T, g: &mut Gen) {
     let bytes = value.to_bytes();
     assert_eq!(T::from_bytes(&bytes).as_ref(), Ok(value), "{bytes:?}");
     for length in 0..bytes.len() {
         assert!(T::from_bytes(&bytes[..length]).is_err(), "{value:?}");
     }
+
     for _ in 0..20 {
         let mut bytes = bytes.clone();
-        let place = usize::arbitrary(g) % bytes.len();
+        let position = usize::arbitrary(g) % bytes.len();
         let any = u8::arbitrary(g);
-        bytes[place] = *g.choose(&[0, 1, 2, 0x7f, 0x80, 0xff, any]).unwrap();
+        bytes[position] = *g.choose(&[0, 1, 2, 0x7f, 0x80, 0xff, any]).unwrap();
         check_canonical::<T>(&bytes);
     }
 }
 
-/// Whatever is accepted is exactly what would have been written.
+/// Asserts that any input that decodes re-encodes to the same bytes.
 fn check_canonical<T: Wire>(bytes: &[u8]) {
     let mut input = Reader::new(bytes);
     if let Ok(value) = T::decode(&mut input) {
@@ -82,17 +84,21 @@ fn every_value_has_one_encoding() {
         let (a, b) = (vector(g, number), vector(g, number));
         check(&a, g);
         check(&a.diff(&b), g);
+
         let (a, b) = (vector(g, name), vector(g, name));
         check(&a, g);
         check(&a.diff(&b), g);
-        let (a, b) = (vector(g, life), vector(g, life));
+
+        let (a, b) = (vector(g, incarnation), vector(g, incarnation));
         check(&a, g);
         check(&a.diff(&b), g);
+
         let (a, b) = (context(g, number), context(g, name));
         check(&a, g);
         check(&b, g);
         check(a.beyond(), g);
         check(&a.diff(&DotContext::new()).unwrap(), g);
+
         let (a, b) = (dense(g), dense(g));
         check(&a.diff(&b).unwrap(), g);
         let epoch = counter(g);
@@ -102,14 +108,15 @@ fn every_value_has_one_encoding() {
 }
 
 #[test]
-fn random_bytes_are_refused_or_canonical() {
+fn random_bytes_are_rejected_or_canonical() {
     for seed in 0..times(20 * SEEDS) {
         let g = &mut Gen::from_size_and_seed(24, seed);
         let mut bytes = Vec::<u8>::arbitrary(g);
         if let Some(first) = bytes.first_mut() {
-            // A small count, so that more than the count is read.
+            // Keep the count small, so that decoding gets past it.
             *first %= 8;
         }
+
         check_canonical::<VersionVector<u64>>(&bytes);
         check_canonical::<VersionVector<String>>(&bytes);
         check_canonical::<VersionVector<Actor<u8>>>(&bytes);
@@ -129,37 +136,41 @@ fn defect<T: Wire>(bytes: &[u8]) -> Option<(usize, Defect)> {
 }
 
 #[test]
-fn hostile_vectors_are_refused_with_the_place_and_the_defect() {
+fn malformed_vector_reports_offset_and_defect() {
     type Vector = VersionVector<u64>;
     assert_eq!(defect::<Vector>(&[]), Some((0, Defect::Ended)));
     assert_eq!(defect::<Vector>(&[2, 7, 1]), Some((0, Defect::TooMany)));
     assert_eq!(defect::<Vector>(&[1, 7, 0]), Some((2, Defect::ZeroCounter)));
     assert_eq!(defect::<Vector>(&[0, 9]), Some((1, Defect::Surplus)));
     assert_eq!(defect::<Vector>(&[1, 7, 0x81, 0]), Some((3, Defect::Overlong)));
+
     let mut beyond = vec![2];
     write_u64(u64::MAX, &mut beyond);
     beyond.extend([1, 0, 1]);
     assert_eq!(defect::<Vector>(&beyond), Some((12, Defect::TooLarge)));
+
     let twice = [2, 1, b'a', 1, 1, b'a', 1];
     assert_eq!(defect::<VersionVector<String>>(&twice), Some((6, Defect::NotSorted)));
 }
 
 #[test]
-fn hostile_deltas_are_refused_with_the_place_and_the_defect() {
+fn malformed_delta_reports_offset_and_defect() {
     let mut too_far = vec![1, 7];
     write_u64(u64::MAX, &mut too_far);
     too_far.push(0);
     assert_eq!(
         defect::<Delta<u64>>(&too_far),
         Some((12, Defect::TooLarge)),
-        "no event follows the last"
+        "the span would start after `u64::MAX`"
     );
+
     assert_eq!(
         defect::<VectorDelta>(&[1, 0]),
         Some((1, Defect::NotCanonical)),
         "epoch 0 is not written"
     );
     assert_eq!(defect::<VectorDelta>(&[4, 0, 0, 0]), Some((0, Defect::TooMany)));
+
     let mut no_such_slot = vec![2];
     write_count(VectorClock::SLOTS_MAX << 1, &mut no_such_slot);
     no_such_slot.push(0);
@@ -167,37 +178,40 @@ fn hostile_deltas_are_refused_with_the_place_and_the_defect() {
 }
 
 #[test]
-fn hostile_sets_of_dots_are_refused_with_the_place_and_the_defect() {
+fn malformed_dot_set_reports_offset_and_defect() {
     type Set = DotSet<u64>;
     assert_eq!(Set::from_bytes(&[1, 7, 0, 2, 0]), { DotSet::from_spans(Span::new(7, 2, 3)) });
-    assert_eq!(defect::<Set>(&[1, 7, 2, 2, 0]), Some((2, Defect::TooMany)), "one of three runs");
-    let mut beyond_the_last = vec![1, 7, 1, 0];
-    write_u64(u64::MAX - 1, &mut beyond_the_last);
-    beyond_the_last.extend([0, 0]);
-    assert_eq!(defect::<Set>(&beyond_the_last), Some((15, Defect::TooLarge)));
+    assert_eq!(defect::<Set>(&[1, 7, 2, 2, 0]), Some((2, Defect::TooMany)), "two runs are missing");
+
+    let mut overflowing = vec![1, 7, 1, 0];
+    write_u64(u64::MAX - 1, &mut overflowing);
+    overflowing.extend([0, 0]);
+    assert_eq!(defect::<Set>(&overflowing), Some((15, Defect::TooLarge)));
+
     let mut too_many = vec![1, 7];
     write_count(DotSet::<u64>::RUNS_MAX, &mut too_many);
     too_many.resize(too_many.len() + 2 * (DotSet::<u64>::RUNS_MAX + 1), 0);
     assert_eq!(defect::<Set>(&too_many), Some((4, Defect::TooMany)));
-    // The vector knows events 1 to 3 of actor 7, so no run begins after event 3 or before.
+
+    // The vector covers events 1 to 3 of actor 7, so a run must start at event 5 or later.
     let context = |gap| [1, 7, 3, 1, 7, 0, gap, 0];
     assert_eq!(defect::<DotContext<u64>>(&context(3)), Some((7, Defect::NotCanonical)));
     assert!(DotContext::<u64>::from_bytes(&context(4)).is_ok());
 }
 
 #[test]
-fn more_entries_than_allowed_are_refused_before_one_is_read() {
+fn oversized_count_is_rejected_early() {
     let entries = VersionVector::<u64>::ENTRIES_MAX + 1;
     let mut bytes = Vec::new();
     write_count(entries, &mut bytes);
-    let place = bytes.len() - 1;
+    let position = bytes.len() - 1;
     bytes.resize(bytes.len() + 3 * entries, 1);
-    let refused = Some((place, Defect::TooMany));
-    assert_eq!(defect::<VersionVector<u64>>(&bytes), refused);
-    assert_eq!(defect::<Delta<u64>>(&bytes), refused);
+    let expected = Some((position, Defect::TooMany));
+    assert_eq!(defect::<VersionVector<u64>>(&bytes), expected);
+    assert_eq!(defect::<Delta<u64>>(&bytes), expected);
 }
 
-/// An actor whose decoding does not keep the promise to come after the one before.
+/// A faulty `WireActor` whose decoder does not check the order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Unsorted(u8);
 
@@ -212,7 +226,7 @@ impl WireActor for Unsorted {
 }
 
 #[test]
-fn a_foreign_actor_that_breaks_its_promise_is_refused() {
+fn unsorted_custom_actors_are_rejected() {
     assert!(VersionVector::<Unsorted>::from_bytes(&[2, 7, 1, 8, 1]).is_ok());
     for second in [6, 7] {
         assert_eq!(
@@ -230,11 +244,11 @@ fn a_foreign_actor_that_breaks_its_promise_is_refused() {
     }
 }
 
-/// collabs #70, peer-base #130, couchbase sync_gateway #867: whole clocks with every message were
-/// most of the traffic, and compressing them was not enough.
+/// collabs #70, peer-base #130, couchbase sync_gateway #867: the full clocks attached to each
+/// message dominated the traffic, even when compressed.
 #[test]
-fn a_delta_of_four_actors_of_sixty_four_is_a_tenth_of_the_vector() {
-    // As far apart as random names would be.
+fn sparse_delta_is_ten_times_smaller() {
+    // Spread the IDs like random ones.
     let name = |index: u64| index.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let dots = (1..=64).filter_map(|index| Dot::new(name(index), (1 << 20) - 1));
     let base: VersionVector<u64> = dots.collect();
@@ -243,15 +257,16 @@ fn a_delta_of_four_actors_of_sixty_four_is_a_tenth_of_the_vector() {
     for actor in actors.into_iter().step_by(16) {
         vector.tick(&actor).unwrap();
     }
+
     let delta = vector.diff(&base);
     assert_eq!((base.len(), delta.spans().len()), (64, 4));
     let (delta, whole) = (delta.to_bytes().len(), vector.to_bytes().len());
     assert!(10 * delta < whole, "{delta} of {whole} bytes");
 }
 
-/// The same of a dense clock: see above.
+/// The dense equivalent of the previous test, with 4 of 64 slots changed.
 #[test]
-fn a_delta_of_four_slots_of_sixty_four_takes_seventeen_bytes() {
+fn dense_delta_takes_seventeen_bytes() {
     let counters: Vec<u64> = (0..64).map(|slot| (1 << 20) - 1 - slot).collect();
     let base = VectorClock::from_counters(&counters).unwrap();
     let mut clock = base.clone();

@@ -7,8 +7,8 @@ use quickcheck::{Arbitrary, Gen};
 
 use transport::testing::times;
 
-fn below(source: &mut Gen, bound: usize) -> usize {
-    usize::arbitrary(source) % bound
+fn below(rng: &mut Gen, bound: usize) -> usize {
+    usize::arbitrary(rng) % bound
 }
 
 fn actors(width: usize) -> Vec<(TreeClock, VectorClock)> {
@@ -16,42 +16,44 @@ fn actors(width: usize) -> Vec<(TreeClock, VectorClock)> {
     (0..width).map(actor).collect()
 }
 
-/// Which actor the actor `slot` hears, by some pattern of talk.
-fn peer(source: &mut Gen, pattern: u64, slot: usize, width: usize) -> usize {
-    let near = (slot + 1 + below(source, 2)) % width;
+/// Picks a sender for `slot` in the topology `pattern`: random (0), ring (1), star (2), or groups
+/// of four (3).
+fn peer(rng: &mut Gen, pattern: u64, slot: usize, width: usize) -> usize {
+    let near = (slot + 1 + below(rng, 2)) % width;
     match pattern {
-        0 => below(source, width),
+        0 => below(rng, width),
         1 => near,
-        2 if slot == 0 => below(source, width),
+        2 if slot == 0 => below(rng, width),
         2 => 0,
-        _ => (slot / 4 * 4 + below(source, 4)).min(width - 1),
+        _ => (slot / 4 * 4 + below(rng, 4)).min(width - 1),
     }
 }
 
 #[test]
-fn tree_clocks_count_as_vector_clocks_in_random_executions() {
+fn random_executions_match_vector_clocks() {
     for seed in 0..times(240) {
-        let mut source = Gen::from_size_and_seed(8, seed);
-        let width = 2 + below(&mut source, 14);
+        let mut rng = Gen::from_size_and_seed(8, seed);
+        let width = 2 + below(&mut rng, 14);
         let mut actors = actors(width);
         let mut stamps: Vec<(TreeClock, VectorClock)> = Vec::new();
+
         for _ in 0..200 {
-            let slot = below(&mut source, width);
-            let from = peer(&mut source, seed % 4, slot, width);
-            let sent = (!stamps.is_empty()).then(|| below(&mut source, stamps.len()));
-            match (below(&mut source, 4), sent) {
+            let slot = below(&mut rng, width);
+            let from = peer(&mut rng, seed % 4, slot, width);
+            let sent = (!stamps.is_empty()).then(|| below(&mut rng, stamps.len()));
+            match (below(&mut rng, 4), sent) {
                 (0, _) => {
                     let (tree, vector) = &mut actors[slot];
                     let stamp = (tree.send().unwrap().clone(), vector.send(slot).unwrap().clone());
                     stamps.push(stamp);
                 }
-                // A message, perhaps late, and perhaps once more.
+                // Receive an earlier message, possibly late or duplicated.
                 (1, Some(index)) => {
                     let (tree, vector) = &stamps[index];
                     let dot = actors[slot].0.receive(tree).unwrap();
                     assert_eq!(actors[slot].1.receive(slot, vector), Ok(dot));
                 }
-                // The peer's clock as it is just now.
+                // Receive the peer's current clock.
                 _ if from != slot => {
                     let (tree, vector) = actors[from].clone();
                     let dot = actors[slot].0.receive(&tree).unwrap();
@@ -59,6 +61,7 @@ fn tree_clocks_count_as_vector_clocks_in_random_executions() {
                 }
                 _ => {}
             }
+
             let (tree, vector) = &actors[slot];
             assert_eq!(&tree.to_vector(), vector, "seed {seed}");
             for (other, (stamp, vector_stamp)) in stamps.iter().enumerate().take(20) {

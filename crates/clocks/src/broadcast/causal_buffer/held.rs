@@ -7,36 +7,36 @@ use super::CausalMessage;
 /// The null index, which ends a list.
 pub(super) const NONE: u32 = u32::MAX;
 
-/// A message that waits or is ready.
+/// A buffered message, either waiting or ready.
 #[derive(Clone, Debug)]
 pub(super) struct Held<M> {
     pub(super) message: CausalMessage<M>,
-    /// The slot of the event that it waits for, and of no slot before it; `NONE` once it is ready.
-    waits_in: u32,
-    /// The next that waits for the same event, or that is ready.
+    /// The slot of the first missing dependency, or `NONE` once the message is ready.
+    waiting_slot: u32,
+    /// The next message in the same waiter list, or in the ready list.
     pub(super) next: u32,
 }
 
 impl<M> Held<M> {
-    /// The event that it waits for.
+    /// The slot and counter of the dependency that the message waits for.
     pub(super) fn waits_for(&self) -> Option<(usize, u64)> {
-        let slot = self.waits_in as usize;
+        let slot = self.waiting_slot as usize;
         Some((slot, self.needs(slot)?))
     }
 
     /// Advances to the first dependency that is not in `known`. Earlier slots stay satisfied.
     pub(super) fn await_next(&mut self, known: &[u64]) -> Option<(usize, u64)> {
-        let start = self.waits_in as usize;
+        let start = self.waiting_slot as usize;
         let from = self.message.from;
         let stamp = self.message.stamp.as_slice();
         let entries = stamp.iter().zip(known).enumerate().skip(start);
         let mut missing = entries.map(|(slot, (&counter, &known))| {
-            // From its sender it needs all earlier messages.
+            // The message depends on all earlier messages of its sender.
             let needed = counter.saturating_sub(u64::from(slot == from));
             (slot, needed, known)
         });
         let missing = missing.find(|&(_, needed, known)| needed > known);
-        self.waits_in = missing.map_or(NONE, |(slot, ..)| slot as u32);
+        self.waiting_slot = missing.map_or(NONE, |(slot, ..)| slot as u32);
         missing.map(|(slot, needed, _)| (slot, needed))
     }
 
@@ -49,7 +49,7 @@ impl<M> Held<M> {
 /// Messages by index. Free indices are reused.
 #[derive(Clone, Debug)]
 pub(super) struct Slab<M> {
-    places: Vec<Option<Held<M>>>,
+    entries: Vec<Option<Held<M>>>,
     free: Vec<u32>,
 }
 
@@ -58,60 +58,60 @@ impl<M> Slab<M> {
     pub(super) const LENGTH_MAX: u32 = NONE;
 
     pub(super) const fn new() -> Self {
-        Self { places: Vec::new(), free: Vec::new() }
+        Self { entries: Vec::new(), free: Vec::new() }
     }
 
     pub(super) const fn len(&self) -> usize {
-        self.places.len().saturating_sub(self.free.len())
+        self.entries.len().saturating_sub(self.free.len())
     }
 
     pub(super) fn insert(&mut self, message: CausalMessage<M>) -> u32 {
-        let held = Held { message, waits_in: 0, next: NONE };
-        if let Some(place) = self.free.pop()
-            && let Some(entry) = self.places.get_mut(place as usize)
+        let held = Held { message, waiting_slot: 0, next: NONE };
+        if let Some(handle) = self.free.pop()
+            && let Some(entry) = self.entries.get_mut(handle as usize)
         {
             *entry = Some(held);
-            return place;
+            return handle;
         }
         // The limit on messages keeps this below `LENGTH_MAX`.
-        let place = self.places.len() as u32;
-        self.places.push(Some(held));
-        place
+        let handle = self.entries.len() as u32;
+        self.entries.push(Some(held));
+        handle
     }
 
-    pub(super) fn remove(&mut self, place: u32) -> Option<Held<M>> {
-        let held = self.places.get_mut(place as usize)?.take()?;
-        self.free.push(place);
+    pub(super) fn remove(&mut self, handle: u32) -> Option<Held<M>> {
+        let held = self.entries.get_mut(handle as usize)?.take()?;
+        self.free.push(handle);
         Some(held)
     }
 
-    pub(super) fn get(&self, place: u32) -> Option<&Held<M>> {
-        self.places.get(place as usize)?.as_ref()
+    pub(super) fn get(&self, handle: u32) -> Option<&Held<M>> {
+        self.entries.get(handle as usize)?.as_ref()
     }
 
-    pub(super) fn get_mut(&mut self, place: u32) -> Option<&mut Held<M>> {
-        self.places.get_mut(place as usize)?.as_mut()
+    pub(super) fn get_mut(&mut self, handle: u32) -> Option<&mut Held<M>> {
+        self.entries.get_mut(handle as usize)?.as_mut()
     }
 
-    pub(super) fn set_next(&mut self, place: u32, next: u32) {
-        if let Some(held) = self.get_mut(place) {
+    pub(super) fn set_next(&mut self, handle: u32, next: u32) {
+        if let Some(held) = self.get_mut(handle) {
             held.next = next;
         }
     }
 
-    /// It waits for nothing, and is the last of its list.
-    pub(super) fn set_ready(&mut self, place: u32) {
-        if let Some(held) = self.get_mut(place) {
-            held.waits_in = NONE;
+    /// Marks a message as ready, and as the tail of its list.
+    pub(super) fn set_ready(&mut self, handle: u32) {
+        if let Some(held) = self.get_mut(handle) {
+            held.waiting_slot = NONE;
             held.next = NONE;
         }
     }
 
-    /// Takes a position that was removed out of the list that begins at `first`.
-    pub(super) fn unlink(&mut self, first: u32, place: u32, next: u32) {
+    /// Unlinks the removed message `handle` from the list that starts at `first`.
+    pub(super) fn unlink(&mut self, first: u32, handle: u32, next: u32) {
         let mut current = first;
         while let Some(held) = self.get_mut(current) {
-            if held.next == place {
+            if held.next == handle {
                 held.next = next;
                 return;
             }
@@ -120,14 +120,14 @@ impl<M> Slab<M> {
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &Held<M>)> {
-        let places = (0..).zip(&self.places);
-        places.filter_map(|(place, held)| Some((place, held.as_ref()?)))
+        let entries = (0..).zip(&self.entries);
+        entries.filter_map(|(handle, held)| Some((handle, held.as_ref()?)))
     }
 
-    /// Takes all messages out.
+    /// Removes and returns all messages.
     pub(super) fn drain(&mut self) -> Vec<CausalMessage<M>> {
         self.free.clear();
-        let places = self.places.drain(..);
-        places.flatten().map(|held| held.message).collect()
+        let entries = self.entries.drain(..);
+        entries.flatten().map(|held| held.message).collect()
     }
 }

@@ -16,44 +16,44 @@ use crate::VectorClock;
 
 /// The state of an event that has not been delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Key {
-    /// Where its message is, if it is here and waits.
+pub(super) struct Entry {
+    /// The slab index of the event's message if it is held, otherwise `NONE`.
     pub(super) message: u32,
-    /// The first message that waits for it.
+    /// The head of the list of messages that wait for the event.
     pub(super) waiters: u32,
 }
 
-const EMPTY: Key = Key { message: NONE, waiters: NONE };
+const EMPTY: Entry = Entry { message: NONE, waiters: NONE };
 
 #[derive(Clone, Debug)]
 pub(super) struct Index {
-    /// How many events of each actor the tables hold: a power of two.
+    /// The number of table entries per actor, a power of two.
     window: usize,
-    near: Vec<Key>,
-    far: BTreeMap<(usize, u64), Key>,
+    near: Vec<Entry>,
+    far: BTreeMap<(usize, u64), Entry>,
 }
 
 impl Index {
     const WINDOW_MIN: usize = 4;
     const WINDOW_MAX: usize = 1 << 10;
-    /// For the tables of all actors together, which are there from the start: 2 MiB.
-    const PLACES_MAX: usize = 1 << 18;
+    /// The maximum total size of the preallocated tables: 2 MiB.
+    const ENTRIES_MAX: usize = 1 << 18;
 
-    /// The tables take about as much space as the messages' own places.
+    /// Sizes the tables in proportion to `messages_max`.
     pub(super) fn new(slots: usize, messages_max: u32) -> Self {
         let slots = slots.max(1);
         let share = (messages_max as usize).saturating_mul(2) / slots;
-        let share_max = (Self::PLACES_MAX / slots).clamp(1, Self::WINDOW_MAX);
-        // Rounded down, so that all together stay within the limit.
+        let share_max = (Self::ENTRIES_MAX / slots).clamp(1, Self::WINDOW_MAX);
+        // Round down, so that the total stays within `ENTRIES_MAX`.
         let window_max = 1 << share_max.ilog2();
         let window = share.min(window_max).next_power_of_two().max(Self::WINDOW_MIN);
         Self { window, near: vec![EMPTY; window.saturating_mul(slots)], far: BTreeMap::new() }
     }
 
-    pub(super) fn get(&self, slot: usize, counter: u64, known: &VectorClock) -> Key {
-        let near = self.place(slot, counter, known);
-        match near.and_then(|place| self.near.get(place)) {
-            Some(key) if *key != EMPTY || self.far.is_empty() => *key,
+    pub(super) fn get(&self, slot: usize, counter: u64, known: &VectorClock) -> Entry {
+        let near = self.table_index(slot, counter, known);
+        match near.and_then(|table_index| self.near.get(table_index)) {
+            Some(entry) if *entry != EMPTY || self.far.is_empty() => *entry,
             _ => self.far.get(&(slot, counter)).copied().unwrap_or(EMPTY),
         }
     }
@@ -65,8 +65,8 @@ impl Index {
         known: &VectorClock,
         message: u32,
     ) {
-        let key = self.get(slot, counter, known);
-        self.set(slot, counter, known, Key { message, ..key });
+        let entry = self.get(slot, counter, known);
+        self.set(slot, counter, known, Entry { message, ..entry });
     }
 
     pub(super) fn set_waiters(
@@ -76,17 +76,17 @@ impl Index {
         known: &VectorClock,
         waiters: u32,
     ) {
-        let key = self.get(slot, counter, known);
-        self.set(slot, counter, known, Key { waiters, ..key });
+        let entry = self.get(slot, counter, known);
+        self.set(slot, counter, known, Entry { waiters, ..entry });
     }
 
     /// Removes an event that is about to be known, and returns its state.
-    pub(super) fn take(&mut self, slot: usize, counter: u64, known: &VectorClock) -> Key {
-        let key = self.get(slot, counter, known);
-        if key != EMPTY {
+    pub(super) fn take(&mut self, slot: usize, counter: u64, known: &VectorClock) -> Entry {
+        let entry = self.get(slot, counter, known);
+        if entry != EMPTY {
             self.set(slot, counter, known, EMPTY);
         }
-        key
+        entry
     }
 
     /// Removes all events.
@@ -95,23 +95,23 @@ impl Index {
         self.far.clear();
     }
 
-    fn set(&mut self, slot: usize, counter: u64, known: &VectorClock, key: Key) {
-        // An event in the map stays there when it comes near.
+    fn set(&mut self, slot: usize, counter: u64, known: &VectorClock, value: Entry) {
+        // An event stays in the map even after the window has reached it.
         let is_far = !self.far.is_empty() && self.far.contains_key(&(slot, counter));
-        let near = self.place(slot, counter, known).filter(|_| !is_far);
-        if let Some(entry) = near.and_then(|place| self.near.get_mut(place)) {
-            *entry = key;
-        } else if key == EMPTY {
+        let near = self.table_index(slot, counter, known).filter(|_| !is_far);
+        if let Some(entry) = near.and_then(|table_index| self.near.get_mut(table_index)) {
+            *entry = value;
+        } else if value == EMPTY {
             self.far.remove(&(slot, counter));
         } else {
-            self.far.insert((slot, counter), key);
+            self.far.insert((slot, counter), value);
         }
     }
 
-    /// Where in the tables an event belongs, if it is near.
-    fn place(&self, slot: usize, counter: u64, known: &VectorClock) -> Option<usize> {
+    /// The position of an event in `near`, or `None` if the event is outside the window.
+    fn table_index(&self, slot: usize, counter: u64, known: &VectorClock) -> Option<usize> {
         let ahead = counter.checked_sub(known.get(slot))?;
-        // A table of `window` places has one for each of the `window` events after the known ones.
+        // The table covers the `window` events that follow the known ones.
         if ahead == 0 || ahead > self.window as u64 {
             return None;
         }
@@ -125,14 +125,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_tables_of_all_actors_have_a_limit_however_many_messages_may_wait() {
+    fn table_size_is_bounded() {
         for slots in [1, 2, 3, 255, 256, 257, 4096, 40_000, VectorClock::SLOTS_MAX] {
             for messages_max in [0, 1, 1000, u32::MAX] {
-                let places = Index::new(slots, messages_max).near.len();
+                let entries = Index::new(slots, messages_max).near.len();
                 let messages = messages_max as usize;
-                assert!(places <= Index::PLACES_MAX, "{slots} slots: {places}");
-                assert!(places >= Index::WINDOW_MIN * slots);
-                assert!(places <= Index::WINDOW_MIN * (slots + messages), "{slots}");
+                assert!(entries <= Index::ENTRIES_MAX, "{slots} slots: {entries}");
+                assert!(entries >= Index::WINDOW_MIN * slots);
+                assert!(entries <= Index::WINDOW_MIN * (slots + messages), "{slots}");
             }
         }
     }

@@ -1,9 +1,9 @@
 //! The hash functions of a Bloom clock. They must never change, because stored clocks depend on
 //! them.
 //!
-//! FNV-1a over the compact encoding of the dot gives 64 bits; two mixings of them give a start and
-//! a step (double hashing, Kirsch and Mitzenmacher 2006), and the high bits of each sum give a
-//! slot.
+//! The compact encoding of the dot is hashed with 64-bit FNV-1a. A start and a step are derived
+//! from the digest (double hashing, Kirsch and Mitzenmacher 2006), and the high bits of
+//! `start + i * step` select the slot of the `i`-th hit.
 
 use alloc::vec::Vec;
 
@@ -12,10 +12,11 @@ use crate::wire::{WireActor, write_u64};
 
 /// The `hashes` indices in `0..slots` that the event hits. They need not be distinct.
 pub(super) fn hits<A: WireActor>(event: &Dot<A>, hashes: u8, slots: usize) -> Vec<usize> {
-    let mut name = Vec::with_capacity(20);
-    event.actor.encode_after(None, &mut name);
-    write_u64(event.number(), &mut name);
-    let digest = fnv_1a(&name);
+    let mut encoded = Vec::with_capacity(20);
+    event.actor.encode_after(None, &mut encoded);
+    write_u64(event.number(), &mut encoded);
+    let digest = fnv_1a(&encoded);
+
     let start = mix(digest);
     // An odd step is never zero.
     let step = mix(digest ^ 0x5851_f42d_4c95_7f2d) | 1;
@@ -37,7 +38,7 @@ const fn mix(mut hash: u64) -> u64 {
     hash ^ (hash >> 31)
 }
 
-/// One of `slots` slots, by the high bits of the hash.
+/// Maps a hash to `0..slots`, using its high bits.
 const fn reduce(hash: u64, slots: usize) -> usize {
     ((hash as u128 * slots as u128) >> 64) as usize
 }
@@ -50,7 +51,7 @@ mod tests {
     use crate::Actor;
 
     #[test]
-    fn the_hash_is_that_of_the_published_vectors() {
+    fn hashes_match_published_test_vectors() {
         assert_eq!(fnv_1a(b""), 0xcbf2_9ce4_8422_2325);
         assert_eq!(fnv_1a(b"a"), 0xaf63_dc4c_8601_ec8c);
         assert_eq!(fnv_1a(b"foobar"), 0x8594_4171_f739_67e8);
@@ -59,17 +60,17 @@ mod tests {
     }
 
     #[test]
-    fn the_hits_of_an_event_never_change() {
+    fn hit_indices_are_stable() {
         let number = Dot::new(7_u64, 1).unwrap();
         assert_eq!(hits(&number, 4, 64), [18, 2, 51, 36]);
         let text = Dot::new(String::from("paris"), 300).unwrap();
         assert_eq!(hits(&text, 4, 1000), [550, 852, 154, 456]);
-        let lived = Dot::new(Actor::new(7_u64, 2), 1).unwrap();
-        assert_eq!(hits(&lived, 4, 1 << 16), [11_511, 19_637, 27_762, 35_888]);
+        let incarnated = Dot::new(Actor::new(7_u64, 2), 1).unwrap();
+        assert_eq!(hits(&incarnated, 4, 1 << 16), [11_511, 19_637, 27_762, 35_888]);
     }
 
     #[test]
-    fn a_name_hits_the_same_slots_whatever_the_width_of_its_type() {
+    fn hits_ignore_actor_integer_width() {
         let narrow = Dot::new(200_u8, 9).unwrap();
         let wide = Dot::new(200_u64, 9).unwrap();
         assert_eq!(hits(&narrow, 8, 999), hits(&wide, 8, 999));

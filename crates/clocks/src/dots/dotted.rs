@@ -47,7 +47,7 @@ use crate::{Causality, ClockError, Dot, Refused, VersionVector, kernel};
 /// assert_eq!(second.to_string(), "(server:2, {})");
 /// assert_eq!(first.compare(&second), Causality::Concurrent);
 ///
-/// // One that has read both comes after both.
+/// // A client that has read both writes supersedes them.
 /// let known = DottedVersionVector::join([&first, &second]);
 /// let third = DottedVersionVector::stamp(&"server", &known, known.clone())?;
 /// assert!(first < third && second < third);
@@ -76,7 +76,7 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
     /// assert_eq!(refused.error, ClockError::DotInPast { counter: 2, known: 2 });
     /// # Ok::<(), ClockError>(())
     /// ```
-    #[expect(clippy::type_complexity, reason = "the two arguments, handed back as they were")]
+    #[expect(clippy::type_complexity, reason = "the error returns both arguments")]
     pub fn new(
         dot: Dot<A>,
         past: VersionVector<A>,
@@ -195,7 +195,7 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
         match (other.past.contains(&self.dot), self.past.contains(&other.dot)) {
             (true, false) => Causality::Before,
             (false, true) => Causality::After,
-            // Both only if one is forged: neither may replace the other.
+            // Mutual containment implies a forged timestamp, so neither may replace the other.
             (false, false) | (true, true) => Causality::Concurrent,
         }
     }
@@ -279,7 +279,7 @@ impl<A> DottedVersionVector<A> {
     }
 }
 
-/// The same event.
+/// Two timestamps are equal if they have the same dot.
 impl<A: PartialEq> PartialEq for DottedVersionVector<A> {
     fn eq(&self, other: &Self) -> bool {
         self.dot == other.dot

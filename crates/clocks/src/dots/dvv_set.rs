@@ -29,7 +29,7 @@ use core::num::NonZeroU64;
 
 pub use context::ReadContext;
 pub(crate) use entry::Entry;
-use entry::Walk;
+use entry::EntryRef;
 
 use crate::{Causality, ClockError, Defect, Dot, Refused, kernel};
 
@@ -104,8 +104,8 @@ impl<A, V> DvvSet<A, V> {
         Self { entries: Vec::new() }
     }
 
-    /// The siblings: by actor, and the newest of each actor first. The same order at every replica
-    /// that has the same siblings.
+    /// The siblings, ordered by actor and then newest first. Replicas with the same siblings return
+    /// them in the same order.
     ///
     /// ```
     /// use clocks::dots::{DvvSet, ReadContext};
@@ -187,7 +187,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// let stale = set.context();
     /// let first = set.update(&stale, &"a", 1)?;
     /// assert!(set.context().contains(&first));
-    /// assert!(!stale.contains(&first), "a context is of its read, and does not grow");
+    /// assert!(!stale.contains(&first), "a context excludes later writes");
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     pub fn context(&self) -> ReadContext<A> {
@@ -235,7 +235,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     {
         match self.prepare(context, actor.to_owned()) {
             Ok(dot) => {
-                self.absorb(context.seen(), |_| Vec::new());
+                self.merge_entries(context.seen(), |_| Vec::new());
                 self.push(dot.clone(), value);
                 Ok(dot)
             }
@@ -267,9 +267,9 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// ```
     pub fn remove(&mut self, context: &ReadContext<A>, actor: &A) -> Result<bool, ClockError> {
         self.check_ahead(context, actor)?;
-        let outcome = self.foresee(context.seen());
+        let outcome = self.preview_merge(context.seen());
         Self::check_limits(outcome.actors, outcome.siblings)?;
-        Ok(outcome.is_change && self.absorb(context.seen(), |_| Vec::new()))
+        Ok(outcome.is_change && self.merge_entries(context.seen(), |_| Vec::new()))
     }
 
     /// Replaces all siblings with the result of `resolve`, as a write at the server `actor`.
@@ -345,10 +345,10 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     where
         V: Clone,
     {
-        let entries = || other.entries.iter().map(Entry::as_walk);
-        let outcome = self.foresee(entries());
+        let entries = || other.entries.iter().map(Entry::as_entry_ref);
+        let outcome = self.preview_merge(entries());
         Self::check_limits(outcome.actors, outcome.siblings)?;
-        Ok(outcome.is_change && self.absorb(entries(), <[V]>::to_vec))
+        Ok(outcome.is_change && self.merge_entries(entries(), <[V]>::to_vec))
     }
 
     /// Compares the knowledge of this replica with that of the other. O(actors).
@@ -372,7 +372,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     pub fn compare(&self, other: &Self) -> Causality {
         let (mut less, mut greater) = (false, false);
         entry::pairs(&self.entries, &other.entries, |own, other| {
-            let (own, other) = (entry::reach(own), entry::reach(other));
+            let (own, other) = (entry::write_counts(own), entry::write_counts(other));
             less |= own.0 < other.0 || own.1 < other.1;
             greater |= own.0 > other.0 || own.1 > other.1;
         });
@@ -459,7 +459,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     /// ```
     #[must_use]
     pub fn get(&self, actor: &A) -> u64 {
-        let entry = self.search(actor).ok().and_then(|at| self.entries.get(at));
+        let entry = self.search(actor).ok().and_then(|index| self.entries.get(index));
         entry.map_or(0, |entry| entry.counter.get())
     }
 
@@ -480,8 +480,9 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         self.check_ahead(context, &actor)?;
         let (known, is_new) = (self.get(&actor), self.search(&actor).is_err());
         let dot = kernel::next(actor, known)?;
-        let outcome = self.foresee(context.seen());
-        // After the check above, an actor of the context that is new here is not this one.
+
+        let outcome = self.preview_merge(context.seen());
+        // `check_ahead` ensures that a new `actor` is not in the context, so it is counted once.
         let is_first = usize::from(is_new);
         let actors = outcome.actors.saturating_add(is_first);
         Self::check_limits(actors, outcome.siblings.saturating_add(1))?;
@@ -507,35 +508,37 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         Ok(())
     }
 
-    /// The outcome of absorbing the entries, in actor order.
-    fn foresee<'a>(&self, others: impl Iterator<Item = Walk<'a, A, V>>) -> Outcome
+    /// Computes the outcome of merging `others`, which are sorted by actor, without applying it.
+    fn preview_merge<'a>(&self, others: impl Iterator<Item = EntryRef<'a, A, V>>) -> Outcome
     where
         A: 'a,
         V: 'a,
     {
         let mut outcome =
             Outcome { actors: self.entries.len(), siblings: self.len(), is_change: false };
+
         for other in others {
             let own = self.search(other.actor).ok();
-            let Some(own) = own.and_then(|at| self.entries.get(at)) else {
+            let Some(own) = own.and_then(|index| self.entries.get(index)) else {
                 outcome.actors = outcome.actors.saturating_add(1);
                 outcome.siblings = outcome.siblings.saturating_add(other.values.len());
                 outcome.is_change = true;
                 continue;
             };
+
             let kept = own.kept(&other);
-            // The local values are part of the sum.
+            // Cannot underflow, because the total includes the local values.
             outcome.siblings = (outcome.siblings - own.values.len()).saturating_add(kept);
             outcome.is_change |= other.counter > own.counter || kept < own.values.len();
         }
         outcome
     }
 
-    /// Merges the entries, in actor order, into the local ones. The values of an entry are copied by
-    /// `copy`. Always true, for "changed".
-    fn absorb<'a>(
+    /// Merges `others`, which are sorted by actor, copying their values with `copy`. Always returns
+    /// `true`.
+    fn merge_entries<'a>(
         &mut self,
-        others: impl Iterator<Item = Walk<'a, A, V>>,
+        others: impl Iterator<Item = EntryRef<'a, A, V>>,
         copy: impl Fn(&[V]) -> Vec<V>,
     ) -> bool
     where
@@ -543,9 +546,10 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         V: 'a,
     {
         let mut others = others.peekable();
-        let mut at = 0;
-        // In place, as long as no actor is new.
-        while let (Some(own), Some(other)) = (self.entries.get_mut(at), others.peek()) {
+        let mut index = 0;
+
+        // Merge in place up to the first new actor.
+        while let (Some(own), Some(other)) = (self.entries.get_mut(index), others.peek()) {
             match own.actor.cmp(other.actor) {
                 Ordering::Less => {}
                 Ordering::Equal => {
@@ -554,12 +558,14 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
                 }
                 Ordering::Greater => break,
             }
-            at += 1;
+            index += 1;
         }
         if others.peek().is_none() {
             return true;
         }
-        let mut own = self.entries.split_off(at).into_iter().peekable();
+
+        // Rebuild the tail, interleaving the new actors.
+        let mut own = self.entries.split_off(index).into_iter().peekable();
         for other in others {
             while let Some(entry) = own.next_if(|entry| entry.actor < *other.actor) {
                 self.entries.push(entry);
@@ -580,17 +586,21 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     fn push(&mut self, dot: Dot<A>, value: V) {
         let Dot { actor, counter } = dot;
         match self.search(&actor) {
-            Ok(at) => {
-                if let Some(entry) = self.entries.get_mut(at) {
-                    debug_assert_eq!(entry.counter.get() + 1, counter.get(), "no gap");
+            Ok(index) => {
+                if let Some(entry) = self.entries.get_mut(index) {
+                    debug_assert_eq!(
+                        entry.counter.get() + 1,
+                        counter.get(),
+                        "an actor's counters are consecutive"
+                    );
                     entry.counter = counter;
                     entry.values.push(value);
                 }
             }
-            Err(at) => {
-                debug_assert_eq!(counter, NonZeroU64::MIN, "no gap");
+            Err(index) => {
+                debug_assert_eq!(counter, NonZeroU64::MIN, "an actor's first counter is 1");
                 let values = Vec::from([value]);
-                self.entries.insert(at, Entry { actor, counter, values });
+                self.entries.insert(index, Entry { actor, counter, values });
             }
         }
     }
@@ -607,7 +617,7 @@ struct Outcome {
     is_change: bool,
 }
 
-/// The key before any write.
+/// Creates an empty set.
 impl<A, V> Default for DvvSet<A, V> {
     fn default() -> Self {
         Self::new()

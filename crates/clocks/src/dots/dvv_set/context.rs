@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::num::NonZeroU64;
 
-use super::entry::Walk;
+use super::entry::EntryRef;
 use crate::wire::{Reader, Wire, WireActor};
 use crate::{ClockError, Dot, VersionVector};
 
@@ -118,11 +118,11 @@ impl<A: Ord + Clone> ReadContext<A> {
     }
 
     /// The writes that were seen, as entries without values.
-    pub(super) fn seen<'a, V: 'a>(&'a self) -> impl Iterator<Item = Walk<'a, A, V>> + 'a {
+    pub(super) fn seen<'a, V: 'a>(&'a self) -> impl Iterator<Item = EntryRef<'a, A, V>> + 'a {
         self.vector.iter().filter_map(|(actor, counter)| {
             let counter = NonZeroU64::new(counter)?;
             let values = &[];
-            Some(Walk { actor, counter, values })
+            Some(EntryRef { actor, counter, values })
         })
     }
 
@@ -133,7 +133,7 @@ impl<A: Ord + Clone> ReadContext<A> {
     }
 }
 
-/// As a version vector.
+/// Encoded as a version vector.
 impl<A: WireActor> Wire for ReadContext<A> {
     fn encode(&self, out: &mut Vec<u8>) {
         self.vector.encode(out);
@@ -157,7 +157,7 @@ impl<A: fmt::Debug> fmt::Debug for ReadContext<A> {
     }
 }
 
-/// As a version vector, such as `{a:1, b:3}`.
+/// Formatted as a version vector, such as `{a:1, b:3}`.
 impl<A: fmt::Display> fmt::Display for ReadContext<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.vector.fmt(f)

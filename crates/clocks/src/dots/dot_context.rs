@@ -5,14 +5,16 @@
 //! - for each actor, the vector covers the events before the first gap, and the set those after it;
 //! - an event that closes a gap moves the now contiguous events from the set to the vector.
 //!
-//! Invariants: no run of the set touches the vector's events of its actor, so two contexts of the
-//! same events are the same value. The set has at most [`DotSet::RUNS_MAX`] runs; a failed
-//! operation changes nothing.
+//! Invariants:
+//! - no run overlaps or adjoins the events that the vector covers, so the representation is
+//!   canonical;
+//! - the set has at most [`DotSet::RUNS_MAX`] runs;
+//! - a failed operation changes nothing.
 
 use core::cmp::Ordering;
 use core::fmt;
 
-use crate::dot_set::{History, Run, align, combine, compare, spans, write_spans};
+use super::dot_set::{History, Run, align, combine, compare, spans, write_spans};
 use crate::{Causality, ClockError, Dot, DotSet, Span, VersionVector, kernel};
 
 /// A causal context: a set of dots, compressed into a version vector where it has no gaps.
@@ -22,13 +24,17 @@ use crate::{Causality, ClockError, Dot, DotSet, Span, VersionVector, kernel};
 /// entry in [`vector`](Self::vector). A gap of any width costs one run of 16 bytes until it is
 /// closed.
 ///
+/// The `crdt` crate uses its own dot set instead. A CRDT merge must never fail, whereas
+/// [`merge`](Self::merge) fails above [`DotSet::RUNS_MAX`] runs, which a large replicated set can
+/// exceed.
+///
 /// The order is inclusion, which for contexts without gaps is that of their vectors. It is partial;
 /// [`compare`](Self::compare) distinguishes all four relations.
 ///
-/// Space: that of the vector and of the set, [`beyond`](Self::beyond). Two contexts without gaps
-/// are merged and compared as fast as their vectors; with gaps O(actors + runs) of both. One event
-/// is O(log actors + log runs), and O(actors) or O(runs of the actor) when it opens or closes a
-/// gap.
+/// Space: that of the vector plus that of the set, [`beyond`](Self::beyond). Contexts without gaps
+/// are merged and compared as fast as their vectors; with gaps, both take O(actors + runs).
+/// Inserting an event takes O(log actors + log runs), or O(actors + runs of the actor) if it opens
+/// or closes a gap.
 ///
 /// Sources: Malkhi and Terry, "Concise Version Vectors in WinFS" (2005); Almeida, Shoker and
 /// Baquero, "Delta State Replicated Data Types" (2018), section 7.2, for the causal context.
@@ -100,7 +106,7 @@ impl<A> DotContext<A> {
         self.beyond.is_empty()
     }
 
-    /// Whether it contains no event. O(1).
+    /// Whether the context contains no event. O(1).
     ///
     /// ```
     /// assert!(clocks::dots::DotContext::<u64>::default().is_empty());
@@ -149,7 +155,7 @@ impl<A: Ord + Clone> DotContext<A> {
     /// ```
     pub fn tick(&mut self, actor: &A) -> Result<Dot<A>, ClockError> {
         let dot = self.next_dot(actor)?;
-        // It follows an event that is known, so it needs no run of its own.
+        // The dot directly follows a known event, so it never needs a new run.
         self.insert(&dot)?;
         Ok(dot)
     }
@@ -289,9 +295,10 @@ impl<A: Ord + Clone> DotContext<A> {
         if self.is_gapless() && other.is_gapless() {
             return Ok(self.vector.meet(&other.vector));
         }
-        let met = Self::combined(self.histories(), other.histories(), |left, right| left && right)?;
-        let has_changed = met != *self;
-        *self = met;
+        let intersection =
+            Self::combined(self.histories(), other.histories(), |left, right| left && right)?;
+        let has_changed = intersection != *self;
+        *self = intersection;
         Ok(has_changed)
     }
 
@@ -354,7 +361,7 @@ impl<A: Ord + Clone> DotContext<A> {
         Ok(true)
     }
 
-    /// Compares this context with `other`: `Before` if `other` knows all its events and more.
+    /// Compares this context with `other`: `Before` if `other` contains all its events and more.
     ///
     /// ```
     /// use clocks::dots::DotContext;
@@ -420,7 +427,7 @@ impl<A: Ord + Clone> DotContext<A> {
         spans(self.histories())
     }
 
-    /// Assembles the parts; `None` if a run touches the vector.
+    /// Assembles a context, or returns `None` if a run overlaps or adjoins the vector's events.
     pub(crate) fn from_parts(vector: VersionVector<A>, beyond: DotSet<A>) -> Option<Self> {
         let mut histories = beyond.histories();
         let is_beyond = histories.all(|(actor, history)| {
@@ -439,6 +446,8 @@ impl<A: Ord + Clone> DotContext<A> {
         if run.last <= known {
             return Ok(false);
         }
+
+        // The run extends the vector, and may close the gap before runs in `beyond`.
         let reached = self.beyond.take_up_to(actor, run.last);
         if let Some(dot) = Dot::new(actor, reached) {
             self.vector.witness(dot.map(A::clone));
@@ -465,16 +474,19 @@ impl<A: Ord + Clone> DotContext<A> {
     {
         let (mut dots, mut beyond) = (alloc::vec::Vec::new(), DotSet::new());
         combine(left, right, keep, |actor, runs| {
+            // A run that starts at the first event belongs in the vector.
             let (first, others) = match runs {
                 [Run { after: 0, last }, others @ ..] => (*last, others),
                 _ => (0, runs),
             };
             dots.extend(Dot::new(actor, first).map(|dot| dot.map(A::clone)));
+
             if others.is_empty() {
                 return Ok(());
             }
             beyond.push(actor.clone(), others.to_vec())
         })?;
+
         let vector = VersionVector::from_sorted(dots.into_iter());
         Ok(Self { vector, beyond })
     }
@@ -484,7 +496,7 @@ const fn either(left: bool, right: bool) -> bool {
     left || right
 }
 
-/// The events that the vector knows, without a gap.
+/// Creates a gapless context with the events of the vector.
 impl<A> From<VersionVector<A>> for DotContext<A> {
     fn from(vector: VersionVector<A>) -> Self {
         let beyond = DotSet::new();
@@ -498,7 +510,7 @@ impl<A> Default for DotContext<A> {
     }
 }
 
-/// Inclusion: `None` if each context knows an event that the other does not.
+/// Set inclusion: `None` if each context contains an event that the other lacks.
 impl<A: Ord + Clone> PartialOrd for DotContext<A> {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         self.compare(other).ordering()

@@ -94,10 +94,10 @@ use index::Index;
 /// assert!(b.pop().is_some());
 /// let answer = b.send()?.clone();
 ///
-/// assert_eq!(c.receive(1, answer, "b")?, Receipt::Held, "the question has not come yet");
+/// assert_eq!(c.receive(1, answer, "b")?, Receipt::Held, "the question has not arrived");
 /// assert_eq!(c.receive(0, question, "who is there?")?, Receipt::Ready);
-/// let said: Vec<_> = core::iter::from_fn(|| c.pop()).map(|message| message.message).collect();
-/// assert_eq!(said, ["who is there?", "b"]);
+/// let texts: Vec<_> = core::iter::from_fn(|| c.pop()).map(|message| message.message).collect();
+/// assert_eq!(texts, ["who is there?", "b"]);
 /// # Ok::<(), Box<dyn core::error::Error>>(())
 /// ```
 ///
@@ -133,7 +133,7 @@ pub struct CausalBuffer<M> {
     own: usize,
     messages_max: u32,
     delivered: VectorClock,
-    /// `delivered` and the ready messages.
+    /// Counts the delivered and the ready messages.
     scheduled: VectorClock,
     held: Slab<M>,
     index: Index,
@@ -169,6 +169,7 @@ impl<M> CausalBuffer<M> {
         if own >= slots {
             return Err(ClockError::UnknownSlot { slot: own, slots });
         }
+
         Ok(Self {
             own,
             messages_max: messages_max.min(Slab::<M>::LENGTH_MAX - 1),
@@ -228,7 +229,7 @@ impl<M> CausalBuffer<M> {
     /// ```
     #[expect(
         clippy::result_large_err,
-        reason = "it hands back the message, whose clock is stored in place"
+        reason = "the error returns the message, whose clock is stored inline"
     )]
     pub fn receive(
         &mut self,
@@ -236,21 +237,22 @@ impl<M> CausalBuffer<M> {
         stamp: VectorClock,
         message: M,
     ) -> Result<Receipt<M>, Refused<CausalMessage<M>>> {
-        let outcome = self.judge(from, &stamp);
+        let outcome = self.classify(from, &stamp);
         let message = CausalMessage { from, stamp, message };
+
         match outcome {
             Err(error) => Err(Refused { value: message, error }),
-            Ok(Judgement::Duplicate) => Ok(Receipt::Duplicate(message)),
-            Ok(Judgement::Next) => {
-                let place = self.held.insert(message);
-                self.schedule(place);
+            Ok(Disposition::Duplicate) => Ok(Receipt::Duplicate(message)),
+            Ok(Disposition::Next) => {
+                let handle = self.held.insert(message);
+                self.schedule(handle);
                 Ok(Receipt::Ready)
             }
-            Ok(Judgement::Early { counter }) => {
-                let place = self.held.insert(message);
-                self.index.set_message(from, counter, &self.scheduled, place);
-                // It is not the next one, so it waits for something.
-                self.settle(place);
+            Ok(Disposition::Early { counter }) => {
+                let handle = self.held.insert(message);
+                self.index.set_message(from, counter, &self.scheduled, handle);
+                // An early message always has a missing dependency, so it stays held.
+                self.wait_or_schedule(handle);
                 Ok(Receipt::Held)
             }
         }
@@ -272,10 +274,14 @@ impl<M> CausalBuffer<M> {
     pub fn pop(&mut self) -> Option<CausalMessage<M>> {
         let held = self.held.remove(self.ready_first)?;
         self.ready_first = held.next;
-        // The stamp's knowledge of others was delivered before, so only the sender's entry grows.
-        // It cannot be exhausted: it becomes the stamp's.
+        // All dependencies are already delivered, so only the sender's entry grows. The tick cannot
+        // overflow, because its result equals the entry in the timestamp.
         let counted = self.delivered.tick(held.message.from);
-        debug_assert_eq!(counted.ok(), held.message.dot(), "messages of an actor come in order");
+        debug_assert_eq!(
+            counted.ok(),
+            held.message.dot(),
+            "each sender's messages are delivered in order"
+        );
         Some(held.message)
     }
 
@@ -295,15 +301,17 @@ impl<M> CausalBuffer<M> {
     /// # Ok::<(), Box<dyn core::error::Error>>(())
     /// ```
     pub fn discard(&mut self, dot: Dot<usize>) -> Option<CausalMessage<M>> {
-        let place = self.place(dot)?;
-        let (slot, counter) = self.held.get(place)?.waits_for()?;
-        let removed = self.held.remove(place)?;
+        let handle = self.find_held(dot)?;
+        let (slot, counter) = self.held.get(handle)?.waits_for()?;
+        let removed = self.held.remove(handle)?;
+
         let first = self.index.get(slot, counter, &self.scheduled).waiters;
-        if first == place {
+        if first == handle {
             self.index.set_waiters(slot, counter, &self.scheduled, removed.next);
         } else {
-            self.held.unlink(first, place, removed.next);
+            self.held.unlink(first, handle, removed.next);
         }
+
         self.index.set_message(dot.actor, dot.number(), &self.scheduled, NONE);
         Some(removed.message)
     }
@@ -332,9 +340,12 @@ impl<M> CausalBuffer<M> {
     pub fn advance(&mut self, to: &VectorClock) -> Result<Vec<CausalMessage<M>>, ClockError> {
         self.check_stamp(to)?;
         self.delivered.merge(to)?;
+
+        // The index is relative to `scheduled`, so rebuild it from the remaining messages.
         self.scheduled.clone_from(&self.delivered);
         self.index.clear();
         self.ready_first = NONE;
+
         let mut covered = Vec::new();
         for message in self.held.drain() {
             let counter = message.stamp.get(message.from);
@@ -342,10 +353,11 @@ impl<M> CausalBuffer<M> {
                 covered.push(message);
                 continue;
             }
+
             let from = message.from;
-            let place = self.held.insert(message);
-            self.index.set_message(from, counter, &self.scheduled, place);
-            self.settle(place);
+            let handle = self.held.insert(message);
+            self.index.set_message(from, counter, &self.scheduled, handle);
+            self.wait_or_schedule(handle);
         }
         Ok(covered)
     }
@@ -366,7 +378,7 @@ impl<M> CausalBuffer<M> {
     /// let early = buffer.receive(1, stamp(&[0, 2, 0])?, "early").unwrap_err();
     /// assert!(matches!(early.error, ClockError::BufferFull { .. }));
     ///
-    /// // The sender with the most messages here gives way.
+    /// // Evict the messages of the sender that occupies most of the buffer.
     /// let held_by = |from| buffer.held().filter(|(held, _)| held.from == from).count();
     /// let greediest = (0..3).max_by_key(|&from| held_by(from)).unwrap();
     /// let all = buffer.held().filter(|(held, _)| held.from == greediest);
@@ -405,8 +417,8 @@ impl<M> CausalBuffer<M> {
         messages
     }
 
-    /// The event that a held message currently waits for; `None` if no such message is held. O(log
-    /// held).
+    /// The event that a held message currently waits for, or `None` if the message is not held.
+    /// O(log held).
     ///
     /// ```
     /// use clocks::broadcast::CausalBuffer;
@@ -419,7 +431,7 @@ impl<M> CausalBuffer<M> {
     /// ```
     #[must_use]
     pub fn waiting_for(&self, dot: Dot<usize>) -> Option<Dot<usize>> {
-        let held = self.held.get(self.place(dot)?)?;
+        let held = self.held.get(self.find_held(dot)?)?;
         let (slot, counter) = held.waits_for()?;
         Dot::new(slot, counter)
     }
@@ -443,11 +455,11 @@ impl<M> CausalBuffer<M> {
     /// # Ok::<(), Box<dyn core::error::Error>>(())
     /// ```
     pub fn missing(&self) -> impl Iterator<Item = Dot<usize>> + '_ {
-        self.held.iter().filter_map(|(place, held)| {
+        self.held.iter().filter_map(|(handle, held)| {
             let (slot, counter) = held.waits_for()?;
             let key = self.index.get(slot, counter, &self.scheduled);
             // Several messages may wait for the same one: only the first reports it.
-            let is_first = key.waiters == place && key.message == NONE;
+            let is_first = key.waiters == handle && key.message == NONE;
             Dot::new(slot, counter).filter(|_| is_first)
         })
     }
@@ -477,7 +489,7 @@ impl<M> CausalBuffer<M> {
     }
 
     /// Decides whether to deliver, hold or reject a message, before anything is changed.
-    fn judge(&self, from: usize, stamp: &VectorClock) -> Result<Judgement, ClockError> {
+    fn classify(&self, from: usize, stamp: &VectorClock) -> Result<Disposition, ClockError> {
         self.check_stamp(stamp)?;
         let (stamp, scheduled) = (stamp.as_slice(), self.scheduled.as_slice());
         let slots = scheduled.len();
@@ -487,12 +499,14 @@ impl<M> CausalBuffer<M> {
         if counter == 0 {
             return Err(ClockError::NoEvent { slot: from });
         }
+
         if counter <= known {
-            return Ok(Judgement::Duplicate);
+            return Ok(Disposition::Duplicate);
         }
         if self.index.get(from, counter, &self.scheduled).message != NONE {
-            return Ok(Judgement::Duplicate);
+            return Ok(Disposition::Duplicate);
         }
+
         let messages_max = self.messages_max;
         let is_full = self.held.len() >= messages_max as usize;
         if counter - known == 1 && unknown_count(stamp, scheduled) == 1 {
@@ -500,13 +514,14 @@ impl<M> CausalBuffer<M> {
                 let needs = None;
                 return Err(ClockError::BufferFull { messages_max, needs });
             }
-            return Ok(Judgement::Next);
+            return Ok(Disposition::Next);
         }
+
         if is_full {
             let needs = self.first_needed(from, stamp);
             return Err(ClockError::BufferFull { messages_max, needs });
         }
-        Ok(Judgement::Early { counter })
+        Ok(Disposition::Early { counter })
     }
 
     /// Finds a dependency of a message from `from` that is its sender's next message and is not
@@ -520,23 +535,26 @@ impl<M> CausalBuffer<M> {
         let needed = entries.filter(|&(slot, (&counter, &known))| {
             counter.saturating_sub(u64::from(slot == from)) > known
         });
-        let mut nexts = needed.filter_map(|(slot, (_, &known))| {
-            // Cannot be exhausted: a greater number is needed.
+        let mut candidates = needed.filter_map(|(slot, (_, &known))| {
+            // Cannot overflow, because the needed counter exceeds `known`.
             Dot::new(slot, known.saturating_add(1))
         });
-        nexts.find(|&dot| self.place(dot).is_none())
+        candidates.find(|&dot| self.find_held(dot).is_none())
     }
 
-    /// Rejects the clock of another group, and one that knows unsent messages.
+    /// Rejects a timestamp that belongs to another group or counts messages that this actor has not
+    /// sent.
     fn check_stamp(&self, stamp: &VectorClock) -> Result<(), ClockError> {
         let (own, other) = (self.delivered.epoch(), stamp.epoch());
         if own != other {
             return Err(ClockError::EpochMismatch { own, other });
         }
+
         let (own, other) = (self.delivered.slots(), stamp.slots());
         if own != other {
             return Err(ClockError::WidthMismatch { own, other });
         }
+
         let (counter, sent) = (stamp.get(self.own), self.delivered.get(self.own));
         if counter > sent {
             return Err(ClockError::UnsentMessage { counter, sent });
@@ -545,42 +563,45 @@ impl<M> CausalBuffer<M> {
     }
 
     /// The slab index of a held message.
-    fn place(&self, dot: Dot<usize>) -> Option<u32> {
+    fn find_held(&self, dot: Dot<usize>) -> Option<u32> {
         let key = self.index.get(dot.actor, dot.number(), &self.scheduled);
-        Some(key.message).filter(|&place| place != NONE)
+        Some(key.message).filter(|&handle| handle != NONE)
     }
 
     /// Registers a message on its first missing dependency. If there is none, the message becomes
     /// ready, and so do those that waited only for it.
-    fn settle(&mut self, place: u32) {
-        if !self.wait(place) {
-            self.schedule(place);
+    fn wait_or_schedule(&mut self, handle: u32) {
+        if !self.wait(handle) {
+            self.schedule(handle);
         }
     }
 
     /// Registers a message on its first missing dependency, and returns whether there is one.
-    fn wait(&mut self, place: u32) -> bool {
+    fn wait(&mut self, handle: u32) -> bool {
         let scheduled = self.scheduled.as_slice();
-        let Some((slot, counter)) = self.held.get_mut(place).and_then(|h| h.await_next(scheduled))
+        let Some((slot, counter)) = self.held.get_mut(handle).and_then(|h| h.await_next(scheduled))
         else {
             return false;
         };
+
         let next = self.index.get(slot, counter, &self.scheduled).waiters;
-        self.index.set_waiters(slot, counter, &self.scheduled, place);
-        self.held.set_next(place, next);
+        self.index.set_waiters(slot, counter, &self.scheduled, handle);
+        self.held.set_next(handle, next);
         true
     }
 
     /// Marks a message as ready, and transitively those that waited only for it.
-    fn schedule(&mut self, place: u32) {
-        self.append_ready(place);
-        // Those that become ready join the end of the list, and are looked at in turn.
-        let mut current = place;
+    fn schedule(&mut self, handle: u32) {
+        self.append_ready(handle);
+
+        // Unblocked messages are appended to the ready list, so this loop visits them too.
+        let mut current = handle;
         while let Some(dot) = self.held.get(current).and_then(|h| h.message.dot()) {
             let key = self.index.take(dot.actor, dot.number(), &self.scheduled);
-            // Cannot be exhausted: it becomes the stamp's.
+            // Cannot overflow, because the result equals the entry in the timestamp.
             let counted = self.scheduled.tick(dot.actor);
-            debug_assert_eq!(counted, Ok(dot), "messages of an actor come in order");
+            debug_assert_eq!(counted, Ok(dot), "each sender's messages are scheduled in order");
+
             let mut waiter = key.waiters;
             while let Some(next) = self.held.get(waiter).map(|held| held.next) {
                 if !self.wait(waiter) {
@@ -588,34 +609,35 @@ impl<M> CausalBuffer<M> {
                 }
                 waiter = next;
             }
+
             current = self.held.get(current).map_or(NONE, |held| held.next);
         }
     }
 
-    fn append_ready(&mut self, place: u32) {
-        self.held.set_ready(place);
+    fn append_ready(&mut self, handle: u32) {
+        self.held.set_ready(handle);
         if self.ready_first == NONE {
-            self.ready_first = place;
+            self.ready_first = handle;
         } else {
-            self.held.set_next(self.ready_last, place);
+            self.held.set_next(self.ready_last, handle);
         }
-        self.ready_last = place;
+        self.ready_last = handle;
     }
 }
 
 /// The treatment of a message that is not rejected.
-enum Judgement {
+enum Disposition {
     Duplicate,
-    /// Nothing that it needs is missing.
+    /// All dependencies are satisfied.
     Next,
-    /// Some event is missing. Holds the message's number at its sender.
+    /// A dependency is missing. `counter` is the message's sequence number.
     Early {
         counter: u64,
     },
 }
 
-/// The number of entries of a timestamp above the known ones: 1, the sender's own, for a message
-/// that can be delivered. Without a branch per entry.
+/// Counts the entries of `stamp` that exceed `known`, without branching. A deliverable message has
+/// exactly one, that of its sender.
 fn unknown_count(stamp: &[u64], known: &[u64]) -> u64 {
     let entries = stamp.iter().zip(known);
     entries.map(|(stamp, known)| u64::from(stamp > known)).sum()

@@ -7,7 +7,8 @@ use core::num::NonZeroU64;
 
 use crate::{Defect, Dot};
 
-/// The writes of one actor: the number of known ones, and the values of the last few, oldest first.
+/// The writes of one actor: its latest counter, and the values that have not been overwritten,
+/// oldest first.
 ///
 /// There are never more values than writes.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -18,14 +19,14 @@ pub(crate) struct Entry<A, V> {
 }
 
 /// A borrowed view of an entry. The entries of a context have no values.
-pub(crate) struct Walk<'a, A, V> {
+pub(crate) struct EntryRef<'a, A, V> {
     pub(super) actor: &'a A,
     pub(super) counter: NonZeroU64,
     pub(super) values: &'a [V],
 }
 
 impl<A, V> Entry<A, V> {
-    /// The entry with these values, newest first.
+    /// Creates an entry from values that are ordered newest first.
     pub(crate) fn new(actor: A, counter: u64, mut values: Vec<V>) -> Result<Self, Defect> {
         let counter = NonZeroU64::new(counter).ok_or(Defect::ZeroCounter)?;
         if values.len() as u64 > counter.get() {
@@ -39,7 +40,7 @@ impl<A, V> Entry<A, V> {
         self.values.iter().rev()
     }
 
-    /// The values with their writes, newest first.
+    /// The values with their dots, newest first.
     pub(super) fn dots(&self) -> impl Iterator<Item = (Dot<&A>, &V)> + '_ {
         let counters = (1..=self.counter.get()).rev().filter_map(NonZeroU64::new);
         counters.zip(self.newest_first()).map(|(counter, value)| {
@@ -48,22 +49,21 @@ impl<A, V> Entry<A, V> {
         })
     }
 
-    pub(super) fn as_walk(&self) -> Walk<'_, A, V> {
-        Walk { actor: &self.actor, counter: self.counter, values: &self.values }
+    pub(super) fn as_entry_ref(&self) -> EntryRef<'_, A, V> {
+        EntryRef { actor: &self.actor, counter: self.counter, values: &self.values }
     }
 
-    /// The number of values in the join with `other`: those that neither side knows to be
-    /// overwritten.
-    pub(super) fn kept(&self, other: &Walk<'_, A, V>) -> usize {
+    /// The number of values in the join with `other`: those that neither side has overwritten.
+    pub(super) fn kept(&self, other: &EntryRef<'_, A, V>) -> usize {
         let counter = self.counter.max(other.counter).get();
         let overwritten = overwritten(self.counter, &self.values);
         let overwritten = overwritten.max(overwritten_of(other));
         let kept = counter.saturating_sub(overwritten);
-        // The side with the greater counter has the values of at least as many last writes.
+        // The side with the greater counter stores at least `kept` values, so the count fits.
         usize::try_from(kept).unwrap_or(usize::MAX)
     }
 
-    pub(super) fn join(&mut self, other: &Walk<'_, A, V>, copy: impl Fn(&[V]) -> Vec<V>) {
+    pub(super) fn join(&mut self, other: &EntryRef<'_, A, V>, copy: impl Fn(&[V]) -> Vec<V>) {
         let kept = self.kept(other);
         if other.counter > self.counter {
             self.counter = other.counter;
@@ -75,21 +75,21 @@ impl<A, V> Entry<A, V> {
     }
 }
 
-impl<A: Clone, V> Walk<'_, A, V> {
+impl<A: Clone, V> EntryRef<'_, A, V> {
     pub(super) fn to_entry(&self, copy: impl Fn(&[V]) -> Vec<V>) -> Entry<A, V> {
         Entry { actor: self.actor.clone(), counter: self.counter, values: copy(self.values) }
     }
 }
 
 /// The number of known writes, and the number of those known to be overwritten.
-pub(super) fn reach<A, V>(entry: Option<&Entry<A, V>>) -> (u64, u64) {
+pub(super) fn write_counts<A, V>(entry: Option<&Entry<A, V>>) -> (u64, u64) {
     entry.map_or((0, 0), |entry| {
         let overwritten = overwritten(entry.counter, &entry.values);
         (entry.counter.get(), overwritten)
     })
 }
 
-/// Calls `visit` for each actor of either list, both in actor order.
+/// Calls `visit` for each actor that occurs in either list. Both lists must be sorted by actor.
 pub(super) fn pairs<'a, A: Ord, V>(
     mut own: &'a [Entry<A, V>],
     mut other: &'a [Entry<A, V>],
@@ -102,6 +102,7 @@ pub(super) fn pairs<'a, A: Ord, V>(
             (None, Some(_)) => Ordering::Greater,
             (Some(a), Some(b)) => a.actor.cmp(&b.actor),
         };
+
         let (mut left, mut right) = (None, None);
         if order.is_le() {
             (left, own) = split_first(own);
@@ -117,7 +118,7 @@ fn split_first<T>(items: &[T]) -> (Option<&T>, &[T]) {
     items.split_first().map_or((None, items), |(first, rest)| (Some(first), rest))
 }
 
-fn overwritten_of<A, V>(entry: &Walk<'_, A, V>) -> u64 {
+fn overwritten_of<A, V>(entry: &EntryRef<'_, A, V>) -> u64 {
     overwritten(entry.counter, entry.values)
 }
 

@@ -1,33 +1,33 @@
 //! The false-positive probability of Bloom clocks, computed without logarithms, which `core` lacks.
 
-/// The maximum counter that is evaluated. A greater one counts as reached with certainty, so the
-/// answer can be too great, never too small.
+/// The largest counter that is evaluated. Larger counters are treated as certainly reached, so the
+/// result is an upper bound.
 const COUNTER_MAX: u64 = 1 << 16;
 
-/// The probability that `hits` hits on random slots raise each slot at least to its counter, taking
-/// the slots for independent. The counters are in increasing order.
+/// The probability that `hits` random hits raise every slot to at least its counter, assuming that
+/// the slots are independent. `counters` must be sorted in ascending order.
 pub(super) fn dominates_by_chance(counters: &[u64], hits: u64) -> f64 {
     if counters.len() < 2 {
         return if counters.iter().all(|&counter| counter <= hits) { 1.0 } else { 0.0 };
     }
-    let mut below = Binomial::new(hits, counters.len() as f64);
-    // The probability of less than `reached` hits on a slot.
-    let (mut reached, mut less) = (0, 0.0);
-    let mut all = 1.0;
+
+    let mut binomial = Binomial::new(hits, counters.len() as f64);
+    // `cumulative` is the probability that a slot gets fewer than `reached` hits.
+    let (mut reached, mut cumulative) = (0, 0.0);
+    let mut probability = 1.0;
     for &counter in counters.iter().take_while(|&&counter| counter <= COUNTER_MAX) {
         while reached < counter {
-            less += below.next_term();
+            cumulative += binomial.next_term();
             reached += 1;
         }
-        all *= (1.0 - less).clamp(0.0, 1.0);
+        probability *= (1.0 - cumulative).clamp(0.0, 1.0);
     }
-    all
+    probability
 }
 
-/// The probabilities of 0, 1, 2, … hits on one of `slots` slots.
+/// The binomial distribution: the probabilities of 0, 1, 2, … hits on one of `slots` slots.
 ///
-/// The first can be far below the smallest float, so a term is kept as `fraction` · 2^(-256 ·
-/// `scale`).
+/// The first term can underflow an `f64`, so terms are stored as `fraction * 2^(-256 * scale)`.
 struct Binomial {
     hits: f64,
     slots: f64,
@@ -37,11 +37,11 @@ struct Binomial {
 }
 
 /// 2^256, and its inverse.
-const UP: f64 = f64::from_bits((1023 + 256) << 52);
-const DOWN: f64 = f64::from_bits((1023 - 256) << 52);
+const SCALE_UP: f64 = f64::from_bits((1023 + 256) << 52);
+const SCALE_DOWN: f64 = f64::from_bits((1023 - 256) << 52);
 
 impl Binomial {
-    /// At least 2 slots.
+    /// Requires at least 2 slots.
     fn new(hits: u64, slots: f64) -> Self {
         let (fraction, scale) = power(1.0 - 1.0 / slots, hits);
         Self { hits: hits as f64, slots, count: 0.0, fraction, scale }
@@ -49,11 +49,11 @@ impl Binomial {
 
     fn next_term(&mut self) -> f64 {
         let term = if self.scale == 0 { self.fraction } else { 0.0 };
-        let left = (self.hits - self.count).max(0.0);
+        let remaining = (self.hits - self.count).max(0.0);
         self.count += 1.0;
-        self.fraction *= left / (self.count * (self.slots - 1.0));
+        self.fraction *= remaining / (self.count * (self.slots - 1.0));
         if self.fraction > 1.0 && self.scale > 0 {
-            self.fraction *= DOWN;
+            self.fraction *= SCALE_DOWN;
             self.scale -= 1;
         }
         term
@@ -75,7 +75,11 @@ fn power(base: f64, mut exponent: u64) -> (f64, u64) {
 
 fn product(a: (f64, u64), b: (f64, u64)) -> (f64, u64) {
     let (fraction, scale) = (a.0 * b.0, a.1.saturating_add(b.1));
-    if fraction < DOWN { (fraction * UP, scale.saturating_add(1)) } else { (fraction, scale) }
+    if fraction < SCALE_DOWN {
+        (fraction * SCALE_UP, scale.saturating_add(1))
+    } else {
+        (fraction, scale)
+    }
 }
 
 #[cfg(test)]
@@ -89,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn small_cases_are_those_of_the_definition() {
+    fn small_cases_match_definition() {
         assert_near(dominates_by_chance(&[0, 0], 0), 1.0);
         assert_near(dominates_by_chance(&[0, 1], 0), 0.0);
         assert_near(dominates_by_chance(&[1, 1], 3), 49.0 / 64.0);
@@ -99,8 +103,9 @@ mod tests {
         assert_near(dominates_by_chance(&[6], 5), 0.0);
     }
 
-    /// The number of ways to place `hits` hits on `slots` slots that raise the first to `counter`.
-    fn ways(slots: u64, hits: u32, counter: u32) -> u64 {
+    /// Counts the assignments of `hits` hits to `slots` slots in which the first slot gets at least
+    /// `counter` hits.
+    fn count_assignments(slots: u64, hits: u32, counter: u32) -> u64 {
         let is_first = |way: u64, hit: u32| (way / slots.pow(hit)).is_multiple_of(slots);
         let firsts = |way: u64| (0..hits).filter(|&hit| is_first(way, hit)).count();
         let all = 0..slots.pow(hits);
@@ -108,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn each_slot_counts_as_in_an_enumeration_of_all_ways() {
+    fn probability_matches_exhaustive_enumeration() {
         for slots in 2..=4_u64 {
             for hits in 0..=6_u32 {
                 for first in 0..=hits {
@@ -116,7 +121,8 @@ mod tests {
                         let mut counters = vec![0; slots as usize - 2];
                         counters.extend([u64::from(first), u64::from(second)]);
                         let all = slots.pow(hits) as f64;
-                        let expected = [first, second].map(|c| ways(slots, hits, c) as f64 / all);
+                        let expected =
+                            [first, second].map(|c| count_assignments(slots, hits, c) as f64 / all);
                         let chance = dominates_by_chance(&counters, u64::from(hits));
                         assert_near(chance, expected[0] * expected[1]);
                     }
@@ -126,8 +132,9 @@ mod tests {
     }
 
     #[test]
-    fn a_first_term_below_the_smallest_float_does_not_lose_the_rest() {
-        // Half of so many hits, more or less: by symmetry one half and half of the middle term.
+    fn first_term_underflow_preserves_later_terms() {
+        // By symmetry, a slot gets at least half of the hits with probability 0.5 plus half of the
+        // middle term.
         let half = 1.0 - dominates_by_chance(&[0, 10_000], 20_000);
         assert!((half - 0.5).abs() < 0.01, "{half}");
         assert_near(dominates_by_chance(&[9_000, 9_000], 20_000), 1.0);
@@ -135,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn no_input_gives_anything_but_a_probability() {
+    fn result_is_always_in_unit_interval() {
         let edges = [0, 1, 2, 1_000, COUNTER_MAX, COUNTER_MAX + 1, u64::MAX - 1, u64::MAX];
         for slots in [0, 1, 2, 3, 70] {
             for hits in edges {

@@ -1,8 +1,10 @@
 //! Run-length encoded sets of dots.
 //!
-//! Invariants: actors are strictly sorted and each has a run; the runs of an actor are in order,
-//! and between two of them an event is missing. So two sets of the same events are the same value.
-//! There are at most [`DotSet::RUNS_MAX`] runs; a failed operation changes nothing.
+//! Invariants:
+//! - actors are strictly sorted, and each has at least one run;
+//! - the runs of an actor are sorted and non-adjacent, so the representation is canonical;
+//! - there are at most [`DotSet::RUNS_MAX`] runs;
+//! - a failed operation changes nothing.
 
 mod runs;
 
@@ -19,12 +21,16 @@ pub(crate) use runs::{History, Run, align, combine, compare, insert, too_many};
 /// The set is limited to [`RUNS_MAX`](Self::RUNS_MAX) runs, so a peer that sends every second event
 /// cannot exhaust memory.
 ///
+/// Because of this limit, [`merge`](Self::merge) can fail, so the `crdt` crate has its own dot set.
+/// A CRDT merge must never fail, and a large replicated set can need as many runs as it has
+/// elements.
+///
 /// The order is inclusion: `a < b` means that `b` has every event of `a` and more. It is partial;
 /// [`compare`](Self::compare) distinguishes all four relations.
 ///
-/// Space: for each actor its name and 24 bytes, for each run 16 bytes. With `n` for the runs of
-/// both sides, every operation on two sets is O(n); those on one dot are O(log actors + log runs),
-/// and O(actors) or O(runs of the actor) when they insert.
+/// Space: the name plus 24 bytes per actor, and 16 bytes per run. Operations on two sets are linear
+/// in their total number of runs. Operations on one dot take O(log actors + log runs), or
+/// O(actors + runs of the actor) if they insert a run.
 ///
 /// Source: Malkhi and Terry, "Concise Version Vectors in WinFS" (2005), for the exceptions that are
 /// kept beside a vector; see [`DotContext`](crate::DotContext).
@@ -61,7 +67,7 @@ impl<A> DotSet<A> {
         Self { rows: Vec::new(), runs: 0 }
     }
 
-    /// Its runs, sorted by actor, then by counter.
+    /// The runs, sorted by actor, then by counter.
     ///
     /// ```
     /// use clocks::delta::Span;
@@ -75,7 +81,7 @@ impl<A> DotSet<A> {
         spans(self.histories())
     }
 
-    /// The number of its runs. O(1).
+    /// The number of runs. O(1).
     ///
     /// ```
     /// use clocks::delta::Span;
@@ -89,7 +95,7 @@ impl<A> DotSet<A> {
         self.runs
     }
 
-    /// Whether it contains no event. O(1).
+    /// Whether the set contains no event. O(1).
     ///
     /// ```
     /// assert!(clocks::dots::DotSet::<u64>::default().is_empty());
@@ -138,17 +144,19 @@ impl<A: Ord + Clone> DotSet<A> {
     pub fn from_spans(spans: impl IntoIterator<Item = Span<A>>) -> Result<Self, ClockError> {
         let mut spans: Vec<Span<A>> = spans.into_iter().collect();
         spans.sort_unstable();
+
         let mut set = Self::new();
         let mut runs = Vec::new();
         let mut spans = spans.into_iter().peekable();
         while let Some(span) = spans.next() {
             let (after, mut last) = (span.after(), span.last());
-            // Sorted by their start, every next run that touches this one only lengthens it.
+            // The spans are sorted by start, so overlapping and adjacent ones are consecutive.
             while let Some(next) =
                 spans.next_if(|next| next.actor == span.actor && next.after() <= last)
             {
                 last = last.max(next.last());
             }
+
             runs.push(Run { after, last });
             if spans.peek().is_none_or(|next| next.actor != span.actor) {
                 set.push(span.actor, core::mem::take(&mut runs))?;
@@ -278,9 +286,9 @@ impl<A: Ord + Clone> DotSet<A> {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     pub fn meet(&mut self, other: &Self) -> Result<bool, ClockError> {
-        let met = Self::combined(self, other, |left, right| left && right)?;
-        let has_changed = met != *self;
-        *self = met;
+        let intersection = Self::combined(self, other, |left, right| left && right)?;
+        let has_changed = intersection != *self;
+        *self = intersection;
         Ok(has_changed)
     }
 
@@ -387,8 +395,8 @@ impl<A: Ord + Clone> DotSet<A> {
 
     pub(crate) fn insert_run(&mut self, actor: &A, run: Run) -> Result<bool, ClockError> {
         let is_full = self.runs >= Self::RUNS_MAX;
-        let place = self.rows.binary_search_by(|(own, _)| own.cmp(actor));
-        match (place, place.ok().and_then(|index| self.rows.get_mut(index))) {
+        let position = self.rows.binary_search_by(|(own, _)| own.cmp(actor));
+        match (position, position.ok().and_then(|index| self.rows.get_mut(index))) {
             (Ok(_), Some((_, runs))) => {
                 let length = runs.len();
                 let is_new = insert(runs, run, is_full)?;
@@ -405,8 +413,8 @@ impl<A: Ord + Clone> DotSet<A> {
     }
 
     pub(crate) fn runs_of(&self, actor: &A) -> &[Run] {
-        let place = self.rows.binary_search_by(|(own, _)| own.cmp(actor));
-        let row = place.ok().and_then(|index| self.rows.get(index));
+        let position = self.rows.binary_search_by(|(own, _)| own.cmp(actor));
+        let row = position.ok().and_then(|index| self.rows.get(index));
         row.map_or(&[], |(_, runs)| runs)
     }
 
@@ -419,7 +427,8 @@ impl<A: Ord + Clone> DotSet<A> {
         let Some((_, runs)) = self.rows.get_mut(index) else {
             return known;
         };
-        // At most one run reaches beyond `known`: the next one does not touch it.
+
+        // Only the last removed run can end after `known`, and the next run is not adjacent to it.
         let taken = runs.partition_point(|run| run.after <= known);
         let reached = runs.drain(..taken).fold(known, |reached, run| reached.max(run.last));
         self.runs = self.runs.saturating_sub(taken);

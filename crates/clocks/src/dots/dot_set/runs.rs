@@ -35,8 +35,8 @@ impl<A> From<&Span<A>> for Run {
     }
 }
 
-/// The known events of one actor: all events up to `known`, and the runs, which do not touch them
-/// or each other and stand in order.
+/// The known events of one actor: the prefix `1..=known`, followed by sorted runs. The prefix and
+/// the runs are all separated by gaps.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct History<'a> {
     pub(crate) known: u64,
@@ -44,7 +44,7 @@ pub(crate) struct History<'a> {
 }
 
 impl<'a> History<'a> {
-    /// The events up to `known` as a run, and then the others.
+    /// All events as runs, starting with the prefix.
     pub(crate) fn all(self) -> impl Iterator<Item = Run> + 'a {
         let (after, last) = (0, self.known);
         let first = (last > 0).then_some(Run { after, last });
@@ -66,22 +66,22 @@ impl<'a> History<'a> {
         }
     }
 
-    /// Makes `out` the runs of the events that `keep` selects.
+    /// Replaces `out` with the runs of the events that `keep` selects.
     pub(crate) fn combine(self, other: Self, keep: Keep, out: &mut Vec<Run>) {
         out.clear();
-        let mut begun = None;
-        self.sweep(other, |cut, is_left, is_right| match (begun, keep(is_left, is_right)) {
-            (None, true) => begun = Some(cut),
+        let mut run_start = None;
+        self.sweep(other, |cut, is_left, is_right| match (run_start, keep(is_left, is_right)) {
+            (None, true) => run_start = Some(cut),
             (Some(after), false) => {
                 out.push(Run { after, last: cut });
-                begun = None;
+                run_start = None;
             }
             _ => {}
         });
     }
 
-    /// Adds to `seen` which side has an event that the other does not.
-    fn compare(self, other: Self, seen: &mut Seen) {
+    /// Records in `seen` whether either side has an event that the other lacks.
+    fn compare(self, other: Self, seen: &mut Differences) {
         self.sweep(other, |_, is_left, is_right| {
             seen.right_less |= is_left && !is_right;
             seen.left_less |= is_right && !is_left;
@@ -103,7 +103,7 @@ fn next_cut(
 }
 
 #[derive(Default)]
-struct Seen {
+struct Differences {
     left_less: bool,
     right_less: bool,
 }
@@ -120,6 +120,7 @@ pub(crate) fn align<'a, A: Ord + 'a, L, R>(
             (Some(_), None) => Ordering::Less,
             (None, _) => Ordering::Greater,
         };
+
         let l = if order.is_le() { left.next() } else { None };
         let r = if order.is_ge() { right.next() } else { None };
         let actor = l.as_ref().map(|(actor, _)| *actor);
@@ -128,12 +129,12 @@ pub(crate) fn align<'a, A: Ord + 'a, L, R>(
     })
 }
 
-/// The order of two sets by inclusion. Ends as soon as both have an event that the other lacks.
+/// Compares two sets by inclusion. Stops as soon as each has an event that the other lacks.
 pub(crate) fn compare<'a, A: Ord + 'a>(
     left: impl Iterator<Item = (&'a A, History<'a>)>,
     right: impl Iterator<Item = (&'a A, History<'a>)>,
 ) -> Causality {
-    let mut seen = Seen::default();
+    let mut seen = Differences::default();
     for (_, left, right) in align(left, right) {
         let (left, right) = (left.unwrap_or_default(), right.unwrap_or_default());
         left.compare(right, &mut seen);
@@ -141,6 +142,7 @@ pub(crate) fn compare<'a, A: Ord + 'a>(
             break;
         }
     }
+
     match (seen.left_less, seen.right_less) {
         (false, false) => Causality::Equal,
         (true, false) => Causality::Before,
@@ -167,12 +169,12 @@ pub(crate) fn combine<'a, A: Ord + 'a>(
     Ok(())
 }
 
-/// Adds a run to sorted runs that do not touch, and keeps them so. Returns whether an event was
+/// Inserts a run, coalescing it with overlapping and adjacent runs. Returns whether any event was
 /// new.
 ///
 /// # Errors
 ///
-/// [`ClockError::TooManyRuns`] if that takes one run more and `is_full`.
+/// [`ClockError::TooManyRuns`] if `is_full` is set and the number of runs would grow.
 pub(crate) fn insert(runs: &mut Vec<Run>, run: Run, is_full: bool) -> Result<bool, ClockError> {
     let start = runs.partition_point(|own| own.last < run.after);
     let end = runs.partition_point(|own| own.after <= run.last);
@@ -183,14 +185,15 @@ pub(crate) fn insert(runs: &mut Vec<Run>, run: Run, is_full: bool) -> Result<boo
         runs.insert(start, run);
         return Ok(true);
     }
+
     let touched = runs.get(start..end).unwrap_or_default();
     let after = touched.first().map_or(run.after, |own| own.after.min(run.after));
     let last = touched.last().map_or(run.last, |own| own.last.max(run.last));
-    let united = Run { after, last };
-    if touched == [united] {
+    let coalesced = Run { after, last };
+    if touched == [coalesced] {
         return Ok(false);
     }
-    runs.splice(start..end, [united]);
+    runs.splice(start..end, [coalesced]);
     Ok(true)
 }
 

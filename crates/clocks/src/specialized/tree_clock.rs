@@ -24,7 +24,7 @@ use core::fmt;
 
 use crate::{Causality, ClockError, Dot, VectorClock, kernel};
 
-/// No node.
+/// The null node index.
 const NONE: u32 = u32::MAX;
 
 /// A vector clock of one actor whose [`receive`](Self::receive) takes time proportional to the
@@ -63,7 +63,7 @@ pub struct TreeClock {
     root: u32,
     nodes: Vec<Node>,
     touched: usize,
-    /// The stack of the walk, kept to allocate once: nodes on the way down with their next child.
+    /// The traversal stack of (node, next child) pairs. Stored here to reuse its allocation.
     path: Vec<(u32, u32)>,
     /// The nodes to be moved, children before their parents, later children after earlier ones.
     moved: Vec<u32>,
@@ -73,15 +73,15 @@ pub struct TreeClock {
 struct Node {
     counter: u64,
     /// The parent's counter when this node was attached.
-    hung_at: u64,
+    attached_at: u64,
     parent: u32,
     first: u32,
     next: u32,
     previous: u32,
 }
 
-const ALONE: Node =
-    Node { counter: 0, hung_at: 0, parent: NONE, first: NONE, next: NONE, previous: NONE };
+const DETACHED: Node =
+    Node { counter: 0, attached_at: 0, parent: NONE, first: NONE, next: NONE, previous: NONE };
 
 impl TreeClock {
     /// Creates the zero clock of the actor in `slot`, in epoch 0. O(`slots`).
@@ -100,16 +100,16 @@ impl TreeClock {
         Self::from_vector(slot, &VectorClock::zeros(0, slots))
     }
 
-    /// The clock of the actor in `slot` that knows the events of `clock`: for timestamps received
-    /// as vector clocks, and to continue from a stored one. O(slots).
+    /// Creates the clock of the actor in `slot` from a vector clock, either received or stored.
+    /// O(slots).
     ///
-    /// The order in which they were learned is not known, so a first join with it visits every
-    /// entry.
+    /// A vector clock does not record how its entries were learned, so the first join with the
+    /// result visits every entry.
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`]; [`ClockError::NoEvent`] if `slot` has no event but others have:
-    /// an actor that learned of those has counted the receipt.
+    /// [`ClockError::UnknownSlot`]; [`ClockError::NoEvent`] if `slot` has no event but other slots
+    /// do, which is impossible because every receive is an event.
     ///
     /// ```
     /// use clocks::specialized::TreeClock;
@@ -130,22 +130,24 @@ impl TreeClock {
         if counter == 0 && !clock.is_empty() {
             return Err(ClockError::NoEvent { slot });
         }
+
         let mut tree = Self {
             epoch: clock.epoch(),
             // At most `SLOTS_MAX`, so it fits.
             root: slot as u32,
-            nodes: vec![ALONE; slots],
+            nodes: vec![DETACHED; slots],
             touched: 0,
             path: Vec::new(),
             moved: Vec::new(),
         };
+
         for (other, known) in clock.iter().filter(|&(_, known)| known > 0) {
             if let Some(node) = tree.nodes.get_mut(other) {
                 node.counter = known;
-                node.hung_at = counter;
+                node.attached_at = counter;
             }
             if other != slot {
-                tree.hang(other as u32, slot as u32);
+                tree.attach(other as u32, slot as u32);
             }
         }
         Ok(tree)
@@ -194,7 +196,7 @@ impl TreeClock {
     /// # Errors
     ///
     /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`]; [`ClockError::UnsentMessage`]
-    /// if the timestamp knows more events of this actor than it has had;
+    /// if the timestamp contains more events of this actor than it has had;
     /// [`ClockError::CounterExhausted`]. The clock is then unchanged.
     ///
     /// ```
@@ -207,24 +209,26 @@ impl TreeClock {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     pub fn receive(&mut self, stamp: &Self) -> Result<Dot<usize>, ClockError> {
-        self.check_fits(stamp)?;
+        self.check_compatible(stamp)?;
         let own = self.root;
         let (counter, sent) = (stamp.counter(own), self.counter(own));
         if counter > sent {
             return Err(ClockError::UnsentMessage { counter, sent });
         }
+
         let dot = self.tick()?;
         self.touched = 0;
         let sender = stamp.root;
         if stamp.counter(sender) <= self.counter(sender) {
             return Ok(dot);
         }
+
         self.collect(stamp, NONE);
         self.rearrange(stamp);
         if let Some(node) = self.nodes.get_mut(sender as usize) {
-            node.hung_at = dot.number();
+            node.attached_at = dot.number();
         }
-        self.hang(sender, own);
+        self.attach(sender, own);
         Ok(dot)
     }
 
@@ -242,8 +246,9 @@ impl TreeClock {
     /// ```
     pub fn copy_from(&mut self, source: &Self) {
         let old = self.root;
-        // A root's count names the whole clock, so a clock that knows it knows all of this one.
-        let is_known = self.check_fits(source).is_ok() && self.counter(old) <= source.counter(old);
+        // The root's counter identifies the whole clock, so one comparison decides containment.
+        let is_known =
+            self.check_compatible(source).is_ok() && self.counter(old) <= source.counter(old);
         if is_known {
             self.touched = 0;
             self.collect(source, old);
@@ -254,6 +259,7 @@ impl TreeClock {
                 return;
             }
         }
+
         self.epoch = source.epoch;
         self.root = source.root;
         self.nodes.clone_from(&source.nodes);
@@ -277,10 +283,10 @@ impl TreeClock {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     pub fn compare(&self, other: &Self) -> Result<Causality, ClockError> {
-        self.check_fits(other)?;
-        let is_known = self.counter(self.root) <= other.counter(self.root);
-        let knows = other.counter(other.root) <= self.counter(other.root);
-        Ok(match (is_known, knows) {
+        self.check_compatible(other)?;
+        let is_at_most = self.counter(self.root) <= other.counter(self.root);
+        let is_at_least = other.counter(other.root) <= self.counter(other.root);
+        Ok(match (is_at_most, is_at_least) {
             (true, true) => Causality::Equal,
             (true, false) => Causality::Before,
             (false, true) => Causality::After,
@@ -338,7 +344,7 @@ impl TreeClock {
         dot.number() <= self.get(dot.actor)
     }
 
-    /// How many events of the actor in `slot` it knows: zero beyond the width. O(1).
+    /// The counter in `slot`, or 0 beyond the width. O(1).
     ///
     /// ```
     /// let mut clock = clocks::specialized::TreeClock::new(2, 1)?;
@@ -420,28 +426,31 @@ impl TreeClock {
         self.epoch
     }
 
-    /// Finds the nodes of `source` that are to be moved: the new ones, its root, and `also` if the
-    /// walk meets it. Walks down without recursion.
+    /// Collects the nodes of `source` that must be moved: its root, the nodes with new counters,
+    /// and `also` if the traversal reaches it. The traversal is iterative.
     fn collect(&mut self, source: &Self, also: u32) {
         self.moved.clear();
         self.path.clear();
         self.path.push((source.root, source.node(source.root).first));
         self.touched = 1;
+
         while let Some(&(parent, child)) = self.path.last() {
             if child == NONE {
                 self.moved.push(parent);
                 self.path.pop();
                 continue;
             }
+
             self.touched += 1;
             let node = source.node(child);
             let is_new = self.counter(child) < node.counter;
-            // A clock that knows the parent's count at which the child was attached knows the
-            // child, and every child attached before it.
-            let is_last = !is_new && node.hung_at <= self.counter(parent);
+            // If this clock has the parent's counter at the time of attachment, it already contains
+            // this child and all earlier ones.
+            let is_last = !is_new && node.attached_at <= self.counter(parent);
             if let Some(last) = self.path.last_mut() {
                 last.1 = if is_last { NONE } else { node.next };
             }
+
             if is_new {
                 self.path.push((child, node.first));
             } else if child == also {
@@ -454,24 +463,25 @@ impl TreeClock {
     fn rearrange(&mut self, source: &Self) {
         for index in 0..self.moved.len() {
             if let Some(&slot) = self.moved.get(index) {
-                self.unhang(slot);
+                self.detach(slot);
             }
         }
-        // Parents before their children, and of those the earliest first.
+
+        // Attach parents before their children, and earlier siblings first.
         while let Some(slot) = self.moved.pop() {
             let new = source.node(slot);
             if let Some(node) = self.nodes.get_mut(slot as usize) {
                 node.counter = new.counter;
-                node.hung_at = new.hung_at;
+                node.attached_at = new.attached_at;
             }
             if slot != source.root {
-                self.hang(slot, new.parent);
+                self.attach(slot, new.parent);
             }
         }
     }
 
-    /// Puts a node first among the children of `parent`.
-    fn hang(&mut self, slot: u32, parent: u32) {
+    /// Attaches a node as the first child of `parent`.
+    fn attach(&mut self, slot: u32, parent: u32) {
         let next = self.node(parent).first;
         if let Some(node) = self.nodes.get_mut(slot as usize) {
             (node.parent, node.next, node.previous) = (parent, next, NONE);
@@ -484,8 +494,8 @@ impl TreeClock {
         }
     }
 
-    /// Takes a node, with its subtree, from its parent, if it has one.
-    fn unhang(&mut self, slot: u32) {
+    /// Detaches a node, with its subtree, from its parent if it has one.
+    fn detach(&mut self, slot: u32) {
         let Node { parent, next, previous, .. } = self.node(slot);
         if let Some(node) = self.nodes.get_mut(next as usize) {
             node.previous = previous;
@@ -501,14 +511,14 @@ impl TreeClock {
     }
 
     fn node(&self, slot: u32) -> Node {
-        self.nodes.get(slot as usize).copied().unwrap_or(ALONE)
+        self.nodes.get(slot as usize).copied().unwrap_or(DETACHED)
     }
 
     fn counter(&self, slot: u32) -> u64 {
         self.get(slot as usize)
     }
 
-    fn check_fits(&self, other: &Self) -> Result<(), ClockError> {
+    fn check_compatible(&self, other: &Self) -> Result<(), ClockError> {
         let (own, other_epoch) = (self.epoch, other.epoch);
         if own != other_epoch {
             let other = other_epoch;

@@ -2,7 +2,7 @@
 
 use clocks::{Causality, ClockError, Defect, Dot, HlcStamp, Lamport, VectorClock};
 
-/// The number of the event that was counted.
+/// The counter of the returned dot.
 fn number(dot: Result<Dot<usize>, ClockError>) -> Result<u64, ClockError> {
     dot.map(|dot| dot.number())
 }
@@ -12,7 +12,7 @@ fn clock(counters: &[u64]) -> VectorClock {
 }
 
 #[test]
-fn lamport_at_the_greatest_time_refuses_every_event() {
+fn lamport_at_max_rejects_all_events() {
     let mut lamport = Lamport::from_time(u64::MAX);
     assert_eq!(lamport.tick(), Err(ClockError::TimeExhausted));
     assert_eq!(lamport.send(), Err(ClockError::TimeExhausted));
@@ -21,21 +21,21 @@ fn lamport_at_the_greatest_time_refuses_every_event() {
 }
 
 #[test]
-fn lamport_reaches_the_greatest_time_and_no_further() {
+fn lamport_tick_stops_at_max() {
     let mut lamport = Lamport::from_time(u64::MAX - 1);
     assert_eq!(lamport.tick(), Ok(u64::MAX));
     assert_eq!(lamport.tick(), Err(ClockError::TimeExhausted));
 }
 
 #[test]
-fn lamport_refuses_a_message_of_the_greatest_time_and_goes_on() {
+fn lamport_stays_usable_after_rejected_receive() {
     let mut lamport = Lamport::from_time(4);
     assert_eq!(lamport.receive(u64::MAX), Err(ClockError::TimeExhausted));
     assert_eq!(lamport.tick(), Ok(5));
 }
 
 laws! {
-    fn lamport_receive_is_above_both_clocks_or_changes_nothing(own: u64, remote: u64) -> bool {
+    fn lamport_receive_advances_or_changes_nothing(own: u64, remote: u64) -> bool {
         let mut lamport = Lamport::from_time(own);
         match lamport.receive(remote) {
             Ok(time) => time == lamport.time() && time == own.max(remote) + 1,
@@ -49,17 +49,17 @@ laws! {
 }
 
 #[test]
-fn a_counter_reaches_the_greatest_number_and_no_further() {
+fn vector_tick_stops_at_max() {
     let mut vector = clock(&[3, u64::MAX - 1]);
     assert_eq!(number(vector.tick(1)), Ok(u64::MAX));
     assert_eq!(vector.tick(1), Err(ClockError::CounterExhausted));
     assert_eq!(vector.send(1).err(), Some(ClockError::CounterExhausted));
     assert_eq!(vector.as_slice(), [3, u64::MAX]);
-    assert_eq!(number(vector.tick(0)), Ok(4), "the other slots still count");
+    assert_eq!(number(vector.tick(0)), Ok(4), "other slots can still tick");
 }
 
 #[test]
-fn a_refused_receive_merges_nothing() {
+fn rejected_receive_merges_nothing() {
     let mut vector = clock(&[3, 1]);
     assert_eq!(vector.receive(0, &clock(&[u64::MAX, 9])), Err(ClockError::CounterExhausted));
     assert_eq!(
@@ -74,14 +74,14 @@ fn a_refused_receive_merges_nothing() {
 }
 
 #[test]
-fn an_exhausted_counter_of_another_actor_is_merged() {
+fn receive_merges_exhausted_remote_counter() {
     let mut vector = clock(&[3, 1]);
     assert_eq!(number(vector.receive(0, &clock(&[0, u64::MAX]))), Ok(4));
     assert_eq!(vector.as_slice(), [4, u64::MAX]);
 }
 
 #[test]
-fn an_event_in_a_slot_beyond_the_width_is_refused_not_dropped() {
+fn merge_rejects_event_beyond_width() {
     let mut vector = clock(&[1, 1]);
     let wide = clock(&[2, 2, 7]);
     assert_eq!(vector.merge(&wide), Err(ClockError::UnknownSlot { slot: 2, slots: 2 }));
@@ -90,14 +90,14 @@ fn an_event_in_a_slot_beyond_the_width_is_refused_not_dropped() {
 }
 
 #[test]
-fn a_wider_clock_without_events_beyond_the_width_is_merged() {
+fn merge_accepts_trailing_zeros() {
     let mut vector = clock(&[1, 1]);
     assert_eq!(vector.merge(&clock(&[0, 2, 0, 0])), Ok(true));
     assert_eq!(vector.as_slice(), [1, 2]);
 }
 
 #[test]
-fn the_width_is_bounded() {
+fn width_limit_is_enforced() {
     let slots_max = VectorClock::SLOTS_MAX;
     assert_eq!(VectorClock::new(slots_max).unwrap().slots(), slots_max);
     for slots in [slots_max + 1, usize::MAX] {
@@ -111,14 +111,14 @@ fn the_width_is_bounded() {
 
 /// The crate vclock 0.4.4 numbers the first event 0, so that `{a: 0}` is greater than `{}`.
 #[test]
-fn the_first_event_is_number_1() {
+fn first_event_has_counter_one() {
     assert_eq!(number(clock(&[0]).tick(0)), Ok(1));
     assert_eq!(Lamport::new().tick(), Ok(1));
 }
 
 /// In the crate crdts 7.3.2, a decoded `{7: 0}` and `{}` are each greater than the other.
 #[test]
-fn an_explicit_zero_is_the_same_as_no_entry() {
+fn explicit_zero_equals_missing_entry() {
     let (explicit, absent) = (clock(&[0, 0, 0]), VectorClock::default());
     assert_eq!(explicit.compare(&absent), Ok(Causality::Equal));
     assert_eq!(absent.compare(&explicit), Ok(Causality::Equal));
@@ -127,15 +127,15 @@ fn an_explicit_zero_is_the_same_as_no_entry() {
 
 /// Counters of vclock 0.4.4 and vector_clock 0.0.0 wrap; crdts 7.3.2 loses the event.
 #[test]
-fn an_event_that_cannot_be_counted_is_an_error() {
+fn counter_overflow_is_an_error() {
     let mut vector = clock(&[u64::MAX]);
     let before = vector.clone();
     assert_eq!(vector.tick(0), Err(ClockError::CounterExhausted));
     assert_eq!(vector.compare(&before), Ok(Causality::Equal));
 }
 
-/// The variants of an enum of `src/error.rs`, in their order: an error without its text below
-/// fails.
+/// The variant names of an enum in `src/error.rs`, in order. Used to check that the tests below
+/// cover every variant.
 fn variants(name: &str) -> Vec<&'static str> {
     let source = include_str!("../../src/error.rs");
     let (_, after) = source.split_once(&format!("pub enum {name} {{")).unwrap();
@@ -147,12 +147,12 @@ fn variants(name: &str) -> Vec<&'static str> {
         .collect()
 }
 
-/// What stands before the fields.
+/// The variant name at the start of `text`.
 fn name_of(text: &str) -> &str {
     text.split([' ', ',', '(']).next().unwrap()
 }
 
-fn says<E: std::fmt::Display + std::fmt::Debug>(name: &str, texts: &[(E, &str)]) {
+fn assert_messages<E: std::fmt::Display + std::fmt::Debug>(name: &str, texts: &[(E, &str)]) {
     for (error, text) in texts {
         assert_eq!(error.to_string(), *text);
     }
@@ -162,7 +162,7 @@ fn says<E: std::fmt::Display + std::fmt::Debug>(name: &str, texts: &[(E, &str)])
 }
 
 #[test]
-fn every_error_says_what_was_refused() {
+fn error_messages_match_expected_text() {
     use ClockError as E;
 
     let stamp = |logical| HlcStamp::new(7, logical).unwrap();
@@ -233,12 +233,12 @@ fn every_error_says_what_was_refused() {
         ),
         (
             E::BloomMismatch { own: (8, 1), other: (9, 2) },
-            "a Bloom clock of 9 counters and 2 hashes is not one of 8 and 1",
+            "the Bloom clock has 9 counters and 2 hashes, expected 8 and 1",
         ),
         (E::OverlappingIds, "the identities of the stamps overlap"),
         (E::TooDeep { depth_max: 8 }, "the tree would be deeper than 8"),
         (E::TooManyLeaves { leaves: 9, leaves_max: 8 }, "9 leaves exceed the limit of 8"),
-        (E::StreamMismatch { own, other }, "a frame of stream 2 is not one of stream 1"),
+        (E::StreamMismatch { own, other }, "expected stream 1, found stream 2"),
         (
             E::MissingBase { frame: 5, base: 3 },
             "frame 5 is a delta from frame 3, which is not available",
@@ -250,16 +250,16 @@ fn every_error_says_what_was_refused() {
         ),
         (E::Malformed { offset: 3, defect: Defect::Ended }, "byte 3: the encoding ends too early"),
     ];
-    says("ClockError", &texts);
+    assert_messages("ClockError", &texts);
     let boxed: Box<dyn std::error::Error> = texts[0].0.clone().into();
     assert_eq!(boxed.to_string(), texts[0].1);
 }
 
 #[test]
-fn every_defect_says_what_is_wrong() {
+fn defect_messages_match_expected_text() {
     use Defect as D;
 
-    says(
+    assert_messages(
         "Defect",
         &[
             (D::Ended, "the encoding ends too early"),

@@ -51,14 +51,14 @@ use crate::{ClockError, Dot, MatrixClock, Roster, Succession, VectorClock};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stability<A> {
     roster: Roster<A>,
-    /// By slot: the events that the member is reported to know.
+    /// The latest reported clock of each member, indexed by slot.
     reports: Vec<VectorClock>,
-    /// By slot: the final count of a member that has left.
-    lasts: Vec<Option<u64>>,
+    /// The final event count of each departed member, indexed by slot.
+    final_counts: Vec<Option<u64>>,
 }
 
 impl<A: Ord> Stability<A> {
-    /// The state before any report. O(slots²).
+    /// Creates a tracker with no reports. O(slots²).
     ///
     /// # Errors
     ///
@@ -76,8 +76,8 @@ impl<A: Ord> Stability<A> {
         MatrixClock::check_width(roster.actors().len())?;
         let members = roster.actors().iter();
         let reports = members.map(|_| roster.clock()).collect();
-        let lasts = roster.actors().iter().map(|_| None).collect();
-        Ok(Self { roster, reports, lasts })
+        let final_counts = roster.actors().iter().map(|_| None).collect();
+        Ok(Self { roster, reports, final_counts })
     }
 
     /// Records that `member` has reached `clock`, and returns whether that was new. O(slots), no
@@ -139,8 +139,9 @@ impl<A: Ord> Stability<A> {
         if own != other {
             return Err(ClockError::WidthMismatch { own, other });
         }
-        // No row of the matrix is above that of its owner.
-        self.check_lasts(matrix.clock())?;
+        // The local row dominates the others, so checking it covers them all.
+        self.check_final_counts(matrix.clock())?;
+
         let mut is_new = false;
         for (slot, row) in matrix.rows().enumerate() {
             is_new |= self.report_slot(slot, row)?;
@@ -175,7 +176,7 @@ impl<A: Ord> Stability<A> {
     pub fn leave(&mut self, member: &A, last: u64) -> Result<bool, ClockError> {
         let slot = self.roster.slot(member).ok_or(ClockError::UnknownActor)?;
         let is_new = self.check_leave(slot, last)?;
-        if let Some(entry) = self.lasts.get_mut(slot) {
+        if let Some(entry) = self.final_counts.get_mut(slot) {
             *entry = Some(last);
         }
         Ok(is_new)
@@ -214,15 +215,18 @@ impl<A: Ord> Stability<A> {
             let slot = self.roster.slot(actor).ok_or(ClockError::UnknownActor)?;
             self.check_leave(slot, *last)?;
         }
+
         let mut carried = Self::new(next)?;
         for (slot, actor) in self.roster.actors().iter().enumerate() {
             let Some(new) = carried.roster.slot(actor) else {
                 continue;
             };
-            let last = self.lasts.get(slot).copied().flatten();
-            if let Some(entry) = carried.lasts.get_mut(new) {
+
+            let last = self.final_counts.get(slot).copied().flatten();
+            if let Some(entry) = carried.final_counts.get_mut(new) {
                 *entry = last;
             }
+
             // The last report of a member that has left no longer counts, and may lag.
             if let (None, Some(report)) = (last, self.reports.get(slot)) {
                 let report = carried.roster.carry_forward(report)?;
@@ -260,7 +264,7 @@ impl<A> Stability<A> {
         StableCut {
             roster: &self.roster,
             clock: meet(self.roster.clock(), self.remaining()),
-            lasts: self.lasts.clone(),
+            final_counts: self.final_counts.clone(),
         }
     }
 
@@ -271,18 +275,19 @@ impl<A> Stability<A> {
     }
 
     fn remaining(&self) -> impl Iterator<Item = &VectorClock> {
-        let members = self.reports.iter().zip(&self.lasts);
+        let members = self.reports.iter().zip(&self.final_counts);
         members.filter_map(|(report, last)| last.is_none().then_some(report))
     }
 
-    /// Whether it is new that the member in `slot` has left after event `last`. Rejects a
-    /// contradiction.
+    /// Validates the departure of the member in `slot` after event `last`, and returns whether it
+    /// is new.
     fn check_leave(&self, slot: usize, last: u64) -> Result<bool, ClockError> {
-        match self.lasts.get(slot).copied().flatten() {
+        match self.final_counts.get(slot).copied().flatten() {
             Some(known) if known == last => return Ok(false),
             Some(known) => return Err(ClockError::LeftAlready { last: known }),
             None => {}
         }
+
         let claimed = self.reports.iter().map(|report| report.get(slot)).max();
         if let Some(counter) = claimed.filter(|&counter| counter > last) {
             return Err(ClockError::BeyondLast { counter, last });
@@ -295,18 +300,19 @@ impl<A> Stability<A> {
 
     fn report_slot(&mut self, slot: usize, clock: &VectorClock) -> Result<bool, ClockError> {
         let slots = self.reports.len();
-        self.check_lasts(clock)?;
+        self.check_final_counts(clock)?;
         let report = self.reports.get_mut(slot);
         report.ok_or(ClockError::UnknownSlot { slot, slots })?.merge(clock)
     }
 
     /// Rejects a clock with events of a member after that member left.
-    fn check_lasts(&self, clock: &VectorClock) -> Result<(), ClockError> {
+    fn check_final_counts(&self, clock: &VectorClock) -> Result<(), ClockError> {
         if clock.epoch() != self.roster.epoch() {
             let (own, other) = (self.roster.epoch(), clock.epoch());
             return Err(ClockError::EpochMismatch { own, other });
         }
-        for (last, counter) in self.lasts.iter().zip(clock.as_slice()) {
+
+        for (last, counter) in self.final_counts.iter().zip(clock.as_slice()) {
             if let Some(last) = *last
                 && *counter > last
             {
@@ -339,7 +345,7 @@ impl<A> Stability<A> {
 pub struct StableCut<'a, A> {
     roster: &'a Roster<A>,
     clock: VectorClock,
-    lasts: Vec<Option<u64>>,
+    final_counts: Vec<Option<u64>>,
 }
 
 impl<'a, A> StableCut<'a, A> {
@@ -372,7 +378,7 @@ impl<'a, A> StableCut<'a, A> {
     /// member.
     #[must_use]
     pub fn last(&self, slot: usize) -> Option<u64> {
-        self.lasts.get(slot).copied().flatten()
+        self.final_counts.get(slot).copied().flatten()
     }
 }
 
@@ -391,9 +397,10 @@ pub(crate) fn meet<'a>(
     let Some(first) = clocks.next() else {
         return empty;
     };
+
     let mut cut = first.clone();
     for clock in clocks {
-        // All are of one epoch, so no meet is rejected. A rejected one must not count as seen.
+        // Unreachable, because all clocks share an epoch. The empty cut is the safe fallback.
         if cut.meet(clock).is_err() {
             return empty;
         }

@@ -32,10 +32,10 @@ use crate::{Causality, Dot, VersionVector};
 /// let cut = stored.truncate(2);
 /// assert_eq!(cut.to_string(), "{a:5, c:2, and 1 more}");
 ///
-/// // The order against the stored one depends on the entries that were cut off.
+/// // The order relative to this vector depends on the dropped entry.
 /// let write = VersionVector::from_pairs([("a", 5), ("c", 3), ("d", 1)])?;
 /// assert_eq!(cut.compare(&write), TruncatedOrder::NotAfter);
-/// // This does not, whatever was cut off.
+/// // Here the kept entries decide the order.
 /// let old = VersionVector::from_pairs([("a", 4)])?;
 /// assert_eq!(cut.compare(&old), TruncatedOrder::Certain(Causality::After));
 /// # Ok::<(), clocks::ClockError>(())
@@ -120,6 +120,7 @@ impl<A: Ord + Clone> VersionVector<A> {
             let kept = self.clone();
             return Truncated { kept, dropped };
         }
+
         let mut entries: Vec<(&A, u64)> = self.iter().collect();
         entries.sort_by_key(|&(_, counter)| Reverse(counter));
         entries.truncate(entries_max);
@@ -182,7 +183,8 @@ impl<A> Truncated<A> {
         &self.kept
     }
 
-    /// The cut form of a vector of at most [`VersionVector::ENTRIES_MAX`] entries.
+    /// Assembles a decoded value, or returns `None` if the original would exceed
+    /// [`VersionVector::ENTRIES_MAX`] entries.
     pub(crate) fn from_parts(kept: VersionVector<A>, dropped: u64) -> Option<Self> {
         let dropped = usize::try_from(dropped).ok()?;
         let entries = kept.len().checked_add(dropped)?;
@@ -200,7 +202,7 @@ impl<A: Ord + Clone> Truncated<A> {
     /// let cut = VersionVector::from_pairs([("a", 2), ("b", 1)])?.truncate(1);
     /// let ahead = VersionVector::from_pairs([("a", 3)])?;
     /// let concurrent = TruncatedOrder::Certain(Causality::Concurrent);
-    /// assert_eq!(cut.compare(&ahead), concurrent, "what is missing is not there either");
+    /// assert_eq!(cut.compare(&ahead), concurrent, "`ahead` lacks the dropped actor");
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[must_use]
@@ -223,7 +225,7 @@ impl<A: Ord + Clone> Truncated<A> {
         order((&self.kept, self.dropped), (&other.kept, other.dropped))
     }
 
-    /// Whether the original knows the event; `None` if that is not certain. O(log entries).
+    /// Whether the original contains the event; `None` if that is not certain. O(log entries).
     ///
     /// ```
     /// use clocks::{Dot, VersionVector};
@@ -247,20 +249,23 @@ fn order<A: Ord + Clone>(
     (left, left_dropped): (&VersionVector<A>, usize),
     (right, right_dropped): (&VersionVector<A>, usize),
 ) -> TruncatedOrder {
-    let shared = Shared::of(left, right);
+    let shared = EntryComparison::of(left, right);
     let left_total = left.len().saturating_add(left_dropped);
     let right_total = right.len().saturating_add(right_dropped);
-    // An actor that only one side has must be among the dropped of the other, and all of them must
-    // fit there.
+
+    // A side can only contain the other if its dropped entries can account for all the actors that
+    // it appears to lack.
     let may_be_at_most =
         !shared.is_greater && shared.left_only <= right_dropped && left_total <= right_total;
     let may_be_at_least =
         !shared.is_less && shared.right_only <= left_dropped && right_total <= left_total;
+
     let is_at_most = left_dropped == 0 && shared.left_only == 0 && !shared.is_greater;
     let is_at_least = right_dropped == 0 && shared.right_only == 0 && !shared.is_less;
+
     match (is_at_most, is_at_least) {
         (true, true) => TruncatedOrder::Certain(Causality::Equal),
-        // If one side is cut and the other is at most the kept part, the cut one has an event more.
+        // The order is strict, because the greater side has an extra event, either kept or dropped.
         (true, false) => TruncatedOrder::Certain(Causality::Before),
         (false, true) => TruncatedOrder::Certain(Causality::After),
         (false, false) => match (may_be_at_most, may_be_at_least) {
@@ -272,9 +277,9 @@ fn order<A: Ord + Clone>(
     }
 }
 
-/// The result of a walk along the entries of both sides.
+/// The entry-by-entry comparison of two vectors.
 #[derive(Default)]
-struct Shared {
+struct EntryComparison {
     /// The left counter of an actor that both have is smaller.
     is_less: bool,
     /// The left counter of an actor that both have is greater.
@@ -285,7 +290,7 @@ struct Shared {
     right_only: usize,
 }
 
-impl Shared {
+impl EntryComparison {
     fn of<A: Ord + Clone>(left: &VersionVector<A>, right: &VersionVector<A>) -> Self {
         let mut shared = Self::default();
         let (mut lefts, mut rights) = (left.iter().peekable(), right.iter().peekable());
@@ -297,6 +302,7 @@ impl Shared {
             if order.is_ge() {
                 rights.next();
             }
+
             match order {
                 Ordering::Less => shared.left_only += 1,
                 Ordering::Greater => shared.right_only += 1,
@@ -306,6 +312,7 @@ impl Shared {
                 }
             }
         }
+
         shared.left_only += lefts.count();
         shared.right_only += rights.count();
         shared

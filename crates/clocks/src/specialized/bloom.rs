@@ -135,8 +135,8 @@ impl BloomClock {
     /// ```
     pub fn tick<A: WireActor>(&mut self, event: &Dot<A>) -> Result<(), ClockError> {
         let hits = self.hits(event);
-        self.check_room(&hits, None)?;
-        self.raise(&hits);
+        self.check_overflow(&hits, None)?;
+        self.record_hits(&hits);
         Ok(())
     }
 
@@ -161,11 +161,11 @@ impl BloomClock {
         event: &Dot<A>,
         message: &Self,
     ) -> Result<(), ClockError> {
-        self.check_mate(message)?;
+        self.check_compatible(message)?;
         let hits = self.hits(event);
-        self.check_room(&hits, Some(message))?;
+        self.check_overflow(&hits, Some(message))?;
         kernel::join(&mut self.counters, &message.counters);
-        self.raise(&hits);
+        self.record_hits(&hits);
         Ok(())
     }
 
@@ -181,12 +181,12 @@ impl BloomClock {
     ///
     /// let (mut alice, mut bob) = (BloomClock::new(16, 3)?, BloomClock::new(16, 3)?);
     /// alice.tick(&Dot::new(1_u64, 1).unwrap())?;
-    /// assert!(bob.merge(&alice)?, "bob learned something");
+    /// assert!(bob.merge(&alice)?, "the first merge adds an event");
     /// assert!(!bob.merge(&alice)?, "nothing new the second time");
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     pub fn merge(&mut self, other: &Self) -> Result<bool, ClockError> {
-        self.check_mate(other)?;
+        self.check_compatible(other)?;
         Ok(kernel::join(&mut self.counters, &other.counters))
     }
 
@@ -205,7 +205,7 @@ impl BloomClock {
     /// let before = BloomClock::new(16, 3)?;
     /// let mut after = before.clone();
     /// after.tick(&Dot::new(1_u64, 1).unwrap())?;
-    /// // Every clock is above that of no events: that alone says nothing.
+    /// // Every clock dominates the empty clock, so this result carries no information.
     /// assert_eq!(before.compare(&after)?, BloomOrder::Before { false_positive: 1.0 });
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
@@ -260,11 +260,11 @@ impl BloomClock {
     /// let none = BloomClock::new(2, 1)?;
     /// let mut one = none.clone();
     /// one.tick(&Dot::new(7_u64, 1).unwrap())?;
-    /// assert_eq!(one.false_positive(&one)?, 0.5, "two places for one hit");
+    /// assert_eq!(one.false_positive(&one)?, 0.5, "one hit on one of two counters");
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     pub fn false_positive(&self, later: &Self) -> Result<f64, ClockError> {
-        self.check_mate(later)?;
+        self.check_compatible(later)?;
         let mut earlier = self.counters.to_vec();
         earlier.sort_unstable();
         let hits = later.counters.iter().fold(0, |sum: u64, &counter| sum.saturating_add(counter));
@@ -284,7 +284,7 @@ impl BloomClock {
     #[must_use]
     pub fn may_contain<A: WireActor>(&self, event: &Dot<A>) -> bool {
         let hits = self.hits(event);
-        hits.iter().all(|&slot| self.get(slot) >= times(&hits, slot))
+        hits.iter().all(|&slot| self.get(slot) >= hit_count(&hits, slot))
     }
 
     /// The counters.
@@ -309,7 +309,7 @@ impl BloomClock {
         self.hashes
     }
 
-    /// The clock with these counters, rejected as by [`new`](Self::new).
+    /// Creates a clock from its counters, with the same validation as [`new`](Self::new).
     pub(crate) fn from_vec(hashes: u8, counters: Vec<u64>) -> Result<Self, ClockError> {
         Self::check_shape(counters.len(), hashes)?;
         let counters = counters.into_boxed_slice();
@@ -327,33 +327,33 @@ impl BloomClock {
         Ok(())
     }
 
-    fn check_mate(&self, other: &Self) -> Result<(), ClockError> {
+    fn check_compatible(&self, other: &Self) -> Result<(), ClockError> {
         let own = (self.counters.len(), self.hashes);
         let other = (other.counters.len(), other.hashes);
         if own == other { Ok(()) } else { Err(ClockError::BloomMismatch { own, other }) }
     }
 
     fn compare_counters(&self, other: &Self) -> Result<Causality, ClockError> {
-        self.check_mate(other)?;
+        self.check_compatible(other)?;
         Ok(kernel::compare(&self.counters, &other.counters))
     }
 
     /// Rejects hits that would overflow a counter after the merge with `message`.
-    fn check_room(&self, hits: &[usize], message: Option<&Self>) -> Result<(), ClockError> {
+    fn check_overflow(&self, hits: &[usize], message: Option<&Self>) -> Result<(), ClockError> {
         for &slot in hits {
             let joined = message.map_or(0, |message| message.get(slot));
             let joined = joined.max(self.get(slot));
-            let raised = joined.checked_add(times(hits, slot));
+            let raised = joined.checked_add(hit_count(hits, slot));
             raised.ok_or(ClockError::CounterExhausted)?;
         }
         Ok(())
     }
 
-    /// Counts hits that `check_room` has allowed.
-    fn raise(&mut self, hits: &[usize]) {
+    /// Increments the counter of each hit. Call `check_overflow` first.
+    fn record_hits(&mut self, hits: &[usize]) {
         for &slot in hits {
             if let Some(counter) = self.counters.get_mut(slot) {
-                debug_assert!(*counter < u64::MAX, "room was checked");
+                debug_assert!(*counter < u64::MAX, "overflow was checked");
                 *counter = counter.saturating_add(1);
             }
         }
@@ -368,8 +368,8 @@ impl BloomClock {
     }
 }
 
-/// How often the slot is hit.
-fn times(hits: &[usize], slot: usize) -> u64 {
+/// The number of hits on `slot`.
+fn hit_count(hits: &[usize], slot: usize) -> u64 {
     hits.iter().filter(|&&hit| hit == slot).count() as u64
 }
 

@@ -12,12 +12,13 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::{ClockError, Defect, Dot, Roster, VectorClock, stability};
+use crate::broadcast::stability;
+use crate::{ClockError, Defect, Dot, Roster, VectorClock};
 
 /// A matrix clock: row `k` is a [`VectorClock`] of the events that the actor in slot `k` is known
 /// to have seen.
 ///
-/// The local row is an ordinary vector clock. The other rows tell whether a given actor has seen an
+/// The local row is an ordinary vector clock. The other rows show whether a given actor has seen an
 /// event ([`knows`](Self::knows)), and whether all actors have ([`cut`](Self::cut)), even from
 /// indirect reports. If members report to each other directly, [`Stability`](crate::Stability)
 /// computes the same from vector clocks, with smaller messages.
@@ -38,10 +39,10 @@ use crate::{ClockError, Defect, Dot, Roster, VectorClock, stability};
 /// let mut b = MatrixClock::of(&roster, &"b")?;
 /// b.receive(a.send()?)?;
 /// let write = Dot::new(0, 1).unwrap();
-/// assert!(!a.knows(1, write), "a has not heard that b knows");
+/// assert!(!a.knows(1, write), "a has no message from b yet");
 /// a.receive(b.send()?)?;
 /// assert!(a.knows(1, write));
-/// assert!(a.cut().contains(write), "everybody knows");
+/// assert!(a.cut().contains(write), "both have seen the write");
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
 #[derive(PartialEq, Eq, Hash)]
@@ -128,7 +129,7 @@ impl MatrixClock {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     pub fn receive(&mut self, remote: &Self) -> Result<Dot<usize>, ClockError> {
-        self.check_fits(remote)?;
+        self.check_compatible(remote)?;
         let slot = self.slot;
         if self.own.get(slot).max(remote.own.get(slot)) == u64::MAX {
             return Err(ClockError::CounterExhausted);
@@ -155,7 +156,8 @@ impl MatrixClock {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     pub fn merge(&mut self, remote: &Self) -> Result<bool, ClockError> {
-        self.check_fits(remote)?;
+        self.check_compatible(remote)?;
+
         let mut is_new = false;
         let others = (0..remote.slots()).filter(|&slot| slot != self.slot);
         for (own, slot) in self.others.iter_mut().zip(others) {
@@ -163,7 +165,8 @@ impl MatrixClock {
                 is_new |= own.merge(row)?;
             }
         }
-        // No row of the sender is above its own.
+
+        // The sender's local row dominates its other rows, so merging it is enough.
         is_new |= self.own.merge(&remote.own)?;
         Ok(is_new)
     }
@@ -205,13 +208,13 @@ impl MatrixClock {
         stability::meet(empty, self.rows())
     }
 
-    /// The local vector clock: the events that this actor knows.
+    /// The local vector clock: the events that this actor has seen.
     #[must_use]
     pub const fn clock(&self) -> &VectorClock {
         &self.own
     }
 
-    /// The events that the actor in `slot` is known to know; `None` beyond the width.
+    /// The events that the actor in `slot` is known to have seen; `None` beyond the width.
     #[must_use]
     pub fn row(&self, slot: usize) -> Option<&VectorClock> {
         if slot == self.slot {
@@ -232,7 +235,7 @@ impl MatrixClock {
         self.slot
     }
 
-    /// The number of actors in it.
+    /// The number of actors.
     #[must_use]
     pub const fn slots(&self) -> usize {
         self.others.len().saturating_add(1)
@@ -252,7 +255,7 @@ impl MatrixClock {
         Ok(())
     }
 
-    /// The clock of these parts, if they are consistent: for decoding.
+    /// Validates and assembles a decoded clock.
     pub(crate) fn from_parts(
         slot: usize,
         own: VectorClock,
@@ -278,7 +281,7 @@ impl MatrixClock {
         &self.others
     }
 
-    fn check_fits(&self, remote: &Self) -> Result<(), ClockError> {
+    fn check_compatible(&self, remote: &Self) -> Result<(), ClockError> {
         let (own, other) = (self.epoch(), remote.epoch());
         if own != other {
             return Err(ClockError::EpochMismatch { own, other });
@@ -319,7 +322,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_more_slots_are_decoded_than_a_clock_may_have() {
+    fn from_parts_rejects_too_many_slots() {
         let slots = MatrixClock::SLOTS_MAX + 1;
         let row = VectorClock::zeros(0, slots);
         let decoded = MatrixClock::from_parts(0, row.clone(), vec![row; slots - 1]);
