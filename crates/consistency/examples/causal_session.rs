@@ -1,4 +1,4 @@
-//! A causal session: whoever has read an answer also sees its question, at any node.
+//! A causal session: a client that has read an answer also sees its question, at any node.
 
 use std::error::Error;
 
@@ -36,7 +36,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Runs a request to its end, prints the result, and returns the token for the next request.
+/// Runs a request to completion, prints the result, and returns the token for the next request.
 fn run(
     cluster: &mut Cluster<Store>,
     node: NodeId,
@@ -45,6 +45,7 @@ fn run(
     let key = request.key.escape_ascii().to_string();
     cluster.request(node, request)?;
     cluster.run_until(|cluster| cluster.events(node).iter().any(|event| event.ends().is_some()))?;
+
     let mut token = None;
     for event in cluster.take_events(node) {
         match event {

@@ -28,10 +28,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     run(&mut cluster, c, read(4))
 }
 
-/// Sends a request, lets virtual time pass until it ends, and prints the result.
+/// Sends a request, advances virtual time until it completes, and prints the result.
 fn run(cluster: &mut Cluster<Store>, node: NodeId, request: Request) -> Result<(), Box<dyn Error>> {
     cluster.request(node, request)?;
     cluster.run(Duration::from_secs(30))?;
+
     for event in cluster.take_events(node) {
         match event {
             Event::Written { timestamp, .. } => println!("{node} wrote x at {timestamp}"),

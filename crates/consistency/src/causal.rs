@@ -19,7 +19,7 @@
 //! | PRAM | each process has one order of all writes that respects program order and explains all its reads | the same per process, without the reads of other processes |
 //!
 //! # The session guarantees
-//! Terry and others 1994 define the guarantees by versions and by which version is newer. A history shows that order
+//! Terry et al. 1994 define the guarantees by versions and by which version is newer. A history shows that order
 //! only in part. Here a version is *certainly newer* than "never written", and than a version of the same key that its
 //! session wrote earlier. For writes follow reads it is also certainly newer than a version that its session read
 //! before writing it. The relation is transitive. For a read of key x by a session s, each guarantee *requires* certain
@@ -43,7 +43,7 @@
 //!   causally before another that is causally before the read: WriteCORead, or WriteCOInitRead.
 //! - PRAM implies the first three. The order of p = s contains its own operations before the read, each version that it
 //!   read before (after the write of it), and the earlier operations of every session from which p has read a write. A
-//!   version that one session wrote before another precedes it there. So the required version stands between the older
+//!   version that one session wrote before another precedes it there. So the required version lies between the older
 //!   one and the read.
 //! - Sequential consistency implies CM and CCv: its one order serves for every process and every read.
 //!
@@ -116,12 +116,12 @@ use model::Model;
 /// ok(2, KvInput::get("question"), KvOutput::Value(Value::Nil))?;
 /// let history = of_operations(&KeyValue::new(Value::Nil), &recorder.finish())?;
 ///
-/// let mut judge = |level| check(&history, level, &Limits::default(), &mut || true);
-/// let judgement = judge(Consistency::Causal);
+/// let mut check_level = |level| check(&history, level, &Limits::default(), &mut || true);
+/// let judgement = check_level(Consistency::Causal);
 /// let anomaly = judgement.anomaly().expect("violated");
 /// assert_eq!(anomaly.rule.name, "write-co-init-read");
 /// assert_eq!(anomaly.operations.len(), 5);
-/// assert!(judge(Consistency::Pram).holds());
+/// assert!(check_level(Consistency::Pram).holds());
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub fn check(
@@ -139,15 +139,16 @@ pub fn check(
     if history.len() > graph::OPERATIONS_MAX {
         return Judgement::Unknown(UnknownReason::MemoryBound);
     }
+
     let graph = match Graph::of(history) {
         Ok(graph) => graph,
         Err(reason) => return Judgement::NotCheckable(reason),
     };
-    match model.examine(history, &graph, limits, keep_going) {
+    match model.check(history, &graph, limits, keep_going) {
         Ok(Ok(certificate)) => Judgement::Holds(certificate),
-        Ok(Err(flaw)) => {
+        Ok(Err(violation)) => {
             let shrinker = shrink::Shrinker::new(history, &graph, model, limits, keep_going);
-            Judgement::Violated(Box::new(shrinker.anomaly(&flaw)))
+            Judgement::Violated(Box::new(shrinker.anomaly(&violation)))
         }
         Err(reason) => Judgement::Unknown(reason),
     }

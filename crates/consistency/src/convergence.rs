@@ -4,7 +4,7 @@
 //! A history is *quiet* (quiescent) from a position on if every write returned before it. The check
 //! considers the reads called from that position on. For each key
 //!
-//! - they must all return one value (eventual consistency: Terry and others 1995; Vogels 2009);
+//! - they must all return one value (eventual consistency: Terry et al. 1995; Vogels 2009);
 //! - an operation must have written that value, or it must be the initial one. A list whose elements were all written
 //!   counts as siblings: the concurrent writes that a store keeps side by side;
 //! - the value must not be certainly overwritten. A later write of the session that wrote it overwrites it, and so does
@@ -61,7 +61,7 @@ pub struct ConvergedKey {
     pub key: Value,
     /// The value that every quiet read of it returned.
     pub value: Value,
-    /// The quiet reads. A single read agrees with itself.
+    /// The quiet reads. There may be only one.
     pub reads: Vec<OperationId>,
 }
 
@@ -146,31 +146,34 @@ fn check(
     if bytes > limits.bytes_max {
         return Judgement::Unknown(UnknownReason::MemoryBound);
     }
+
     let mut steps = match steps(history) {
         Ok(steps) => steps,
         Err(operation) => {
             return Judgement::NotCheckable(NotCheckable::NotReadOrWrite { operation });
         }
     };
-    let is_found = !matches!(reads, Reads::From(_));
+    let is_inferred = !matches!(reads, Reads::From(_));
     let quiet_from = select(history, &mut steps, reads);
     // The sort is stable, so a transaction's own steps keep their order.
     steps.arrange_by_key(|step| (step.key, step.operation));
+
     let mut keys = Vec::new();
     for steps in steps.chunk_by(|a, b| a.key == b.key) {
         if !keep_going() {
             return Judgement::Unknown(UnknownReason::Interrupted);
         }
         let key = Key { history, steps, quiet_from };
-        if !key.is_quiet(is_found) {
+        if !key.is_quiet(is_inferred) {
             continue;
         }
-        match key.judge() {
+        match key.check_reads() {
             Ok(Some(converged)) => keys.push(converged),
             Ok(None) => {}
             Err(anomaly) => return Judgement::Violated(anomaly),
         }
     }
+
     if keys.is_empty() {
         return Judgement::NotCheckable(NotCheckable::NeverQuiet);
     }
@@ -221,6 +224,7 @@ pub fn final_answers(history: &Transactions) -> Vec<FinalAnswer> {
     select(history, &mut steps, Reads::Quiet);
     steps.retain(|step| step.is_selected);
     steps.arrange_by_key(|step| (step.key, step.session, step.operation));
+
     let runs = steps.chunk_by(|a, b| (a.key, a.session) == (b.key, b.session));
     let answers = runs.filter_map(|run| {
         let last = run.last()?;
@@ -235,7 +239,7 @@ pub fn final_answers(history: &Transactions) -> Vec<FinalAnswer> {
     answers.collect()
 }
 
-/// Marks these reads. Returns the position from which the history is quiet.
+/// Marks the reads that must agree. Returns the position from which the history is quiet.
 fn select(history: &Transactions, steps: &mut [Step], reads: Reads) -> u64 {
     if let Reads::From(position) = reads {
         for step in steps {
@@ -292,20 +296,20 @@ impl Step {
 
 fn steps(history: &Transactions) -> Result<Vec<Step>, OperationId> {
     let mut steps = Vec::new();
-    for (place, header) in history.headers().iter().enumerate() {
-        for micro in history.micros_of(place) {
+    for (index, header) in history.headers().iter().enumerate() {
+        for micro in history.micros_of(index) {
             let is_write = match micro.kind {
                 MicroKind::Write => true,
                 MicroKind::Read => false,
                 MicroKind::ReadUnheard => continue,
-                _ => return Err(OperationId(place)),
+                _ => return Err(OperationId(index)),
             };
             let Header { session, ending, call, end_position: end, .. } = *header;
             if is_write || ending == Ending::Committed {
                 steps.push(Step {
                     key: micro.key,
                     value: micro.value,
-                    operation: place as u32,
+                    operation: index as u32,
                     session,
                     is_write,
                     is_selected: false,
@@ -332,20 +336,21 @@ impl Key<'_> {
         writes.filter(|it| it.ending != Ending::Aborted)
     }
 
-    /// Whether no operation writes it from `quiet_from` on.
-    fn is_quiet(&self, is_found: bool) -> bool {
+    /// Whether no operation writes the key from `quiet_from` on.
+    fn is_quiet(&self, is_inferred: bool) -> bool {
         self.writes().all(|write| match write.ending {
             Ending::Committed => write.end < self.quiet_from,
-            _ => !is_found && write.call < self.quiet_from,
+            _ => !is_inferred && write.call < self.quiet_from,
         })
     }
 
-    fn judge(&self) -> Result<Option<ConvergedKey>, Box<Anomaly>> {
+    fn check_reads(&self) -> Result<Option<ConvergedKey>, Box<Anomaly>> {
         let mut reads = self.steps.iter();
         let mut quiet = reads.by_ref().filter(|it| it.is_selected);
         let Some(first) = quiet.next() else {
             return Ok(None);
         };
+
         let mut converged = ConvergedKey {
             key: self.history.key(first.key),
             value: self.history.value(first.value),
@@ -359,6 +364,7 @@ impl Key<'_> {
                 converged.reads.push(read.id());
             }
         }
+
         let mut writers = self.writes().filter(|it| it.value == first.value);
         match (writers.next(), writers.next()) {
             (None, _) if first.value == Transactions::NIL => self.not_overwritten(first, None)?,
@@ -382,14 +388,14 @@ impl Key<'_> {
         !siblings.is_empty() && siblings.iter().all(|it| written.contains(it))
     }
 
-    /// Rejects a final value if a session that knew it overwrote it. `write` is its one write; `None` stands for the
-    /// initial value, which every session knows.
+    /// Rejects a final value if a session overwrote it after observing it. `write` is the only
+    /// write of the value; `None` stands for the initial value, which every session has observed.
     fn not_overwritten(&self, read: &Step, write: Option<&Step>) -> Result<(), Box<Anomaly>> {
-        let mut who_knows: IndexedSet<u32> = IndexedSet::new();
+        let mut observers: IndexedSet<u32> = IndexedSet::new();
         for step in self.steps.iter().filter(|it| it.is_committed()) {
             if step.value == read.value {
-                who_knows.insert(step.session);
-            } else if step.is_write && (write.is_none() || who_knows.contains(&step.session)) {
+                observers.insert(step.session);
+            } else if step.is_write && (write.is_none() || observers.contains(&step.session)) {
                 return Err(self.overwritten(read, write, step));
             }
         }
@@ -404,13 +410,15 @@ impl Key<'_> {
             read: self.history.value(read.value),
             newer: self.history.value(newer.value),
         };
-        // How the overwriting session knew the value: by its own write, or by its first read.
-        let knew = self.steps.iter().find(|it| {
+
+        // The overwriting session observed the value through its own write or its first read.
+        let observation = self.steps.iter().find(|it| {
             it.value == read.value && it.session == newer.session && it.operation <= newer.operation
         });
-        operations.extend(knew.map(Step::id));
+        operations.extend(observation.map(Step::id));
         operations.sort_unstable();
         operations.dedup();
+
         let edges = [(newer.id(), read.id(), Reason::RealTime), (read.id(), newer.id(), misses)];
         let edge = |(source, target, reason)| Edge { source, target, reason };
         let mut found = anomaly(RESURRECTED, operations, edges.map(edge).into());

@@ -39,7 +39,7 @@ use crate::{
 /// [`check_all`].
 pub const PROBE_QUESTIONS: u64 = 20_000;
 
-/// A share of the first round is this much smaller than an equal share.
+/// In the first round, a check gets an equal share of the time divided by this number.
 const PROBE_DIVISOR: usize = 8;
 
 /// The result of every consistency model that applies to a history. Its display form is a table.
@@ -210,15 +210,17 @@ pub fn check_all_transactions_within(
         let end = (it.ending == Ending::Committed).then_some(it.end_position);
         (history.process(it.session), it.call.position, end)
     });
-    let is_asked = |it: &Consistency| Consistency::ALL.contains(it) || more.contains(it);
-    let levels = Consistency::every().filter(|it| it.is_transactional() && is_asked(it));
+    let is_requested = |it: &Consistency| Consistency::ALL.contains(it) || more.contains(it);
+    let levels = Consistency::every().filter(|it| it.is_transactional() && is_requested(it));
     let order: Vec<Consistency> = levels.collect();
-    let mut survey = Survey::new(&order, is_apart(moments));
-    // One share remains for the names of the anomalies.
-    survey.run(timeout, 1, &mut |level, keep_going| {
+
+    let mut classifier = Classifier::new(&order, has_serial_sessions(moments));
+    // Reserve one share of the time for classifying the anomalies.
+    classifier.run(timeout, 1, &mut |level, keep_going| {
         transactions::check(history, level, limits, keep_going).map(Proof::Order)
     });
-    let rows = survey.rows();
+
+    let rows = classifier.rows();
     let is_clean = rows.first().is_some_and(|row| row.judgement.holds());
     ModelMap {
         rows,
@@ -233,7 +235,7 @@ pub fn check_all_transactions_within(
 
 /// The models of single operations, in the order of their checks. The search for sequential consistency follows the
 /// checks that could refute it.
-const ASKED: [Consistency; 10] = [
+const CHECK_ORDER: [Consistency; 10] = [
     Consistency::Linearizable,
     Consistency::CausalMemory,
     Consistency::CausalConvergence,
@@ -270,11 +272,14 @@ pub fn check_all_within<M: Model>(
         Completion::Info { .. } => Some((it.process, it.call.position, None)),
         Completion::Ok { .. } => Some((it.process, it.call.position, Some(it.return_position()))),
     });
-    let mut survey = Survey::new(&ASKED, is_apart(moments));
+    let mut classifier = Classifier::new(&CHECK_ORDER, has_serial_sessions(moments));
+
     let mut stale = Judgement::Unknown(UnknownReason::Interrupted);
     let mut converged = Judgement::Unknown(UnknownReason::Interrupted);
-    // Checks those of the two that are undecided, each with one of `parts`, and returns how many still are.
-    let mut beside = |timeout: &mut dyn Timeout, parts: usize| {
+
+    // Runs the staleness and convergence checks unless they are decided, each with one of `parts`
+    // shares of the time. Returns how many remain undecided.
+    let mut check_properties = |timeout: &mut dyn Timeout, parts: usize| {
         let flat = flat.as_ref().map_err(NotCheckable::clone);
         if is_interrupted(&stale) {
             timeout.share(parts);
@@ -288,8 +293,9 @@ pub fn check_all_within<M: Model>(
         }
         usize::from(is_interrupted(&stale)).saturating_add(is_interrupted(&converged).into())
     };
-    let undecided = beside(timeout, ASKED.len().saturating_add(2));
-    survey.run(timeout, undecided, &mut |level, keep_going| match level {
+
+    let undecided = check_properties(timeout, CHECK_ORDER.len().saturating_add(2));
+    classifier.run(timeout, undecided, &mut |level, keep_going| match level {
         Consistency::Linearizable => linearizable(model, history, limits, keep_going),
         Consistency::Sequential => {
             check_sequential(model, history, limits, keep_going).map(Proof::Order)
@@ -299,9 +305,10 @@ pub fn check_all_within<M: Model>(
             Err(reason) => Judgement::NotCheckable(reason.clone()),
         },
     });
-    beside(timeout, undecided);
+    check_properties(timeout, undecided);
+
     ModelMap {
-        rows: survey.rows(),
+        rows: classifier.rows(),
         staleness: Some(stale),
         convergence: Some(converged),
         named: None,
@@ -342,21 +349,22 @@ fn linearizable<M: Model>(
     }
 }
 
-/// Whether the operations of each process are apart in time. The items are process, call and return of each operation
-/// that may have happened.
-fn is_apart(moments: impl Iterator<Item = (ProcessId, u64, Option<u64>)>) -> bool {
+/// Whether no two operations of one process overlap. The items are the process, call and return of
+/// each operation that may have happened.
+fn has_serial_sessions(moments: impl Iterator<Item = (ProcessId, u64, Option<u64>)>) -> bool {
     let mut processes: IndexedMap<ProcessId, Vec<(u64, Option<u64>)>> = IndexedMap::new();
     for (process, call, end) in moments {
         processes.entry(process).or_default().push((call, end));
     }
+
     processes.into_values().all(|mut moments| {
         moments.sort_unstable();
         let mut open_until = None;
         moments.into_iter().all(|(call, end)| {
-            let is_apart = open_until.is_none_or(|open| open < call);
-            // An operation without a return is unordered in both views.
+            let is_disjoint = open_until.is_none_or(|open| open < call);
+            // An operation without a return precedes nothing, in real time or in session order.
             open_until = open_until.max(end);
-            is_apart
+            is_disjoint
         })
     })
 }
@@ -365,51 +373,55 @@ fn is_apart(moments: impl Iterator<Item = (ProcessId, u64, Option<u64>)>) -> boo
 type Check<'a> = dyn FnMut(Consistency, &mut dyn FnMut() -> bool) -> Judgement<Proof> + 'a;
 
 /// The result for a model, and its source.
-type Answer = (Judgement<Proof>, Source);
+type RowResult = (Judgement<Proof>, Source);
 
-/// The rows while they are filled.
-struct Survey {
+/// A classification in progress.
+struct Classifier {
     /// In the order of their checks.
-    rows: Vec<(Consistency, Option<Answer>)>,
-    /// Whether time contains the order of each session.
-    is_apart: bool,
+    rows: Vec<(Consistency, Option<RowResult>)>,
+    /// Whether real-time order contains session order.
+    has_serial_sessions: bool,
 }
 
-impl Survey {
-    fn new(order: &[Consistency], is_apart: bool) -> Self {
-        Self { rows: order.iter().map(|level| (*level, None)).collect(), is_apart }
+impl Classifier {
+    fn new(order: &[Consistency], has_serial_sessions: bool) -> Self {
+        Self { rows: order.iter().map(|level| (*level, None)).collect(), has_serial_sessions }
     }
 
     /// Checks the rows in rounds. `reserved` shares of the time are left for the caller.
     fn run(&mut self, timeout: &mut dyn Timeout, reserved: usize, check: &mut Check<'_>) {
         let rounds = [(PROBE_QUESTIONS, PROBE_DIVISOR), (u64::MAX, 1), (u64::MAX, 1)];
-        for (questions_max, divisor) in rounds {
-            for place in 0..self.rows.len() {
-                let Some((level, _)) = self.rows.get(place).filter(|it| it.1.is_none()) else {
+        for (polls_max, divisor) in rounds {
+            for index in 0..self.rows.len() {
+                let Some((level, _)) = self.rows.get(index).filter(|it| it.1.is_none()) else {
                     continue;
                 };
                 let level = *level;
-                let waiting = self.rows.iter().skip(place).filter(|it| it.1.is_none()).count();
+                let waiting = self.rows.iter().skip(index).filter(|it| it.1.is_none()).count();
                 timeout.share(waiting.saturating_add(reserved).saturating_mul(divisor));
-                let mut questions = 0..questions_max;
+
+                let mut polls = 0..polls_max;
                 let judgement =
-                    check(level, &mut || questions.next().is_some() && timeout.keep_going());
+                    check(level, &mut || polls.next().is_some() && timeout.keep_going());
                 if !is_interrupted(&judgement) {
-                    self.settle(place, level, judgement);
+                    self.settle(index, level, judgement);
                 }
             }
         }
     }
 
     /// Records the result of a check and its implications.
-    fn settle(&mut self, place: usize, level: Consistency, judgement: Judgement<Proof>) {
-        let is_apart = self.is_apart;
+    fn settle(&mut self, index: usize, level: Consistency, judgement: Judgement<Proof>) {
+        let has_serial_sessions = self.has_serial_sessions;
         let implies = |stronger: Consistency, weaker: Consistency| {
-            let looks_at_time = stronger.keeps_real_time();
-            (is_apart || !looks_at_time) && stronger != weaker && stronger.implies(weaker)
+            let uses_real_time = stronger.keeps_real_time();
+            (has_serial_sessions || !uses_real_time)
+                && stronger != weaker
+                && stronger.implies(weaker)
         };
+
         for (other, row) in &mut self.rows {
-            let is_open = !row.as_ref().is_some_and(|(known, _)| {
+            let is_undecided = !row.as_ref().is_some_and(|(known, _)| {
                 matches!(known, Judgement::Holds(_) | Judgement::Violated(_))
             });
             let follows = match &judgement {
@@ -419,11 +431,12 @@ impl Survey {
                 }
                 _ => continue,
             };
-            if is_open {
+            if is_undecided {
                 *row = Some((follows, Source::FollowsFrom(level)));
             }
         }
-        if let Some((_, row)) = self.rows.get_mut(place) {
+
+        if let Some((_, row)) = self.rows.get_mut(index) {
             *row = Some((judgement, Source::Check));
         }
     }
@@ -438,6 +451,8 @@ impl Survey {
                 MapRow { level, judgement, source }
             })
             .collect();
+
+        // A real-time variant directly precedes its strong session variant.
         rows.arrange_by_key(|row| match row.level {
             Consistency::StrongSnapshotIsolation => {
                 (Consistency::StrongSessionSnapshotIsolation, false)

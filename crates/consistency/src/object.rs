@@ -17,8 +17,9 @@ use crate::{
     check_all_within, check_linearizable, check_sequential,
 };
 
-/// Its methods are the functions of the same names for this one type. They are compiled in this crate, where the
-/// functions are compiled again in each program, for each model.
+/// These methods are non-generic versions of the functions with the same names. They are compiled
+/// once, in this crate, whereas the generic functions are instantiated in each program for each
+/// model.
 impl Object {
     /// The model with this name ([`Object::NAMES`]), in its initial state.
     ///
@@ -34,12 +35,12 @@ impl Object {
     ///
     /// let bank = Object::named("bank", Value::map([("alice".into(), 10.into())]))?;
     /// assert!(matches!(bank, Object::Bank(_)));
-    /// let refused = Object::named("bank", Value::Nil).unwrap_err();
-    /// assert_eq!(refused.to_string(), "a bank begins with a map of integers, not with null");
+    /// let error = Object::named("bank", Value::Nil).unwrap_err();
+    /// assert_eq!(error.to_string(), "a bank begins with a map of integers, not with null");
     /// # Ok::<(), consistency::Error>(())
     /// ```
     pub fn named(name: &str, initial: Value) -> Result<Self, Error> {
-        let refused =
+        let invalid =
             |model, expected| Error::InitialValue { model, expected, found: initial.to_string() };
         Ok(match name {
             Register::NAME => Self::Register(Register::new(initial)),
@@ -56,13 +57,13 @@ impl Object {
             Counter::NAME => match initial {
                 Value::Nil => Self::Counter(Counter::new(0)),
                 Value::Int(number) => Self::Counter(Counter::new(number)),
-                _ => return Err(refused(Counter::NAME, "an integer")),
+                _ => return Err(invalid(Counter::NAME, "an integer")),
             },
             Mutex::NAME => Self::Mutex(Mutex),
             OwnedMutex::NAME => Self::OwnedMutex(OwnedMutex),
             Bank::NAME => {
                 let balances = balances(&initial);
-                let balances = balances.ok_or_else(|| refused(Bank::NAME, "a map of integers"))?;
+                let balances = balances.ok_or_else(|| invalid(Bank::NAME, "a map of integers"))?;
                 Self::Bank(Bank::new(balances))
             }
             _ => {

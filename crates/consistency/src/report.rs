@@ -12,10 +12,10 @@ mod argument;
 mod convergence;
 mod cycle;
 mod data;
+mod diagnosis;
 mod diagram;
 mod faults;
 mod html;
-mod misread;
 mod object;
 mod staleness;
 mod steps;
@@ -35,9 +35,9 @@ use crate::{Annotations, Anomaly, Consistency, OperationId};
 use diagram::{Arrow, Bar, Order};
 use text::grouped;
 
-/// The lines of a section in the text. The page shows all of them.
+/// The maximum number of lines per section in the text. The HTML report shows all of them.
 const LINES_MAX: usize = 30;
-/// The lines of an order in the text.
+/// The maximum number of operations listed for a witness order.
 const ORDER_LINES_MAX: usize = 8;
 
 /// A verdict with its reasons and its diagram. O(operations shown) memory.
@@ -66,16 +66,16 @@ const ORDER_LINES_MAX: usize = 8;
 pub struct Report {
     title: String,
     finding: Finding,
-    /// The word in front of the headline on the page, if it is not that of the finding.
+    /// The label before the HTML headline, if it differs from the name of the finding.
     word: Option<String>,
     headline: String,
-    /// The contradiction in a sentence, which the page shows before all else.
+    /// A one-sentence diagnosis, shown at the top of the HTML report.
     because: Option<String>,
     sections: Vec<Section>,
     bars: Vec<Bar>,
     /// The number of operations, including those not shown.
     bars_count: usize,
-    /// Operations or transactions.
+    /// Either "operations" or "transactions".
     noun: &'static str,
     /// Whether the bars are placed by time. Otherwise each process has its operations side by side.
     is_timed: bool,
@@ -219,12 +219,14 @@ impl Report {
         if ids.is_empty() {
             return;
         }
+
         let beginning = ids.get(..ORDER_LINES_MAX).unwrap_or(ids);
         let mut lines: Vec<String> = beginning.iter().map(|id| line(*id)).collect();
         let more = ids.len().saturating_sub(beginning.len());
         if more > 0 {
             lines.push(format!("… and {} more", grouped(more)));
         }
+
         let sentence = "A valid order begins with:".into();
         self.section("The order", [sentence], lines);
         self.orders.push(Order {
@@ -234,7 +236,7 @@ impl Report {
         });
     }
 
-    /// Describes an anomaly: its rule, its operations, its argument.
+    /// Adds sections for an anomaly's rule, operations and dependency edges.
     fn anomaly(
         &mut self,
         anomaly: &Anomaly,
@@ -243,6 +245,7 @@ impl Report {
     ) {
         let rule = format!("{}: {}.", anomaly.rule.name, anomaly.rule.about);
         self.section("Violated rule", [rule], Vec::new());
+
         let smallest = if anomaly.is_minimal {
             "Without any one of these, the rest would hold."
         } else {
@@ -253,15 +256,17 @@ impl Report {
         if anomaly.edges.is_empty() {
             return;
         }
+
         let mut lines = Vec::new();
         let cycle = anomaly.cycle();
         let before = anomaly.edges.len().checked_sub(cycle.len());
         let before = before.filter(|_| !cycle.is_empty()).unwrap_or(0);
         let (before, steps) = anomaly.edges.split_at(before);
         lines.extend(before.iter().map(|edge| format!("First, {}.", edge.in_words(name))));
-        for (place, edge) in (1..).zip(steps) {
+
+        for (number, edge) in (1..).zip(steps) {
             let sentence = format!("{}.", edge.in_words(name));
-            lines.push(format!("{place}. {sentence}"));
+            lines.push(format!("{number}. {sentence}"));
             self.arrows.push(Arrow {
                 source: edge.source,
                 target: edge.target,
@@ -270,6 +275,7 @@ impl Report {
                 sentence,
             });
         }
+
         if let Some(first) = cycle.first().map(|edge| name(edge.source)) {
             lines.push(format!("So {first} would come before itself, which no order allows."));
         }
@@ -292,5 +298,5 @@ impl Section {
     }
 }
 
-/// The heading of the operations of the evidence.
+/// The heading of the evidence section.
 const EVIDENCE: &str = "Operations that show the violation";

@@ -9,13 +9,13 @@
 //! Values are distinct, so a write and the reads of its value form a *cluster* (Gibbons and Korach 1997). Three events
 //! of it matter: `call`, the call of its write; `first_end`, the first return of any of its operations; `last_call`,
 //! the last call of any of them. An order of the writes determines the whole order. Each read is placed as early as
-//! possible: after its write, and after every operation that returned before it was called. A later place never helps.
+//! possible: after its write, and after every operation that returned before it was called. A later position never helps.
 //! An operation that returned before a moment t belongs to a cluster with `first_end < t`, and the writes of all these
 //! clusters precede every operation called at t. So an order of the writes gives staleness k exactly when for all
 //! clusters v and w
 //!
 //! - `first_end(v) < call(w)` implies that v precedes w,
-//! - `first_end(v) < last_call(w)` implies that v is at most k - 1 places after w.
+//! - `first_end(v) < last_call(w)` implies that v is at most k - 1 positions after w.
 //!
 //! (Of the reads of a cluster, only the one called last matters, because its conditions include those of the others.)
 //! `clusters.rs` builds the clusters. `zones.rs` decides k = 1 and k = 2, and cuts a history into independent pieces.
@@ -65,10 +65,11 @@ pub struct Staleness {
 /// twice to its key, or a step is neither a read nor a write, or a compare-and-set took effect.
 ///
 /// Exact for k = 1 (Gibbons and Korach 1997) and k = 2 (Golab, Hurwitz and Li 2013), in O(n log n) with O(n) memory.
-/// For k >= 3 no fast algorithm is known (with weights it is NP-complete). There `lower` counts for each read the
-/// writes that certainly lie between, and `upper` is the best of a few orders. A search of at most
-/// [`STALENESS_STEPS_MAX`] steps tries to make the two equal. Where only equal timestamps order the
-/// operations of a process, a bounded search decides every k.
+/// For k >= 3 no fast algorithm is known (the weighted problem is NP-complete). In that case
+/// `lower` is derived from the writes that must lie between a read and its write, and `upper` is
+/// the best of a few orders. A search of at most [`STALENESS_STEPS_MAX`] steps tries to make the
+/// two equal. If operations of a process are ordered only by program order, because their
+/// timestamps are equal, a bounded search is used for every k.
 ///
 /// ```
 /// use consistency::{Judgement, Limits, Moment, ProcessId, StaleEvidence, staleness, verify_staleness};
@@ -110,11 +111,15 @@ pub fn staleness(
     if bytes > limits.bytes_max {
         return Judgement::Unknown(UnknownReason::MemoryBound);
     }
+
     let keys = match clusters::by_key(history) {
         Ok(keys) => keys,
-        Err(clusters::Refusal::Anomaly(anomaly)) => return Judgement::Violated(anomaly),
-        Err(clusters::Refusal::NotCheckable(reason)) => return Judgement::NotCheckable(reason),
+        Err(clusters::ClusterError::Anomaly(anomaly)) => return Judgement::Violated(anomaly),
+        Err(clusters::ClusterError::NotCheckable(reason)) => {
+            return Judgement::NotCheckable(reason);
+        }
     };
+
     let mut found = Vec::with_capacity(keys.len());
     let mut steps_left = STALENESS_STEPS_MAX;
     for clusters in &keys {
@@ -147,16 +152,19 @@ fn of_key(
     let pieces = zones::cut(clusters, 0..clusters.clusters.len() as u32);
     let mut pieces: Vec<Bounds> = pieces.into_iter().map(|it| Bounds::new(clusters, it)).collect();
     let mut lower = pieces.iter().map(|it| it.lower).max().unwrap_or(1);
+
+    // Refine the worst pieces first. A piece within the key's lower bound cannot change the result.
     let mut by_upper: Vec<usize> = (0..pieces.len()).collect();
     by_upper
-        .arrange_by_key(|place| core::cmp::Reverse(pieces.get(*place).map_or(0, |it| it.upper)));
-    for place in by_upper {
-        let Some(piece) = pieces.get_mut(place).filter(|it| it.upper > lower) else {
+        .arrange_by_key(|index| core::cmp::Reverse(pieces.get(*index).map_or(0, |it| it.upper)));
+    for index in by_upper {
+        let Some(piece) = pieces.get_mut(index).filter(|it| it.upper > lower) else {
             break;
         };
         piece.refine(lower, steps_left, keep_going);
         lower = lower.max(piece.lower);
     }
+
     let worst = pieces.iter().find(|it| it.lower == lower);
     let evidence = worst.and_then(|it| it.evidence(clusters));
     let upper = pieces.iter().map(|it| it.upper).max().unwrap_or(1);
@@ -190,7 +198,7 @@ impl Bounds {
         Self { piece, lower, upper, order }
     }
 
-    /// Tries each k from `lowest` on, which must be a lower bound for the whole key.
+    /// Tries each k from `lowest` upwards. `lowest` must be a lower bound for the whole key.
     fn refine(
         &mut self,
         lowest: usize,
@@ -222,6 +230,7 @@ impl Bounds {
         {
             return zones::between(clusters, &self.piece, certain);
         }
+
         let members: Vec<u32> = match self.lower {
             2 => zones::conflict(clusters, &self.piece),
             3 => zones::shrink(clusters, &self.piece),

@@ -10,9 +10,10 @@
 //! - it is **lost** if a read without it was called after it was known, and none with it later;
 //! - otherwise no read determines its status, and it is **unread**.
 //!
-//! In a history of whole operations, several processes may call their last reads at the
-//! same time. Any of them may be the last of all, so an element that one contains is visible. A
-//! read follows the earlier operations of its process, even if their positions overlap.
+//! In a history with one record per operation, the last reads of several processes may have the
+//! same timestamp. Any of them may be the last overall, so an element is visible if any of them
+//! contains it. A read follows the earlier operations of its process, even if their positions
+//! overlap.
 //!
 //! A *final* read is taken after the replicas had time to converge. An element is also lost if a final read lacks it although
 //! its add had returned before that read was called, whatever later reads of other replicas contain.
@@ -67,7 +68,7 @@ pub struct Element {
 pub enum ElementFate {
     /// Every read called later than `delay_ns` after the element was known contains it.
     Visible {
-        /// In nanoseconds; `None` if the history tells no times.
+        /// The delay in nanoseconds; `None` if the history has no timestamps.
         delay_ns: Option<u64>,
     },
     /// It was known, and the last reads do not contain it.
@@ -113,8 +114,8 @@ impl Visibility {
         let last = delays.len().checked_sub(1)?;
         Some(percents.map(|percent| {
             let rank = delays.len().saturating_mul(percent).div_ceil(100);
-            let place = rank.saturating_sub(1).min(last);
-            delays.get(place).copied().unwrap_or_default()
+            let index = rank.saturating_sub(1).min(last);
+            delays.get(index).copied().unwrap_or_default()
         }))
     }
 }
@@ -172,8 +173,8 @@ pub fn visibility_with_final_reads(
     check(history, final_reads, false)
 }
 
-/// As [`visibility_with_final_reads`], for the `operations` of a parsed history. That knows its
-/// final reads, and whether calls with equal timestamps have an order.
+/// As [`visibility_with_final_reads`], for the `operations` of a parsed history. The history
+/// supplies the final reads, and whether calls with equal timestamps are ordered.
 ///
 /// # Errors
 /// As [`visibility`].
@@ -204,11 +205,11 @@ fn check(
     let final_reads = set_of(final_reads.iter().copied());
     let mut keys: IndexedMap<&Option<Value>, Timelines<'_>> = IndexedMap::new();
     let mut reads = Vec::new();
-    for (place, operation) in history.iter().enumerate() {
-        let id = OperationId(place);
+    for (index, operation) in history.iter().enumerate() {
+        let id = OperationId(index);
         let timelines = keys.entry(&operation.input.key).or_default();
         match (&operation.input.call, &operation.completion) {
-            // An add that failed or timed out may be seen: that it was tried is enough.
+            // Even an add that failed or timed out may be seen.
             (SetCall::Add(value), _) => timelines.added(value, id, operation),
             (SetCall::Remove(_), _) => return Err(NotCheckable::NotReadOrWrite { operation: id }),
             (SetCall::Read, completion) => {
@@ -230,18 +231,21 @@ fn check(
             _ => {}
         }
     }
+
     reads.arrange_by_key(|(_, read)| core::cmp::Reverse(read.call.position));
     let (mut unexpected, mut repeated) = (Vec::new(), Vec::new());
     for (key, read) in &reads {
-        let stranger = keys.get_mut(key).and_then(|timelines| timelines.read(read));
-        unexpected.extend(stranger.map(|stranger| (read.id, stranger.clone())));
-        // The values of a read are in their order.
+        let never_added = keys.get_mut(key).and_then(|timelines| timelines.read(read));
+        unexpected.extend(never_added.map(|never_added| (read.id, never_added.clone())));
+
+        // The values of a read are sorted.
         let twice = read.values.windows(2).find_map(|pair| match pair {
             [one, next] if one == next => Some(one),
             _ => None,
         });
         repeated.extend(twice.map(|twice| (read.id, twice.clone())));
     }
+
     unexpected.reverse();
     repeated.reverse();
     let mut elements: Vec<Element> = keys.into_values().flat_map(Timelines::finish).collect();
@@ -268,7 +272,7 @@ struct Timelines<'a> {
     /// The elements that every read so far contained.
     never_missed: Option<Vec<u32>>,
     /// The elements that every final read so far had to contain, and did.
-    owed: Option<Vec<u32>>,
+    required: Option<Vec<u32>>,
     reads_count: u32,
     /// The tick of the last read, and the processes whose last read has it too.
     last_tick: Option<u64>,
@@ -281,15 +285,15 @@ struct Timelines<'a> {
 struct Timeline {
     add: OperationId,
     known: Option<Moment>,
-    /// The first return of an add of it.
+    /// The position at which the first add of the element returned.
     acknowledged: Option<u64>,
     /// The last final read that had to contain it, and did not.
-    missed_finally: Option<OperationId>,
+    missed_by_final: Option<OperationId>,
     /// The call of the last read that contains it.
     seen: Option<u64>,
-    /// Whether a read that contains it may be the last of all, whatever its position is.
+    /// Whether a read that contains it may be the last overall, regardless of its position.
     is_seen_last: bool,
-    /// A read that may be the last of all, and whose process knew the element before.
+    /// A read that may be the last overall, and whose process had already observed the element.
     expected_by: Option<OperationId>,
     /// The last read without it, and its call.
     missed: Option<(OperationId, Moment)>,
@@ -303,7 +307,7 @@ impl Default for Timelines<'_> {
             numbers: Interner::new(),
             elements: Vec::new(),
             never_missed: None,
-            owed: None,
+            required: None,
             reads_count: 0,
             last_tick: None,
             last_readers: IndexedMap::new(),
@@ -325,7 +329,7 @@ impl<'a> Timelines<'a> {
                 add,
                 known: None,
                 acknowledged: None,
-                missed_finally: None,
+                missed_by_final: None,
                 seen: None,
                 is_seen_last: false,
                 expected_by: None,
@@ -333,16 +337,18 @@ impl<'a> Timelines<'a> {
                 read: 0,
             });
         }
+
         if let (Completion::Ok { at, .. }, Some(element)) =
             (&operation.completion, self.elements.get_mut(number))
         {
-            element.is_known(*at);
+            element.mark_known(*at);
             self.own_adds.entry(operation.process).or_default().push((add, number));
             element.acknowledged = Some(at.position.min(element.acknowledged.unwrap_or(u64::MAX)));
         }
     }
 
-    /// Takes a read that was called before all others so far. Returns an element that no operation tried to add.
+    /// Processes a read, which must have been called before all reads processed so far. Returns an
+    /// element that no operation tried to add, if it has one.
     fn read(&mut self, read: &Read<'a>) -> Option<&'a Value> {
         self.reads_count = self.reads_count.saturating_add(1);
         let count = self.reads_count;
@@ -357,20 +363,21 @@ impl<'a> Timelines<'a> {
             }
         }
 
-        let mut stranger = None;
+        let mut never_added = None;
         for value in read.values {
-            // All adds have their numbers by now.
+            // All added values are already interned, so a new number means an unexpected value.
             let number = self.numbers.intern_bounded(value) as usize;
             let Some(element) = self.elements.get_mut(number) else {
-                stranger = stranger.or(Some(value));
+                never_added = never_added.or(Some(value));
                 continue;
             };
             element.read = count;
             element.seen.get_or_insert(read.call.position);
             element.is_seen_last |= may_be_last;
             element.expected_by = element.expected_by.or(own_last);
-            element.is_known(read.end);
+            element.mark_known(read.end);
         }
+
         let all = 0..self.elements.len() as u32;
         let mut left = self.never_missed.take().unwrap_or_else(|| all.collect());
         let elements = &mut self.elements;
@@ -383,29 +390,30 @@ impl<'a> Timelines<'a> {
             })
         });
         self.never_missed = Some(left);
+
         if read.is_final {
-            self.read_finally(read);
+            self.check_final_read(read);
         }
-        stranger
+        never_added
     }
 
     /// Finds the acknowledged elements that the last visited read lacks. An element that was acknowledged too late for this
     /// read is too late for the remaining ones.
-    fn read_finally(&mut self, read: &Read<'a>) {
+    fn check_final_read(&mut self, read: &Read<'a>) {
         let all = 0..self.elements.len() as u32;
-        let mut owed = self.owed.take().unwrap_or_else(|| all.collect());
-        owed.retain(|number| {
+        let mut required = self.required.take().unwrap_or_else(|| all.collect());
+        required.retain(|number| {
             let element = self.elements.get_mut(*number as usize);
-            let is_owed =
+            let is_required =
                 |it: &&mut Timeline| it.acknowledged.is_some_and(|at| at < read.call.position);
-            element.filter(is_owed).is_some_and(|element| {
+            element.filter(is_required).is_some_and(|element| {
                 if element.read != self.reads_count {
-                    element.missed_finally.get_or_insert(read.id);
+                    element.missed_by_final.get_or_insert(read.id);
                 }
-                element.missed_finally.is_none()
+                element.missed_by_final.is_none()
             })
         });
-        self.owed = Some(owed);
+        self.required = Some(required);
 
         if read.tick.is_some()
             && let Some(adds) = self.own_adds.get_mut(&read.process)
@@ -413,9 +421,9 @@ impl<'a> Timelines<'a> {
             adds.retain(|(add, number)| {
                 let element = &mut self.elements[*number];
                 if *add < read.id && element.read != self.reads_count {
-                    element.missed_finally.get_or_insert(read.id);
+                    element.missed_by_final.get_or_insert(read.id);
                 }
-                *add < read.id && element.missed_finally.is_none()
+                *add < read.id && element.missed_by_final.is_none()
             });
         }
     }
@@ -432,25 +440,27 @@ impl<'a> Timelines<'a> {
 }
 
 impl Timeline {
-    fn is_known(&mut self, at: Moment) {
+    fn mark_known(&mut self, at: Moment) {
         if self.known.is_none_or(|known| at.position < known.position) {
             self.known = Some(at);
         }
     }
 
     fn fate(&self) -> ElementFate {
-        if let Some(missed_by) = self.missed_finally {
+        if let Some(missed_by) = self.missed_by_final {
             return ElementFate::Lost { missed_by };
         }
         let Some(known) = self.known else {
             return ElementFate::Unread;
         };
+
         let missed = self.missed.filter(|(_, at)| at.position > known.position);
         if let (None, Some(missed_by)) = (missed, self.expected_by)
             && !self.is_seen_last
         {
             return ElementFate::Lost { missed_by };
         }
+
         match (self.seen, missed) {
             (Some(seen), Some((_, missed))) if seen > missed.position || self.is_seen_last => {
                 let delay = |from, until: u64| until.saturating_add(1).saturating_sub(from);

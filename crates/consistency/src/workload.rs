@@ -79,7 +79,7 @@ pub struct Fault {
     pub about: String,
 }
 
-/// The most faults of one name that are described. All are counted.
+/// The maximum number of violations of each kind that are described. All are counted.
 const DESCRIBED_MAX: usize = 8;
 
 impl Workload {

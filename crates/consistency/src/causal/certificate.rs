@@ -12,8 +12,8 @@ use crate::{OperationId, ProcessId};
 /// use consistency::causal::{Certificate, check, verify};
 /// use consistency::{Consistency, Judgement, Limits, transactions::Builder};
 ///
-/// let nothing = Builder::new().finish();
-/// let judgement = check(&nothing, Consistency::Causal, &Limits::default(), &mut || true);
+/// let empty = Builder::new().finish();
+/// let judgement = check(&empty, Consistency::Causal, &Limits::default(), &mut || true);
 /// assert_eq!(judgement, Judgement::Holds(Certificate::Order(vec![])));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,10 +1,10 @@
-//! Conflicts: pairs of writes whose order a read shows.
+//! Conflict edges: pairs of writes whose order is implied by a read.
 
 use alloc::vec::Vec;
 
 use crate::order::Arrange;
 
-/// `older` and `newer` write one key. `reader` saw `newer` although `older` was before the read.
+/// `older` and `newer` write the same key. `reader` saw `newer` although `older` precedes the read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Conflict {
     pub(super) newer: u32,

@@ -25,13 +25,13 @@ use crate::{
 pub(super) const INITIAL: u32 = u32::MAX - 1;
 /// [`Node::source`]: the read returned a value that no operation wrote.
 pub(super) const THIN_AIR: u32 = u32::MAX - 2;
-/// The most operations that are accepted. It keeps node numbers apart from the marker values.
+/// The maximum number of operations. It keeps node numbers below the sentinel values.
 pub(super) const OPERATIONS_MAX: usize = (u32::MAX - 16) as usize;
 
 /// An operation that takes part in the check.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Node {
-    /// Its number in the history.
+    /// The index of the operation in the history.
     pub(super) id: u32,
     pub(super) session: u32,
     /// The key it read, or `NONE`.
@@ -41,13 +41,13 @@ pub(super) struct Node {
     /// The key it wrote, or `NONE`.
     pub(super) written: u32,
     /// Whether it is an indeterminate write.
-    pub(super) is_loose: bool,
+    pub(super) is_indeterminate: bool,
 }
 
 impl Node {
     /// Whether it is an indeterminate compare-and-set.
     pub(super) const fn is_branch(&self) -> bool {
-        self.is_loose && self.source != NONE
+        self.is_indeterminate && self.source != NONE
     }
 }
 
@@ -57,20 +57,20 @@ pub(super) struct Graph {
     pub(super) nodes: Vec<Node>,
     pub(super) keys_count: usize,
     pub(super) sessions_count: usize,
-    /// For each node, its chain and its place there, from one.
-    places: Vec<(u32, u32)>,
-    /// Where each chain begins in `members`; one more than there are chains.
+    /// For each node, its chain and its 1-based position in that chain.
+    positions: Vec<(u32, u32)>,
+    /// The start offset of each chain in `members`, followed by the total length.
     first: Vec<u32>,
     members: Vec<u32>,
     /// For each chain beyond those of the sessions, the node it follows, or `NONE`.
     parents: Vec<u32>,
-    /// Where each key begins in `groups`; one more than there are keys.
+    /// The start offset of each key in `groups`, followed by the total length.
     key_first: Vec<u32>,
     groups: Vec<Group>,
-    /// The writes by key, chain and place. The *version* of a write is its index here.
+    /// The writes, sorted by key, chain and position. The *version* of a write is its index here.
     writes: Vec<u32>,
-    /// For each of these writes its place in its chain, in one contiguous array for binary search.
-    write_places: Vec<u32>,
+    /// The position of each write in its chain, in one contiguous array for binary search.
+    write_positions: Vec<u32>,
     /// For each node its version; `NONE` for a node without a write.
     versions: Vec<u32>,
 }
@@ -96,8 +96,8 @@ impl Chains for Graph {
         slice(&self.first, &self.members, chain)
     }
 
-    fn place(&self, node: u32) -> (u32, u32) {
-        self.places.get(node as usize).copied().unwrap_or_default()
+    fn position(&self, node: u32) -> (u32, u32) {
+        self.positions.get(node as usize).copied().unwrap_or_default()
     }
 
     fn source(&self, node: u32, index: usize) -> Option<u32> {
@@ -122,37 +122,42 @@ impl Graph {
     pub(super) fn of(history: &Transactions) -> Result<Self, NotCheckable> {
         let writers = Writers::of(history)?;
         let sources = writers.sources(history)?;
+
         let mut nodes = Vec::with_capacity(history.len());
         let mut numbers = vec![NONE; history.len()];
-        for (place, header) in history.headers().iter().enumerate() {
+        for (index, header) in history.headers().iter().enumerate() {
             let mut node = Node {
-                id: place as u32,
+                id: index as u32,
                 session: header.session,
                 read: NONE,
                 source: NONE,
                 written: NONE,
-                is_loose: header.ending == Ending::Indeterminate,
+                is_indeterminate: header.ending == Ending::Indeterminate,
             };
-            if header.ending != Ending::Committed && !sources.is_read(place) {
+            if header.ending != Ending::Committed && !sources.is_read(index) {
                 continue;
             }
-            for micro in history.micros_of(place) {
+
+            for micro in history.micros_of(index) {
                 match micro.kind {
                     MicroKind::Read => {
                         node.read = micro.key;
-                        node.source = sources.of(place);
+                        node.source = sources.of(index);
                     }
                     MicroKind::Write => node.written = micro.key,
                     _ => {}
                 }
             }
+
             if node.source != NONE || node.written != NONE {
-                if let Some(number) = numbers.get_mut(place) {
+                if let Some(number) = numbers.get_mut(index) {
                     *number = nodes.len() as u32;
                 }
                 nodes.push(node);
             }
         }
+
+        // Translate the sources from operation indices to node numbers.
         for node in &mut nodes {
             if let Some(number) = numbers.get(node.source as usize) {
                 node.source = *number;
@@ -161,20 +166,20 @@ impl Graph {
         Ok(Self::new(nodes, history.keys_count(), history.sessions_count()))
     }
 
-    /// The graph of these nodes alone (ascending). A read whose write is not kept constrains nothing, and
-    /// neither does that of a branch without a reader.
+    /// The subgraph of the `kept` nodes, which must be ascending. A read is dropped if its write is
+    /// not kept, or if it belongs to a branch without a reader.
     pub(super) fn keep(&self, kept: &[u32]) -> Self {
-        let place_of = |node: u32| kept.binary_search(&node).map_or(NONE, |it| it as u32);
+        let index_of = |node: u32| kept.binary_search(&node).map_or(NONE, |it| it as u32);
         let mut nodes: Vec<Node> =
             kept.iter().filter_map(|node| self.nodes.get(*node as usize).copied()).collect();
         for node in nodes.iter_mut().filter(|node| node.source < THIN_AIR) {
-            node.source = place_of(node.source);
+            node.source = index_of(node.source);
         }
 
-        let readers = readers_of_loose(&nodes);
+        let readers = readers_of_indeterminate(&nodes);
         let (mut keys, mut sessions) = (Vec::new(), Vec::new());
         for (number, node) in (0..).zip(&mut nodes) {
-            if node.is_loose && !readers.contains_key(&number) {
+            if node.is_indeterminate && !readers.contains_key(&number) {
                 node.source = NONE;
             }
             if node.source == NONE {
@@ -183,6 +188,8 @@ impl Graph {
             keys.extend([node.read, node.written]);
             sessions.push(node.session);
         }
+
+        // Renumber keys and sessions densely, so that the tables are sized for the subgraph.
         for numbers in [&mut keys, &mut sessions] {
             numbers.sort_unstable();
             numbers.dedup();
@@ -201,7 +208,7 @@ impl Graph {
 
     fn new(nodes: Vec<Node>, keys_count: usize, sessions_count: usize) -> Self {
         let mut graph = Self {
-            places: Vec::with_capacity(nodes.len()),
+            positions: Vec::with_capacity(nodes.len()),
             keys_count,
             sessions_count,
             first: Vec::new(),
@@ -210,22 +217,23 @@ impl Graph {
             key_first: Vec::new(),
             groups: Vec::new(),
             writes: Vec::new(),
-            write_places: Vec::new(),
+            write_positions: Vec::new(),
             versions: vec![NONE; nodes.len()],
             nodes,
         };
-        graph.lay_chains();
+        graph.build_chains();
         graph.group_writes();
         graph
     }
 
-    fn lay_chains(&mut self) {
+    fn build_chains(&mut self) {
         let mut last = vec![NONE; self.sessions_count];
         for (number, node) in self.nodes.iter().enumerate() {
             if let Some(last) = last.get_mut(node.session as usize) {
                 *last = number as u32;
             }
         }
+
         // The last node of each session's chain so far, and the length of that chain.
         let mut ends = vec![(NONE, 0_u32); self.sessions_count];
         for (number, node) in self.nodes.iter().enumerate() {
@@ -234,15 +242,17 @@ impl Graph {
                 continue;
             };
             let is_last = last.get(session) == Some(&(number as u32));
-            if node.is_branch() || node.is_loose && !is_last {
+            if node.is_branch() || node.is_indeterminate && !is_last {
                 let chain = self.sessions_count.saturating_add(self.parents.len());
                 self.parents.push(end.0);
-                self.places.push((chain as u32, 1));
+                self.positions.push((chain as u32, 1));
             } else {
                 *end = (number as u32, end.1.saturating_add(1));
-                self.places.push((node.session, end.1));
+                self.positions.push((node.session, end.1));
             }
         }
+
+        // Session chains come first, followed by the single-node chains.
         let mut total = 0_u32;
         self.first.push(0);
         for (_, length) in ends {
@@ -253,9 +263,10 @@ impl Graph {
             total = total.saturating_add(1);
             self.first.push(total);
         }
-        for (number, (chain, place)) in self.places.iter().enumerate() {
+
+        for (number, (chain, position)) in self.positions.iter().enumerate() {
             let first = self.first.get(*chain as usize).copied().unwrap_or(0);
-            let at = first.saturating_add(place.saturating_sub(1));
+            let at = first.saturating_add(position.saturating_sub(1));
             if let Some(member) = self.members.get_mut(at as usize) {
                 *member = number as u32;
             }
@@ -263,6 +274,7 @@ impl Graph {
     }
 
     fn group_writes(&mut self) {
+        // Counting sort by key.
         let mut next = vec![0_u32; self.keys_count.saturating_add(1)];
         for node in &self.nodes {
             if let Some(count) = next.get_mut(node.written as usize) {
@@ -275,9 +287,11 @@ impl Graph {
             total = total.saturating_add(*count);
             *count = begin;
         }
+
         self.writes = vec![0; total as usize];
         let starts = next.clone();
-        // Chain by chain, so that each key's writes lie by chain and place.
+
+        // Iterate chain by chain, so that each key's writes are sorted by chain and position.
         for number in &self.members {
             let key = self.written(*number).map_or(NONE, |key| key);
             if let Some(at) = next.get_mut(key as usize) {
@@ -290,6 +304,8 @@ impl Graph {
                 *at = at.saturating_add(1);
             }
         }
+
+        // Split the writes of each key into one group per chain.
         for key in 0..self.keys_count {
             self.key_first.push(self.groups.len() as u32);
             let (begin, end) =
@@ -297,7 +313,7 @@ impl Graph {
             let mut current = NONE;
             for at in begin..end {
                 let write = self.writes.get(at as usize).copied().unwrap_or(NONE);
-                let (chain, _) = self.place(write);
+                let (chain, _) = self.position(write);
                 if chain != current {
                     current = chain;
                     self.groups.push(Group { chain, first: at, end: at });
@@ -308,8 +324,9 @@ impl Graph {
             }
         }
         self.key_first.push(self.groups.len() as u32);
-        let places = self.writes.iter().map(|write| self.place(*write).1);
-        self.write_places = places.collect();
+
+        let positions = self.writes.iter().map(|write| self.position(*write).1);
+        self.write_positions = positions.collect();
     }
 
     pub(super) fn node(&self, node: u32) -> Option<&Node> {
@@ -320,19 +337,19 @@ impl Graph {
         OperationId(self.node(node).map_or(0, |it| it.id as usize))
     }
 
-    /// The key it wrote.
+    /// The key that `node` wrote.
     pub(super) fn written(&self, node: u32) -> Option<u32> {
         let key = self.node(node)?.written;
         (key != NONE).then_some(key)
     }
 
-    /// The key it read, and the node whose write it saw, or [`INITIAL`].
+    /// The key that `node` read, and the node whose write it saw, or [`INITIAL`].
     pub(super) fn read(&self, node: u32) -> Option<(u32, u32)> {
         let node = self.node(node)?;
         (node.source != NONE && node.source != THIN_AIR).then_some((node.read, node.source))
     }
 
-    /// The node whose write it read.
+    /// The write that `node` read from.
     pub(super) fn writer(&self, node: u32) -> Option<u32> {
         let source = self.node(node)?.source;
         (source < THIN_AIR).then_some(source)
@@ -340,7 +357,7 @@ impl Graph {
 
     /// For the single node of an indeterminate write's chain: the last earlier node of its session.
     pub(super) fn parent(&self, node: u32) -> Option<u32> {
-        let (chain, _) = self.place(node);
+        let (chain, _) = self.position(node);
         let extra = (chain as usize).checked_sub(self.sessions_count)?;
         let parent = *self.parents.get(extra)?;
         (parent != NONE).then_some(parent)
@@ -353,7 +370,7 @@ impl Graph {
 
     /// The readers that prove that the branches among these nodes took effect.
     pub(super) fn proofs_of_branches(&self, nodes: &[u32]) -> Vec<u32> {
-        let mut readers = readers_of_loose(&self.nodes);
+        let mut readers = readers_of_indeterminate(&self.nodes);
         let mut proofs = Vec::new();
         let is_branch = |node: &u32| self.node(*node).is_some_and(Node::is_branch);
         for mut node in nodes.iter().copied().filter(is_branch) {
@@ -367,15 +384,15 @@ impl Graph {
 
     /// The previous node of its chain.
     pub(super) fn previous(&self, node: u32) -> Option<u32> {
-        let (chain, place) = self.place(node);
-        let at = place.checked_sub(2)?;
+        let (chain, position) = self.position(node);
+        let at = position.checked_sub(2)?;
         self.chain(chain).get(at as usize).copied()
     }
 
     /// The next node of its chain.
     pub(super) fn next(&self, node: u32) -> Option<u32> {
-        let (chain, place) = self.place(node);
-        self.chain(chain).get(place as usize).copied()
+        let (chain, position) = self.position(node);
+        self.chain(chain).get(position as usize).copied()
     }
 
     /// The writes of a key, chain by chain.
@@ -391,10 +408,10 @@ impl Graph {
     /// The version of the last write of the group among the first `known` nodes of its chain.
     pub(super) fn last_known(&self, group: &Group, known: u32) -> Option<u32> {
         let range = group.first as usize..group.end as usize;
-        let places = self.write_places.get(range)?;
-        let count = match places {
+        let positions = self.write_positions.get(range)?;
+        let count = match positions {
             [only] => usize::from(*only <= known),
-            _ => places.partition_point(|place| *place <= known),
+            _ => positions.partition_point(|position| *position <= known),
         };
         let before = count.checked_sub(1)?;
         Some(group.first.saturating_add(before as u32))
@@ -429,7 +446,7 @@ impl Graph {
         self.writes.get(version as usize).copied().unwrap_or(NONE)
     }
 
-    /// The memory it holds, in bytes.
+    /// Memory usage in bytes.
     pub(super) fn bytes(&self) -> usize {
         let each = size_of::<Node>().saturating_add(24 + size_of::<Group>());
         self.nodes.len().saturating_mul(each)
@@ -437,11 +454,11 @@ impl Graph {
 }
 
 /// For each indeterminate write that took effect, one reader. These readers lead to a committed operation.
-fn readers_of_loose(nodes: &[Node]) -> BTreeMap<u32, u32> {
+fn readers_of_indeterminate(nodes: &[Node]) -> BTreeMap<u32, u32> {
     let mut readers = BTreeMap::new();
-    for (mut reader, _) in (0..).zip(nodes).filter(|(_, node)| !node.is_loose) {
+    for (mut reader, _) in (0..).zip(nodes).filter(|(_, node)| !node.is_indeterminate) {
         while let source = nodes[reader as usize].source
-            && nodes.get(source as usize).is_some_and(|write| write.is_loose)
+            && nodes.get(source as usize).is_some_and(|write| write.is_indeterminate)
             && !readers.contains_key(&source)
         {
             readers.insert(source, reader);
@@ -461,7 +478,7 @@ struct Written {
     key: u32,
     value: u32,
     operation: u32,
-    is_twice: bool,
+    is_duplicate: bool,
 }
 
 /// For each operation the source of its read, and whether its own write was read.
@@ -471,12 +488,12 @@ struct Sources {
 }
 
 impl Sources {
-    fn of(&self, place: usize) -> u32 {
-        self.sources.get(place).copied().unwrap_or(NONE)
+    fn of(&self, index: usize) -> u32 {
+        self.sources.get(index).copied().unwrap_or(NONE)
     }
 
-    fn is_read(&self, place: usize) -> bool {
-        self.is_read.get(place).copied().unwrap_or(false)
+    fn is_read(&self, index: usize) -> bool {
+        self.is_read.get(index).copied().unwrap_or(false)
     }
 }
 
@@ -489,19 +506,20 @@ fn hash(key: u32, value: u32) -> u64 {
 impl Writers {
     fn of(history: &Transactions) -> Result<Self, NotCheckable> {
         let mut writers = Self { writes: Vec::new(), slots: Slots::new() };
-        for (place, header) in history.headers().iter().enumerate() {
+        for (index, header) in history.headers().iter().enumerate() {
             if header.ending == Ending::Aborted {
                 continue;
             }
-            let operation = OperationId(place);
+
+            let operation = OperationId(index);
             let (mut read, mut has_written) = (None, false);
-            for micro in history.micros_of(place) {
+            for micro in history.micros_of(index) {
                 match micro.kind {
                     MicroKind::ReadUnheard => {}
                     MicroKind::Read if read.is_none() && !has_written => read = Some(micro.key),
                     MicroKind::Write if !has_written && read.is_none_or(|key| key == micro.key) => {
                         has_written = true;
-                        writers.add(micro.key, micro.value, place as u32);
+                        writers.add(micro.key, micro.value, index as u32);
                     }
                     MicroKind::Read | MicroKind::Write => {
                         return Err(NotCheckable::SeveralSteps { operation });
@@ -516,23 +534,24 @@ impl Writers {
     }
 
     fn find(&self, key: u32, value: u32) -> Option<usize> {
-        let is_it = |number: u32| {
+        let is_match = |number: u32| {
             let written = self.writes.get(number as usize);
             written.is_some_and(|it| it.key == key && it.value == value)
         };
-        let found = self.slots.find(hash(key, value), is_it)?;
+        let found = self.slots.find(hash(key, value), is_match)?;
         Some(found as usize)
     }
 
     fn add(&mut self, key: u32, value: u32, operation: u32) {
         if let Some(known) = self.find(key, value) {
             if let Some(written) = self.writes.get_mut(known) {
-                written.is_twice = true;
+                written.is_duplicate = true;
             }
             return;
         }
+
         let number = self.writes.len() as u32;
-        self.writes.push(Written { key, value, operation, is_twice: false });
+        self.writes.push(Written { key, value, operation, is_duplicate: false });
         let writes = &self.writes;
         self.slots.insert(hash(key, value), number, |other| {
             let it = writes.get(other as usize);
@@ -540,7 +559,8 @@ impl Writers {
         });
     }
 
-    /// Finds the write of every read that happened. Two writes of one value do no harm when no operation read it.
+    /// Finds the write of every read that happened. A value may be written twice if it is never
+    /// read.
     fn sources(&self, history: &Transactions) -> Result<Sources, NotCheckable> {
         let mut sources = vec![NONE; history.len()];
         let mut is_read = vec![false; history.len()];
@@ -564,17 +584,18 @@ impl Writers {
         Ok(Sources { sources, is_read })
     }
 
-    /// The operation whose write this one read, or a marker as in [`Node::source`].
+    /// The operation that `reader` read from, or a sentinel as in [`Node::source`].
     fn source(&self, history: &Transactions, reader: usize) -> Result<u32, NotCheckable> {
         let mut steps = history.micros_of(reader).iter();
         let Some(micro) = steps.find(|micro| micro.kind == MicroKind::Read) else {
             return Ok(NONE);
         };
+
         let is_initial = micro.value == Transactions::NIL;
         let found = self.find(micro.key, micro.value);
         match found.and_then(|it| self.writes.get(it)) {
             // The value was the key's initial one, so a write of it is the second write.
-            Some(it) if it.is_twice || is_initial => Err(NotCheckable::WrittenTwice {
+            Some(it) if it.is_duplicate || is_initial => Err(NotCheckable::WrittenTwice {
                 key: history.key(micro.key),
                 value: history.value(micro.value),
             }),

@@ -5,7 +5,7 @@ use super::{
     graph::Graph,
     sessions::{self, Guarantee},
     view::{self, Kind},
-    violation::{Found, thin_air},
+    violation::{CheckResult, thin_air},
     visibility, writes_follow_reads,
 };
 use crate::{Consistency, Limits, UnknownReason, transactions::Transactions};
@@ -34,33 +34,33 @@ impl Model {
         }
     }
 
-    /// The graph may be a part of the history's.
-    pub(super) fn examine(
+    /// Runs the model's checker. `graph` may be a subgraph of the history's graph.
+    pub(super) fn check(
         self,
         history: &Transactions,
         graph: &Graph,
         limits: &Limits,
         keep_going: &mut dyn FnMut() -> bool,
-    ) -> Result<Found<Certificate>, UnknownReason> {
+    ) -> Result<CheckResult<Certificate>, UnknownReason> {
         if graph.bytes() > limits.bytes_max {
             return Err(UnknownReason::MemoryBound);
         }
+
         let found = match (thin_air(graph), self) {
-            (Some(flaw), _) => Err(flaw),
+            (Some(violation), _) => Err(violation),
             (None, Self::Visibility { is_convergent }) => {
-                visibility::examine(graph, is_convergent, limits, keep_going)?
+                visibility::check(graph, is_convergent, limits, keep_going)?
             }
-            (None, Self::View(kind)) => {
-                view::examine_all(history, graph, kind, limits, keep_going)?
-            }
-            (None, Self::Session(guarantee)) => sessions::examine(graph, guarantee, keep_going)?,
+            (None, Self::View(kind)) => view::check_all(history, graph, kind, limits, keep_going)?,
+            (None, Self::Session(guarantee)) => sessions::check(graph, guarantee, keep_going)?,
             (None, Self::WritesFollowReads) => {
-                writes_follow_reads::examine(graph, limits, keep_going)?
+                writes_follow_reads::check(graph, limits, keep_going)?
             }
         };
-        Ok(found.map_err(|mut flaw| {
-            flaw.rest_on(graph.proofs_of_branches(&flaw.support));
-            flaw
+
+        Ok(found.map_err(|mut violation| {
+            violation.extend_support(graph.proofs_of_branches(&violation.support));
+            violation
         }))
     }
 }

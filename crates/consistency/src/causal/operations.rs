@@ -10,13 +10,6 @@ use crate::{
 
 /// The values that one operation read and wrote. A successful compare-and-set has both, in that
 /// order.
-///
-/// ```
-/// use consistency::causal::Access;
-///
-/// let nothing = Access::default();
-/// assert_eq!((nothing.read, nothing.written), (None, None));
-/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Access {
     /// The value that it read.
@@ -35,8 +28,8 @@ pub struct Access {
 /// let swap = RegisterInput::cas(1, 2);
 /// let swapped = model.access(&swap, Some(&RegisterOutput::Done));
 /// assert_eq!(swapped, Some(Access { read: Some(1.into()), written: Some(2.into()) }));
-/// let refused = model.access(&swap, Some(&RegisterOutput::Mismatch));
-/// assert_eq!(refused, Some(Access::default()));
+/// let mismatch = model.access(&swap, Some(&RegisterOutput::Mismatch));
+/// assert_eq!(mismatch, Some(Access::default()));
 /// ```
 pub trait ReadWrite: Model<State = Value> {
     /// The key of this input among the keys of a history.
@@ -90,8 +83,8 @@ fn register(call: &RegisterCall, output: Option<&RegisterOutput>) -> Option<Acce
         (RegisterCall::Read, None) | (RegisterCall::Cas { .. }, Some(RegisterOutput::Mismatch)) => {
             Some(Access::default())
         }
-        (RegisterCall::Read | RegisterCall::Cas { .. }, Some(RegisterOutput::Value(heard))) => {
-            Some(Access::read(heard.clone()))
+        (RegisterCall::Read | RegisterCall::Cas { .. }, Some(RegisterOutput::Value(observed))) => {
+            Some(Access::read(observed.clone()))
         }
         (RegisterCall::Write(value), None | Some(RegisterOutput::Done)) => {
             Some(Access::written(value.clone()))
@@ -114,9 +107,9 @@ impl ReadWrite for KeyValue {
             (KvInput::Get { .. }, None) | (KvInput::Cas { .. }, Some(KvOutput::Mismatch)) => {
                 Some(Access::default())
             }
-            (KvInput::Get { .. }, Some(KvOutput::Value(heard)))
-            | (KvInput::Cas { .. }, Some(KvOutput::Found(heard))) => {
-                Some(Access::read(heard.clone()))
+            (KvInput::Get { .. }, Some(KvOutput::Value(observed)))
+            | (KvInput::Cas { .. }, Some(KvOutput::Found(observed))) => {
+                Some(Access::read(observed.clone()))
             }
             (KvInput::Put { value, .. }, None | Some(KvOutput::Done)) => {
                 Some(Access::written(value.clone()))
@@ -151,7 +144,7 @@ impl ReadWrite for KeyValue {
 ///   the two values are exchanged.
 ///
 /// # Errors
-/// [`NotCheckable::NotReadOrWrite`] for an operation that is neither a read nor a write, such as an append to a text,
+/// [`NotCheckable::NotReadOrWrite`] for an operation that is neither a read nor a write, such as an append to a string,
 /// or whose output does not fit its input. [`NotCheckable::OutOfOrder`] for operations that are not in the order of
 /// their calls.
 ///
@@ -174,13 +167,14 @@ pub fn of_operations<M: ReadWrite>(
     operations: &[Operation<M::Input, M::Output>],
 ) -> Result<Transactions, NotCheckable> {
     let mut builder = Builder::new();
-    let mut called: IndexedMap<ProcessId, u64> = IndexedMap::new();
-    for (place, operation) in operations.iter().enumerate() {
+    let mut last_calls: IndexedMap<ProcessId, u64> = IndexedMap::new();
+    for (index, operation) in operations.iter().enumerate() {
         let position = operation.call.position;
-        if called.insert(operation.process, position) > Some(position) {
-            let operation = OperationId(place);
+        if last_calls.insert(operation.process, position) > Some(position) {
+            let operation = OperationId(index);
             return Err(NotCheckable::OutOfOrder { operation });
         }
+
         let id = builder.invoke(operation.process, operation.call);
         let (ending, at) = match &operation.completion {
             Completion::Ok { at, .. } => (Ending::Committed, Some(*at)),
@@ -192,14 +186,15 @@ pub fn of_operations<M: ReadWrite>(
             Some(access) => access,
             None if ending == Ending::Aborted => Access::default(),
             None => {
-                let operation = OperationId(place);
+                let operation = OperationId(index);
                 return Err(NotCheckable::NotReadOrWrite { operation });
             }
         };
+
         let steps = steps(model, &operation.input, access);
-        // It was invoked above and is completed only once, so this call cannot fail.
-        let refused = builder.complete(id, ending, at, steps);
-        debug_assert_eq!(refused, Ok(()), "a transaction is completed once");
+        // The transaction was invoked above and is completed only once, so this cannot fail.
+        let result = builder.complete(id, ending, at, steps);
+        debug_assert_eq!(result, Ok(()), "a transaction is completed once");
     }
     Ok(builder.finish())
 }
@@ -220,6 +215,7 @@ fn steps<M: ReadWrite>(
             value
         }
     };
+
     let read = access
         .read
         .map(|value| MicroOperation::Read { key: key.clone(), value: Some(exchange(value)) });
@@ -233,7 +229,7 @@ mod tests {
     use crate::Moment;
 
     #[test]
-    fn operations_out_of_the_order_of_their_calls_are_refused() {
+    fn out_of_order_operations_are_rejected() {
         let write = |position| Operation {
             process: ProcessId(0),
             call: Moment { position, time_ns: None },
@@ -242,6 +238,7 @@ mod tests {
         };
         let model = Register::new(Value::Nil);
         let operation = OperationId(1);
+
         assert_eq!(
             of_operations(&model, &[write(4), write(2)]).err(),
             Some(NotCheckable::OutOfOrder { operation }),

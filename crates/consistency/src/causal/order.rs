@@ -29,25 +29,25 @@ use crate::UnknownReason;
 pub(crate) const NONE: u32 = u32::MAX;
 
 /// Cheap steps between two calls of `keep_going`.
-const STEPS_PER_QUESTION: u32 = 1024;
+const STEPS_PER_POLL: u32 = 1024;
 
 /// Calls `keep_going` at the first step and then after a fixed number of steps.
 #[derive(Debug, Default)]
-pub(crate) struct Pace {
-    until_question: u32,
+pub(crate) struct Poller {
+    steps_until_poll: u32,
 }
 
-impl Pace {
+impl Poller {
     /// Counts one step. Returns whether it called `keep_going`.
     pub(crate) fn step(
         &mut self,
         keep_going: &mut dyn FnMut() -> bool,
     ) -> Result<bool, UnknownReason> {
-        let Some(left) = self.until_question.checked_sub(1) else {
-            self.until_question = STEPS_PER_QUESTION;
+        let Some(left) = self.steps_until_poll.checked_sub(1) else {
+            self.steps_until_poll = STEPS_PER_POLL;
             return if keep_going() { Ok(true) } else { Err(UnknownReason::Interrupted) };
         };
-        self.until_question = left;
+        self.steps_until_poll = left;
         Ok(false)
     }
 }
@@ -60,9 +60,9 @@ pub(crate) trait Chains {
     fn chains_count(&self) -> usize;
     /// The nodes of a chain, first to last, ascending.
     fn chain(&self, chain: u32) -> &[u32];
-    /// The chain of a node, and its place there, counted from one.
-    fn place(&self, node: u32) -> (u32, u32);
-    /// The nodes that must precede this one besides those of its chain, by index.
+    /// The chain of a node, and its 1-based position in that chain.
+    fn position(&self, node: u32) -> (u32, u32);
+    /// The `index`-th direct predecessor of `node`, apart from the previous node of its chain.
     fn source(&self, node: u32, index: usize) -> Option<u32>;
 }
 
@@ -71,7 +71,7 @@ pub(crate) trait Chains {
 pub(crate) enum Stopped {
     /// There is a cycle. The vector holds the number of walked nodes for each chain.
     Cycle(Vec<u32>),
-    /// The budget is spent.
+    /// A time or memory limit was reached.
     Unknown(UnknownReason),
     /// The visitor ended the walk.
     ByVisitor,
@@ -82,25 +82,25 @@ pub(crate) enum Stopped {
 pub(crate) struct Past<'a> {
     clock: &'a Clock,
     chain: u32,
-    place: u32,
+    position: u32,
 }
 
 impl Past<'_> {
     /// The number of nodes of this chain before the node.
     pub(crate) fn known(&self, chain: u32) -> u32 {
-        if chain == self.chain { self.place.saturating_sub(1) } else { self.clock.known(chain) }
+        if chain == self.chain { self.position.saturating_sub(1) } else { self.clock.known(chain) }
     }
 
     /// The clock of the node's predecessors and of the node itself.
     pub(crate) fn with_itself(&self, pages: &Pages) -> Clock {
         let mut clock = self.clock.clone();
-        clock.raise(self.chain, self.place, pages);
+        clock.raise(self.chain, self.position, pages);
         clock
     }
 }
 
-/// Visits every node after all its predecessors and returns the nodes in that order. Where the order leaves a choice,
-/// the smallest number is first, as far as the chains allow.
+/// Visits every node after all its predecessors and returns the nodes in that order. Among the
+/// nodes that are ready, the one with the smallest number comes first.
 pub(crate) fn walk<C: Chains>(
     chains: &C,
     bytes_max: usize,
@@ -108,11 +108,11 @@ pub(crate) fn walk<C: Chains>(
     visit: &mut dyn FnMut(u32, Past<'_>) -> ControlFlow<()>,
 ) -> Result<Vec<u32>, Stopped> {
     let mut walker = Walker::new(chains);
-    let mut pace = Pace::default();
+    let mut poller = Poller::default();
     while let Some(Reverse((_, chain))) = walker.ready.pop() {
         while walker.is_next(chain) {
-            let has_asked = pace.step(keep_going).map_err(Stopped::Unknown)?;
-            if has_asked && walker.bytes() > bytes_max {
+            let has_polled = poller.step(keep_going).map_err(Stopped::Unknown)?;
+            if has_polled && walker.bytes() > bytes_max {
                 return Err(Stopped::Unknown(UnknownReason::MemoryBound));
             }
             if walker.step(chain, visit).is_break() {
@@ -120,6 +120,7 @@ pub(crate) fn walk<C: Chains>(
             }
         }
     }
+
     if walker.order.len() < chains.nodes_count() {
         let walked = walker.fronts.iter().map(|front| front.walked).collect();
         return Err(Stopped::Cycle(walked));
@@ -138,7 +139,7 @@ struct Walker<'a, C> {
     ready: BinaryHeap<Reverse<(u32, u32)>>,
     order: Vec<u32>,
     pages: Pages,
-    /// The number of kept snapshots, and the most pages in one of them.
+    /// The number of live snapshots, and the maximum number of pages in a snapshot.
     snapshots_count: usize,
     pages_max: usize,
 }
@@ -156,15 +157,16 @@ impl<'a, C: Chains> Walker<'a, C> {
         let nodes = chains.nodes_count();
         let mut readers = vec![0_u32; nodes];
         for node in 0..nodes as u32 {
-            let (chain, _) = chains.place(node);
+            let (chain, _) = chains.position(node);
             for source in (0..).map_while(|index| chains.source(node, index)) {
-                if chains.place(source).0 != chain
+                if chains.position(source).0 != chain
                     && let Some(count) = readers.get_mut(source as usize)
                 {
                     *count = count.saturating_add(1);
                 }
             }
         }
+
         let first = |chain: u32| Some(Reverse((*chains.chain(chain).first()?, chain)));
         Self {
             chains,
@@ -194,12 +196,13 @@ impl<'a, C: Chains> Walker<'a, C> {
     }
 
     fn is_walked(&self, node: u32) -> bool {
-        let (chain, place) = self.chains.place(node);
+        let (chain, position) = self.chains.position(node);
         let front = self.fronts.get(chain as usize);
-        front.is_some_and(|front| front.walked >= place)
+        front.is_some_and(|front| front.walked >= position)
     }
 
-    /// Whether this chain has the next node. If not, it is ready again, waits, or is at its end.
+    /// Whether this chain has the next node to visit. If not, the chain is requeued, waits for a
+    /// predecessor, or is finished.
     fn is_next(&mut self, chain: u32) -> bool {
         let Some(node) = self.next(chain) else {
             return false;
@@ -210,6 +213,7 @@ impl<'a, C: Chains> Walker<'a, C> {
             self.ready.push(Reverse((node, chain)));
             return false;
         }
+
         let mut sources = (0..).map_while(|index| self.chains.source(node, index));
         let Some(missing) = sources.find(|source| !self.is_walked(*source)) else {
             return true;
@@ -231,19 +235,22 @@ impl<'a, C: Chains> Walker<'a, C> {
         let Some(node) = self.next(chain) else {
             return ControlFlow::Continue(());
         };
+
         for index in 0.. {
             let Some(source) = self.chains.source(node, index) else {
                 break;
             };
-            self.learn(chain, source);
+            self.join_source(chain, source);
         }
+
         let Some(front) = self.fronts.get_mut(chain as usize) else {
             return ControlFlow::Continue(());
         };
         front.walked = front.walked.saturating_add(1);
-        let past = Past { clock: &front.clock, chain, place: front.walked };
+        let past = Past { clock: &front.clock, chain, position: front.walked };
         visit(node, past)?;
         self.order.push(node);
+
         if self.readers.get(node as usize).is_some_and(|it| *it > 0)
             && let Some(snapshot) = self.snapshots.get_mut(node as usize)
         {
@@ -254,24 +261,26 @@ impl<'a, C: Chains> Walker<'a, C> {
         ControlFlow::Continue(())
     }
 
-    /// The chain reads `source`.
-    fn learn(&mut self, chain: u32, source: u32) {
-        let (of, place) = self.chains.place(source);
-        if of == chain {
+    /// Joins the clock of `source` into the clock of `chain`.
+    fn join_source(&mut self, chain: u32, source: u32) {
+        let (source_chain, position) = self.chains.position(source);
+        if source_chain == chain {
             return;
         }
+
         if let (Some(front), Some(snapshot), Some(readers)) = (
             self.fronts.get_mut(chain as usize),
             self.snapshots.get_mut(source as usize),
             self.readers.get_mut(source as usize),
         ) {
-            if front.clock.known(of) < place
+            if front.clock.known(source_chain) < position
                 && let Some(theirs) = snapshot
             {
                 front.clock.join(theirs);
-                front.clock.raise(of, place, &self.pages);
+                front.clock.raise(source_chain, position, &self.pages);
                 self.pages_max = self.pages_max.max(front.clock.pages.len());
             }
+
             *readers = readers.saturating_sub(1);
             if *readers == 0 && snapshot.take().is_some() {
                 self.snapshots_count = self.snapshots_count.saturating_sub(1);
@@ -304,7 +313,7 @@ impl Front {
 
 const PAGE: usize = 64;
 
-/// The size of a page: its components, the counters for size and sharing, and the overhead of the heap.
+/// The size of a page, including its reference counts and the allocator's overhead.
 const PAGE_BYTES: usize = PAGE * 4 + 72;
 
 /// Counts the existing pages.
@@ -341,7 +350,7 @@ impl Clock {
         let page = match self.pages.get(number as usize) {
             Some((at, page)) if *at == number => page,
             _ => match self.pages.binary_search_by_key(&number, |(at, _)| *at) {
-                Ok(place) => match self.pages.get(place) {
+                Ok(index) => match self.pages.get(index) {
                     Some((_, page)) => page,
                     None => return 0,
                 },
@@ -351,11 +360,12 @@ impl Clock {
         page.known.get(slot).copied().unwrap_or(0)
     }
 
-    fn raise(&mut self, chain: u32, place: u32, pages: &Pages) {
+    fn raise(&mut self, chain: u32, position: u32, pages: &Pages) {
         let (number, slot) = (chain / PAGE as u32, chain as usize % PAGE);
-        if self.known(chain) >= place {
+        if self.known(chain) >= position {
             return;
         }
+
         let own = Rc::make_mut(&mut self.pages);
         let at = match own.binary_search_by_key(&number, |(at, _)| *at) {
             Ok(at) => at,
@@ -367,7 +377,7 @@ impl Clock {
         if let Some((_, page)) = own.get_mut(at)
             && let Some(known) = Rc::make_mut(page).known.get_mut(slot)
         {
-            *known = place;
+            *known = position;
         }
     }
 
@@ -375,6 +385,7 @@ impl Clock {
         if Rc::ptr_eq(&self.pages, &other.pages) {
             return;
         }
+
         let own = Rc::make_mut(&mut self.pages);
         let mut at = 0;
         for (number, theirs) in other.pages.iter() {
@@ -399,6 +410,7 @@ impl Page {
         if Rc::ptr_eq(own, other) {
             return;
         }
+
         let (mut is_above, mut is_below) = (false, false);
         for (mine, theirs) in own.known.iter().zip(&other.known) {
             is_above |= theirs > mine;
@@ -411,6 +423,7 @@ impl Page {
             *own = Rc::clone(other);
             return;
         }
+
         for (mine, theirs) in Rc::make_mut(own).known.iter_mut().zip(&other.known) {
             *mine = (*mine).max(*theirs);
         }

@@ -1,4 +1,4 @@
-//! Names and descriptions of violations: the bad patterns of Bouajjani and others 2017, two more
+//! Names and descriptions of violations: the bad patterns of Bouajjani et al. 2017, two more
 //! for PRAM, and the session guarantees.
 
 use crate::Rule;

@@ -3,7 +3,7 @@
 //!
 //! The writes of one session are ordered by "certainly newer". So for read your writes, monotonic reads and monotonic
 //! writes, a read of session t's write w is wrong exactly when a later write of t to the same key is required. The
-//! *reach* of a write is a place in its session's chain: every write of the key up to there is certainly older.
+//! *reach* of a write is a position in its session's chain: every write of the key up to there is certainly older.
 //!
 //! Each session is walked once. The walk remembers
 //! - read your writes: the session's last write of each key;
@@ -17,9 +17,9 @@ use alloc::{vec, vec::Vec};
 use super::{
     Certificate,
     graph::{Graph, INITIAL},
-    order::{Chains, NONE, Pace},
+    order::{Chains, NONE, Poller},
     rules,
-    violation::{Flaw, Found, Link, Why},
+    violation::{CheckResult, Link, LinkKind, Violation},
 };
 use crate::UnknownReason;
 use crate::indexed::IndexedMap;
@@ -32,58 +32,60 @@ pub(super) enum Guarantee {
     MonotonicWrites,
 }
 
-pub(super) fn examine(
+pub(super) fn check(
     graph: &Graph,
     guarantee: Guarantee,
     keep_going: &mut dyn FnMut() -> bool,
-) -> Result<Found<Certificate>, UnknownReason> {
+) -> Result<CheckResult<Certificate>, UnknownReason> {
     let mut sessions = Sessions {
         graph,
-        per_key: Remembered::new(graph.keys_count),
-        per_session: Remembered::new(graph.sessions_count),
+        per_key: SparseMap::new(graph.keys_count),
+        per_session: SparseMap::new(graph.sessions_count),
         per_pair: IndexedMap::new(),
         next: Vec::new(),
     };
     if guarantee == Guarantee::MonotonicWrites {
         sessions.next = next_writes(graph);
     }
+
     let mut branches: IndexedMap<u32, Vec<u32>> = IndexedMap::new();
     for branch in graph.branches() {
         branches.entry(graph.nodes[branch as usize].session).or_default().push(branch);
     }
 
-    let mut pace = Pace::default();
+    let mut poller = Poller::default();
     for session in 0..graph.sessions_count as u32 {
         sessions.per_key.clear();
         sessions.per_session.clear();
         sessions.per_pair.clear();
+
         let mut nodes = branches.remove(&session).unwrap_or_default();
         nodes.extend(graph.chain(session));
         nodes.sort_unstable();
         for node in &nodes {
-            pace.step(keep_going)?;
+            poller.step(keep_going)?;
             let found = match guarantee {
-                Guarantee::ReadYourWrites => sessions.own_writes(*node),
-                Guarantee::MonotonicReads => sessions.own_reads(*node),
-                Guarantee::MonotonicWrites => sessions.writes_read(*node),
+                Guarantee::ReadYourWrites => sessions.check_read_your_writes(*node),
+                Guarantee::MonotonicReads => sessions.check_monotonic_reads(*node),
+                Guarantee::MonotonicWrites => sessions.check_monotonic_writes(*node),
             };
-            if let Err(flaw) = found {
-                return Ok(Err(flaw));
+            if let Err(violation) = found {
+                return Ok(Err(violation));
             }
         }
     }
     Ok(Ok(Certificate::ReadByRead))
 }
 
-/// The place in its session's chain up to which versions are certainly older, as (session, place).
+/// The session of `write`, and the position in its chain up to which versions are certainly older.
 fn reach(graph: &Graph, write: u32) -> (u32, u32) {
     let session = graph.node(write).map_or(NONE, |node| node.session);
-    let (chain, place) = graph.place(write);
+    let (chain, position) = graph.position(write);
     if chain == session {
-        (session, place.saturating_sub(1))
+        (session, position.saturating_sub(1))
     } else {
         let parent = graph.parent(write);
-        (session, parent.map_or(0, |parent| graph.place(parent).1))
+        (session, parent.map_or(0, |parent| graph.position(parent).1))
     }
 }
 
@@ -114,8 +116,8 @@ struct Seen {
 
 struct Sessions<'a> {
     graph: &'a Graph,
-    per_key: Remembered,
-    per_session: Remembered,
+    per_key: SparseMap,
+    per_session: SparseMap,
     per_pair: IndexedMap<(u32, u32), Seen>,
     next: Vec<u32>,
 }
@@ -126,17 +128,18 @@ impl Sessions<'_> {
         !self.graph.nodes[node as usize].is_branch()
     }
 
-    fn own_writes(&mut self, node: u32) -> Result<(), Flaw> {
+    fn check_read_your_writes(&mut self, node: u32) -> Result<(), Violation> {
         if let Some((key, source)) = self.graph.read(node)
             && let Some(last) = self.per_key.get(key)
         {
             let required = last.version;
             if source == INITIAL || self.is_older(source, required) {
-                let way = [self.link(required, node, Why::Session)];
+                let path = [self.link(required, node, LinkKind::Session)];
                 let rule = rules::READ_YOUR_WRITES;
-                return Err(self.flaw(rule, source, required, &way, node));
+                return Err(self.violation(rule, source, required, &path, node));
             }
         }
+
         if let Some(key) = self.graph.written(node).filter(|_| self.is_remembered(node)) {
             let seen = Seen { reach: 0, version: node, reader: node };
             self.per_key.set(key, seen);
@@ -144,26 +147,28 @@ impl Sessions<'_> {
         Ok(())
     }
 
-    fn own_reads(&mut self, node: u32) -> Result<(), Flaw> {
+    fn check_monotonic_reads(&mut self, node: u32) -> Result<(), Violation> {
         let Some((key, source)) = self.graph.read(node) else {
             return Ok(());
         };
+
         let missed = if source == INITIAL {
             self.per_key.get(key)
         } else {
             let (session, _) = reach(self.graph, source);
-            let place = self.place_in(session, source);
+            let position = self.position_in(session, source);
             let newest = self.per_pair.get(&(key, session)).copied();
-            newest.filter(|seen| place.is_some_and(|place| place <= seen.reach))
+            newest.filter(|seen| position.is_some_and(|position| position <= seen.reach))
         };
         if let Some(seen) = missed {
-            let way = [
-                self.link(seen.version, seen.reader, Why::Reads),
-                self.link(seen.reader, node, Why::Session),
+            let path = [
+                self.link(seen.version, seen.reader, LinkKind::Reads),
+                self.link(seen.reader, node, LinkKind::Session),
             ];
             let rule = rules::MONOTONIC_READS;
-            return Err(self.flaw(rule, source, seen.version, &way, node));
+            return Err(self.violation(rule, source, seen.version, &path, node));
         }
+
         if source != INITIAL && self.is_remembered(node) {
             let (session, reach) = reach(self.graph, source);
             let seen = Seen { reach, version: source, reader: node };
@@ -176,10 +181,11 @@ impl Sessions<'_> {
         Ok(())
     }
 
-    fn writes_read(&mut self, node: u32) -> Result<(), Flaw> {
+    fn check_monotonic_writes(&mut self, node: u32) -> Result<(), Violation> {
         let Some((key, source)) = self.graph.read(node) else {
             return Ok(());
         };
+
         if source != INITIAL && self.is_remembered(node) {
             let (session, reach) = reach(self.graph, source);
             if self.per_session.get(session).is_none_or(|it| it.reach < reach) {
@@ -187,26 +193,27 @@ impl Sessions<'_> {
                 self.per_session.set(session, seen);
             }
         }
+
         let Some((required, seen)) = self.missed(key, source) else {
             return Ok(());
         };
-        let mut way = vec![
-            self.link(required, seen.version, Why::Session),
-            self.link(seen.version, seen.reader, Why::Reads),
+        let mut path = vec![
+            self.link(required, seen.version, LinkKind::Session),
+            self.link(seen.version, seen.reader, LinkKind::Reads),
         ];
         if seen.reader != node {
-            way.push(self.link(seen.reader, node, Why::Session));
+            path.push(self.link(seen.reader, node, LinkKind::Session));
         }
         let rule = rules::MONOTONIC_WRITES;
-        Err(self.flaw(rule, source, required, &way, node))
+        Err(self.violation(rule, source, required, &path, node))
     }
 
     /// A write that monotonic writes requires and that is newer than the version read.
     fn missed(&self, key: u32, source: u32) -> Option<(u32, Seen)> {
         let is_reached = |write: u32| {
-            let (chain, place) = self.graph.place(write);
+            let (chain, position) = self.graph.position(write);
             let seen = self.per_session.get(chain)?;
-            (place <= seen.reach).then_some((write, seen))
+            (position <= seen.reach).then_some((write, seen))
         };
         if source == INITIAL {
             let firsts = self.graph.groups(key).iter();
@@ -217,49 +224,50 @@ impl Sessions<'_> {
         (next != NONE).then(|| is_reached(next)).flatten()
     }
 
-    /// Its place in the chain of its session; `None` for a write with a chain of its own.
-    fn place_in(&self, session: u32, write: u32) -> Option<u32> {
-        let (chain, place) = self.graph.place(write);
-        (chain == session).then_some(place)
+    /// The position of `write` in its session's chain; `None` if it has a chain of its own.
+    fn position_in(&self, session: u32, write: u32) -> Option<u32> {
+        let (chain, position) = self.graph.position(write);
+        (chain == session).then_some(position)
     }
 
-    /// Whether both belong to one session, in this order.
+    /// Whether both writes belong to the same session, in this order.
     fn is_older(&self, older: u32, newer: u32) -> bool {
         let (session, reach) = reach(self.graph, newer);
-        let place = self.place_in(session, older);
-        place.is_some_and(|place| place <= reach)
+        let position = self.position_in(session, older);
+        position.is_some_and(|position| position <= reach)
     }
 
-    const fn link(&self, source: u32, target: u32, why: Why) -> Link {
-        Link { source, target, why }
+    const fn link(&self, source: u32, target: u32, kind: LinkKind) -> Link {
+        Link { source, target, kind }
     }
 
-    /// `reader` saw `source`, which is older than `required`. The remaining arguments show why `required` is required.
-    fn flaw(
+    /// Builds the violation in which `reader` saw `source`, which is older than `required`. `path`
+    /// shows why that version is required.
+    fn violation(
         &self,
         rule: crate::Rule,
         source: u32,
         required: u32,
-        way: &[Link],
+        path: &[Link],
         reader: u32,
-    ) -> Flaw {
-        let mut links = Vec::with_capacity(way.len().saturating_add(2));
+    ) -> Violation {
+        let mut links = Vec::with_capacity(path.len().saturating_add(2));
         if source != INITIAL {
-            links.push(self.link(source, required, Why::Session));
+            links.push(self.link(source, required, LinkKind::Session));
         }
-        links.extend_from_slice(way);
-        links.push(self.link(reader, required, Why::Misses));
-        Flaw::new(rule, links)
+        links.extend_from_slice(path);
+        links.push(self.link(reader, required, LinkKind::Misses));
+        Violation::new(rule, links)
     }
 }
 
-/// A map from numbers that is fast to clear.
-struct Remembered {
+/// A map with small integer keys that is fast to clear.
+struct SparseMap {
     slots: Vec<Option<Seen>>,
     used: Vec<u32>,
 }
 
-impl Remembered {
+impl SparseMap {
     fn new(count: usize) -> Self {
         Self { slots: vec![None; count], used: Vec::new() }
     }

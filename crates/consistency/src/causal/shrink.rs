@@ -10,7 +10,7 @@ use alloc::{format, string::String, vec::Vec};
 use super::{
     graph::Graph,
     model::Model,
-    violation::{Flaw, Link, Why},
+    violation::{Link, LinkKind, Violation},
 };
 use crate::{
     Anomaly, Edge, Limits, OperationId, Reason, Value,
@@ -37,53 +37,58 @@ impl<'a> Shrinker<'a> {
         Self { history, graph, model, limits, keep_going, steps_left: limits.shrink_steps_max }
     }
 
-    /// The anomaly of a smallest part of the flaw's support.
-    pub(super) fn anomaly(mut self, flaw: &Flaw) -> Anomaly {
-        let mut core = flaw.support.clone();
+    /// Shrinks the violation to a 1-minimal core, and converts it to an anomaly.
+    pub(super) fn anomaly(mut self, violation: &Violation) -> Anomaly {
+        let mut core = violation.support.clone();
         let mut is_minimal = true;
         let mut tried = core.len();
-        // The loop runs from the last to the first, so every operation after `tried` is known to be needed.
-        while let Some(place) = tried.checked_sub(1) {
-            tried = place;
+        // The loop runs backwards, so every operation after `tried` is known to be needed.
+        while let Some(index) = tried.checked_sub(1) {
+            tried = index;
             let mut rest = core.clone();
-            rest.remove(place);
-            match self.flaw_of(&rest) {
+            rest.remove(index);
+            match self.check_subgraph(&rest) {
                 Some(Ok(())) => {}
                 Some(Err(smaller)) => {
                     let known = |node: &u32| smaller.binary_search(node).is_ok();
-                    tried = core.iter().take(place).filter(|node| known(node)).count();
+                    tried = core.iter().take(index).filter(|node| known(node)).count();
                     core = smaller;
                 }
                 None => is_minimal = false,
             }
         }
-        let small = self.graph.keep(&core);
+
+        // Check the core again, so that the edges refer only to its operations.
+        let subgraph = self.graph.keep(&core);
         let (limits, keep_going) = (self.limits, &mut *self.keep_going);
-        let last = self.model.examine(self.history, &small, limits, keep_going);
-        let (graph, flaw) = match &last {
-            Ok(Err(last)) => (&small, last),
-            _ => (self.graph, flaw),
+        let last = self.model.check(self.history, &subgraph, limits, keep_going);
+        let (graph, violation) = match &last {
+            Ok(Err(last)) => (&subgraph, last),
+            _ => (self.graph, violation),
         };
+
         Anomaly {
-            rule: flaw.rule,
+            rule: violation.rule,
             operations: core.iter().map(|node| self.graph.id(*node)).collect(),
-            edges: flaw.links.iter().map(|it| self.edge(graph, it)).collect(),
+            edges: violation.links.iter().map(|it| self.edge(graph, it)).collect(),
             is_minimal,
         }
     }
 
-    /// The support of a flaw of these nodes alone, if there is one; `None` when the budget ran out.
-    fn flaw_of(&mut self, kept: &[u32]) -> Option<Result<(), Vec<u32>>> {
+    /// Checks the subgraph of `kept`. Returns the support of its violation, if it has one, or
+    /// `None` if the budget is exhausted.
+    fn check_subgraph(&mut self, kept: &[u32]) -> Option<Result<(), Vec<u32>>> {
         self.steps_left = self.steps_left.checked_sub(kept.len() as u64)?;
         let graph = self.graph.keep(kept);
         let (limits, keep_going) = (self.limits, &mut *self.keep_going);
-        let found = self.model.examine(self.history, &graph, limits, keep_going);
+        let found = self.model.check(self.history, &graph, limits, keep_going);
+
         match found {
             Ok(Ok(_)) => Some(Ok(())),
-            Ok(Err(flaw)) => {
-                let support = flaw.support.iter();
-                let of = |node: &u32| kept.get(*node as usize).copied();
-                Some(Err(support.filter_map(of).collect()))
+            Ok(Err(violation)) => {
+                let support = violation.support.iter();
+                let original = |node: &u32| kept.get(*node as usize).copied();
+                Some(Err(support.filter_map(original).collect()))
             }
             Err(_) => {
                 self.steps_left = 0;
@@ -94,21 +99,23 @@ impl<'a> Shrinker<'a> {
 
     fn edge(&self, graph: &Graph, link: &Link) -> Edge {
         let (source, target) = (graph.id(link.source), graph.id(link.target));
-        let reason = match link.why {
-            Why::Session => Reason::Session,
-            Why::Reads => Reason::ReadsFrom { key: self.key(source), value: self.written(source) },
-            Why::Misses => Reason::Misses {
+        let reason = match link.kind {
+            LinkKind::Session => Reason::Session,
+            LinkKind::Reads => {
+                Reason::ReadsFrom { key: self.key(source), value: self.written(source) }
+            }
+            LinkKind::Misses => Reason::Misses {
                 key: self.key(target),
-                read: self.heard(source),
+                read: self.value_read(source),
                 newer: self.written(target),
             },
-            Why::Arbitrated(reader) => Reason::Hidden {
+            LinkKind::Arbitrated(reader) => Reason::Hidden {
                 key: self.key(source),
                 older: self.written(source),
                 newer: self.written(target),
                 reader: graph.id(reader),
             },
-            Why::ThinAir => Reason::Because(self.out_of_thin_air(source)),
+            LinkKind::ThinAir => Reason::Because(self.out_of_thin_air(source)),
         };
         Edge { source, target, reason }
     }
@@ -119,7 +126,7 @@ impl<'a> Shrinker<'a> {
         Some((self.history.key(step.key), self.history.value(step.value)))
     }
 
-    /// The key it wrote.
+    /// The key that `operation` wrote.
     fn key(&self, operation: OperationId) -> Value {
         let step = self.value(operation, MicroKind::Write);
         step.map_or(Value::Nil, |(key, _)| key)
@@ -130,7 +137,7 @@ impl<'a> Shrinker<'a> {
         step.map_or(Value::Nil, |(_, value)| value)
     }
 
-    fn heard(&self, operation: OperationId) -> Value {
+    fn value_read(&self, operation: OperationId) -> Value {
         let step = self.value(operation, MicroKind::Read);
         step.map_or(Value::Nil, |(_, value)| value)
     }
@@ -139,16 +146,17 @@ impl<'a> Shrinker<'a> {
         let Some((key, value)) = self.value(operation, MicroKind::Read) else {
             return String::new();
         };
+
         let headers = self.history.headers().iter().enumerate();
         let mut failed = headers.filter(|(_, header)| header.ending == Ending::Aborted);
-        let is_writer = |place: usize| {
-            let written = self.value(OperationId(place), MicroKind::Write);
+        let is_writer = |index: usize| {
+            let written = self.value(OperationId(index), MicroKind::Write);
             written.is_some_and(|it| it.0 == key && it.1 == value)
         };
-        match failed.find(|(place, _)| is_writer(*place)) {
-            Some((place, _)) => {
+        match failed.find(|(index, _)| is_writer(*index)) {
+            Some((index, _)) => {
                 format!(
-                    "operation {operation} read {value} from {key}, and its write, operation {place}, failed"
+                    "operation {operation} read {value} from {key}, and its write, operation {index}, failed"
                 )
             }
             None => format!("operation {operation} read {value} from {key}, which nobody wrote"),

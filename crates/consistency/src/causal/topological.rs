@@ -6,14 +6,15 @@ use core::cmp::Reverse;
 use super::{
     conflict::Conflict,
     graph::Graph,
-    order::{Chains, NONE, Pace},
+    order::{Chains, NONE, Poller},
 };
 use crate::UnknownReason;
 
-/// All nodes in an order that keeps the chains, the reads-from edges into the nodes that `is_kept` accepts, and these edges (sorted by the
-/// newer node). Where the order leaves a choice, the node of least `rank` is first. If there is a cycle, the result is
-/// how far each chain got. O(n log n).
-pub(super) fn linear(
+/// Sorts all nodes topologically, in O(n log n). The order respects the chains, the reads-from
+/// edges into the nodes that `is_kept` accepts, and `edges` (sorted by the newer node). Ties go to
+/// the node of least `rank`. If there is a cycle, the inner error holds the number of sorted nodes
+/// in each chain.
+pub(super) fn topological_sort(
     graph: &Graph,
     edges: &[Conflict],
     rank: impl Fn(u32) -> u32,
@@ -22,12 +23,13 @@ pub(super) fn linear(
 ) -> Result<Result<Vec<u32>, Vec<u32>>, UnknownReason> {
     let nodes = graph.nodes_count();
     let sources = |node: u32| [graph.writer(node).filter(|_| is_kept(node)), graph.parent(node)];
-    let mut missing = vec![0_u32; nodes];
+
+    let mut in_degree = vec![0_u32; nodes];
     let mut successors = Successors::new(nodes);
     for node in 0..nodes as u32 {
         let before = sources(node).into_iter().flatten().chain(graph.previous(node));
-        if let Some(missing) = missing.get_mut(node as usize) {
-            *missing = before.count() as u32;
+        if let Some(in_degree) = in_degree.get_mut(node as usize) {
+            *in_degree = before.count() as u32;
         }
         for source in sources(node) {
             successors.count(source);
@@ -35,11 +37,12 @@ pub(super) fn linear(
     }
     for edge in edges {
         successors.count(Some(edge.older));
-        if let Some(missing) = missing.get_mut(edge.newer as usize) {
-            *missing = missing.saturating_add(1);
+        if let Some(in_degree) = in_degree.get_mut(edge.newer as usize) {
+            *in_degree = in_degree.saturating_add(1);
         }
     }
-    successors.begin();
+
+    successors.allocate();
     for node in 0..nodes as u32 {
         for source in sources(node) {
             successors.add(source, node);
@@ -48,20 +51,22 @@ pub(super) fn linear(
     for edge in edges {
         successors.add(Some(edge.older), edge.newer);
     }
+
+    // Kahn's algorithm.
     let mut ready: BinaryHeap<_> = (0..nodes as u32)
-        .filter(|node| missing.get(*node as usize) == Some(&0))
+        .filter(|node| in_degree.get(*node as usize) == Some(&0))
         .map(|node| Reverse((rank(node), node)))
         .collect();
     let mut order = Vec::with_capacity(nodes);
-    let mut pace = Pace::default();
+    let mut poller = Poller::default();
     while let Some(Reverse((_, node))) = ready.pop() {
-        pace.step(keep_going)?;
+        poller.step(keep_going)?;
         order.push(node);
         let next = graph.next(node);
         for successor in successors.of(node).iter().copied().chain(next) {
-            if let Some(missing) = missing.get_mut(successor as usize) {
-                *missing = missing.saturating_sub(1);
-                if *missing == 0 {
+            if let Some(in_degree) = in_degree.get_mut(successor as usize) {
+                *in_degree = in_degree.saturating_sub(1);
+                if *in_degree == 0 {
                     ready.push(Reverse((rank(successor), successor)));
                 }
             }
@@ -70,11 +75,12 @@ pub(super) fn linear(
     if order.len() == nodes {
         return Ok(Ok(order));
     }
+
     let mut walked = vec![0_u32; graph.chains_count()];
     for node in order {
-        let (chain, place) = graph.place(node);
+        let (chain, position) = graph.position(node);
         if let Some(walked) = walked.get_mut(chain as usize) {
-            *walked = place.max(*walked);
+            *walked = position.max(*walked);
         }
     }
     Ok(Err(walked))
@@ -98,8 +104,9 @@ impl Successors {
         }
     }
 
-    /// Ends the counting. From now on `first` is the slot for the next successor of a node, and it counts down.
-    fn begin(&mut self) {
+    /// Allocates the array once all edges are counted. `first` then holds the end offset of each
+    /// node's successors, and `add` decrements it.
+    fn allocate(&mut self) {
         let mut total = 0_u32;
         for slot in &mut self.first {
             total = total.saturating_add(*slot);
@@ -112,8 +119,8 @@ impl Successors {
         let slot = node.and_then(|node| self.first.get_mut(node as usize));
         if let Some(first) = slot {
             *first = first.saturating_sub(1);
-            if let Some(place) = self.all.get_mut(*first as usize) {
-                *place = successor;
+            if let Some(entry) = self.all.get_mut(*first as usize) {
+                *entry = successor;
             }
         }
     }

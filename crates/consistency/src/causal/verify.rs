@@ -2,21 +2,21 @@
 //! independently, by value, and replays it.
 
 mod guarantees;
-mod lines;
 mod order;
+mod records;
 mod views;
 
 use super::Certificate;
 use crate::{Consistency, Error, transactions::Transactions};
-use lines::Lines;
 use order::Overwrites;
+use records::Records;
 use views::Respects;
 
 /// Verifies a certificate that the history satisfies this model.
 ///
 /// An order is replayed with a clock for each session, in O(n · k) for k sessions. Memory holds as many clocks as there
 /// are writes with a later read. Views take O(n) each. The session guarantees have no certificate: the definition is
-/// applied read by read, in O(n² log n), for histories of some thousand operations.
+/// applied read by read, in O(n² log n), for histories of a few thousand operations.
 ///
 /// # Errors
 /// [`Error::WitnessKind`] for a certificate of another model. Otherwise the error names the first
@@ -38,8 +38,8 @@ use views::Respects;
 /// let right = Certificate::Order(vec![write, read]);
 /// assert_eq!(verify(&history, Consistency::Causal, &right), Ok(()));
 /// let wrong = Certificate::Order(vec![read, write]);
-/// let refused = verify(&history, Consistency::Causal, &wrong);
-/// assert_eq!(refused, Err(Error::WitnessBeforeSource { operation: read }));
+/// let result = verify(&history, Consistency::Causal, &wrong);
+/// assert_eq!(result, Err(Error::WitnessBeforeSource { operation: read }));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub fn verify(
@@ -47,19 +47,19 @@ pub fn verify(
     level: Consistency,
     certificate: &Certificate,
 ) -> Result<(), Error> {
-    let lines = Lines::of(history)?;
+    let records = Records::of(history)?;
     match (level, certificate) {
         (Consistency::Causal, Certificate::Order(order)) => {
-            order::replay(&lines, order, Overwrites::ByCausality)
+            order::replay(&records, order, Overwrites::ByCausality)
         }
         (Consistency::CausalConvergence, Certificate::Order(order)) => {
-            order::replay(&lines, order, Overwrites::ByCertificate)
+            order::replay(&records, order, Overwrites::ByCertificate)
         }
         (Consistency::CausalMemory, Certificate::Views(views)) => {
-            views::replay(history, &lines, views, Respects::Causality)
+            views::replay(history, &records, views, Respects::Causality)
         }
         (Consistency::Pram, Certificate::Views(views)) => {
-            views::replay(history, &lines, views, Respects::ProgramOrder)
+            views::replay(history, &records, views, Respects::ProgramOrder)
         }
         (
             Consistency::ReadYourWrites
@@ -67,7 +67,7 @@ pub fn verify(
             | Consistency::MonotonicWrites
             | Consistency::WritesFollowReads,
             Certificate::ReadByRead,
-        ) => guarantees::apply(&lines, level),
+        ) => guarantees::apply(&records, level),
         _ => Err(Error::WitnessKind { level }),
     }
 }

@@ -6,13 +6,13 @@
 //! - w before v, for writes w and v of one key, when some read of p sees v and w is HB before that read.
 //!
 //! p has such an order exactly when HB has no cycle (*CyclicHB*) and no write of a key is HB before a read of p that
-//! returns "never written" (*WriteHBInitRead*). For CM this is Bouajjani and others 2017, section 5.3. The argument is
+//! returns "never written" (*WriteHBInitRead*). For CM this is Bouajjani et al. 2017, section 5.3. The argument is
 //! the same for both. Take the reads of p in turn. Before each, place its HB predecessors that are not placed yet, in
 //! the order of HB. All writes of its key placed so far are HB before the read. So they are HB before the write it saw,
 //! which is therefore the last of them.
 //!
 //! p's own reads r0, r1, … form one chain, so their sets of predecessors are nested and a node needs only one number.
-//! Its *level* is the least j for which it is HB before rj, or is rj. Levels fall until
+//! Its *level* is the least j for which it is HB before rj, or is rj. Levels are lowered until
 //! - a node's level is at most that of each node after it;
 //! - the level of a write of a key is at most that of the write seen by the first read of that key at or after its
 //!   level;
@@ -22,11 +22,12 @@
 //! By transitivity the last two rules stand for all edges from a write to a write that a later read saw, so O(n) edges
 //! are enough.
 //!
-//! A branch (an indeterminate compare-and-set) is examined as a process of its own. Its reads are those of its session
+//! A branch (an indeterminate compare-and-set) is checked as a process of its own. Its reads are those of its session
 //! before it, and then its own.
 //!
-//! Time is O(n) for each process and round. There are as many rounds as levels fall in sequence: two or three as a
-//! rule, polynomially many at worst. Memory is O(n), and a certificate of n numbers for each process that reads.
+//! Time is O(n) for each process and round. Rounds repeat until no level changes: typically two or
+//! three, polynomially many at worst. Memory is O(n), plus a certificate of n numbers for each
+//! process that reads.
 
 use alloc::{vec, vec::Vec};
 
@@ -34,16 +35,16 @@ use super::{
     Certificate,
     conflict::{Conflict, compact},
     graph::{Graph, INITIAL},
-    order::{Chains, NONE, Pace},
+    order::{Chains, NONE, Poller},
     rules,
-    topological::linear,
-    violation::{Flaw, Found, Link, Why, causes, shortest_cycle, stuck_cycle},
+    topological::topological_sort,
+    violation::{CheckResult, Link, LinkKind, Violation, causes, shortest_cycle, stuck_cycle},
     visibility,
 };
 use crate::order::Arrange;
 use crate::{Limits, OperationId, ProcessId, UnknownReason, transactions::Transactions};
 
-/// The model to examine.
+/// The model to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     CausalMemory,
@@ -59,7 +60,7 @@ enum Viewer {
 }
 
 impl Viewer {
-    /// Its nodes that read, ascending.
+    /// The viewer's read nodes, ascending.
     fn reads(self, graph: &Graph) -> Vec<u32> {
         let (session, branch) = match self {
             Self::Session(session) => (session, None),
@@ -71,7 +72,7 @@ impl Viewer {
     }
 
     fn owns(self, graph: &Graph, node: u32) -> bool {
-        let (chain, _) = graph.place(node);
+        let (chain, _) = graph.position(node);
         match self {
             Self::Session(session) => chain == session,
             Self::Branch(branch) => {
@@ -82,18 +83,19 @@ impl Viewer {
 }
 
 /// Finds an order for each process that reads, and then for each branch. For CM it runs only after causality was found acyclic.
-pub(super) fn examine_all(
+pub(super) fn check_all(
     history: &Transactions,
     graph: &Graph,
     kind: Kind,
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
-) -> Result<Found<Certificate>, UnknownReason> {
+) -> Result<CheckResult<Certificate>, UnknownReason> {
     if kind == Kind::CausalMemory
-        && let Err(flaw) = visibility::examine(graph, false, limits, keep_going)?
+        && let Err(violation) = visibility::check(graph, false, limits, keep_going)?
     {
-        return Ok(Err(flaw));
+        return Ok(Err(violation));
     }
+
     let mut views = Vec::new();
     let mut bytes = 0_usize;
     let sessions = (0..graph.sessions_count as u32).map(Viewer::Session);
@@ -101,14 +103,16 @@ pub(super) fn examine_all(
         let Some(first) = viewer.reads(graph).first().copied() else {
             continue;
         };
-        let order = match examine(graph, kind, viewer, limits, keep_going)? {
+        let order = match check(graph, kind, viewer, limits, keep_going)? {
             Ok(order) => order,
-            Err(flaw) => return Ok(Err(flaw)),
+            Err(violation) => return Ok(Err(violation)),
         };
+
         bytes = bytes.saturating_add(order.len().saturating_mul(size_of::<OperationId>()));
         if bytes > limits.bytes_max {
             return Err(UnknownReason::MemoryBound);
         }
+
         let headers = history.headers();
         let header = headers.get(graph.id(first).0);
         let process = header.map_or(ProcessId::default(), |it| history.process(it.session));
@@ -118,21 +122,22 @@ pub(super) fn examine_all(
 }
 
 /// The order for this viewer, as nodes. For PRAM it leaves out the reads of other processes.
-fn examine(
+fn check(
     graph: &Graph,
     kind: Kind,
     viewer: Viewer,
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
-) -> Result<Found<Vec<u32>>, UnknownReason> {
+) -> Result<CheckResult<Vec<u32>>, UnknownReason> {
     let mut view = View::new(graph, kind, viewer, limits.bytes_max);
-    view.rise(keep_going)?;
-    if let Some(flaw) = view.initial_read() {
-        return Ok(Err(flaw));
+    view.compute_levels(keep_going)?;
+    if let Some(violation) = view.initial_read() {
+        return Ok(Err(violation));
     }
+
     let edges = view.edges();
     let level = |node: u32| view.level(node);
-    match linear(graph, &edges, level, |node| view.is_kept(node), keep_going)? {
+    match topological_sort(graph, &edges, level, |node| view.is_kept(node), keep_going)? {
         Ok(mut order) => {
             order.retain(|node| view.is_in_order(*node));
             // Only the past of a branch has a level, so its view ends with it.
@@ -150,7 +155,7 @@ struct View<'a> {
     kind: Kind,
     viewer: Viewer,
     reads: Vec<u32>,
-    /// Sorted by key, then by turn.
+    /// Sorted by key, then by read index.
     by_key: Vec<KeyRead>,
     levels: Vec<u32>,
     /// For each node its last entry in `log`.
@@ -158,7 +163,7 @@ struct View<'a> {
     log: Vec<Entry>,
     pending: Vec<Entry>,
     bytes_max: usize,
-    pace: Pace,
+    poller: Poller,
 }
 
 /// A read of p.
@@ -166,7 +171,7 @@ struct View<'a> {
 struct KeyRead {
     key: u32,
     /// The index of this read among p's reads.
-    turn: u32,
+    read_index: u32,
     /// The node it saw, or [`INITIAL`].
     seen: u32,
 }
@@ -179,7 +184,7 @@ struct Entry {
     /// The next node on the path to p's read; `NONE` for that read itself.
     via: u32,
     /// The read of p that saw `via`, when that is why the node precedes `via`; else `NONE`.
-    turn: u32,
+    read_index: u32,
     /// The previous entry of the same node.
     previous: u32,
 }
@@ -189,12 +194,13 @@ impl<'a> View<'a> {
         let reads = viewer.reads(graph);
         let mut by_key: Vec<KeyRead> = (0..)
             .zip(&reads)
-            .filter_map(|(turn, node)| {
+            .filter_map(|(read_index, node)| {
                 let (key, seen) = graph.read(*node)?;
-                Some(KeyRead { key, turn, seen })
+                Some(KeyRead { key, read_index, seen })
             })
             .collect();
         by_key.arrange();
+
         Self {
             graph,
             kind,
@@ -206,7 +212,7 @@ impl<'a> View<'a> {
             log: Vec::new(),
             pending: Vec::new(),
             bytes_max,
-            pace: Pace::default(),
+            poller: Poller::default(),
         }
     }
 
@@ -214,8 +220,8 @@ impl<'a> View<'a> {
         self.levels.get(node as usize).copied().unwrap_or(NONE)
     }
 
-    fn own_read(&self, turn: u32) -> u32 {
-        self.reads.get(turn as usize).copied().unwrap_or(NONE)
+    fn own_read(&self, read_index: u32) -> u32 {
+        self.reads.get(read_index as usize).copied().unwrap_or(NONE)
     }
 
     /// Whether the reads-from edge into this node counts.
@@ -229,30 +235,35 @@ impl<'a> View<'a> {
             || self.viewer.owns(self.graph, node)
     }
 
-    /// The first turn at which this write may be before a read. An operation of p that both reads and writes is not
-    /// before itself, whatever its level. (A level below its turn would mean a cycle anyway.)
-    fn first_turn(&self, write: u32) -> u32 {
+    /// The index of the first read that this write may precede. An operation of p that both reads
+    /// and writes does not precede itself, whatever its level. (A level below its own index would
+    /// mean a cycle anyway.)
+    fn first_read_index(&self, write: u32) -> u32 {
         if self.viewer.owns(self.graph, write)
-            && let Ok(turn) = self.reads.binary_search(&write)
+            && let Ok(read_index) = self.reads.binary_search(&write)
         {
-            (turn as u32).saturating_add(1)
+            (read_index as u32).saturating_add(1)
         } else {
             self.level(write)
         }
     }
 
     /// Lowers the levels to their fixed point.
-    fn rise(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), UnknownReason> {
-        for turn in 0..self.reads.len() as u32 {
+    fn compute_levels(
+        &mut self,
+        keep_going: &mut dyn FnMut() -> bool,
+    ) -> Result<(), UnknownReason> {
+        for read_index in 0..self.reads.len() as u32 {
             self.set(Entry {
-                node: self.own_read(turn),
-                level: turn,
+                node: self.own_read(read_index),
+                level: read_index,
                 via: NONE,
-                turn: NONE,
+                read_index: NONE,
                 previous: NONE,
             });
-            self.spread(keep_going)?;
+            self.propagate(keep_going)?;
         }
+
         loop {
             let settled = self.log.len();
             let mut end = self.by_key.len();
@@ -311,11 +322,11 @@ impl<'a> View<'a> {
         Ok(())
     }
 
-    /// The first read of the write's key after it that saw another write.
+    /// The first later read of the write's key, if that read saw another write.
     fn next_read(&self, write: u32, reads: core::ops::Range<usize>) -> Option<KeyRead> {
-        let turn = self.first_turn(write);
+        let read_index = self.first_read_index(write);
         let reads = self.by_key.get(reads).unwrap_or_default();
-        let at = reads.partition_point(|it| it.turn < turn);
+        let at = reads.partition_point(|it| it.read_index < read_index);
         let mut rest = reads.get(at..).unwrap_or_default().iter();
         let read = rest.find(|it| it.seen != INITIAL)?;
         (read.seen != write).then_some(*read)
@@ -332,8 +343,14 @@ impl<'a> View<'a> {
         if self.level(write) <= level {
             return Ok(());
         }
-        self.set(Entry { node: write, level, via: read.seen, turn: read.turn, previous: NONE });
-        self.spread(keep_going)
+        self.set(Entry {
+            node: write,
+            level,
+            via: read.seen,
+            read_index: read.read_index,
+            previous: NONE,
+        });
+        self.propagate(keep_going)
     }
 
     fn set(&mut self, entry: Entry) {
@@ -343,24 +360,26 @@ impl<'a> View<'a> {
     }
 
     /// Sets the pending levels, and lowers those of all predecessors.
-    fn spread(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), UnknownReason> {
+    fn propagate(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), UnknownReason> {
         while let Some(head) = self.pending.pop() {
             let mut entry = head;
             while self.level(entry.node) > entry.level {
-                if self.pace.step(keep_going)? && self.bytes() > self.bytes_max {
+                if self.poller.step(keep_going)? && self.bytes() > self.bytes_max {
                     return Err(UnknownReason::MemoryBound);
                 }
                 self.write(entry);
+
                 let writer = self.graph.writer(entry.node).filter(|_| self.is_kept(entry.node));
                 for source in writer.into_iter().chain(self.graph.parent(entry.node)) {
                     self.set(Entry {
                         node: source,
                         level: head.level,
                         via: entry.node,
-                        turn: NONE,
+                        read_index: NONE,
                         previous: NONE,
                     });
                 }
+
                 let Some(previous) = self.graph.previous(entry.node) else {
                     break;
                 };
@@ -368,7 +387,7 @@ impl<'a> View<'a> {
                     node: previous,
                     level: head.level,
                     via: head.node,
-                    turn: NONE,
+                    read_index: NONE,
                     previous: NONE,
                 };
             }
@@ -392,25 +411,26 @@ impl<'a> View<'a> {
     }
 
     /// A read of "never written" after a write.
-    fn initial_read(&self) -> Option<Flaw> {
+    fn initial_read(&self) -> Option<Violation> {
         let reads = self.by_key.iter().filter(|it| it.seen == INITIAL);
         for read in reads {
             for group in self.graph.groups(read.key) {
                 let write = self.graph.writes(group).first().copied()?;
-                if self.first_turn(write) > read.turn {
+                if self.first_read_index(write) > read.read_index {
                     continue;
                 }
-                let mut links = self.way(write, read.turn);
+
+                let mut links = self.path(write, read.read_index);
                 links.push(Link {
-                    source: self.own_read(read.turn),
+                    source: self.own_read(read.read_index),
                     target: write,
-                    why: Why::Misses,
+                    kind: LinkKind::Misses,
                 });
                 let rule = match self.kind {
                     Kind::CausalMemory => rules::WRITE_HB_INIT_READ,
                     Kind::Pram => rules::WRITE_PRAM_INIT_READ,
                 };
-                return Some(self.flaw(rule, links));
+                return Some(self.violation(rule, links));
             }
         }
         None
@@ -420,8 +440,13 @@ impl<'a> View<'a> {
     fn edges(&self) -> Vec<Conflict> {
         let mut edges = Vec::new();
         let mut add = |older: u32, read: &KeyRead| {
-            edges.push(Conflict { newer: read.seen, older, reader: self.own_read(read.turn) });
+            edges.push(Conflict {
+                newer: read.seen,
+                older,
+                reader: self.own_read(read.read_index),
+            });
         };
+
         for pair in self.by_key.windows(2) {
             if let [read, later] = pair
                 && read.key == later.key
@@ -432,6 +457,7 @@ impl<'a> View<'a> {
                 add(read.seen, later);
             }
         }
+
         let mut begin = 0;
         while let Some(read) = self.by_key.get(begin) {
             let end = self.by_key.partition_point(|it| it.key <= read.key);
@@ -447,99 +473,104 @@ impl<'a> View<'a> {
             }
             begin = end;
         }
+
         compact(&mut edges);
         edges
     }
 
-    fn cycle(&self, edges: &[Conflict], walked: &[u32]) -> Flaw {
-        let mut incoming = |node: u32, into: &mut Vec<(u32, Why)>| {
+    fn cycle(&self, edges: &[Conflict], walked: &[u32]) -> Violation {
+        let mut incoming = |node: u32, into: &mut Vec<(u32, LinkKind)>| {
             causes(self.graph, node, into);
-            into.retain(|(_, why)| *why != Why::Reads || self.is_kept(node));
+            into.retain(|(_, kind)| *kind != LinkKind::Reads || self.is_kept(node));
             let first = edges.partition_point(|it| it.newer < node);
             let all = edges.get(first..).unwrap_or_default().iter();
             let own = all.take_while(|it| it.newer == node);
-            into.extend(own.map(|it| (it.older, Why::Arbitrated(it.reader))));
+            into.extend(own.map(|it| (it.older, LinkKind::Arbitrated(it.reader))));
         };
+
         let cycle = stuck_cycle(self.graph, walked, &mut incoming);
         let links = shortest_cycle(self.graph, cycle, &mut incoming);
         let rule = match self.kind {
             Kind::CausalMemory => rules::CYCLIC_HB,
             Kind::Pram => rules::CYCLIC_PRAM,
         };
-        self.flaw(rule, links)
+        self.violation(rule, links)
     }
 
-    /// The path from a node to p's read of that turn, from the entries of the log.
-    fn way(&self, node: u32, turn: u32) -> Vec<Link> {
+    /// The path from a node to p's read with this index, reconstructed from the log.
+    fn path(&self, node: u32, read_index: u32) -> Vec<Link> {
         let mut links = Vec::new();
-        let mut at = self.entry(node, turn);
+        let mut at = self.entry(node, read_index);
         while let Some(entry) = self.log.get(at as usize) {
             if entry.via == NONE {
-                let read = self.own_read(turn);
+                let read = self.own_read(read_index);
                 if entry.node != read {
-                    links.push(Link { source: entry.node, target: read, why: Why::Session });
+                    links.push(Link { source: entry.node, target: read, kind: LinkKind::Session });
                 }
                 break;
             }
-            links.push(Link { source: entry.node, target: entry.via, why: self.why(entry) });
+            links.push(Link { source: entry.node, target: entry.via, kind: self.link_kind(entry) });
             at = self.entry(entry.via, entry.level);
         }
         links
     }
 
-    fn why(&self, entry: &Entry) -> Why {
-        if entry.turn != NONE {
-            Why::Arbitrated(self.own_read(entry.turn))
+    fn link_kind(&self, entry: &Entry) -> LinkKind {
+        if entry.read_index != NONE {
+            LinkKind::Arbitrated(self.own_read(entry.read_index))
         } else if self.graph.writer(entry.via) == Some(entry.node) {
-            Why::Reads
+            LinkKind::Reads
         } else {
-            Why::Session
+            LinkKind::Session
         }
     }
 
-    /// The oldest entry that puts this node before p's read of that turn.
-    fn entry(&self, node: u32, turn: u32) -> u32 {
+    /// The oldest entry that orders this node before p's read with this index.
+    fn entry(&self, node: u32, read_index: u32) -> u32 {
         let mut at = self.entries.get(node as usize).copied().unwrap_or(NONE);
         while let Some(entry) = self.log.get(at as usize) {
             match self.log.get(entry.previous as usize) {
-                Some(older) if older.level <= turn => at = entry.previous,
+                Some(older) if older.level <= read_index => at = entry.previous,
                 _ => break,
             }
         }
         at
     }
 
-    /// Creates a flaw, with the nodes that the log needs for its argument.
-    fn flaw(&self, rule: crate::Rule, links: Vec<Link>) -> Flaw {
-        let mut flaw = Flaw::new(rule, links);
-        let mut asked: Vec<u32> = Vec::new();
-        let turn_of = |reader: u32| self.reads.binary_search(&reader).map_or(NONE, |it| it as u32);
-        for link in &flaw.links {
-            if let Why::Arbitrated(reader) = link.why {
-                asked.push(self.entry(link.source, turn_of(reader)));
+    /// Creates a violation whose support includes the nodes that justify its conflict edges.
+    fn violation(&self, rule: crate::Rule, links: Vec<Link>) -> Violation {
+        let mut violation = Violation::new(rule, links);
+        let mut stack: Vec<u32> = Vec::new();
+        let index_of = |reader: u32| self.reads.binary_search(&reader).map_or(NONE, |it| it as u32);
+        for link in &violation.links {
+            if let LinkKind::Arbitrated(reader) = link.kind {
+                stack.push(self.entry(link.source, index_of(reader)));
             }
         }
-        let mut is_asked = vec![false; self.log.len()];
+
+        let mut is_visited = vec![false; self.log.len()];
         let mut support = Vec::new();
-        while let Some(at) = asked.pop() {
+        while let Some(at) = stack.pop() {
             let (Some(entry), Some(seen)) =
-                (self.log.get(at as usize), is_asked.get_mut(at as usize))
+                (self.log.get(at as usize), is_visited.get_mut(at as usize))
             else {
                 continue;
             };
             if core::mem::replace(seen, true) {
                 continue;
             }
+
             support.push(entry.node);
             if entry.via != NONE {
-                asked.push(self.entry(entry.via, entry.level));
+                stack.push(self.entry(entry.via, entry.level));
             }
-            if entry.turn != NONE {
-                support.push(self.own_read(entry.turn));
-                asked.push(self.entry(entry.node, entry.turn));
+            if entry.read_index != NONE {
+                support.push(self.own_read(entry.read_index));
+                stack.push(self.entry(entry.node, entry.read_index));
             }
         }
-        flaw.rest_on(support);
-        flaw
+
+        violation.extend_support(support);
+        violation
     }
 }

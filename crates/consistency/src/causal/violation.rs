@@ -9,29 +9,29 @@ use super::{
 };
 use crate::Rule;
 
-/// The result of an examination.
-pub(super) type Found<T> = Result<T, Flaw>;
+/// The result of a check.
+pub(super) type CheckResult<T> = Result<T, Violation>;
 
 /// A violated rule.
 #[derive(Clone, Debug)]
-pub(super) struct Flaw {
+pub(super) struct Violation {
     pub(super) rule: Rule,
-    /// The argument.
+    /// The edges that prove the violation.
     pub(super) links: Vec<Link>,
-    /// Nodes that suffice for the argument: the rule is still broken when all others are removed.
+    /// Nodes that suffice for the proof: the rule is still violated when all others are removed.
     pub(super) support: Vec<u32>,
 }
 
-/// One step of an argument.
+/// One edge of a proof.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Link {
     pub(super) source: u32,
     pub(super) target: u32,
-    pub(super) why: Why,
+    pub(super) kind: LinkKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Why {
+pub(super) enum LinkKind {
     /// Both operations belong to one session, in this order.
     Session,
     /// The target read the value that the source wrote.
@@ -44,23 +44,23 @@ pub(super) enum Why {
     ThinAir,
 }
 
-impl Flaw {
-    /// Creates a flaw with the nodes of the argument as its support.
+impl Violation {
+    /// Creates a violation whose support is the nodes of its edges.
     pub(super) fn new(rule: Rule, links: Vec<Link>) -> Self {
         let mut support = Vec::with_capacity(links.len().saturating_mul(2));
         for link in &links {
             support.extend([link.source, link.target]);
-            if let Why::Arbitrated(reader) = link.why {
+            if let LinkKind::Arbitrated(reader) = link.kind {
                 support.push(reader);
             }
         }
-        let mut flaw = Self { rule, links, support: Vec::new() };
-        flaw.rest_on(support);
-        flaw
+        let mut violation = Self { rule, links, support: Vec::new() };
+        violation.extend_support(support);
+        violation
     }
 
     /// Adds nodes to the support.
-    pub(super) fn rest_on(&mut self, nodes: impl IntoIterator<Item = u32>) {
+    pub(super) fn extend_support(&mut self, nodes: impl IntoIterator<Item = u32>) {
         self.support.extend(nodes);
         self.support.sort_unstable();
         self.support.dedup();
@@ -68,20 +68,20 @@ impl Flaw {
 }
 
 /// Finds a read of a value that no operation wrote.
-pub(super) fn thin_air(graph: &Graph) -> Option<Flaw> {
+pub(super) fn thin_air(graph: &Graph) -> Option<Violation> {
     let mut nodes = graph.nodes.iter();
     let node = nodes.position(|node| node.source == THIN_AIR)? as u32;
-    let link = Link { source: node, target: node, why: Why::ThinAir };
-    Some(Flaw::new(rules::THIN_AIR_READ, vec![link]))
+    let link = Link { source: node, target: node, kind: LinkKind::ThinAir };
+    Some(Violation::new(rules::THIN_AIR_READ, vec![link]))
 }
 
 /// Lists the edges into a node, except the one from its chain.
-pub(super) type Incoming<'a> = dyn FnMut(u32, &mut Vec<(u32, Why)>) + 'a;
+pub(super) type Incoming<'a> = dyn FnMut(u32, &mut Vec<(u32, LinkKind)>) + 'a;
 
 /// The edges of causality: from the write that was read, and from the session to its indeterminate write.
-pub(super) fn causes(graph: &Graph, node: u32, into: &mut Vec<(u32, Why)>) {
-    into.extend(graph.writer(node).map(|source| (source, Why::Reads)));
-    into.extend(graph.parent(node).map(|source| (source, Why::Session)));
+pub(super) fn causes(graph: &Graph, node: u32, into: &mut Vec<(u32, LinkKind)>) {
+    into.extend(graph.writer(node).map(|source| (source, LinkKind::Reads)));
+    into.extend(graph.parent(node).map(|source| (source, LinkKind::Session)));
 }
 
 /// A path through the causal order.
@@ -99,27 +99,29 @@ pub(super) fn path(
     incoming: &mut Incoming<'_>,
 ) -> Option<Vec<Link>> {
     let mut reached = vec![0_u32; graph.chains_count()];
-    let mut ways = vec![Way { head: to, link: None, parent: 0 }];
+    let mut steps = vec![PathStep { head: to, link: None, parent: 0 }];
     let mut sources = Vec::new();
     let mut at = 0;
-    while let Some(way) = ways.get(at) {
-        let (chain, place) = graph.place(way.head);
+    while let Some(step) = steps.get(at) {
+        let (chain, position) = graph.position(step.head);
         let known = reached.get_mut(chain as usize)?;
-        let newly = *known..place;
-        *known = place.max(*known);
-        for index in newly.rev() {
+        let unvisited = *known..position;
+        *known = position.max(*known);
+
+        for index in unvisited.rev() {
             let node = graph.chain(chain).get(index as usize).copied()?;
             if node == from {
-                return Some(unwind(&ways, at, from));
+                return Some(unwind(&steps, at, from));
             }
+
             sources.clear();
             incoming(node, &mut sources);
-            for (source, why) in &sources {
-                let (chain, place) = graph.place(*source);
-                if reached.get(chain as usize).is_some_and(|it| *it < place) {
-                    ways.push(Way {
+            for (source, kind) in &sources {
+                let (chain, position) = graph.position(*source);
+                if reached.get(chain as usize).is_some_and(|it| *it < position) {
+                    steps.push(PathStep {
                         head: *source,
-                        link: Some(Link { source: *source, target: node, why: *why }),
+                        link: Some(Link { source: *source, target: node, kind: *kind }),
                         parent: at,
                     });
                 }
@@ -130,7 +132,7 @@ pub(super) fn path(
     None
 }
 
-struct Way {
+struct PathStep {
     /// The latest node that this path reaches.
     head: u32,
     /// The edge that leads out of `head`.
@@ -138,17 +140,17 @@ struct Way {
     parent: usize,
 }
 
-fn unwind(ways: &[Way], mut at: usize, from: u32) -> Vec<Link> {
+fn unwind(steps: &[PathStep], mut at: usize, from: u32) -> Vec<Link> {
     let mut links = Vec::new();
     let mut node = from;
-    while let Some(way) = ways.get(at) {
-        if node != way.head {
-            links.push(Link { source: node, target: way.head, why: Why::Session });
+    while let Some(step) = steps.get(at) {
+        if node != step.head {
+            links.push(Link { source: node, target: step.head, kind: LinkKind::Session });
         }
-        let Some(link) = way.link else { break };
+        let Some(link) = step.link else { break };
         links.push(link);
         node = link.target;
-        at = way.parent;
+        at = step.parent;
     }
     links
 }
@@ -180,9 +182,10 @@ pub(super) fn stuck_cycle(graph: &Graph, walked: &[u32], incoming: &mut Incoming
         graph.chain(chain).get(at as usize).copied()
     };
     let is_walked = |node: u32| {
-        let (chain, place) = graph.place(node);
-        walked.get(chain as usize).is_some_and(|it| *it >= place)
+        let (chain, position) = graph.position(node);
+        walked.get(chain as usize).is_some_and(|it| *it >= position)
     };
+
     let mut seen = vec![NONE; graph.chains_count()];
     let mut trail: Vec<Link> = Vec::new();
     let mut sources = Vec::new();
@@ -190,19 +193,21 @@ pub(super) fn stuck_cycle(graph: &Graph, walked: &[u32], incoming: &mut Incoming
     else {
         return trail;
     };
+
     while let (Some(node), Some(slot)) = (front(chain), seen.get_mut(chain as usize)) {
         if *slot != NONE {
             trail.drain(..*slot as usize);
             return trail;
         }
         *slot = trail.len() as u32;
+
         sources.clear();
         incoming(node, &mut sources);
-        let Some((source, why)) = sources.iter().find(|(source, _)| !is_walked(*source)) else {
+        let Some((source, kind)) = sources.iter().find(|(source, _)| !is_walked(*source)) else {
             break;
         };
-        trail.push(Link { source: *source, target: node, why: *why });
-        chain = graph.place(*source).0;
+        trail.push(Link { source: *source, target: node, kind: *kind });
+        chain = graph.position(*source).0;
     }
     Vec::new()
 }

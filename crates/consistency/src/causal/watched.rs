@@ -9,42 +9,46 @@ use alloc::{vec, vec::Vec};
 
 use super::{graph::Graph, order::NONE};
 
-/// A watched version, with the chain and the place of its write.
+/// A watched version, with the chain and the position of its write.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Watch {
     pub(super) version: u32,
     pub(super) chain: u32,
-    pub(super) place: u32,
+    pub(super) position: u32,
 }
 
 pub(super) struct Watched {
     /// The watched versions of each key, without "never written", and the index of each version there.
     lists: Vec<Vec<Watch>>,
     indices: Vec<u32>,
-    /// For each version the number of its readers that are not walked, plus one for the margin.
-    holds: Vec<u32>,
+    /// For each version the number of its unvisited readers, plus one for the margin.
+    ref_counts: Vec<u32>,
 }
 
 impl Watched {
     pub(super) fn new(graph: &Graph) -> Self {
-        let mut holds = vec![0; graph.versions_count()];
+        let mut ref_counts = vec![0; graph.versions_count()];
         for (key, source) in (0..graph.nodes.len() as u32).filter_map(|node| graph.read(node)) {
-            holds[graph.version(key, source) as usize] += 1;
+            ref_counts[graph.version(key, source) as usize] += 1;
         }
-        Self { lists: vec![Vec::new(); graph.keys_count], indices: vec![NONE; holds.len()], holds }
+        Self {
+            lists: vec![Vec::new(); graph.keys_count],
+            indices: vec![NONE; ref_counts.len()],
+            ref_counts,
+        }
     }
 
-    /// Begins to watch a version, with the hold for the margin.
+    /// Starts watching a version, and takes the reference for the margin.
     pub(super) fn add(&mut self, key: u32, watch: Watch) {
         let list = &mut self.lists[key as usize];
-        self.holds[watch.version as usize] += 1;
+        self.ref_counts[watch.version as usize] += 1;
         self.indices[watch.version as usize] = list.len() as u32;
         list.push(watch);
     }
 
-    /// Releases one hold of a version.
+    /// Releases one reference to a version.
     pub(super) fn release(&mut self, key: u32, version: u32) {
-        self.holds[version as usize] -= 1;
+        self.ref_counts[version as usize] -= 1;
         let index = self.indices[version as usize];
         if !self.has(version) && index != NONE {
             let list = &mut self.lists[key as usize];
@@ -60,10 +64,10 @@ impl Watched {
     }
 
     pub(super) fn has(&self, version: u32) -> bool {
-        self.holds[version as usize] > 0
+        self.ref_counts[version as usize] > 0
     }
 
     pub(super) const fn bytes(&self) -> usize {
-        self.holds.len() * (2 * size_of::<u32>() + size_of::<Watch>())
+        self.ref_counts.len() * (2 * size_of::<u32>() + size_of::<Watch>())
     }
 }

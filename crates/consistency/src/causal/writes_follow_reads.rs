@@ -25,21 +25,23 @@ use core::ops::ControlFlow;
 use super::{
     Certificate,
     graph::{Graph, INITIAL},
-    order::{Chains, Clock, NONE, Pace, Pages, Stopped, walk},
+    order::{Chains, Clock, NONE, Pages, Poller, Stopped, walk},
     rules,
-    violation::{Flaw, Found, Link, Why, causal_path, causes, shortest_cycle, stuck_cycle},
+    violation::{
+        CheckResult, Link, LinkKind, Violation, causal_path, causes, shortest_cycle, stuck_cycle,
+    },
     visibility::Covers,
 };
 use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::{Limits, UnknownReason};
 
-pub(super) fn examine(
+pub(super) fn check(
     graph: &Graph,
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
-) -> Result<Found<Certificate>, UnknownReason> {
-    let known = Known::new(graph);
+) -> Result<CheckResult<Certificate>, UnknownReason> {
+    let known = ReachIndex::new(graph);
     let mut by_key: Vec<(u32, u32)> = Vec::with_capacity(graph.nodes.len());
     for (number, node) in (0..).zip(&graph.nodes) {
         let read = graph.read(number).map(|(key, _)| key);
@@ -49,20 +51,22 @@ pub(super) fn examine(
         }
     }
     by_key.sort_unstable();
-    let mut pace = Pace::default();
+
+    let mut poller = Poller::default();
     for run in by_key.chunk_by(|a, b| a.0 == b.0) {
         let Some((key, _)) = run.first() else {
             continue;
         };
         let nodes: Vec<u32> = run.iter().map(|(_, node)| *node).collect();
-        let mut one = OneKey::new(graph, *key, &nodes);
-        if let Err(flaw) = one.walk(limits, keep_going)? {
-            return Ok(Err(flaw));
+        let mut checker = KeyChecker::new(graph, *key, &nodes);
+        if let Err(violation) = checker.walk(limits, keep_going)? {
+            return Ok(Err(violation));
         }
+
         for node in &nodes {
-            let mut question = || pace.step(keep_going).map(drop);
-            if let Err(flaw) = one.judge(*node, &known, &mut question)? {
-                return Ok(Err(flaw));
+            let mut poll = || poller.step(keep_going).map(drop);
+            if let Err(violation) = checker.check_read(*node, &known, &mut poll)? {
+                return Ok(Err(violation));
             }
         }
     }
@@ -70,15 +74,15 @@ pub(super) fn examine(
 }
 
 /// For each session, how far its reads reach into the chains of the other sessions.
-struct Known {
-    /// Where each session begins in `entries`.
+struct ReachIndex {
+    /// The start offset of each session in `entries`.
     first: Vec<usize>,
     /// Sorted by session, then by writer's session, then by reader.
-    entries: Vec<KnownEntry>,
+    entries: Vec<ReachEntry>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct KnownEntry {
+struct ReachEntry {
     session: u32,
     writer: u32,
     reader: u32,
@@ -86,39 +90,42 @@ struct KnownEntry {
     reach: u32,
     /// The write that gives this reach, and the node of this session that read it.
     write: u32,
-    by: u32,
+    read_by: u32,
 }
 
-impl Known {
+impl ReachIndex {
     fn new(graph: &Graph) -> Self {
-        let mut entries: Vec<KnownEntry> = Vec::new();
+        let mut entries: Vec<ReachEntry> = Vec::new();
         for number in 0..graph.nodes.len() as u32 {
             let Some(write) = graph.writer(number) else {
                 continue;
             };
-            let own_read = graph.nodes[write as usize].is_branch().then(|| graph.place(write));
+            let own_read = graph.nodes[write as usize].is_branch().then(|| graph.position(write));
             for (writer, reach) in own_read.into_iter().chain([reads_before(graph, write)]) {
-                entries.push(KnownEntry {
-                    session: graph.place(number).0,
+                entries.push(ReachEntry {
+                    session: graph.position(number).0,
                     writer,
                     reader: number,
                     reach,
                     write,
-                    by: number,
+                    read_by: number,
                 });
             }
         }
         entries.arrange();
-        let mut best: Option<KnownEntry> = None;
+
+        // Turn the reaches into a running maximum for each pair of sessions.
+        let mut best: Option<ReachEntry> = None;
         for entry in &mut entries {
             if let Some(best) = best
                 && (best.session, best.writer) == (entry.session, entry.writer)
                 && best.reach >= entry.reach
             {
-                (entry.reach, entry.write, entry.by) = (best.reach, best.write, best.by);
+                (entry.reach, entry.write, entry.read_by) = (best.reach, best.write, best.read_by);
             }
             best = Some(*entry);
         }
+
         let mut first = Vec::with_capacity(graph.chains_count().saturating_add(1));
         for session in 0..=graph.chains_count() as u32 {
             first.push(entries.partition_point(|entry| entry.session < session));
@@ -127,7 +134,7 @@ impl Known {
     }
 
     /// The entry for the reads by `session` of writes by `writer`, up to this reader.
-    fn at(&self, session: u32, writer: u32, reader: u32) -> Option<&KnownEntry> {
+    fn at(&self, session: u32, writer: u32, reader: u32) -> Option<&ReachEntry> {
         let first = *self.first.get(session as usize)?;
         let end = *self.first.get(session as usize + 1)?;
         let own = self.entries.get(first..end)?;
@@ -137,37 +144,37 @@ impl Known {
     }
 }
 
-/// The place in its session's chain of the last read before this write. A read by the write's own operation counts.
+/// The position in its session's chain of the last read before this write. A read by the write's own operation counts.
 fn reads_before(graph: &Graph, write: u32) -> (u32, u32) {
     let session = graph.node(write).map_or(NONE, |node| node.session);
-    let (chain, place) = graph.place(write);
+    let (chain, position) = graph.position(write);
     if chain == session {
-        (session, place)
+        (session, position)
     } else {
         let parent = graph.parent(write);
-        (session, parent.map_or(0, |parent| graph.place(parent).1))
+        (session, parent.map_or(0, |parent| graph.position(parent).1))
     }
 }
 
 /// The operations on one key.
-struct OneKey<'a> {
+struct KeyChecker<'a> {
     graph: &'a Graph,
-    /// The nodes of the whole graph that the operations on this key stand for.
+    /// For each node of `local`, its number in the whole graph.
     nodes: &'a [u32],
     key: u32,
     local: Graph,
     covers: Covers,
     /// For each session that read a version of the key, its reads in their order.
-    readers: IndexedMap<u32, Vec<Reading>>,
+    readers: IndexedMap<u32, Vec<SessionRead>>,
 }
 
 /// A read of a version, with the versions of the key that its session had read by then.
-struct Reading {
+struct SessionRead {
     node: u32,
     clock: Clock,
 }
 
-impl<'a> OneKey<'a> {
+impl<'a> KeyChecker<'a> {
     fn new(graph: &'a Graph, key: u32, nodes: &'a [u32]) -> Self {
         let local = graph.keep(nodes);
         Self { covers: Covers::new(&local), graph, nodes, key, local, readers: IndexedMap::new() }
@@ -177,11 +184,12 @@ impl<'a> OneKey<'a> {
         &mut self,
         limits: &Limits,
         keep_going: &mut dyn FnMut() -> bool,
-    ) -> Result<Found<()>, UnknownReason> {
+    ) -> Result<CheckResult<()>, UnknownReason> {
         let Self { graph, nodes, key, local, covers, readers } = self;
         let pages = Pages::default();
         let mut clocks = vec![Clock::default(); local.nodes.len()];
         let mut is_full = false;
+
         let walked = walk(local, limits.bytes_max, keep_going, &mut |node, past| {
             let Some(original) = nodes.get(node as usize) else {
                 return ControlFlow::Continue(());
@@ -194,22 +202,25 @@ impl<'a> OneKey<'a> {
                     *clock = past.with_itself(&pages);
                 }
             }
+
             let is_read = graph.read(*original).is_some_and(|(read, _)| read == *key);
             if let Some(source) = local.writer(node).filter(|_| is_read)
                 && let Some(clock) = clocks.get(source as usize)
             {
-                let (session, _) = graph.place(*original);
-                let readings = readers.entry(session).or_default();
-                let mut all = readings.last().map_or_else(Clock::default, |it| it.clock.clone());
+                let (session, _) = graph.position(*original);
+                let reads = readers.entry(session).or_default();
+                let mut all = reads.last().map_or_else(Clock::default, |it| it.clock.clone());
                 all.join(clock);
-                readings.push(Reading { node: *original, clock: all });
+                reads.push(SessionRead { node: *original, clock: all });
             }
+
             is_full = pages.bytes() > limits.bytes_max;
             if is_full {
                 return ControlFlow::Break(());
             }
             ControlFlow::Continue(())
         });
+
         match walked {
             Ok(_) => Ok(Ok(())),
             Err(Stopped::Unknown(reason)) => Err(reason),
@@ -218,46 +229,49 @@ impl<'a> OneKey<'a> {
         }
     }
 
-    fn cycle(&self, walked: &[u32]) -> Flaw {
-        let mut incoming = |node: u32, into: &mut Vec<(u32, Why)>| {
+    fn cycle(&self, walked: &[u32]) -> Violation {
+        let mut incoming = |node: u32, into: &mut Vec<(u32, LinkKind)>| {
             causes(&self.local, node, into);
         };
         let cycle = stuck_cycle(&self.local, walked, &mut incoming);
         let mut links = shortest_cycle(&self.local, cycle, &mut incoming);
+
         let original = |node: u32| self.nodes.get(node as usize).copied().unwrap_or(NONE);
         for link in &mut links {
             link.source = original(link.source);
             link.target = original(link.target);
         }
-        Flaw::new(rules::WRITES_FOLLOW_READS, links)
+        Violation::new(rules::WRITES_FOLLOW_READS, links)
     }
 
-    /// Compares one reading with those of every session. `question` is called for each.
-    fn judge(
+    /// Checks one read against the reads of every session, and calls `poll` once per session.
+    fn check_read(
         &self,
         node: u32,
-        known: &Known,
-        question: &mut dyn FnMut() -> Result<(), UnknownReason>,
-    ) -> Result<Found<()>, UnknownReason> {
-        question()?;
+        known: &ReachIndex,
+        poll: &mut dyn FnMut() -> Result<(), UnknownReason>,
+    ) -> Result<CheckResult<()>, UnknownReason> {
+        poll()?;
         let Some((_, source)) = self.graph.read(node).filter(|(key, _)| *key == self.key) else {
             return Ok(Ok(()));
         };
         let Some(session) = self.graph.node(node).map(|it| it.session) else {
             return Ok(Ok(()));
         };
+
         let local = self.nodes.binary_search(&source).ok();
-        let (chain, _) = self.graph.place(node);
-        for (writer, readings) in &self.readers {
-            question()?;
+        let (chain, _) = self.graph.position(node);
+        for (writer, reads) in &self.readers {
+            poll()?;
             let of_branch = (chain != session).then(|| known.at(chain, *writer, node)).flatten();
             let entries = known.at(session, *writer, node).into_iter().chain(of_branch);
             let Some(entry) = entries.max_by_key(|entry| entry.reach) else {
                 continue;
             };
-            let is_before = |it: &Reading| self.graph.place(it.node).1 <= entry.reach;
-            let count = readings.partition_point(is_before);
-            let required = readings.get(..count).unwrap_or_default();
+
+            let is_before = |it: &SessionRead| self.graph.position(it.node).1 <= entry.reach;
+            let count = reads.partition_point(is_before);
+            let required = reads.get(..count).unwrap_or_default();
             let missed = match local {
                 None => required.first(),
                 Some(local) => {
@@ -266,50 +280,51 @@ impl<'a> OneKey<'a> {
                 }
             };
             if let Some(missed) = missed {
-                return Ok(Err(self.flaw(node, source, missed.node, entry)));
+                return Ok(Err(self.violation(node, source, missed.node, entry)));
             }
         }
         Ok(Ok(()))
     }
 
-    /// The first of these readings with a version that is certainly newer than this one.
-    fn newer<'r>(&self, version: u32, readings: &'r [Reading]) -> Option<&'r Reading> {
-        let last = readings.last()?;
-        let covers = |it: &Reading| {
+    /// The first of these reads with a version that is certainly newer than `version`.
+    fn newer<'r>(&self, version: u32, reads: &'r [SessionRead]) -> Option<&'r SessionRead> {
+        let last = reads.last()?;
+        let covers = |it: &SessionRead| {
             let cover = self.covers.cover_in(version, |chain| it.clock.known(chain));
             cover.is_some()
         };
         if !covers(last) {
             return None;
         }
-        readings.get(readings.partition_point(|it| !covers(it)))
+        reads.get(reads.partition_point(|it| !covers(it)))
     }
 
     /// `node` saw `source`. `missed` had read a newer version before `entry.write`, and this session has read
     /// `entry.write`.
-    fn flaw(&self, node: u32, source: u32, missed: u32, entry: &KnownEntry) -> Flaw {
-        let link = |source: u32, target: u32, why: Why| Link { source, target, why };
+    fn violation(&self, node: u32, source: u32, missed: u32, entry: &ReachEntry) -> Violation {
+        let link = |source: u32, target: u32, kind: LinkKind| Link { source, target, kind };
         let Some(version) = self.graph.writer(missed) else {
-            return Flaw::new(rules::WRITES_FOLLOW_READS, Vec::new());
+            return Violation::new(rules::WRITES_FOLLOW_READS, Vec::new());
         };
+
         let mut links = Vec::new();
         if source != INITIAL {
-            links = self.way(source, version);
+            links = self.path(source, version);
         }
-        links.push(link(version, missed, Why::Reads));
+        links.push(link(version, missed, LinkKind::Reads));
         if missed != entry.write {
-            links.push(link(missed, entry.write, Why::Session));
+            links.push(link(missed, entry.write, LinkKind::Session));
         }
-        links.extend([link(entry.write, entry.by, Why::Reads)]);
-        if entry.by != node {
-            links.push(link(entry.by, node, Why::Session));
+        links.extend([link(entry.write, entry.read_by, LinkKind::Reads)]);
+        if entry.read_by != node {
+            links.push(link(entry.read_by, node, LinkKind::Session));
         }
-        links.push(link(node, version, Why::Misses));
-        Flaw::new(rules::WRITES_FOLLOW_READS, links)
+        links.push(link(node, version, LinkKind::Misses));
+        Violation::new(rules::WRITES_FOLLOW_READS, links)
     }
 
     /// The path from the older version to the newer one within this key.
-    fn way(&self, older: u32, newer: u32) -> Vec<Link> {
+    fn path(&self, older: u32, newer: u32) -> Vec<Link> {
         let local = |node: u32| self.nodes.binary_search(&node).ok().map(|it| it as u32);
         let original = |node: u32| self.nodes.get(node as usize).copied().unwrap_or(NONE);
         let (Some(from), Some(to)) = (local(older), local(newer)) else {

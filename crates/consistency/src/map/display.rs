@@ -11,11 +11,11 @@ use core::fmt;
 use super::{MapRow, ModelMap, Proof, Source};
 use crate::{Anomaly, Consistency, Judgement, OperationId, Staleness, causal::Certificate};
 
-/// The most anomalies that are named. Further ones are only counted.
+/// The maximum number of operations listed for an anomaly. The rest are only counted.
 const NAMED_MAX: usize = 8;
 
-/// Names the operations of an anomaly.
-type Named<'a> = &'a dyn Fn(&[OperationId]) -> String;
+/// Formats the operations of an anomaly.
+type FormatOperations<'a> = &'a dyn Fn(&[OperationId]) -> String;
 
 impl fmt::Display for ModelMap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -27,7 +27,7 @@ impl fmt::Display for ModelMap {
 }
 
 impl ModelMap {
-    /// The table with the lines of the operations in their file, instead of their numbers.
+    /// Formats the table, identifying operations by their line in the file instead of their number.
     #[must_use]
     pub fn with_lines(&self, line: &dyn Fn(OperationId) -> Option<u64>) -> String {
         let mut text = String::new();
@@ -41,21 +41,28 @@ impl ModelMap {
         text
     }
 
-    fn write(&self, f: &mut dyn fmt::Write, named: Named<'_>) -> fmt::Result {
-        let mut lines: Vec<[String; 3]> = self.rows.iter().map(|row| line(row, named)).collect();
+    fn write(
+        &self,
+        f: &mut dyn fmt::Write,
+        format_operations: FormatOperations<'_>,
+    ) -> fmt::Result {
+        let mut lines: Vec<[String; 3]> =
+            self.rows.iter().map(|row| line(row, format_operations)).collect();
         if let Some(staleness) = &self.staleness {
-            lines.push(line_of_staleness(staleness, named));
+            lines.push(staleness_line(staleness, format_operations));
         }
         if let Some(convergence) = &self.convergence {
-            let [answer, how] = answer(convergence, Source::Check, named, &|found| {
-                let reads: usize = found.keys.iter().map(|key| key.reads.len()).sum();
-                match reads {
-                    1 => "only 1 read follows the last write".into(),
-                    _ => format!("{reads} reads after the last write agree"),
-                }
-            });
-            lines.push(["convergence".into(), answer, how]);
+            let [verdict, explanation] =
+                verdict(convergence, Source::Check, format_operations, &|found| {
+                    let reads: usize = found.keys.iter().map(|key| key.reads.len()).sum();
+                    match reads {
+                        1 => "only 1 read follows the last write".into(),
+                        _ => format!("{reads} reads after the last write agree"),
+                    }
+                });
+            lines.push(["convergence".into(), verdict, explanation]);
         }
+
         let head = ["model", "answer", "because"].map(String::from);
         let width = |column: usize| {
             let cells = lines.iter().chain([&head]);
@@ -63,17 +70,19 @@ impl ModelMap {
         };
         let (first, second) = (width(0), width(1));
         let dashes = [first, second, 7].map(|width| "-".repeat(width));
-        for [model, answer, how] in [&head, &dashes].into_iter().chain(&lines) {
-            writeln!(f, "{model:first$}  {answer:second$}  {how}")?;
+        for [model, verdict, explanation] in [&head, &dashes].into_iter().chain(&lines) {
+            writeln!(f, "{model:first$}  {verdict:second$}  {explanation}")?;
         }
-        for found in self.named.iter().flat_map(|named| &named.anomalies) {
+
+        for found in self.named.iter().flat_map(|format_operations| &format_operations.anomalies) {
             let Anomaly { rule, operations, .. } = &found.anomaly;
-            write!(f, "{}: {}", rule.name, named(operations))?;
+            write!(f, "{}: {}", rule.name, format_operations(operations))?;
             match found.excludes {
                 Some(level) => writeln!(f, ", excludes {level}")?,
                 None => writeln!(f)?,
             }
         }
+
         let strongest = self.strongest();
         if strongest.is_empty() {
             return writeln!(f, "strongest: none was shown to hold");
@@ -83,18 +92,19 @@ impl ModelMap {
     }
 }
 
-fn line(row: &MapRow, named: Named<'_>) -> [String; 3] {
-    let [answer, how] = answer(&row.judgement, row.source, named, &|it| proof(it, row.level));
-    [row.level.to_string(), answer, how]
+fn line(row: &MapRow, format_operations: FormatOperations<'_>) -> [String; 3] {
+    let [verdict, explanation] =
+        verdict(&row.judgement, row.source, format_operations, &|it| proof(it, row.level));
+    [row.level.to_string(), verdict, explanation]
 }
 
-fn answer<W>(
+fn verdict<W>(
     judgement: &Judgement<W>,
     source: Source,
-    named: Named<'_>,
+    format_operations: FormatOperations<'_>,
     proof: &dyn Fn(&W) -> String,
 ) -> [String; 2] {
-    let (answer, how) = match (judgement, source) {
+    let (verdict, explanation) = match (judgement, source) {
         (Judgement::Holds(_), Source::FollowsFrom(level)) => {
             ("holds", format!("follows from {level}"))
         }
@@ -104,12 +114,12 @@ fn answer<W>(
         }
         (Judgement::Violated(anomaly), Source::Check) => {
             let name = anomaly.rule.name;
-            ("violated", format!("{name}: {}", named(&anomaly.operations)))
+            ("violated", format!("{name}: {}", format_operations(&anomaly.operations)))
         }
         (Judgement::Unknown(reason), _) => ("unknown", reason.to_string()),
         (Judgement::NotCheckable(reason), _) => ("not checkable", reason.to_string()),
     };
-    [answer.into(), how]
+    [verdict.into(), explanation]
 }
 
 fn proof(proof: &Proof, level: Consistency) -> String {
@@ -131,24 +141,29 @@ fn proof(proof: &Proof, level: Consistency) -> String {
     }
 }
 
-fn line_of_staleness(staleness: &Judgement<Vec<Staleness>>, named: Named<'_>) -> [String; 3] {
-    let [mut answer, how] = answer(staleness, Source::Check, named, &|keys| match keys
-        .iter()
-        .max_by_key(|key| (key.lower, key.upper))
-    {
-        Some(worst) => format!("the worst key is {}", worst.key),
-        None => "nothing was read or written".into(),
-    });
+fn staleness_line(
+    staleness: &Judgement<Vec<Staleness>>,
+    format_operations: FormatOperations<'_>,
+) -> [String; 3] {
+    let [mut verdict, explanation] =
+        verdict(staleness, Source::Check, format_operations, &|keys| match keys
+            .iter()
+            .max_by_key(|key| (key.lower, key.upper))
+        {
+            Some(worst) => format!("the worst key is {}", worst.key),
+            None => "nothing was read or written".into(),
+        });
+
     if let Judgement::Holds(keys) = staleness {
         let lower = keys.iter().map(|key| key.lower).max().unwrap_or(1);
         let upper = keys.iter().map(|key| key.upper).max().unwrap_or(1);
-        answer =
+        verdict =
             if lower == upper { format!("k = {lower}") } else { format!("k = {lower} to {upper}") };
     }
-    ["staleness".into(), answer, how]
+    ["staleness".into(), verdict, explanation]
 }
 
-/// The first of these names.
+/// Joins the first [`NAMED_MAX`] names, and counts the rest.
 fn listed(noun: &str, mut names: Vec<String>) -> String {
     if let Some(more @ 1..) = names.len().checked_sub(NAMED_MAX) {
         names.truncate(NAMED_MAX);
@@ -164,10 +179,10 @@ fn one_order_each(count: usize, noun: &str) -> String {
     }
 }
 
-fn counted(count: usize, one: &str) -> String {
-    match (count, one) {
-        (1, _) => format!("1 {one}"),
+fn counted(count: usize, noun: &str) -> String {
+    match (count, noun) {
+        (1, _) => format!("1 {noun}"),
         (_, "process") => format!("{count} processes"),
-        _ => format!("{count} {one}s"),
+        _ => format!("{count} {noun}s"),
     }
 }

@@ -9,7 +9,8 @@ use crate::{
     Tally, UniqueIds, UnorderedQueue, Value,
 };
 
-/// The key of a model as that of an [`Object`]: `None` for a model without keys.
+/// Converts a model's key to and from the key of an [`Object`], which is `None` for a model without
+/// keys.
 trait KeyForm {
     fn into_any(self) -> Option<Value>;
     fn from_any(key: &Option<Value>) -> Self;
@@ -80,7 +81,7 @@ macro_rules! objects {
         #[non_exhaustive]
         pub enum ObjectState {
             $(
-                #[doc = concat!("Of [`", stringify!($model), "`]")]
+                #[doc = concat!("The state of [`", stringify!($model), "`]")]
                 $name(<$model as Model>::State),
             )*
         }
@@ -90,7 +91,7 @@ macro_rules! objects {
         #[non_exhaustive]
         pub enum ObjectInput {
             $(
-                #[doc = concat!("Of [`", stringify!($model), "`]")]
+                #[doc = concat!("The input of [`", stringify!($model), "`]")]
                 $name(<$model as Model>::Input),
             )*
         }
@@ -100,7 +101,7 @@ macro_rules! objects {
         #[non_exhaustive]
         pub enum ObjectOutput {
             $(
-                #[doc = concat!("Of [`", stringify!($model), "`]")]
+                #[doc = concat!("The output of [`", stringify!($model), "`]")]
                 $name(<$model as Model>::Output),
             )*
         }

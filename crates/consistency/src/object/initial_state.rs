@@ -13,31 +13,31 @@ use crate::{
     value::without_end,
 };
 
-/// The most combinations of first values that are tried for one evidence.
-const BEGINNINGS_MAX: usize = 4_096;
-/// The most beginnings of a text, or expected values, that are all tried.
-const HEADS_MAX: usize = 32;
-/// The effort for each of them, in questions.
-const QUESTIONS_MAX: u32 = 1_000;
+/// The maximum number of combinations of initial values that are tried for one violation.
+const CANDIDATES_MAX: usize = 4_096;
+/// The maximum number of string prefixes, or expected values, that are tried exhaustively.
+const PREFIXES_MAX: usize = 32;
+/// The budget for checking one candidate, in calls of `keep_going`.
+const POLLS_MAX: u32 = 1_000;
 
-/// The operations of one key so far, for the value before them.
+/// The reads and writes of one key, from which its initial value is inferred.
 #[derive(Default)]
-struct Beginning {
+struct KeyAccesses {
     /// The first call of a write of each value.
     written: IndexedMap<Value, u64>,
     /// The return and the value of each read.
     reads: Vec<(u64, Value)>,
 }
 
-impl Beginning {
-    /// The value of the first read that no write explains; else that of the first read, which a write may explain too.
+impl KeyAccesses {
+    /// The value of the first read that no write explains, or else the value of the first read.
     fn value(self) -> Option<Value> {
         let Self { written, mut reads } = self;
         reads.arrange();
         let is_explained =
             |end: &u64, value: &Value| written.get(value).is_some_and(|call| call < end);
-        let stranger = reads.iter().find(|(end, value)| !is_explained(end, value));
-        stranger.or(reads.first()).map(|(_, value)| value.clone())
+        let unexplained = reads.iter().find(|(end, value)| !is_explained(end, value));
+        unexplained.or(reads.first()).map(|(_, value)| value.clone())
     }
 }
 
@@ -68,8 +68,8 @@ impl Object {
     pub fn in_use_before(self, history: History) -> Result<Option<(Self, History)>, Error> {
         Ok(match self {
             Self::Register(_) | Self::CasRegister(_) | Self::Kv(_) => {
-                let values = self.first_values(&history)?;
-                Some((self.beginning_with(values), history))
+                let values = self.infer_initial_values(&history)?;
+                Some((self.with_initial_values(values), history))
             }
             Self::Set(_)
             | Self::Queue(_)
@@ -95,7 +95,7 @@ impl Object {
     /// ```
     /// use consistency::{Consistency, Format, Model, Object, OperationId, parse};
     ///
-    /// // The read saw the 3 that is being written, or one from before. The compare-and-set found a 1.
+    /// // The read saw the 3 that is being written, or an earlier 3. The compare-and-set found a 1.
     /// let text = b"{:process 0, :type :invoke, :f :write, :value 3} {:process 1, :type :invoke, :f :cas, :value [1 2]}
     ///     {:process 2, :type :invoke, :f :read} {:process 2, :type :ok, :f :read, :value 3}
     ///     {:process 1, :type :ok, :f :cas, :value [1 2]} {:process 0, :type :ok, :f :write, :value 3}";
@@ -115,10 +115,12 @@ impl Object {
         if !self.has_reads_and_writes() {
             return Ok(Some(Vec::new()));
         }
+
         let evidence = IndexedSet::from_iter(evidence.iter().map(|id| id.0));
         let known = evidence.iter().filter_map(|number| history.operation(self, *number));
         let known = known.collect::<Result<Operations<Self>, Error>>()?;
         let keys = IndexedSet::from_iter(known.iter().map(|it| self.key(&it.input)));
+
         // Every other update may have happened at any time after its call, or never.
         let mut operations: Operations<Self> = Vec::new();
         for number in 0..history.operations_count() {
@@ -141,17 +143,20 @@ impl Object {
             }
             operations.push(operation);
         }
+
         let mut choices: Vec<Vec<(Option<Value>, Value)>> = vec![Vec::new()];
-        let mut beginnings = self.possible_beginnings(&operations);
+        let mut candidates = self.initial_candidates(&operations);
         // An indeterminate compare-and-set of the evidence may have found the initial value.
         for operation in &known {
-            let values = beginnings.get_mut(&self.key(&operation.input));
+            let values = candidates.get_mut(&self.key(&operation.input));
             if let Some((values, expected)) = values.zip(expected_of(&operation.input)) {
                 values.insert(expected.clone());
             }
         }
-        for (key, values) in beginnings {
-            if choices.len().saturating_mul(values.len()) > BEGINNINGS_MAX {
+
+        // Build the Cartesian product of the candidates of all keys.
+        for (key, values) in candidates {
+            if choices.len().saturating_mul(values.len()) > CANDIDATES_MAX {
                 return Ok(None);
             }
             let longer = choices.iter().flat_map(|choice| {
@@ -162,7 +167,8 @@ impl Object {
             });
             choices = longer.collect();
         }
-        let objects = choices.into_iter().map(|values| self.clone().beginning_with(values));
+
+        let objects = choices.into_iter().map(|values| self.clone().with_initial_values(values));
         let others = objects.filter(|it| it != self && !it.is_violated_by(&operations, level));
         Ok(Some(others.collect()))
     }
@@ -193,7 +199,7 @@ impl Object {
         }))
     }
 
-    fn beginning_with(self, values: Vec<(Option<Value>, Value)>) -> Self {
+    fn with_initial_values(self, values: Vec<(Option<Value>, Value)>) -> Self {
         match self {
             Self::Register(model) => Self::Register(model.with_initials(values)),
             Self::CasRegister(model) => Self::CasRegister(model.with_initials(values)),
@@ -205,60 +211,69 @@ impl Object {
         }
     }
 
-    /// By key: each value that makes a difference to these operations, and one that no operation names.
-    fn possible_beginnings(
+    /// The candidate initial values of each key: every value that matters to these operations, and
+    /// one that none of them mentions.
+    fn initial_candidates(
         &self,
         operations: &Operations<Self>,
     ) -> IndexedMap<Option<Value>, IndexedSet<Value>> {
         let model = ReadsAndWrites(self);
         let mut keys: IndexedMap<Option<Value>, IndexedSet<Value>> = IndexedMap::new();
-        let mut tails: IndexedMap<Option<Value>, Vec<Value>> = IndexedMap::new();
+        let mut suffixes: IndexedMap<Option<Value>, Vec<Value>> = IndexedMap::new();
         for operation in operations {
             let key = self.key(&operation.input);
             let values = keys.entry(key.clone()).or_insert_with(|| {
                 let unnamed = Value::from("a value from before the history");
                 IndexedSet::from_iter([Value::Nil, unnamed])
             });
-            // A swap that may have happened leads from a first value that no answer shows. Only the first calls can.
+
+            // An indeterminate compare-and-set may have replaced an initial value that no response
+            // shows. Only the earliest calls can have done so.
             if let Some(expected) =
-                expected_of(&operation.input).filter(|_| values.len() < HEADS_MAX)
+                expected_of(&operation.input).filter(|_| values.len() < PREFIXES_MAX)
             {
                 values.insert(expected.clone());
             }
+
             if let ObjectInput::Kv(KvInput::Append { value, .. }) = &operation.input {
-                tails.entry(key).or_default().push(value.clone());
+                suffixes.entry(key).or_default().push(value.clone());
             } else if let Some(output) = operation.completion.output()
                 && let Some(access) = model.access(&operation.input, Some(output))
             {
                 values.extend(access.read);
             }
         }
-        // A text that was read may be a text from before and what was appended to it.
-        for (key, tails) in tails {
+
+        // A string that was read may consist of an initial prefix and later appends.
+        for (key, suffixes) in suffixes {
             let Some(values) = keys.get_mut(&key) else { continue };
             let mut open: Vec<Value> = values.iter().cloned().collect();
-            let (mut heads, mut shortest) = (IndexedSet::new(), IndexedSet::new());
+            let (mut prefixes, mut shortest) = (IndexedSet::new(), IndexedSet::new());
             while let Some(text) = open.pop() {
-                let shorter = tails.iter().filter_map(|tail| without_end(&text, tail));
+                let shorter = suffixes.iter().filter_map(|suffix| without_end(&text, suffix));
                 let shorter: Vec<Value> = shorter.collect();
                 if shorter.is_empty() {
                     shortest.insert(text);
-                } else if heads.len() < BEGINNINGS_MAX {
-                    open.extend(shorter.into_iter().filter(|head| heads.insert(head.clone())));
+                } else if prefixes.len() < CANDIDATES_MAX {
+                    open.extend(
+                        shorter.into_iter().filter(|prefix| prefixes.insert(prefix.clone())),
+                    );
                 }
             }
-            // In a long text, only what was appended in this history is taken off, and all of it.
-            values.extend(if heads.len() > HEADS_MAX { shortest } else { heads });
+
+            // With too many prefixes, keep only those from which all appends are stripped.
+            values.extend(if prefixes.len() > PREFIXES_MAX { shortest } else { prefixes });
         }
         keys
     }
 
     fn is_violated_by(&self, operations: &Operations<Self>, level: Consistency) -> bool {
-        let (limits, mut questions) = (Limits::default(), QUESTIONS_MAX);
+        let (limits, mut polls_left) = (Limits::default(), POLLS_MAX);
         let keep_going = &mut || {
-            questions = questions.saturating_sub(1);
-            questions > 0
+            polls_left = polls_left.saturating_sub(1);
+            polls_left > 0
         };
+
         match level {
             Consistency::Linearizable => {
                 let verdict = self.check_linearizable(operations, &limits, keep_going);
@@ -274,9 +289,12 @@ impl Object {
     }
 
     /// The value of each key before the history, as far as a read shows it.
-    fn first_values(&self, history: &History) -> Result<Vec<(Option<Value>, Value)>, Error> {
+    fn infer_initial_values(
+        &self,
+        history: &History,
+    ) -> Result<Vec<(Option<Value>, Value)>, Error> {
         let model = ReadsAndWrites(self);
-        let mut keys: IndexedMap<Option<Value>, Beginning> = IndexedMap::new();
+        let mut keys: IndexedMap<Option<Value>, KeyAccesses> = IndexedMap::new();
         for number in 0..history.operations_count() {
             let Some(operation) = history.operation(self, number).transpose()? else {
                 continue;
@@ -287,18 +305,20 @@ impl Object {
             let Some(access) = model.access(&operation.input, operation.completion.output()) else {
                 continue;
             };
-            let beginning = keys.entry(self.key(&operation.input)).or_default();
+
+            let accesses = keys.entry(self.key(&operation.input)).or_default();
             // An indeterminate compare-and-set may never have found its expected value.
             if let Some(read) = access.read.filter(|_| operation.completion.output().is_some()) {
-                beginning.reads.push((operation.return_position(), read));
+                accesses.reads.push((operation.return_position(), read));
             }
             if let Some(written) = access.written {
                 let call = operation.call.position;
-                beginning.written.entry(written).or_insert(call);
+                accesses.written.entry(written).or_insert(call);
             }
         }
+
         let values = keys.into_iter();
-        Ok(values.filter_map(|(key, beginning)| Some((key, beginning.value()?))).collect())
+        Ok(values.filter_map(|(key, accesses)| Some((key, accesses.value()?))).collect())
     }
 }
 

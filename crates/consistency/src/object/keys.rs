@@ -15,8 +15,8 @@ use crate::{
     source::Typed, split_by_key,
 };
 
-/// Keys with more operations than this are first tried without a list of them.
-const LISTED_MAX: usize = 1 << 17;
+/// Keys with more operations than this are first checked without converting them.
+const CONVERTED_MAX: usize = 1 << 17;
 
 /// The keys of a [`History`], as [`Object::split`] returns them. It is the counterpart of
 /// [`Keys`](crate::Keys) for untyped events, and takes four bytes per operation.
@@ -44,7 +44,7 @@ const LISTED_MAX: usize = 1 << 17;
 pub struct HistoryKeys<'a> {
     object: &'a Object,
     history: &'a History,
-    /// Ascending, each with the end of its operations in `members`.
+    /// The keys in ascending order, each with the end offset of its operations in `members`.
     keys: Vec<(Option<Value>, usize)>,
     /// The operations of each key, in their order.
     members: Vec<u32>,
@@ -63,11 +63,13 @@ impl Object {
                 key_of.push(found.intern_bounded(self.key(&operation?.input)));
             }
         }
+
         let numbers = 0..found.len() as u32;
         let mut keys: Vec<(Option<Value>, u32)> =
             numbers.filter_map(|number| Some((found.get(number)?.clone(), number))).collect();
         keys.arrange_by(|(one, _), (other, _)| one.cmp(other));
-        // Where the next operation of each key goes: behind all operations of the keys before.
+
+        // Counting sort by key: `next` becomes the next free slot of each key.
         let mut next = alloc::vec![0_usize; keys.len()];
         for key in &key_of {
             if let Some(count) = next.get_mut(*key as usize) {
@@ -82,6 +84,7 @@ impl Object {
             (key, end)
         });
         let keys = keys.collect();
+
         let mut members = alloc::vec![0; key_of.len()];
         for (operation, key) in (0..).zip(&key_of) {
             if let Some(next) = next.get_mut(*key as usize)
@@ -118,9 +121,10 @@ impl HistoryKeys<'_> {
         let Some((key, _)) = self.keys.get(index) else {
             return Checked::combine([]);
         };
+
         let members = self.members_of(index);
         let typed = Typed { model: self.object, history: self.history };
-        if members.len() > LISTED_MAX
+        if members.len() > CONVERTED_MAX
             && let Some(shape) = self.object.shape()
             && let Some(order) = order_of_events(&typed, shape, key, members, limits, keep_going)
         {
@@ -129,17 +133,19 @@ impl HistoryKeys<'_> {
                 methods: [(key.clone(), Method::Fast(shape))].into(),
             };
         }
+
         let operations = members
             .iter()
             .filter_map(|member| self.history.operation(self.object, *member as usize));
         let Ok(operations) = operations.collect::<Result<Operations<Object>, Error>>() else {
-            // It could be read when the keys were found, so this never happens.
+            // Unreachable: `split` has already converted every operation once.
             let (key, reason) = (key.clone(), UnknownReason::Interrupted);
             let verdict = Verdict::Unknown { key, reason };
             return Checked { verdict, methods: Vec::new() };
         };
+
         let checked = split_by_key(self.object, &operations).check(0, limits, keep_going);
-        in_the_history(checked, members)
+        with_global_ids(checked, members)
     }
 
     /// The operations of the key at this index.
@@ -158,27 +164,29 @@ impl HistoryKeys<'_> {
         replay_source(self.object, &typed, witness)
     }
 
-    /// [`Report::linearizable`] on a verdict on these keys. It reads only the operations that it shows.
+    /// [`Report::linearizable`] for a verdict on these keys. It converts only the operations that
+    /// it shows.
     #[must_use]
     pub fn report(&self, title: &str, verdict: &Verdict<Option<Value>>) -> Report {
         let typed = Typed { model: self.object, history: self.history };
         let lines = |position| self.history.line(position);
         let members = |key: &Option<Value>| {
-            let place = self.keys.binary_search_by(|(known, _)| known.cmp(key));
-            let members = place.map_or(&[][..], |place| self.members_of(place));
+            let index = self.keys.binary_search_by(|(known, _)| known.cmp(key));
+            let members = index.map_or(&[][..], |index| self.members_of(index));
             members.iter().map(|member| *member as usize).collect()
         };
         Report::of_source(title, self.object, &typed, verdict, &lines, &members)
     }
 }
 
-/// The result on the operations of one key, with their numbers in the whole history.
-fn in_the_history(mut checked: Checked<Option<Value>>, members: &[u32]) -> Checked<Option<Value>> {
+/// Translates the operation IDs in one key's result to those of the whole history.
+fn with_global_ids(mut checked: Checked<Option<Value>>, members: &[u32]) -> Checked<Option<Value>> {
     let rename = |ids: &mut Vec<OperationId>| {
         for id in ids {
             id.0 = members.get(id.0).map_or(usize::MAX, |member| *member as usize);
         }
     };
+
     match &mut checked.verdict {
         Verdict::Holds(found) => found.orders.iter_mut().for_each(|(_, ids)| rename(ids)),
         Verdict::Violated(violation) => {

@@ -12,8 +12,8 @@ use crate::{
     transactions::{Ending, INTERNAL, MicroOperation, NON_REPEATABLE, Transactions},
 };
 
-/// The same anomaly with the argument that a report shows.
-pub(super) fn retold(history: &Transactions, anomaly: &Anomaly) -> Anomaly {
+/// Rewrites the edges of an anomaly for display in a report.
+pub(super) fn for_display(history: &Transactions, anomaly: &Anomaly) -> Anomaly {
     let mut anomaly = anomaly.clone();
     let in_one_step = match anomaly.rule {
         NON_REPEATABLE => read_twice,
@@ -28,6 +28,7 @@ pub(super) fn retold(history: &Transactions, anomaly: &Anomaly) -> Anomaly {
     if let Some(step) = step {
         anomaly.edges = vec![step];
     }
+
     for edge in &mut anomaly.edges {
         if let Reason::Misses { key, read: read @ Value::Nil, .. } = &mut edge.reason {
             *read = initial_read(history, edge.source, key).unwrap_or_default();
@@ -36,7 +37,7 @@ pub(super) fn retold(history: &Transactions, anomaly: &Anomaly) -> Anomaly {
     anomaly
 }
 
-/// The sentence about two reads of one key with different results, and with no write of the transaction between them.
+/// Describes two reads of one key that differ although the transaction did not write between them.
 fn read_twice(id: OperationId, steps: &[MicroOperation]) -> Option<String> {
     let mut last: IndexedMap<&Value, &MicroOperation> = IndexedMap::new();
     steps.iter().filter(|step| !step.is_unrecorded()).find_map(|step| {
@@ -54,7 +55,7 @@ fn read_twice(id: OperationId, steps: &[MicroOperation]) -> Option<String> {
     })
 }
 
-/// The sentence about a read of a register that does not return the transaction's own last write.
+/// Describes a register read that does not return the transaction's own last write.
 fn own_write_missed(id: OperationId, steps: &[MicroOperation]) -> Option<String> {
     let mut written: IndexedMap<&Value, &Value> = IndexedMap::new();
     steps.iter().find_map(|step| match step {
@@ -73,8 +74,8 @@ fn own_write_missed(id: OperationId, steps: &[MicroOperation]) -> Option<String>
 /// The recorded result of this transaction's read of the initial value of a register.
 fn initial_read(history: &Transactions, id: OperationId, key: &Value) -> Option<Value> {
     let initial = MicroOperation::Read { key: key.clone(), value: Some(Value::Nil) };
-    let place = history.get(id)?.steps.iter().position(|step| *step == initial)?;
-    match history.as_recorded(id)?.steps.into_iter().nth(place)? {
+    let index = history.get(id)?.steps.iter().position(|step| *step == initial)?;
+    match history.as_recorded(id)?.steps.into_iter().nth(index)? {
         MicroOperation::Read { value, .. } => value,
         _ => None,
     }

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{Converged, FinalAnswer, Judgement, Notation, Operation, OperationId, value::in_words};
 
-/// The most keys whose answers are compared in the text.
+/// The maximum number of diverging keys that the text describes.
 const KEYS_MAX: usize = 8;
 
 impl Report {
@@ -41,18 +41,19 @@ impl Report {
             })
         };
         let differing: Vec<&[FinalAnswer]> = keys.iter().filter(differ).copied().collect();
+
         let mut marks: BTreeMap<usize, Mark> = BTreeMap::new();
         let mut report = match judgement {
             Judgement::Holds(converged) => {
                 let count = converged.keys.len();
-                let headline = format!("The replicas agree on {}.", keys_of(count));
+                let headline = format!("The replicas agree on {}.", format_key_count(count));
                 Self::new(title, Finding::Holds, headline)
             }
             Judgement::Violated(anomaly) if differing.is_empty() => {
                 let headline = format!("The replicas do not converge: {}.", anomaly.rule.name);
                 let mut report = Self::new(title, Finding::Violated, headline);
-                for (place, id) in anomaly.operations.iter().enumerate() {
-                    marks.insert(id.0, Mark::Core(letter(place)));
+                for (index, id) in anomaly.operations.iter().enumerate() {
+                    marks.insert(id.0, Mark::Core(letter(index)));
                 }
                 let name = |id: OperationId| match marks.get(&id.0) {
                     Some(Mark::Core(letter)) => letter.clone(),
@@ -63,11 +64,12 @@ impl Report {
                 report
             }
             Judgement::Violated(_) => {
-                let headline = format!("The replicas differ in {}.", keys_of(differing.len()));
+                let headline =
+                    format!("The replicas differ in {}.", format_key_count(differing.len()));
                 let mut report = Self::new(title, Finding::Violated, headline);
                 let (mut sentences, mut evidence) = (Vec::new(), Vec::new());
                 for key in differing.iter().take(KEYS_MAX) {
-                    sentences.push(sentence(key, &view));
+                    sentences.push(describe_divergence(key, &view));
                     for answer in *key {
                         let name = letter(marks.len());
                         evidence.push(format!("{name:<3}{}", view.line(answer.since)));
@@ -86,20 +88,21 @@ impl Report {
                 Self::new(title, Finding::Unknown, headline)
             }
         };
+
         view.draw(&mut report, &marks);
         report
     }
 }
 
-fn keys_of(count: usize) -> String {
+fn format_key_count(count: usize) -> String {
     match count {
         1 => "1 key".into(),
         count => format!("{} keys", grouped(count)),
     }
 }
 
-/// `"x" since line 9: process 0 reads 1, processes 2 and 3 read 2.` They differ from the last of these reads on.
-fn sentence<M: Notation>(answers: &[FinalAnswer], view: &View<'_, M>) -> String {
+/// Describes which processes read which value of a key, and from which line on they differ.
+fn describe_divergence<M: Notation>(answers: &[FinalAnswer], view: &View<'_, M>) -> String {
     let mut values: Vec<(&crate::Value, Vec<String>)> = Vec::new();
     for answer in answers {
         let process = answer.process.to_string();
@@ -108,13 +111,15 @@ fn sentence<M: Notation>(answers: &[FinalAnswer], view: &View<'_, M>) -> String 
             None => values.push((&answer.value, [process].into())),
         }
     }
+
     let groups = values.iter().map(|(value, processes)| {
         let (noun, verb) =
             if processes.len() == 1 { ("process", "reads") } else { ("processes", "read") };
         format!("{noun} {} {verb} {}", processes.join(", "), in_words(value))
     });
     let groups: Vec<String> = groups.collect();
-    // The second value to appear made the difference.
+
+    // The replicas diverge when the second distinct value appears.
     let firsts = values.iter().filter_map(|(value, _)| {
         let same = answers.iter().filter(|answer| answer.value == **value);
         same.map(|answer| answer.since).min()
@@ -123,6 +128,7 @@ fn sentence<M: Notation>(answers: &[FinalAnswer], view: &View<'_, M>) -> String 
     firsts.sort_unstable();
     let since = firsts.get(1).and_then(|id| view.line_number(*id));
     let since = since.map_or_else(String::new, |line| format!(" since line {line}"));
+
     let key = answers.first().map_or_else(String::new, |answer| match &answer.key {
         crate::Value::Nil => "The answers".into(),
         key => format!("The answers for {}", in_words(key)),

@@ -24,22 +24,24 @@ const MARGIN: usize = 24;
 /// The space for a label to the left of the first column.
 const LEFT: usize = 160;
 /// The width of two characters of the text in a box.
-const TWO_LETTERS: usize = 15;
+const TWO_CHARS_WIDTH: usize = 15;
 /// The number of characters of a label that fit between two boxes, and the height of its lines.
-const LABEL_LETTERS: usize = 19;
+const LABEL_CHARS: usize = 19;
 const LINE: usize = 15;
 
 /// The key and the value that an edge concerns, a short line each.
 pub(super) fn subject(reason: &Reason) -> Vec<String> {
-    let one = |word: &str, value: &Value| shortened(&format!("{word} {value}"), LABEL_LETTERS);
-    // The shorter value leaves its room to the other, so that neither is cut off entirely.
+    let one = |word: &str, value: &Value| shortened(&format!("{word} {value}"), LABEL_CHARS);
+    // Space that the shorter value does not need goes to the other. Neither is cut off entirely.
     let two = |before: &str, first: &Value, between: &str, second: &Value| {
-        let room = LABEL_LETTERS - before.len() - between.chars().count();
+        let available = LABEL_CHARS - before.len() - between.chars().count();
         let (first, second) = (format!("{first}"), format!("{second}"));
-        let first = shortened(&first, room.saturating_sub(second.chars().count()).max(room / 2));
-        let second = shortened(&second, room - first.chars().count());
+        let first =
+            shortened(&first, available.saturating_sub(second.chars().count()).max(available / 2));
+        let second = shortened(&second, available - first.chars().count());
         format!("{before}{first}{between}{second}")
     };
+
     let (key, value) = match reason {
         Reason::ReadsFrom { key, value }
         | Reason::ReadsAppend { key, value }
@@ -61,6 +63,7 @@ pub(super) fn subject(reason: &Reason) -> Vec<String> {
         Reason::OnlySource { value } => return vec![one("value", value)],
         _ => return Vec::new(),
     };
+
     // A history of a single object has no key.
     if *key == Value::Nil { vec![value] } else { vec![one("key", key), value] }
 }
@@ -71,28 +74,31 @@ pub(super) fn is_cycle(arrows: &[Arrow]) -> bool {
     !arrows.is_empty() && arrows.iter().zip(nexts).all(|(arrow, next)| arrow.target == next.source)
 }
 
-/// The HTML of the drawing, if the argument is a cycle of at least two operations that is short enough.
+/// Renders the arrows as HTML, if they form a cycle of 2 to [`NODES_MAX`] operations.
 pub(super) fn drawing(arrows: &[Arrow], bars: &[Bar], annotations: &Annotations) -> Option<String> {
     let count = arrows.len();
     if !is_cycle(arrows) || !(2..=NODES_MAX).contains(&count) {
         return None;
     }
+
     let captions: Vec<Caption> =
         arrows.iter().map(|arrow| Caption::of(arrow.source, bars, annotations)).collect();
     let ring = Ring::of(&captions);
     let width = LEFT + LEFT + (ring.columns() - 1) * ring.column() + ring.box_width;
     let height = MARGIN + ROW + BOX_HEIGHT + MARGIN;
+
     let mut svg = format!(
         "<svg class=\"cycle\" role=\"img\" aria-label=\"The cycle of {count} operations; its arrows are the sentences \
          below\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\">\
          <defs><marker id=\"tip\" viewBox=\"0 0 10 10\" refX=\"9\" refY=\"5\" markerWidth=\"8\" markerHeight=\"8\" \
          orient=\"auto-start-reverse\"><path d=\"M0 0L10 5L0 10z\"/></marker></defs>"
     );
-    for (place, arrow) in arrows.iter().enumerate() {
-        draw_arrow(&mut svg, place, ring.shape(place), arrow);
+
+    for (index, arrow) in arrows.iter().enumerate() {
+        draw_arrow(&mut svg, index, ring.shape(index), arrow);
     }
-    for (place, caption) in captions.iter().enumerate() {
-        draw_node(&mut svg, ring.corner(place), ring.box_width, caption);
+    for (index, caption) in captions.iter().enumerate() {
+        draw_node(&mut svg, ring.corner(index), ring.box_width, caption);
     }
     svg.push_str("</svg>");
     Some(svg + &chain(arrows, &captions))
@@ -112,6 +118,7 @@ fn chain(arrows: &[Arrow], captions: &[Caption]) -> String {
             arrow.kind
         );
     }
+
     let first = captions.first().map(|caption| escaped(&caption.name)).unwrap_or_default();
     html + &format!("<li><div>back to <b>{first}</b></div></li></ol>")
 }
@@ -127,10 +134,10 @@ impl Ring {
     fn of(captions: &[Caption]) -> Self {
         let count = captions.len();
         let columns = count.div_ceil(2);
-        let letters = captions.iter().map(|it| it.text.chars().count()).max();
-        let wanted = letters.unwrap_or(0).saturating_add(3) * TWO_LETTERS / 2;
-        let room = WIDTH.saturating_sub(LEFT + LEFT + (columns - 1) * GAP) / columns.max(1);
-        let box_width = wanted.min(room).max(BOX_WIDTH_MIN);
+        let longest = captions.iter().map(|it| it.text.chars().count()).max();
+        let wanted = longest.unwrap_or(0).saturating_add(3) * TWO_CHARS_WIDTH / 2;
+        let available = WIDTH.saturating_sub(LEFT + LEFT + (columns - 1) * GAP) / columns.max(1);
+        let box_width = wanted.min(available).max(BOX_WIDTH_MIN);
         Self { count, box_width }
     }
 
@@ -144,11 +151,11 @@ impl Ring {
     }
 
     /// The upper left corner of a box.
-    const fn corner(&self, place: usize) -> (usize, usize) {
-        if place < self.columns() {
-            (LEFT + place * self.column(), MARGIN)
+    const fn corner(&self, index: usize) -> (usize, usize) {
+        if index < self.columns() {
+            (LEFT + index * self.column(), MARGIN)
         } else {
-            let back = (2 * self.columns()).saturating_sub(place + 1);
+            let back = (2 * self.columns()).saturating_sub(index + 1);
             (LEFT + back * self.column(), MARGIN + ROW)
         }
     }
@@ -163,12 +170,13 @@ struct Shape {
 }
 
 impl Ring {
-    fn shape(&self, place: usize) -> Shape {
+    fn shape(&self, index: usize) -> Shape {
         let count = self.count;
-        let next = if place + 1 == count { 0 } else { place + 1 };
-        let ((x, y), (next_x, next_y)) = (self.corner(place), self.corner(next));
+        let next = if index + 1 == count { 0 } else { index + 1 };
+        let ((x, y), (next_x, next_y)) = (self.corner(index), self.corner(next));
         let (middle, next_middle) = (x + self.box_width / 2, next_x + self.box_width / 2);
         let half = BOX_HEIGHT / 2;
+
         if y == next_y {
             let (from, to) = if next_x > x {
                 ((x + self.box_width, y + half), (next_x, next_y + half))
@@ -179,16 +187,18 @@ impl Ring {
             let anchor = "middle";
             return Shape { from, to, label, anchor };
         }
+
         let is_down = next_y > y;
         let (from_y, to_y) =
             if is_down { (y + BOX_HEIGHT, next_y) } else { (y, next_y + BOX_HEIGHT) };
         // Between two operations, one arrow goes down on the left and the other up on the right.
-        let aside = if count == 2 { 50 } else { 0 };
+        let offset = if count == 2 { 50 } else { 0 };
         let (from, to) = if is_down {
-            ((middle - aside, from_y), (next_middle - aside, to_y))
+            ((middle - offset, from_y), (next_middle - offset, to_y))
         } else {
-            ((middle + aside, from_y), (next_middle + aside, to_y))
+            ((middle + offset, from_y), (next_middle + offset, to_y))
         };
+
         let (x, y) = (usize::midpoint(from.0, to.0), usize::midpoint(from_y, to_y));
         let is_left = (count == 2 && is_down) || (count != 2 && !is_down);
         // To the left of a slanted arrow, the label is below it.
@@ -200,7 +210,7 @@ impl Ring {
     }
 }
 
-fn draw_arrow(svg: &mut String, place: usize, shape: Shape, arrow: &Arrow) {
+fn draw_arrow(svg: &mut String, index: usize, shape: Shape, arrow: &Arrow) {
     let Shape { from, to, label, anchor } = shape;
     let _ = write!(
         svg,
@@ -213,10 +223,11 @@ fn draw_arrow(svg: &mut String, place: usize, shape: Shape, arrow: &Arrow) {
         to.1,
         label.0,
         label.1,
-        place + 1,
+        index + 1,
         escaped(arrow.kind),
     );
-    // A horizontal arrow runs between its kind and its subject.
+
+    // A horizontal arrow has its kind above the line and its subject below.
     let top = label.1 + if from.1 == to.1 { 10 } else { 0 };
     for (line, text) in (1..).zip(&arrow.subject) {
         let _ = write!(
@@ -273,16 +284,16 @@ fn draw_node(svg: &mut String, (x, y): (usize, usize), width: usize, caption: &C
         escaped(process),
         x + 10,
         y + 36,
-        escaped(&shortened(text, (width - 20) * 2 / TWO_LETTERS)),
+        escaped(&shortened(text, (width - 20) * 2 / TWO_CHARS_WIDTH)),
     );
 }
 
-/// Truncates a text to at most `letters_max` characters.
-fn shortened(text: &str, letters_max: usize) -> String {
-    if text.chars().count() <= letters_max {
+/// Truncates a text to at most `chars_max` characters.
+fn shortened(text: &str, chars_max: usize) -> String {
+    if text.chars().count() <= chars_max {
         return text.into();
     }
-    let mut short: String = text.chars().take(letters_max.saturating_sub(1)).collect();
+    let mut short: String = text.chars().take(chars_max.saturating_sub(1)).collect();
     short.push('…');
     short
 }

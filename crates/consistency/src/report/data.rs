@@ -8,24 +8,25 @@ use core::fmt::Write as _;
 
 use super::{
     Report,
-    diagram::{Bar, Fate, Mark},
-    faults::{Axis, Interval, Place},
+    diagram::{Bar, Mark, Outcome},
+    faults::{Axis, AxisPoint, Interval},
 };
 use crate::order::{Arrange, map_of};
 use objects::write_json_text;
 
-/// The most rows of one process, if its operations overlap.
+/// The maximum number of rows for a process whose operations overlap.
 const ROWS_MAX: usize = 64;
 
 /// A fault with its ends on the time axis.
-pub(super) type Placed<'a> = (&'a Interval<'a>, [Place; 2]);
+pub(super) type Placed<'a> = (&'a Interval<'a>, [AxisPoint; 2]);
 
-/// The input of the script.
+/// Serializes the timeline for the report's script.
 pub(super) fn json(report: &Report, layout: &Layout, faults: &[Placed<'_>]) -> String {
     let mut out = String::from("{\"lanes\":[");
     list(&mut out, &layout.lanes, |out, lane| {
         let _ = write!(out, "[{},{},{}]", text(&lane.name), lane.first_row, lane.rows);
     });
+
     let span = layout.ranks.len();
     let _ = write!(
         out,
@@ -36,28 +37,31 @@ pub(super) fn json(report: &Report, layout: &Layout, faults: &[Placed<'_>]) -> S
     keys.sort();
     keys.dedup();
     list(&mut out, &keys, |out, key| out.push_str(&text(key)));
+
     out.push_str("],\n\"bars\":[");
     let drawn: Vec<(&Bar, &usize)> = report.bars.iter().zip(&layout.rows).collect();
     list(&mut out, &drawn, |out, (bar, row)| write_bar(out, bar, **row, layout, &keys));
+
     out.push_str("],\n\"orders\":[");
     let bars = report.bars.iter().enumerate();
-    let places = map_of(bars.map(|(place, bar)| (bar.id, place)));
+    let indices = map_of(bars.map(|(index, bar)| (bar.id, index)));
     list(&mut out, &report.orders, |out, order| {
         let _ = write!(out, "[{},{},[", text(&order.label), order.is_timed);
         let numbered = order.ids.iter().enumerate();
         let known: Vec<(usize, usize)> =
-            numbered.filter_map(|(number, id)| Some((number, *places.get(&id.0)?))).collect();
-        list(out, &known, |out, (number, place)| {
-            let _ = write!(out, "[{number},{place}]");
+            numbered.filter_map(|(number, id)| Some((number, *indices.get(&id.0)?))).collect();
+        list(out, &known, |out, (number, index)| {
+            let _ = write!(out, "[{number},{index}]");
         });
         out.push_str("]]");
     });
+
     out.push_str("],\n\"arrows\":[");
     let arrows: Vec<(usize, usize, &super::Arrow)> = report
         .arrows
         .iter()
         .filter_map(|arrow| {
-            let (source, target) = (places.get(&arrow.source.0)?, places.get(&arrow.target.0)?);
+            let (source, target) = (indices.get(&arrow.source.0)?, indices.get(&arrow.target.0)?);
             Some((*source, *target, arrow))
         })
         .collect();
@@ -65,6 +69,7 @@ pub(super) fn json(report: &Report, layout: &Layout, faults: &[Placed<'_>]) -> S
         let (kind, sentence) = (text(arrow.kind), text(&arrow.sentence));
         let _ = write!(out, "[{source},{target},{kind},{sentence}]");
     });
+
     out.push_str("],\n\"faults\":[");
     list(&mut out, faults, |out, (fault, ends)| {
         let [from_ns, to_ns] = ends.map(|end| end.time_ns.saturating_sub(layout.first_time_ns));
@@ -72,6 +77,7 @@ pub(super) fn json(report: &Report, layout: &Layout, faults: &[Placed<'_>]) -> S
         let [from, to] = ends.map(|end| end.events);
         let _ = write!(out, "[{from},{to},{from_ns},{to_ns},{label},{description}]");
     });
+
     out.push_str("],\n\"nodes\":[");
     let nodes: Vec<_> = report.bars.iter().map(|bar| bar.node(&report.annotations)).collect();
     if nodes.iter().any(Option::is_some) {
@@ -83,10 +89,10 @@ pub(super) fn json(report: &Report, layout: &Layout, faults: &[Placed<'_>]) -> S
 
 fn write_bar(out: &mut String, bar: &Bar, row: usize, layout: &Layout, keys: &[&String]) {
     let [start, end] = layout.ranks_of(bar);
-    let fate = match bar.fate {
-        Fate::Happened => 0,
-        Fate::Failed => 1,
-        Fate::Open => 2,
+    let outcome = match bar.outcome {
+        Outcome::Happened => 0,
+        Outcome::Failed => 1,
+        Outcome::Open => 2,
     };
     let (mark, letter) = match &bar.mark {
         Mark::None => (0, ""),
@@ -98,9 +104,10 @@ fn write_bar(out: &mut String, bar: &Bar, row: usize, layout: &Layout, keys: &[&
         let time_ns = moment.and_then(|moment| moment.time_ns);
         time_ns.map(|time_ns| time_ns.saturating_sub(layout.first_time_ns))
     };
+
     let _ = write!(
         out,
-        "[{},{row},{start},{end},{fate},{},{mark},{},{},{},{},{},{},{},{},{}]",
+        "[{},{row},{start},{end},{outcome},{},{mark},{},{},{},{},{},{},{},{},{}]",
         bar.id,
         u8::from(bar.is_update),
         text(letter),
@@ -116,8 +123,8 @@ fn write_bar(out: &mut String, bar: &Bar, row: usize, layout: &Layout, keys: &[&
 }
 
 fn list<T>(out: &mut String, items: &[T], mut write: impl FnMut(&mut String, &T)) {
-    for (place, item) in items.iter().enumerate() {
-        if place > 0 {
+    for (index, item) in items.iter().enumerate() {
+        if index > 0 {
             out.push(',');
         }
         write(out, item);
@@ -140,7 +147,7 @@ struct Lane {
     rows: usize,
 }
 
-/// The positions of the bars. Every process has a lane with as many rows as its operations overlap.
+/// The positions of the bars. Every process has a lane, with extra rows for overlapping operations.
 pub(super) struct Layout {
     lanes: Vec<Lane>,
     /// The row of each bar.
@@ -158,16 +165,18 @@ impl Layout {
         ranks.sort_unstable();
         ranks.dedup();
         let first_time_ns = moments().filter_map(|moment| moment.time_ns).min().unwrap_or(0);
+
         let mut processes: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
-        for (place, bar) in bars.iter().enumerate() {
-            processes.entry(bar.process).or_default().push(place);
+        for (index, bar) in bars.iter().enumerate() {
+            processes.entry(bar.process).or_default().push(index);
         }
+
         let mut rows = vec![0; bars.len()];
         let mut lanes = Vec::with_capacity(processes.len());
         let mut first_row = 0;
-        for (process, mut places) in processes {
-            places.arrange_by_key(|place| bars.get(*place).map(|bar| bar.call.position));
-            let used = stack(bars, &places, first_row, &mut rows);
+        for (process, mut indices) in processes {
+            indices.arrange_by_key(|index| bars.get(*index).map(|bar| bar.call.position));
+            let used = stack(bars, &indices, first_row, &mut rows);
             lanes.push(Lane { name: format!("process {process}"), first_row, rows: used });
             first_row = first_row.saturating_add(used);
         }
@@ -181,7 +190,7 @@ impl Layout {
         [start, bar.end.map_or(start, |end| rank(end.position).max(start))]
     }
 
-    /// The faults that overlap these bars, with their places.
+    /// The faults that overlap these bars, with their positions on the axis.
     pub(super) fn place<'a>(&self, bars: &[Bar], faults: &'a [Interval<'a>]) -> Vec<Placed<'a>> {
         if faults.is_empty() {
             return Vec::new();
@@ -199,14 +208,15 @@ impl Layout {
 
 /// Assigns each bar of a lane to the first free row, and returns the number of rows used. The bar
 /// of an operation that never completes ends at its successor, so it reserves no row.
-fn stack(bars: &[Bar], places: &[usize], first_row: usize, rows: &mut [usize]) -> usize {
+fn stack(bars: &[Bar], indices: &[usize], first_row: usize, rows: &mut [usize]) -> usize {
     let mut free_from: Vec<u64> = Vec::new();
-    for place in places {
-        let (Some(bar), Some(row)) = (bars.get(*place), rows.get_mut(*place)) else {
+    for index in indices {
+        let (Some(bar), Some(row)) = (bars.get(*index), rows.get_mut(*index)) else {
             continue;
         };
         let call = bar.call.position;
         let end = bar.end.map_or(call, |end| end.position.max(call));
+
         let free = free_from.iter().position(|free| *free <= call);
         let chosen = match free {
             Some(free) => free,
@@ -216,6 +226,7 @@ fn stack(bars: &[Bar], places: &[usize], first_row: usize, rows: &mut [usize]) -
             }
             None => ROWS_MAX.saturating_sub(1),
         };
+
         if let Some(free) = free_from.get_mut(chosen) {
             *free = end;
         }

@@ -15,10 +15,10 @@ pub(super) struct Bar {
     pub(super) call: Moment,
     /// The completion event, whatever its type.
     pub(super) end: Option<Moment>,
-    pub(super) fate: Fate,
+    pub(super) outcome: Outcome,
     pub(super) is_update: bool,
     pub(super) key: Option<String>,
-    /// The part of the input that the argument is about.
+    /// A short label: the part of the input that is relevant to the violation.
     pub(super) short: Option<String>,
     /// The input.
     pub(super) call_text: String,
@@ -38,7 +38,7 @@ impl Bar {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum Outcome {
     Happened,
     Failed,
     Open,
@@ -47,9 +47,9 @@ pub(super) enum Fate {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Mark {
     None,
-    /// Part of the evidence, with its name there.
+    /// Part of the evidence, with its label.
     Core(String),
-    /// An operation that could not be next.
+    /// An operation that could not be linearized next.
     Blocked,
 }
 
@@ -57,12 +57,12 @@ pub(super) enum Mark {
 #[derive(Clone, Debug)]
 pub(super) struct Order {
     pub(super) label: String,
-    /// Whether it keeps real time, so that a line through it runs to the right.
+    /// Whether the order respects real time, so that its line runs from left to right.
     pub(super) is_timed: bool,
     pub(super) ids: Vec<OperationId>,
 }
 
-/// An edge of the argument.
+/// A dependency edge.
 #[derive(Clone, Debug)]
 pub(super) struct Arrow {
     pub(super) source: OperationId,
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_history_is_shown_around_its_evidence() {
+    fn truncated_timeline_keeps_evidence() {
         let marked = BTreeSet::from([3, 900_000, 900_010]);
         let ids = shown(1_000_000, &marked);
         assert!(ids.len() <= BARS_MAX + 3);

@@ -53,7 +53,7 @@ fn ends_by_name(first: &FaultEvent, event: &FaultEvent) -> bool {
 /// Groups the events into intervals, ordered by their first events.
 pub(super) fn intervals(events: &[FaultEvent]) -> Vec<Interval<'_>> {
     let mut intervals: Vec<Interval<'_>> = Vec::new();
-    // The indexes of the intervals that an event can still end, and of the previous event's one.
+    // The indices of the intervals that can still be ended, and of the previous event's interval.
     let (mut unended, mut previous) = (Vec::<usize>::new(), None);
     for (position, event) in events.iter().enumerate() {
         let first = |index: &usize| intervals.get(*index).map(|interval| interval.first);
@@ -61,6 +61,7 @@ pub(super) fn intervals(events: &[FaultEvent]) -> Vec<Interval<'_>> {
             unended.iter().rposition(|it| first(it).is_some_and(|first| ends(first, event)))
         };
         let ended = find(ends_by_name).or_else(|| find(ends));
+
         let mut later = events.iter().skip(position + 1).take(LOOKAHEAD);
         let has_own_end = later.any(|later| ends_by_name(event, later));
         let repeats = |index: &usize| {
@@ -72,6 +73,7 @@ pub(super) fn intervals(events: &[FaultEvent]) -> Vec<Interval<'_>> {
                 last.function == event.function && (is_same || is_completion)
             })
         };
+
         let joined = ended.map(|position| unended.remove(position)).or(previous.filter(repeats));
         previous = joined.or(Some(intervals.len()));
         if let Some(interval) = joined.and_then(|index| intervals.get_mut(index)) {
@@ -79,6 +81,7 @@ pub(super) fn intervals(events: &[FaultEvent]) -> Vec<Interval<'_>> {
             interval.is_open &= ended.is_none();
             continue;
         }
+
         let is_open = begins(&event.function);
         if is_open || event.function == "stop" {
             unended.push(intervals.len());
@@ -118,7 +121,7 @@ impl Interval<'_> {
     }
 
     /// The ends of the interval on this axis. `None` if it lies outside the operations.
-    pub(super) fn place(&self, axis: &Axis) -> Option<[Place; 2]> {
+    pub(super) fn place(&self, axis: &Axis) -> Option<[AxisPoint; 2]> {
         let from = axis.place(self.first);
         let to = if self.is_open { axis.end } else { axis.place(self.last()) };
         (to.events > 0 && from.events < axis.end.events).then_some([from, to])
@@ -127,19 +130,19 @@ impl Interval<'_> {
 
 /// A point between two events of the operations.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) struct Place {
+pub(super) struct AxisPoint {
     /// The number of events before it.
     pub(super) events: usize,
     pub(super) time_ns: u64,
 }
 
-/// Maps the time of a fault event, or else its line, to its place among the operations.
+/// Maps the time of a fault event, or else its line, to a point on the timeline.
 #[derive(Debug, Default)]
 pub(super) struct Axis {
-    /// For each time and for each line, ascending: the place after all events up to it.
-    by_time: Vec<(u64, Place)>,
-    by_line: Vec<(u64, Place)>,
-    end: Place,
+    /// For each time and for each line, ascending: the point after all events up to it.
+    by_time: Vec<(u64, AxisPoint)>,
+    by_line: Vec<(u64, AxisPoint)>,
+    end: AxisPoint,
 }
 
 impl Axis {
@@ -147,27 +150,29 @@ impl Axis {
     pub(super) fn new(events: impl Iterator<Item = (usize, Option<u64>, Option<u64>)>) -> Self {
         let mut axis = Self::default();
         for (rank, line, time_ns) in events {
-            let place = Place { events: rank + 1, time_ns: time_ns.unwrap_or(0) };
-            axis.by_time.extend(time_ns.map(|time_ns| (time_ns, place)));
-            axis.by_line.extend(line.map(|line| (line, place)));
-            axis.end = axis.end.max(place);
+            let point = AxisPoint { events: rank + 1, time_ns: time_ns.unwrap_or(0) };
+            axis.by_time.extend(time_ns.map(|time_ns| (time_ns, point)));
+            axis.by_line.extend(line.map(|line| (line, point)));
+            axis.end = axis.end.max(point);
         }
+
         for list in [&mut axis.by_time, &mut axis.by_line] {
             list.sort_unstable();
-            let mut latest = Place::default();
-            for (_, place) in list {
-                latest = latest.max(*place);
-                *place = latest;
+            let mut latest = AxisPoint::default();
+            for (_, point) in list {
+                latest = latest.max(*point);
+                *point = latest;
             }
         }
         axis
     }
 
-    fn place(&self, event: &FaultEvent) -> Place {
+    fn place(&self, event: &FaultEvent) -> AxisPoint {
         let time_ns = event.time_ns.filter(|_| !self.by_time.is_empty());
         let (list, key) = time_ns.map_or((&self.by_line, event.line), |time| (&self.by_time, time));
         let before = list.partition_point(|(other, _)| *other <= key).checked_sub(1);
-        let place = before.and_then(|index| list.get(index)).map_or_else(Place::default, |it| it.1);
-        Place { time_ns: time_ns.unwrap_or(place.time_ns), ..place }
+        let point =
+            before.and_then(|index| list.get(index)).map_or_else(AxisPoint::default, |it| it.1);
+        AxisPoint { time_ns: time_ns.unwrap_or(point.time_ns), ..point }
     }
 }

@@ -12,7 +12,7 @@ const SCRIPT: &str =
     concat!(include_str!("view.js"), include_str!("faults.js"), include_str!("hands.js"));
 
 /// The number of characters per line that fit half of an ordinary window.
-const COLUMN_LETTERS: usize = 76;
+const COLUMN_CHARS: usize = 76;
 
 /// The number of faults that the header names.
 const FAULTS_NAMED_MAX: usize = 3;
@@ -56,24 +56,28 @@ impl Report {
         let because = because.map_or_else(String::new, |because| {
             format!("<p class=\"because\">{}</p>\n", escaped(because))
         });
+
         let (layout, intervals) =
             (Layout::of(&self.bars), faults::intervals(self.annotations.faults()));
         let faults = layout.place(&self.bars, &intervals);
         let during = self.faults_during_evidence(&layout, &faults);
+
         let mut out = format!(
             "<header>\n<h1>{title}</h1>\n\
              <p class=\"finding {class}\"><strong>{word}</strong> {}</p>\n{because}{during}</header>\n<main>\n",
             escaped(&self.headline)
         );
+
         if let Some(drawing) = cycle::drawing(&self.arrows, &self.bars, &self.annotations) {
             let _ = writeln!(out, "<div class=\"ring\">{drawing}</div>");
         }
         if !self.bars.is_empty() {
-            picture(&mut out, self);
+            write_timeline(&mut out, self);
         }
+
         out.push_str("<div class=\"sections\">\n");
         for section in &self.sections {
-            let is_wide = section.lines.iter().any(|line| line.len() > COLUMN_LETTERS);
+            let is_wide = section.lines.iter().any(|line| line.len() > COLUMN_CHARS);
             let class = if is_wide { " class=\"wide\"" } else { "" };
             let _ = writeln!(out, "<section{class}><h2>{}</h2>", escaped(&section.heading));
             for sentence in &section.sentences {
@@ -88,6 +92,7 @@ impl Report {
             }
             out.push_str("</section>\n");
         }
+
         if !intervals.is_empty() {
             out.push_str("<section class=\"wide\"><h2>Injected faults</h2>\n<pre>");
             for fault in &intervals {
@@ -96,13 +101,14 @@ impl Report {
             out.push_str("</pre>\n</section>\n");
         }
         out.push_str("</div>\n</main>\n");
-        let (title, has_picture) = (format!("{name}: {}", self.title), !self.bars.is_empty());
+
+        let (title, has_timeline) = (format!("{name}: {}", self.title), !self.bars.is_empty());
         Page {
             title: &title,
             style: STYLE,
             body: &out,
-            data: &if has_picture { data::json(self, &layout, &faults) } else { "null".into() },
-            script: if has_picture { SCRIPT } else { "" },
+            data: &if has_timeline { data::json(self, &layout, &faults) } else { "null".into() },
+            script: if has_timeline { SCRIPT } else { "" },
         }
         .html()
     }
@@ -114,6 +120,7 @@ impl Report {
         let overlaps = |(_, [from, to]): &&Placed<'_>| {
             evidence.iter().any(|[start, end]| from.events <= *end && to.events > *start)
         };
+
         let mut labels = faults.iter().filter(overlaps).map(|(fault, _)| fault.label());
         let mut named: Vec<String> = labels.by_ref().take(FAULTS_NAMED_MAX).collect();
         named.extend(labels.next().map(|_| "…".into()));
@@ -125,7 +132,7 @@ impl Report {
     }
 }
 
-fn picture(out: &mut String, report: &Report) {
+fn write_timeline(out: &mut String, report: &Report) {
     let (shown, count, noun) = (report.bars.len(), report.bars_count, report.noun);
     let caption = if shown < count {
         let (shown, count) = (grouped(shown), grouped(count));
@@ -138,6 +145,7 @@ fn picture(out: &mut String, report: &Report) {
     } else {
         "The file has no timestamps. Each session has a lane with its transactions in order."
     };
+
     let _ = write!(
         out,
         "<figure>\n<figcaption>{caption} {axis}</figcaption>\n<noscript><p>The diagram needs JavaScript. The complete evidence is in the text \

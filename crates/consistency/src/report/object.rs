@@ -9,10 +9,9 @@ use alloc::{
 use core::fmt::Write as _;
 
 use super::{
-    EVIDENCE, Finding, ORDER_LINES_MAX, Report,
-    diagram::{Bar, Fate, Mark, Order, shown},
-    misread,
-    text::{grouped, letter, those},
+    EVIDENCE, Finding, ORDER_LINES_MAX, Report, diagnosis,
+    diagram::{Bar, Mark, Order, Outcome, shown},
+    text::{grouped, headline_subject, letter},
 };
 use crate::order::set_of;
 use crate::source::Source;
@@ -36,18 +35,18 @@ use crate::{
 /// ```
 #[must_use]
 pub fn describe<M: Notation>(model: &M, operation: &Operation<M::Input, M::Output>) -> String {
-    let words = Words::of(model, operation);
-    format!("process {} {} -> {}", operation.process, words.call, words.end)
+    let description = Description::of(model, operation);
+    format!("process {} {} -> {}", operation.process, description.call, description.end)
 }
 
-/// Call and end of an operation in words.
-struct Words {
+/// The formatted call and completion of an operation.
+struct Description {
     call: String,
     end: String,
     key: Option<Value>,
 }
 
-impl Words {
+impl Description {
     fn of<M: Notation>(model: &M, operation: &Operation<M::Input, M::Output>) -> Self {
         let (function, key, argument) = model.write_call(&operation.input);
         let mut call = function.name().to_string();
@@ -57,6 +56,7 @@ impl Words {
         if argument != Value::Nil {
             let _ = write!(call, " {}", shortened(in_words(&argument)));
         }
+
         let end = match &operation.completion {
             Completion::Ok { output, .. } => {
                 let (kind, value) = model.write_output(&operation.input, output);
@@ -90,17 +90,17 @@ impl<'a, M: Notation> View<'a, M> {
             return format!("operation {id}");
         };
         let line = (self.lines)(operation.call.position);
-        let place = line.map_or_else(String::new, |line| format!("line {line:<5} "));
-        format!("{place}{}", describe(self.model, &operation))
+        let location = line.map_or_else(String::new, |line| format!("line {line:<5} "));
+        format!("{location}{}", describe(self.model, &operation))
     }
 
-    /// The line of the call of this operation.
+    /// The line number of this operation's call.
     pub(super) fn line_number(&self, id: OperationId) -> Option<u64> {
         (self.lines)(self.history.operation(id.0)?.call.position)
     }
 
-    /// The operation in a sentence: `the put in line 7`.
-    pub(super) fn place(&self, id: OperationId) -> String {
+    /// Names the operation for use in a sentence: `the put in line 7`.
+    pub(super) fn location(&self, id: OperationId) -> String {
         let Some(operation) = self.history.operation(id.0) else {
             return format!("operation {id}");
         };
@@ -117,24 +117,25 @@ impl<'a, M: Notation> View<'a, M> {
 
     fn bar(&self, id: usize, mark: Mark) -> Option<Bar> {
         let operation = self.history.operation(id)?;
-        let words = Words::of(self.model, &operation);
-        let (fate, end) = match &operation.completion {
-            Completion::Ok { at, .. } => (Fate::Happened, Some(*at)),
-            Completion::Fail { at } => (Fate::Failed, Some(*at)),
-            Completion::Info { at } => (Fate::Open, *at),
+        let description = Description::of(self.model, &operation);
+        let (outcome, end) = match &operation.completion {
+            Completion::Ok { at, .. } => (Outcome::Happened, Some(*at)),
+            Completion::Fail { at } => (Outcome::Failed, Some(*at)),
+            Completion::Info { at } => (Outcome::Open, *at),
         };
         let output = operation.completion.output();
+
         Some(Bar {
             id,
             process: operation.process.0,
             call: operation.call,
             end,
-            fate,
+            outcome,
             is_update: !self.model.is_pure(&operation.input, output),
-            key: words.key.map(|key| key.to_string()),
+            key: description.key.map(|key| key.to_string()),
             short: None,
-            call_text: words.call,
-            end_text: words.end,
+            call_text: description.call,
+            end_text: description.end,
             line: (self.lines)(operation.call.position),
             end_line: end.and_then(|at| (self.lines)(at.position)),
             mark,
@@ -149,7 +150,7 @@ impl<'a, M: Notation> View<'a, M> {
         report.bars = ids.iter().filter_map(|id| self.bar(*id, mark(id))).collect();
     }
 
-    /// The state after these operations of one key, and the key in words.
+    /// The state after these operations on one key.
     fn state_after(&self, key: &M::Key, order: &[OperationId]) -> Option<M::State> {
         let mut state = self.model.initial(key);
         for id in order {
@@ -162,7 +163,7 @@ impl<'a, M: Notation> View<'a, M> {
 }
 
 impl Report {
-    /// A report on a history without any operation, which is never success.
+    /// A report on an empty history, which never counts as a success.
     #[must_use]
     pub fn nothing(title: &str) -> Self {
         Self::unchecked(title, "It contains no operation, so there is nothing to check.")
@@ -174,9 +175,9 @@ impl Report {
         Self::new(title, Finding::Unknown, reason.into())
     }
 
-    /// A report on a verdict of [`check_linearizable`](crate::check_linearizable). `lines` gives the line in the file
-    /// for an event, by position. For a history without a file it returns `None`, or another number that readers count
-    /// by.
+    /// A report on a verdict of [`check_linearizable`](crate::check_linearizable). `lines` maps the
+    /// position of an event to its line in the file. For a history without a file it returns
+    /// `None`, or another number that identifies the event.
     #[must_use]
     pub fn linearizable<M: Notation>(
         title: &str,
@@ -219,6 +220,7 @@ impl Report {
                     let ids = ids.clone();
                     report.orders.push(Order { label, is_timed: true, ids });
                 }
+
                 let first = order.orders.first();
                 if let Some((_, ids)) = first {
                     let beginning = ids.get(..ORDER_LINES_MAX).unwrap_or(ids);
@@ -245,12 +247,12 @@ impl Report {
                 };
                 let mut report = Self::new(title, Finding::Violated, headline);
                 let core = view.violated(&mut report, violation, &|| members(&violation.key));
-                // Where a sentence tells the contradiction, only its operations are marked.
+                // If there is a diagnosis, the blocked operations are not marked.
                 if report.because.is_none() {
                     marks.extend(violation.blocked.iter().map(|id| (id.0, Mark::Blocked)));
                 }
-                for (place, id) in core.iter().enumerate() {
-                    marks.insert(id.0, Mark::Core(letter(place)));
+                for (index, id) in core.iter().enumerate() {
+                    marks.insert(id.0, Mark::Core(letter(index)));
                 }
                 report
             }
@@ -259,6 +261,7 @@ impl Report {
                 Self::new(title, Finding::Unknown, headline)
             }
         };
+
         view.draw(&mut report, &marks);
         report
     }
@@ -285,14 +288,14 @@ impl Report {
         lines: &dyn Fn(u64) -> Option<u64>,
     ) -> Self {
         let view = View::new(model, &history, lines);
-        let those = those(history.len(), "operation");
+        let headline_subject = headline_subject(history.len(), "operation");
         let (finding, headline) = match judgement {
             Judgement::Holds(_) => {
-                let headline = format!("{those} {level}.");
+                let headline = format!("{headline_subject} {level}.");
                 (Finding::Holds, headline)
             }
             Judgement::Violated(_) => {
-                let headline = format!("{those} not {level}.");
+                let headline = format!("{headline_subject} not {level}.");
                 (Finding::Violated, headline)
             }
             Judgement::Unknown(reason) => {
@@ -304,11 +307,12 @@ impl Report {
                 (Finding::Unknown, headline)
             }
         };
+
         let mut report = Self::new(title, finding, headline);
         let mut marks = BTreeMap::new();
         if let Some(anomaly) = judgement.anomaly() {
-            for (place, id) in anomaly.operations.iter().enumerate() {
-                marks.insert(id.0, Mark::Core(letter(place)));
+            for (index, id) in anomaly.operations.iter().enumerate() {
+                marks.insert(id.0, Mark::Core(letter(index)));
             }
             let name = |id: OperationId| match marks.get(&id.0) {
                 Some(Mark::Core(letter)) => letter.clone(),
@@ -320,6 +324,7 @@ impl Report {
         if let Judgement::Holds(order) = judgement {
             report.order(level, order, &|id| view.line(id));
         }
+
         view.draw(&mut report, &marks);
         report
     }
@@ -359,30 +364,32 @@ impl<M: Notation> View<'_, M> {
             "{smallest} of operations that no order explains, even if every other operation happened at any time after \
              its call, or never."
         );
+
         let mut core = violation.operations.clone();
         let mut sentences = Vec::new();
-        if let Some(misread) = misread::found(self, violation, members) {
-            report.because = Some(misread.sentence.clone());
-            sentences.push(misread.sentence);
-            if core.len() > misread::SHORT_MAX || self.model.shape() == Some(Shape::Distinct) {
+        if let Some(diagnosis) = diagnosis::diagnose(self, violation, members) {
+            report.because = Some(diagnosis.sentence.clone());
+            sentences.push(diagnosis.sentence);
+            if core.len() > diagnosis::SHORT_MAX || self.model.shape() == Some(Shape::Distinct) {
                 core.clear();
             } else {
                 sentences.push(set);
             }
-            core.extend(misread.operations);
+            core.extend(diagnosis.operations);
             core.sort_unstable();
             core.dedup();
         } else {
             sentences.push(set);
         }
+
         let lines = core.iter().enumerate();
-        let lines = lines.map(|(place, id)| format!("{:<3}{}", letter(place), self.line(*id)));
+        let lines = lines.map(|(index, id)| format!("{:<3}{}", letter(index), self.line(*id)));
         report.section(EVIDENCE, sentences, lines.collect());
         self.longest(report, violation, &core);
         core
     }
 
-    /// Describes the longest order that goes well, and the operations that cannot come next.
+    /// Describes the longest valid order, and the operations that cannot come next.
     fn longest(&self, report: &mut Report, violation: &Violation<M::Key>, core: &[OperationId]) {
         if violation.longest.is_empty() && violation.blocked.is_empty() {
             return;
@@ -394,18 +401,19 @@ impl<M: Notation> View<'_, M> {
             "" => String::new(),
             label => format!(" of key {label}"),
         };
+
         let start = longest.len().saturating_sub(ORDER_LINES_MAX);
-        let (place, end) = match (longest.len(), start) {
+        let (summary, end) = match (longest.len(), start) {
             (0, _) => ("The longest valid order is empty.".into(), ""),
             (count, 0) => {
                 (format!("The longest valid order{of_key} has {}:", operations(count)), "")
             }
             (count, _) => (
                 format!("The longest valid order{of_key} has {}.", operations(count)),
-                "It ends so:",
+                "It ends with:",
             ),
         };
-        let sentences = [place, end.into()].into_iter().filter(|it| !it.is_empty());
+        let sentences = [summary, end.into()].into_iter().filter(|it| !it.is_empty());
         let ending = longest.get(start..).unwrap_or_default();
         report.section("Longest valid order", sentences, self.lines(ending));
 
@@ -418,9 +426,10 @@ impl<M: Notation> View<'_, M> {
             ),
             None => "One of these must come next, and none can:".into(),
         };
+
         let lines = violation.blocked.iter().map(|id| {
-            let place = core.iter().position(|core| core == id);
-            let name = place.map_or_else(String::new, |place| format!("{:<3}", letter(place)));
+            let index = core.iter().position(|core| core == id);
+            let name = index.map_or_else(String::new, |index| format!("{:<3}", letter(index)));
             format!("{name}{}", self.blocked(*id, state.as_ref()))
         });
         report.section("Where it stops", [then], lines.collect());
@@ -442,20 +451,22 @@ impl<M: Notation> View<'_, M> {
     }
 }
 
-/// The most letters of a value. Of a longer one, such as a set of thousands, both ends are shown.
-const VALUE_LETTERS_MAX: usize = 400;
+/// The maximum number of characters shown for a value. Longer values, such as large sets, are
+/// elided in the middle.
+const VALUE_CHARS_MAX: usize = 400;
 
 pub(super) fn shortened(value: String) -> String {
-    if value.len() <= VALUE_LETTERS_MAX {
+    if value.len() <= VALUE_CHARS_MAX {
         return value;
     }
-    let letters: Vec<char> = value.chars().collect();
-    let half = VALUE_LETTERS_MAX / 2;
-    let tail = letters.len().saturating_sub(half);
+
+    let chars: Vec<char> = value.chars().collect();
+    let half = VALUE_CHARS_MAX / 2;
+    let tail = chars.len().saturating_sub(half);
     if tail <= half {
         return value;
     }
-    let ends = [letters.get(..half), letters.get(tail..)];
+    let ends = [chars.get(..half), chars.get(tail..)];
     let [head, tail] = ends.map(|part| part.unwrap_or_default().iter().collect::<String>());
     format!("{head} … {tail}")
 }

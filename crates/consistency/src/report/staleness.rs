@@ -7,7 +7,7 @@ use crate::{
     Judgement, Notation, Operation, OperationId, StaleEvidence, Staleness, Value, value::in_words,
 };
 
-/// The most operations that are shown as the reason for a lower bound.
+/// The maximum number of operations shown as evidence for a lower bound.
 const SHOWN_MAX: usize = 30;
 
 impl Report {
@@ -37,6 +37,7 @@ impl Report {
                 (Finding::Unknown, format!("Staleness cannot be checked: {reason}."), Vec::new())
             }
         };
+
         let mut report = Self::new(title, finding, headline);
         let name = |id: OperationId| {
             marked.iter().position(|it| *it == id).map_or_else(|| format!("operation {id}"), letter)
@@ -52,6 +53,7 @@ impl Report {
                 marked.iter().copied().map(line).collect(),
             );
         }
+
         let mut marks = BTreeMap::new();
         marks.extend(marked.iter().map(|id| (id.0, Mark::Core(name(*id)))));
         view.draw(&mut report, &marks);
@@ -68,6 +70,7 @@ fn bounds(keys: &[Staleness]) -> String {
     let Some(worst) = worst(keys).filter(|_| upper > 1) else {
         return "k = 1: each read returned the latest write.".into();
     };
+
     let k = if worst.lower == upper {
         format!("{upper}")
     } else {

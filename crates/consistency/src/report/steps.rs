@@ -13,7 +13,7 @@ use crate::{
     transactions::{Ending, MicroOperation, Transaction, Transactions},
 };
 
-/// The number of last elements of a list that are shown. The end of a list tells its version.
+/// The number of trailing list elements that are shown. The end of a list identifies its version.
 const TAIL_MAX: usize = 3;
 
 pub(super) fn name(id: OperationId) -> String {
@@ -28,16 +28,17 @@ pub(super) const fn ending(ending: Ending) -> &'static str {
     }
 }
 
-/// A transaction in one line, with the steps that this argument uses. Without an argument it has all of them.
+/// Formats a transaction in one line, with the steps that the edges of `argument` refer to, or with
+/// all steps if there are no edges.
 pub(super) fn line(history: &Transactions, id: OperationId, argument: &[Edge]) -> String {
     let Some(transaction) = history.as_recorded(id) else {
         return name(id);
     };
-    let place = history.line(id).map_or_else(String::new, |line| format!("line {line:<5} "));
+    let location = history.line(id).map_or_else(String::new, |line| format!("line {line:<5} "));
     let width = name(OperationId(history.len().saturating_sub(1))).len().max(4);
     let steps = used_steps(history, id, argument).unwrap_or_else(|| steps(&transaction));
     let (process, end) = (transaction.process, ending(transaction.ending));
-    format!("{:<width$} {place}process {process} {steps} -> {end}", name(id))
+    format!("{:<width$} {location}process {process} {steps} -> {end}", name(id))
 }
 
 pub(super) fn steps(transaction: &Transaction) -> String {
@@ -53,6 +54,7 @@ pub(super) fn used_steps(
 ) -> Option<String> {
     let mut uses = Uses::default();
     argument.iter().for_each(|edge| uses.add(history, id, edge));
+
     let all = history.as_recorded(id)?.steps;
     let used = all.iter().filter(|step| uses.has_key(step.key()));
     let mut used: Vec<String> = used.map(|it| step(it, &|value| uses.names(value))).collect();
@@ -71,7 +73,7 @@ struct Uses {
     keys: IndexedSet<Value>,
     /// The sentences about the transaction, with a space before and after each word.
     sentences: Vec<String>,
-    /// Whether one of them has its key only in its text.
+    /// Whether an edge is free text, so that its key can only be found in its sentence.
     has_clause: bool,
 }
 
@@ -83,6 +85,7 @@ impl Uses {
             let sentence = edge.in_words(&name).replace(", ", " ");
             self.sentences.push(format!(" {} ", sentence.trim_end_matches('.')));
         }
+
         // The sentence does not name the keys along its path.
         for pair in path(edge).windows(2).filter(|pair| pair.contains(&id)) {
             let [one, other] =
@@ -103,7 +106,7 @@ impl Uses {
     }
 }
 
-/// The transactions along the path on which this step rests, with both ends.
+/// The transactions on the path that justifies this edge, including both ends.
 fn path(edge: &Edge) -> Vec<OperationId> {
     let (first, through, last) = match &edge.reason {
         Reason::Outdated { reader, through, .. } => (edge.source, through, *reader),
@@ -137,14 +140,15 @@ pub(super) fn result(read: &MicroOperation, is_named: &dyn Fn(&Value) -> bool) -
         MicroOperation::ReadList { values: Some(values), .. } => values,
         _ => return "?".into(),
     };
+
     let tail = values.len().saturating_sub(TAIL_MAX);
-    let mut words: Vec<String> = Vec::new();
-    for (place, value) in values.iter().enumerate() {
-        if place >= tail || is_named(value) {
-            words.push(value.to_string());
-        } else if words.last().is_none_or(|last| last != "…") {
-            words.push("…".into());
+    let mut parts: Vec<String> = Vec::new();
+    for (index, value) in values.iter().enumerate() {
+        if index >= tail || is_named(value) {
+            parts.push(value.to_string());
+        } else if parts.last().is_none_or(|last| last != "…") {
+            parts.push("…".into());
         }
     }
-    format!("[{}]", words.join(" "))
+    format!("[{}]", parts.join(" "))
 }

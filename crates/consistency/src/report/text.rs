@@ -3,17 +3,17 @@
 use alloc::{format, string::String, vec};
 
 /// The subject and verb of a headline: "The 3 operations are".
-pub(super) fn those(count: usize, noun: &str) -> String {
+pub(super) fn headline_subject(count: usize, noun: &str) -> String {
     match count {
         1 => format!("The {noun} is"),
         count => format!("The {} {noun}s are", grouped(count)),
     }
 }
 
-/// A, B, … Z, AA, AB, …
-pub(super) fn letter(place: usize) -> String {
+/// The label for an index: A, B, … Z, AA, AB, …
+pub(super) fn letter(index: usize) -> String {
     let mut letters = vec![];
-    let mut rest = place;
+    let mut rest = index;
     loop {
         let digit = u8::try_from(rest % 26).unwrap_or(0);
         letters.push(char::from(b'A'.saturating_add(digit)));
@@ -26,13 +26,13 @@ pub(super) fn letter(place: usize) -> String {
     letters.iter().rev().collect()
 }
 
-/// 1234567 as `1,234,567`.
+/// Formats a number with thousands separators: `1,234,567`.
 pub(super) fn grouped(number: usize) -> String {
     let digits = format!("{number}");
     let mut text = String::with_capacity(digits.len().saturating_mul(2));
-    for (place, digit) in digits.chars().enumerate() {
-        let is_boundary = digits.len().saturating_sub(place) % 3 == 0;
-        if place > 0 && is_boundary {
+    for (index, digit) in digits.chars().enumerate() {
+        let is_boundary = digits.len().saturating_sub(index) % 3 == 0;
+        if index > 0 && is_boundary {
             text.push(',');
         }
         text.push(digit);
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn letters_go_on_after_z() {
+    fn labels_continue_after_z() {
         let names: Vec<String> = [0, 25, 26, 51, 52, 701, 702].map(letter).into();
         assert_eq!(names, ["A", "Z", "AA", "AZ", "BA", "ZZ", "AAA"]);
     }

@@ -4,10 +4,10 @@ use alloc::{collections::BTreeMap, format, vec::Vec};
 
 use super::{
     Finding, Report,
-    argument::retold,
-    diagram::{Bar, Fate, Mark, shown},
+    argument::for_display,
+    diagram::{Bar, Mark, Outcome, shown},
     steps::{ending, line, name, steps, used_steps},
-    text::those,
+    text::headline_subject,
 };
 use crate::order::set_of;
 use crate::{
@@ -33,15 +33,15 @@ impl Report {
         level: Consistency,
         judgement: &Judgement<Vec<OperationId>>,
     ) -> Self {
-        let those = those(history.len(), "transaction");
+        let headline_subject = headline_subject(history.len(), "transaction");
         let (finding, headline) = match judgement {
             Judgement::Holds(_) => {
-                let headline = format!("{those} {level}.");
+                let headline = format!("{headline_subject} {level}.");
                 (Finding::Holds, headline)
             }
             Judgement::Violated(anomaly) => {
                 let rule = anomaly.rule.name;
-                let headline = format!("{those} not {level}: {rule}.");
+                let headline = format!("{headline_subject} not {level}: {rule}.");
                 (Finding::Violated, headline)
             }
             Judgement::Unknown(reason) => {
@@ -53,9 +53,10 @@ impl Report {
                 (Finding::Unknown, headline)
             }
         };
+
         let mut report = Self::new(title, finding, headline);
         let mut marks = BTreeMap::new();
-        let anomaly = judgement.anomaly().map(|anomaly| retold(history, anomaly));
+        let anomaly = judgement.anomaly().map(|anomaly| for_display(history, anomaly));
         if let Some(anomaly) = &anomaly {
             for id in &anomaly.operations {
                 marks.insert(id.0, Mark::Core(name(*id)));
@@ -65,6 +66,7 @@ impl Report {
         if let Judgement::Holds(order) = judgement {
             report.order(level, order, &|id| line(history, id, &[]));
         }
+
         let marked = set_of(marks.keys().copied());
         let mark = |id: &usize| marks.get(id).cloned().unwrap_or(Mark::None);
         report.bars_count = history.len();
@@ -79,6 +81,7 @@ impl Report {
                 bar.short = used_steps(history, OperationId(bar.id), &anomaly.edges);
             }
         }
+
         report.is_timed = has_times(&report.bars);
         if !report.is_timed {
             place_in_sessions(&mut report.bars);
@@ -114,10 +117,10 @@ fn bar(history: &Transactions, id: usize, mark: Mark) -> Option<Bar> {
         process: transaction.process.0,
         call: transaction.call,
         end: transaction.end,
-        fate: match transaction.ending {
-            Ending::Committed => Fate::Happened,
-            Ending::Aborted => Fate::Failed,
-            Ending::Indeterminate => Fate::Open,
+        outcome: match transaction.ending {
+            Ending::Committed => Outcome::Happened,
+            Ending::Aborted => Outcome::Failed,
+            Ending::Indeterminate => Outcome::Open,
         },
         is_update,
         key: None,

@@ -8,16 +8,15 @@ use alloc::{
 };
 
 use super::{
-    EVIDENCE, Finding, Report,
+    EVIDENCE, Finding, Report, diagnosis,
     diagram::Mark,
-    misread,
     object::View,
     text::{grouped, letter},
 };
 use crate::order::set_of;
 use crate::{ElementFate, Operation, Set, SetInput, SetOutput, Visibility};
 
-/// The most lost elements whose operations are shown.
+/// The maximum number of lost elements whose operations are shown.
 const SHOWN_MAX: usize = 8;
 
 impl Report {
@@ -37,9 +36,11 @@ impl Report {
         let visible = count(|fate| matches!(fate, ElementFate::Visible { .. }));
         let lost = count(|fate| matches!(fate, ElementFate::Lost { .. }));
         let all = found.elements.len();
+
         let (finding, headline) = match (found.holds(), lost) {
             (Some(true), _) => {
-                let headline = format!("No element is lost: {} became visible.", of(visible, all));
+                let headline =
+                    format!("No element is lost: {} became visible.", format_ratio(visible, all));
                 (Finding::Holds, headline)
             }
             (None, _) => {
@@ -55,42 +56,45 @@ impl Report {
                 (Finding::Violated, headline.into())
             }
             (Some(false), _) => {
-                let headline = format!("Elements are lost: {}.", of(lost, all));
+                let headline = format!("Elements are lost: {}.", format_ratio(lost, all));
                 (Finding::Violated, headline)
             }
         };
+
         let mut report = Self::new(title, finding, headline);
         let view = View::new(&Set, &history, lines);
         let mut marks: BTreeMap<usize, Mark> = BTreeMap::new();
         let mut evidence = Vec::new();
         let lost = found.lost().flat_map(|(lost, read)| [lost.add, read]);
-        let strangers = found.unexpected.iter().map(|(read, _)| *read);
+        let unexpected = found.unexpected.iter().map(|(read, _)| *read);
         let repeats = found.repeated.iter().map(|(read, _)| *read).take(SHOWN_MAX);
-        let convicting = lost.take(2 * SHOWN_MAX).chain(strangers.take(SHOWN_MAX)).chain(repeats);
-        for id in convicting {
-            let place = marks.len();
+        let offending = lost.take(2 * SHOWN_MAX).chain(unexpected.take(SHOWN_MAX)).chain(repeats);
+        for id in offending {
+            let index = marks.len();
             marks.entry(id.0).or_insert_with(|| {
-                evidence.push(format!("{:<3}{}", letter(place), view.line(id)));
-                Mark::Core(letter(place))
+                evidence.push(format!("{:<3}{}", letter(index), view.line(id)));
+                Mark::Core(letter(index))
             });
         }
+
         if finding == Finding::Violated {
             let lost = found.lost().map(|(element, _)| element.value.to_string());
-            let strangers = found.unexpected.iter().map(|(_, value)| value.to_string());
+            let unexpected = found.unexpected.iter().map(|(_, value)| value.to_string());
             let repeats = found.repeated.iter().map(|(_, value)| value.to_string());
             let sentences = [
-                named("Lost, though added or seen before the last reads", lost),
+                list_values("Lost, though added or seen before the last reads", lost),
                 found.lost().next().and_then(|(element, read)| {
-                    let (process, place) = (history.get(read.0)?.process, view.place(read));
-                    Some(format!("Process {process} lacks {} in {place}.", element.value))
+                    let (process, location) = (history.get(read.0)?.process, view.location(read));
+                    Some(format!("Process {process} lacks {} in {location}.", element.value))
                 }),
-                named("Read, though no operation tried to add them", strangers),
+                list_values("Read, though no operation tried to add them", unexpected),
                 in_another_type(found),
-                named("Twice in one read", repeats),
-                (!found.repeated.is_empty()).then(|| REPEATS_PASS.into()),
+                list_values("Twice in one read", repeats),
+                (!found.repeated.is_empty()).then(|| DUPLICATES_NOTE.into()),
             ];
             report.section(EVIDENCE, sentences.into_iter().flatten(), evidence);
         }
+
         if let Some(delays) = found.delays_ns(QUANTILES.map(|(_, percent)| percent)) {
             let sentence =
                 "From the moment at which an element was known to the last read that missed it.";
@@ -100,34 +104,35 @@ impl Report {
             let lines = lines.collect();
             report.section("Time until visible to all", [sentence.into()], lines);
         }
+
         view.draw(&mut report, &marks);
         report
     }
 }
 
-/// The part of all elements that is reported, and its percentage.
+/// The reported quantiles: a label and a percentage each.
 const QUANTILES: [(&str, usize); 4] =
     [("half of them", 50), ("95 %", 95), ("99 %", 99), ("all", 100)];
 
-fn of(part: usize, all: usize) -> String {
+fn format_ratio(part: usize, all: usize) -> String {
     format!("{} of {}", grouped(part), grouped(all))
 }
 
-const REPEATS_PASS: &str =
+const DUPLICATES_NOTE: &str =
     "A set has each element once. Maelstrom and Jepsen's set-full let this pass.";
 
-/// The sentence about an element that was added in one type and read in another.
+/// Describes an element that was added with one type and read with another.
 fn in_another_type(found: &Visibility) -> Option<String> {
     let added = set_of(found.elements.iter().map(|element| &element.value));
     found.unexpected.iter().find_map(|(_, read)| {
         let twin = read.in_another_type().filter(|twin| added.contains(twin))?;
-        let (added_as, read_as) = (misread::kind(&twin), misread::kind(read));
+        let (added_as, read_as) = (diagnosis::kind(&twin), diagnosis::kind(read));
         Some(format!("{twin} was added as {added_as} and read as {read_as}, {read}."))
     })
 }
 
-/// The first of these values after a heading, each once; `None` without values.
-fn named(heading: &str, values: impl Iterator<Item = String>) -> Option<String> {
+/// Lists the first few distinct values after a heading; `None` if there are none.
+fn list_values(heading: &str, values: impl Iterator<Item = String>) -> Option<String> {
     let mut known = BTreeSet::new();
     let values: Vec<String> = values.filter(|value| known.insert(value.clone())).collect();
     let more = values.len().saturating_sub(2 * SHOWN_MAX);

@@ -39,20 +39,23 @@ impl Report {
                 (Finding::Violated, headline)
             }
         };
+
         let mut report = Self::new(title, finding, headline);
         let model = Plain(workload);
         let typed = Typed { model: &model, history };
         let lines = |position| history.line(position);
         let view = View::new(&model, &typed, &lines);
+
         let mut marks: BTreeMap<usize, Mark> = BTreeMap::new();
         let mut evidence: Vec<String> = Vec::new();
         for id in found.faults.iter().flat_map(|fault| &fault.operations) {
-            let place = marks.len();
+            let index = marks.len();
             marks.entry(id.0).or_insert_with(|| {
-                evidence.push(format!("{:<3}{}", letter(place), view.line(*id)));
-                Mark::Core(letter(place))
+                evidence.push(format!("{:<3}{}", letter(index), view.line(*id)));
+                Mark::Core(letter(index))
             });
         }
+
         if finding == Finding::Violated {
             let faults = found.faults.iter();
             let sentences = faults.map(|fault| format!("{}: {}.", fault.name, fault.about));

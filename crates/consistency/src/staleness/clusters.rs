@@ -1,10 +1,10 @@
 //! Construction of the clusters of each key: a write and the reads of its value, with their first
 //! and last events.
 //!
-//! Positions become ranks of 32 bits, from 1. The write of the initial value ends at rank 0, before every event.
-//! `NEVER` is the end of an operation without a return. An indeterminate write without a reader is left out, because an
-//! order without it is no worse. One with a reader has no end of its own, so the first end of its cluster is that of a
-//! read.
+//! Positions become 32-bit ranks that start at 1. The write of the initial value ends at rank 0,
+//! before every event. `NEVER` is the end of an operation without a return. An indeterminate write
+//! without a reader is omitted, because an order without it is no worse. An indeterminate write
+//! with a reader has no end of its own, so the first end of its cluster is that of a read.
 
 use alloc::{boxed::Box, vec, vec::Vec};
 
@@ -27,7 +27,7 @@ pub(super) const FUTURE: Rule =
     Rule { name: "future-read", about: "a read returns before the write of its value is called" };
 
 /// The reason why a history has no clusters.
-pub(super) enum Refusal {
+pub(super) enum ClusterError {
     Anomaly(Box<Anomaly>),
     NotCheckable(NotCheckable),
 }
@@ -39,7 +39,7 @@ struct Row {
     value: u32,
     is_read: bool,
     /// Whether it certainly happened.
-    is_heard: bool,
+    is_committed: bool,
     /// Whether it is an indeterminate compare-and-set.
     is_conditional: bool,
     operation: u32,
@@ -78,7 +78,8 @@ pub(super) struct Clusters {
 }
 
 impl Cluster {
-    /// Whether `first_end` precedes `last_call`. The value was then present from the one to the other.
+    /// Whether `first_end` precedes `last_call`. The value is then present throughout that
+    /// interval.
     pub(super) const fn is_forward(&self) -> bool {
         self.first_end < self.last_call
     }
@@ -116,35 +117,39 @@ impl Clusters {
 
     /// The order of all operations for this order of the writes. Each read is as early as possible.
     pub(super) fn order(&self, writes: &[u32]) -> Vec<OperationId> {
-        let mut place_of = vec![0_u32; self.clusters.len()];
-        for (place, cluster) in (0_u32..).zip(writes) {
-            if let Some(slot) = place_of.get_mut(*cluster as usize) {
-                *slot = place;
+        let mut index_of = vec![0_u32; self.clusters.len()];
+        for (index, cluster) in (0_u32..).zip(writes) {
+            if let Some(slot) = index_of.get_mut(*cluster as usize) {
+                *slot = index;
             }
         }
+
+        // For each first end, the last index among the clusters that have ended by then.
         let mut by_end: Vec<(u32, u32)> = self
             .clusters
             .iter()
-            .zip(&place_of)
-            .map(|(cluster, place)| (cluster.first_end, *place))
+            .zip(&index_of)
+            .map(|(cluster, index)| (cluster.first_end, *index))
             .collect();
         by_end.sort_unstable();
         let mut latest = 0;
-        for (_, place) in &mut by_end {
-            latest = latest.max(*place);
-            *place = latest;
+        for (_, index) in &mut by_end {
+            latest = latest.max(*index);
+            *index = latest;
         }
-        let place_of = |cluster: u32| place_of.get(cluster as usize).copied().unwrap_or(0);
+
+        let index_of = |cluster: u32| index_of.get(cluster as usize).copied().unwrap_or(0);
         let writes = (0..)
             .zip(&self.clusters)
             .filter(|(_, cluster)| cluster.write != INITIAL)
-            .map(|(number, cluster)| (place_of(number), 0, cluster.write));
+            .map(|(number, cluster)| (index_of(number), 0, cluster.write));
         let reads = self.reads.iter().map(|read| {
-            let over = by_end.partition_point(|(end, _)| *end < read.call);
-            let behind = over.checked_sub(1).and_then(|it| by_end.get(it));
-            let place = behind.map_or(0, |it| it.1).max(place_of(read.cluster));
-            (place, read.call, read.operation)
+            let ended_count = by_end.partition_point(|(end, _)| *end < read.call);
+            let last_ended = ended_count.checked_sub(1).and_then(|it| by_end.get(it));
+            let index = last_ended.map_or(0, |it| it.1).max(index_of(read.cluster));
+            (index, read.call, read.operation)
         });
+
         let mut order: Vec<(u32, u32, u32)> = writes.chain(reads).collect();
         order.sort_unstable();
         let name = |(_, _, operation)| OperationId(operation as usize);
@@ -153,7 +158,7 @@ impl Clusters {
 }
 
 /// The clusters of every key. O(n log n).
-pub(super) fn by_key(history: &Transactions) -> Result<Vec<Clusters>, Refusal> {
+pub(super) fn by_key(history: &Transactions) -> Result<Vec<Clusters>, ClusterError> {
     let mut rows = rows(history)?;
     rows.arrange_by_key(|row| (row.key, row.value, row.is_read, row.operation));
     let of_one_key = |a: &Row, b: &Row| a.key == b.key;
@@ -164,7 +169,7 @@ pub(super) fn by_key(history: &Transactions) -> Result<Vec<Clusters>, Refusal> {
     Ok(keys)
 }
 
-fn of_key(history: &Transactions, rows: &[Row]) -> Result<Clusters, Refusal> {
+fn of_key(history: &Transactions, rows: &[Row]) -> Result<Clusters, ClusterError> {
     let mut found = Clusters {
         key: rows.first().map_or(0, |row| row.key),
         clusters: Vec::new(),
@@ -174,18 +179,22 @@ fn of_key(history: &Transactions, rows: &[Row]) -> Result<Clusters, Refusal> {
         let (writes, reads) = rows.split_at(rows.partition_point(|row| !row.is_read));
         if reads.is_empty() {
             // No operation read the value, so several writes of it are not ambiguous.
-            let happened = writes.iter().filter(|write| write.is_heard);
+            let happened = writes.iter().filter(|write| write.is_committed);
             found.clusters.extend(happened.map(Cluster::of));
             continue;
         }
-        let cluster = the_writer(history, writes, reads)?;
+        let cluster = unique_writer(history, writes, reads)?;
         found.add(history, cluster, reads)?;
     }
     Ok(found)
 }
 
-/// The one write that these reads of one value saw.
-fn the_writer(history: &Transactions, writes: &[Row], reads: &[Row]) -> Result<Cluster, Refusal> {
+/// The cluster of the unique write that these reads of one value saw.
+fn unique_writer(
+    history: &Transactions,
+    writes: &[Row],
+    reads: &[Row],
+) -> Result<Cluster, ClusterError> {
     let initial = Cluster::initial();
     let Some(read) = reads.first() else {
         return Ok(initial);
@@ -193,16 +202,18 @@ fn the_writer(history: &Transactions, writes: &[Row], reads: &[Row]) -> Result<C
     let is_initial = read.value == Transactions::NIL;
     match writes {
         [] if is_initial => Ok(initial),
-        // It took effect, so it read too, and k-atomicity is not defined for such an operation.
-        [write] if !is_initial && write.is_conditional => Err(other(write.operation as usize)),
+        // This compare-and-set took effect, and k-atomicity is not defined for a read-modify-write.
+        [write] if !is_initial && write.is_conditional => {
+            Err(not_read_or_write(write.operation as usize))
+        }
         [write] if !is_initial => Ok(Cluster::of(write)),
-        [] => Err(Refusal::Anomaly(Box::new(Anomaly {
+        [] => Err(ClusterError::Anomaly(Box::new(Anomaly {
             rule: THIN_AIR,
             operations: [OperationId(read.operation as usize)].into(),
             edges: Vec::new(),
             is_minimal: true,
         }))),
-        _ => Err(Refusal::NotCheckable(NotCheckable::WrittenTwice {
+        _ => Err(ClusterError::NotCheckable(NotCheckable::WrittenTwice {
             key: history.key(read.key),
             value: history.value(read.value),
         })),
@@ -215,12 +226,13 @@ impl Clusters {
         history: &Transactions,
         mut cluster: Cluster,
         reads: &[Row],
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ClusterError> {
         let number = self.clusters.len() as u32;
         for read in reads {
             if read.end < cluster.call && cluster.write != INITIAL {
-                return Err(Refusal::Anomaly(from_the_future(history, &cluster, read)));
+                return Err(ClusterError::Anomaly(future_read(history, &cluster, read)));
             }
+
             if read.end < cluster.first_end {
                 cluster.first_end = read.end;
                 cluster.first_ended = read.operation;
@@ -260,13 +272,14 @@ impl Cluster {
     }
 }
 
-fn from_the_future(history: &Transactions, cluster: &Cluster, read: &Row) -> Box<Anomaly> {
+fn future_read(history: &Transactions, cluster: &Cluster, read: &Row) -> Box<Anomaly> {
     let write = OperationId(cluster.write as usize);
     let read_id = OperationId(read.operation as usize);
     let mut operations = vec![write, read_id];
     operations.sort_unstable();
     let (key, value) = (history.key(read.key), history.value(read.value));
     let edge = |source, target, reason| Edge { source, target, reason };
+
     Box::new(Anomaly {
         rule: FUTURE,
         operations,
@@ -280,15 +293,16 @@ fn from_the_future(history: &Transactions, cluster: &Cluster, read: &Row) -> Box
 }
 
 /// Every read and write that may have happened, with ranks instead of positions.
-fn rows(history: &Transactions) -> Result<Vec<Row>, Refusal> {
+fn rows(history: &Transactions) -> Result<Vec<Row>, ClusterError> {
     let ranks = ranks(history.headers());
     let rank = |position: u64| match ranks.binary_search(&position) {
-        Ok(place) => (place as u32).saturating_add(1),
+        Ok(index) => (index as u32).saturating_add(1),
         Err(_) => NEVER,
     };
+
     let mut rows = Vec::new();
-    for (place, header) in history.headers().iter().enumerate() {
-        let (micro, is_conditional) = match history.micros_of(place) {
+    for (index, header) in history.headers().iter().enumerate() {
+        let (micro, is_conditional) = match history.micros_of(index) {
             [] => continue,
             _ if header.ending == Ending::Aborted => continue,
             [micro] => (micro, false),
@@ -298,26 +312,28 @@ fn rows(history: &Transactions) -> Result<Vec<Row>, Refusal> {
             {
                 (write, true)
             }
-            _ => return Err(other(place)),
+            _ => return Err(not_read_or_write(index)),
         };
+
         let is_read = match micro.kind {
             MicroKind::ReadUnheard => continue,
             MicroKind::Read => true,
             MicroKind::Write => false,
-            _ => return Err(other(place)),
+            _ => return Err(not_read_or_write(index)),
         };
-        let is_heard = header.ending == Ending::Committed;
-        if is_read && !is_heard {
+        let is_committed = header.ending == Ending::Committed;
+        if is_read && !is_committed {
             continue;
         }
-        let end = is_heard.then_some(header.end_position);
+
+        let end = is_committed.then_some(header.end_position);
         rows.push(Row {
             key: micro.key,
             value: micro.value,
             is_read,
-            is_heard,
+            is_committed,
             is_conditional,
-            operation: place as u32,
+            operation: index as u32,
             call: rank(header.call.position),
             end: end.filter(|end| *end != u64::MAX).map_or(NEVER, rank),
         });
@@ -325,9 +341,9 @@ fn rows(history: &Transactions) -> Result<Vec<Row>, Refusal> {
     Ok(rows)
 }
 
-fn other(place: usize) -> Refusal {
-    let operation = OperationId(place);
-    Refusal::NotCheckable(NotCheckable::NotReadOrWrite { operation })
+fn not_read_or_write(index: usize) -> ClusterError {
+    let operation = OperationId(index);
+    ClusterError::NotCheckable(NotCheckable::NotReadOrWrite { operation })
 }
 
 /// Every position of a call or a return, ascending.

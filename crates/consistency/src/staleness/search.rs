@@ -1,13 +1,14 @@
 //! Backtracking search for a k-atomic order of one piece (see [`super::zones`]).
 //!
-//! Members are numbered in the order of their first ends, so a member with an urgent condition is always among the
-//! first unplaced ones. A placed member with `within` = p requires the first p members to be placed within the next d
-//! places. A state consists of the placed members and the open requirements. Equal states have equal continuations, so
-//! each is tried once.
+//! Members are numbered in the order of their first ends, so a member with an urgent constraint is
+//! always among the first unplaced ones. A placed member with `within` = p requires the first p
+//! members to be placed within the next d slots. A state consists of the placed members and the
+//! open requirements. Equal states have equal continuations, so each is tried once.
 //!
-//! Pruning. A state fails if a requirement covers more members than places. If it covers as many, only these members
-//! may be next. If there is no requirement, and a possible member adds none, that member is placed and no other is
-//! tried: moving it here from a later place only brings the others closer together.
+//! Three rules prune the search. A state fails if a requirement covers more members than it has
+//! slots. If it covers exactly as many, only these members may be next. If there is no requirement,
+//! and a candidate adds none, only that candidate is tried: moving it here from a later slot only
+//! brings the others closer together.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -17,14 +18,14 @@ use super::zones::Piece;
 pub(super) enum Found {
     /// An order with this staleness or less, as clusters.
     Order(Vec<u32>),
-    /// There is none.
+    /// No such order exists.
     None,
-    /// Not decided within the steps.
+    /// The search ran out of steps or time.
     GaveUp,
 }
 
 /// Steps between two calls of `keep_going`.
-const STEPS_PER_QUESTION: usize = 4_096;
+const STEPS_PER_POLL: usize = 4_096;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct State {
@@ -32,8 +33,8 @@ struct State {
     next: u32,
     /// Placed members after `next`, ascending.
     ahead: Vec<u32>,
-    /// `(p, d)`: the first p members must be placed within the next d places. Both are ascending.
-    asked: Vec<(u32, u32)>,
+    /// `(p, d)`: the first p members must be placed within the next d slots. Both are ascending.
+    requirements: Vec<(u32, u32)>,
 }
 
 /// An order of the piece in which no read is staler than `k`. It takes its steps from `steps_left`.
@@ -48,18 +49,20 @@ pub(super) fn order_within(
     // The placed members, each with the index in this list of the previous one.
     let mut trail: Vec<(u32, usize)> = Vec::new();
     let mut open = Vec::from([(State::default(), usize::MAX)]);
-    let mut until_question = 0_usize;
+    let mut steps_since_poll = 0_usize;
+
     while let Some((state, from)) = open.pop() {
         if state.next as usize >= piece.members.len() {
-            return Found::Order(piece.named(&way_to(&trail, from)));
+            return Found::Order(piece.named(&path_to(&trail, from)));
         }
+
         let choices = search.choices(&state);
         for member in choices.into_iter().rev() {
-            let size = state.ahead.len().saturating_add(state.asked.len());
+            let size = state.ahead.len().saturating_add(state.requirements.len());
             let cost = size.saturating_add(8);
-            until_question = until_question.saturating_add(cost);
-            if until_question >= STEPS_PER_QUESTION {
-                until_question = 0;
+            steps_since_poll = steps_since_poll.saturating_add(cost);
+            if steps_since_poll >= STEPS_PER_POLL {
+                steps_since_poll = 0;
                 if !keep_going() {
                     return Found::GaveUp;
                 }
@@ -68,6 +71,7 @@ pub(super) fn order_within(
                 Some(left) => *steps_left = left,
                 None => return Found::GaveUp,
             }
+
             let Some(after) = search.place(&state, member) else {
                 continue;
             };
@@ -80,7 +84,7 @@ pub(super) fn order_within(
     Found::None
 }
 
-fn way_to(trail: &[(u32, usize)], mut at: usize) -> Vec<u32> {
+fn path_to(trail: &[(u32, usize)], mut at: usize) -> Vec<u32> {
     let mut order = Vec::new();
     while let Some((member, from)) = trail.get(at) {
         order.push(*member);
@@ -92,9 +96,9 @@ fn way_to(trail: &[(u32, usize)], mut at: usize) -> Vec<u32> {
 
 struct Search<'a> {
     piece: &'a Piece,
-    /// The number of places within which a placed member's requirement must be met.
-    places: u32,
-    /// The least `before` from each member on.
+    /// The number of slots within which a placed member's requirement must be met.
+    slots: u32,
+    /// The suffix minima of `before`.
     least_before: Vec<u32>,
 }
 
@@ -111,13 +115,14 @@ impl<'a> Search<'a> {
             })
             .collect();
         least_before.reverse();
-        Self { piece, places: u32::try_from(k.saturating_sub(1)).unwrap_or(u32::MAX), least_before }
+        Self { piece, slots: u32::try_from(k.saturating_sub(1)).unwrap_or(u32::MAX), least_before }
     }
 
     /// The members that may be next.
     fn choices(&self, state: &State) -> Vec<u32> {
-        let is_tight = |(first, places): &&(u32, u32)| state.missing(*first) == *places;
-        let limit = state.asked.iter().find(is_tight).map_or(u32::MAX, |it| it.0);
+        let is_tight = |(prefix_len, slots): &&(u32, u32)| state.missing(*prefix_len) == *slots;
+        let limit = state.requirements.iter().find(is_tight).map_or(u32::MAX, |it| it.0);
+
         let mut choices = Vec::new();
         let mut member = state.next;
         while member < limit
@@ -128,8 +133,9 @@ impl<'a> Search<'a> {
                 && state.ahead.binary_search(&member).is_err()
             {
                 let within = self.piece.within.get(member as usize).copied().unwrap_or(0);
-                let asks = state.missing(within).saturating_sub(u32::from(member < within));
-                if state.asked.is_empty() && asks == 0 {
+                let newly_required =
+                    state.missing(within).saturating_sub(u32::from(member < within));
+                if state.requirements.is_empty() && newly_required == 0 {
                     return [member].into();
                 }
                 choices.push(member);
@@ -149,24 +155,26 @@ impl<'a> Search<'a> {
                 after.next = after.next.saturating_add(1);
             }
             after.ahead = ahead.collect();
-        } else if let Err(place) = after.ahead.binary_search(&member) {
-            after.ahead.insert(place, member);
+        } else if let Err(index) = after.ahead.binary_search(&member) {
+            after.ahead.insert(index, member);
         }
-        for (_, places) in &mut after.asked {
-            *places = places.checked_sub(1)?;
+
+        for (_, slots) in &mut after.requirements {
+            *slots = slots.checked_sub(1)?;
         }
+
         let within = self.piece.within.get(member as usize).copied().unwrap_or(0);
-        let asked = core::mem::take(&mut after.asked);
-        // The new requirement allows the most places, so an earlier one for at least as many members implies it.
-        let new = [(within, self.places)];
-        for (first, places) in asked.into_iter().chain(new) {
-            let missing = after.missing(first);
-            if missing > places {
+        let requirements = core::mem::take(&mut after.requirements);
+        // The new requirement allows the most slots, so an earlier one for at least as many members implies it.
+        let new = [(within, self.slots)];
+        for (prefix_len, slots) in requirements.into_iter().chain(new) {
+            let missing = after.missing(prefix_len);
+            if missing > slots {
                 return None;
             }
-            let is_asked = after.asked.iter().any(|(more, _)| *more >= first);
-            if missing > 0 && !is_asked {
-                after.asked.push((first, places));
+            let is_implied = after.requirements.iter().any(|(more, _)| *more >= prefix_len);
+            if missing > 0 && !is_implied {
+                after.requirements.push((prefix_len, slots));
             }
         }
         Some(after)
@@ -174,9 +182,9 @@ impl<'a> Search<'a> {
 }
 
 impl State {
-    /// The number of the first `first` members that are unplaced.
-    fn missing(&self, first: u32) -> u32 {
-        let ahead = self.ahead.partition_point(|member| *member < first) as u32;
-        first.saturating_sub(self.next).saturating_sub(ahead)
+    /// The number of unplaced members among the first `prefix_len`.
+    fn missing(&self, prefix_len: u32) -> u32 {
+        let ahead = self.ahead.partition_point(|member| *member < prefix_len) as u32;
+        prefix_len.saturating_sub(self.next).saturating_sub(ahead)
     }
 }

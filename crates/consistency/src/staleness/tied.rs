@@ -1,8 +1,8 @@
 //! Staleness of a key with *ties*: consecutive operations of one process whose positions overlap,
 //! because their timestamps are equal.
 //!
-//! Zones ignore ties, so their lower bound stands, but their order may not. A backtracking search
-//! then places single operations:
+//! Zones ignore ties, so their lower bound remains valid, but their order may not. A backtracking
+//! search then places single operations:
 //!
 //! - a read is placed as soon as its write and its predecessors are, since waiting never helps;
 //! - a write may be placed only if the version k writes before it has no unplaced read;
@@ -17,10 +17,10 @@ use crate::order::Arrange;
 use crate::transactions::{Ending, Transactions};
 use crate::{Anomaly, OperationId};
 
-/// The steps that a search has for each operation, beside its share of the history's limit.
+/// The search's step budget per operation, in addition to its share of the history's limit.
 const STEPS_PER_OPERATION: usize = 256;
 
-/// Corrects `found` if its order breaks a tie.
+/// Corrects `found` if its order violates the program order of a tie.
 ///
 /// # Errors
 /// With the ties, a read precedes its write.
@@ -34,6 +34,7 @@ pub(super) fn correct(
     if super::verify::keeps_ties(history, &found.order).is_ok() {
         return Ok(());
     }
+
     let nodes = nodes(history, clusters);
     let mut search = Search::new(&nodes, clusters);
     while let Some(write) = search.place_reads().pop() {
@@ -92,6 +93,7 @@ fn nodes(history: &Transactions, clusters: &Clusters) -> Vec<Node> {
         if let Some(previous) = previous {
             nodes[previous].next.push(index);
         }
+
         let is_committed = header.ending == Ending::Committed;
         if is_committed {
             last.insert(header.session, index);
@@ -111,7 +113,7 @@ fn nodes(history: &Transactions, clusters: &Clusters) -> Vec<Node> {
 
 enum Outcome {
     Order,
-    /// The operations that are left unplaced have none.
+    /// The unplaced operations have no k-atomic order.
     NoOrder,
     GaveUp,
 }
@@ -140,6 +142,7 @@ impl<'a> Search<'a> {
         for read in nodes.iter().filter(|node| !node.is_write) {
             unread[read.cluster] += 1;
         }
+
         Self {
             nodes,
             clusters,

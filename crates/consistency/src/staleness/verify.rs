@@ -21,9 +21,9 @@ use crate::{
 /// ```
 /// use consistency::{OperationId, transactions::Builder, verify_staleness};
 ///
-/// let nothing = Builder::new().finish();
-/// assert_eq!(verify_staleness(&nothing, &"x".into(), 1, &[]), Ok(()));
-/// assert!(verify_staleness(&nothing, &"x".into(), 1, &[OperationId(0)]).is_err());
+/// let empty = Builder::new().finish();
+/// assert_eq!(verify_staleness(&empty, &"x".into(), 1, &[]), Ok(()));
+/// assert!(verify_staleness(&empty, &"x".into(), 1, &[OperationId(0)]).is_err());
 /// ```
 pub fn verify_staleness(
     history: &Transactions,
@@ -98,7 +98,7 @@ enum Step<'a> {
     Write(&'a Value),
 }
 
-/// The read or the write of an operation; `None` if it shows nothing of this key.
+/// The read or the write of an operation; `None` if it has no recorded access to this key.
 ///
 /// # Errors
 /// The operation accesses the key in another way, for which k-atomicity is not defined.

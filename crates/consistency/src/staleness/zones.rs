@@ -41,9 +41,9 @@ use crate::order::Arrange;
 pub(super) struct Piece {
     /// The clusters, sorted by `first_end`. The other fields use indices into this list.
     pub(super) members: Vec<u32>,
-    /// For each member the number of the first members that must precede it.
+    /// For each member, the length of the prefix of `members` that must precede it.
     pub(super) before: Vec<u32>,
-    /// For each member the number of the first members that must be at most k - 1 places after it.
+    /// For each member, the length of the prefix that must be at most k - 1 positions after it.
     pub(super) within: Vec<u32>,
 }
 
@@ -58,10 +58,10 @@ pub(super) struct Certain {
 const SHRUNK_MAX: usize = 64;
 
 /// The pieces of these clusters, in order. O(n log n).
-pub(super) fn cut(clusters: &Clusters, of: impl Iterator<Item = u32>) -> Vec<Piece> {
+pub(super) fn cut(clusters: &Clusters, numbers: impl Iterator<Item = u32>) -> Vec<Piece> {
     let mut forward = Vec::new();
     let mut backward = Vec::new();
-    for number in of {
+    for number in numbers {
         match clusters.get(number) {
             Some(it) if it.is_forward() => forward.push((it.first_end, it.last_call, number)),
             Some(it) => backward.push((it.last_call, it.first_end, number)),
@@ -69,6 +69,7 @@ pub(super) fn cut(clusters: &Clusters, of: impl Iterator<Item = u32>) -> Vec<Pie
         }
     }
     forward.sort_unstable();
+
     // Interval and members of each piece, sorted by the left end.
     let mut pieces: Vec<(u32, u32, Vec<u32>)> = Vec::new();
     for (low, high, number) in forward {
@@ -80,6 +81,8 @@ pub(super) fn cut(clusters: &Clusters, of: impl Iterator<Item = u32>) -> Vec<Pie
             _ => pieces.push((low, high, vec![number])),
         }
     }
+
+    // A backward zone joins the piece that strictly contains it, or forms a piece of its own.
     let mut alone = Vec::new();
     for (low, high, number) in backward {
         let begun = pieces.partition_point(|(begin, _, _)| *begin < low);
@@ -88,6 +91,7 @@ pub(super) fn cut(clusters: &Clusters, of: impl Iterator<Item = u32>) -> Vec<Pie
             _ => alone.push((low, false, vec![number])),
         }
     }
+
     let joined = pieces.into_iter().map(|(low, _, members)| (low, true, members));
     alone.extend(joined);
     alone.arrange_by_key(|(low, is_forward, _)| (*low, *is_forward));
@@ -97,14 +101,15 @@ pub(super) fn cut(clusters: &Clusters, of: impl Iterator<Item = u32>) -> Vec<Pie
 
 impl Piece {
     fn new(clusters: &Clusters, mut members: Vec<u32>) -> Self {
-        let of = |number: &u32| clusters.get(*number);
-        members.arrange_by_key(|it| (of(it).map_or(0, |it| it.first_end), *it));
-        let ends: Vec<u32> = members.iter().filter_map(|it| Some(of(it)?.first_end)).collect();
-        let over = |moment: u32| ends.partition_point(|end| *end < moment) as u32;
-        let known = || members.iter().filter_map(of);
+        let cluster_of = |number: &u32| clusters.get(*number);
+        members.arrange_by_key(|it| (cluster_of(it).map_or(0, |it| it.first_end), *it));
+        let ends: Vec<u32> =
+            members.iter().filter_map(|it| Some(cluster_of(it)?.first_end)).collect();
+        let ended_before = |moment: u32| ends.partition_point(|end| *end < moment) as u32;
+        let known = || members.iter().filter_map(cluster_of);
         Self {
-            before: known().map(|it| over(it.call)).collect(),
-            within: known().map(|it| over(it.last_call)).collect(),
+            before: known().map(|it| ended_before(it.call)).collect(),
+            within: known().map(|it| ended_before(it.last_call)).collect(),
             members,
         }
     }
@@ -125,26 +130,28 @@ impl Piece {
 
     /// The staleness of this order of all members; `None` if it violates real time.
     fn staleness_of(&self, order: &[u32]) -> Option<usize> {
-        let mut place_of = vec![0_usize; self.members.len()];
-        for (place, member) in order.iter().enumerate() {
-            *place_of.get_mut(*member as usize)? = place;
+        let mut index_of = vec![0_usize; self.members.len()];
+        for (index, member) in order.iter().enumerate() {
+            *index_of.get_mut(*member as usize)? = index;
         }
+
         let mut latest = 0;
-        let latest: Vec<usize> = place_of
+        let latest: Vec<usize> = index_of
             .iter()
-            .map(|place| {
-                latest = latest.max(*place);
+            .map(|index| {
+                latest = latest.max(*index);
                 latest
             })
             .collect();
-        // The last place among the first `count` members.
+        // The last index in the order among the first `count` members.
         let last_of = |count: u32| latest.get((count as usize).checked_sub(1)?).copied();
+
         let mut staleness = 1;
-        for ((place, before), within) in place_of.iter().zip(&self.before).zip(&self.within) {
-            if last_of(*before).is_some_and(|last| last >= *place) {
+        for ((index, before), within) in index_of.iter().zip(&self.before).zip(&self.within) {
+            if last_of(*before).is_some_and(|last| last >= *index) {
                 return None;
             }
-            let behind = last_of(*within).unwrap_or(0).saturating_sub(*place);
+            let behind = last_of(*within).unwrap_or(0).saturating_sub(*index);
             staleness = staleness.max(behind.saturating_add(1));
         }
         Some(staleness)
@@ -164,7 +171,9 @@ pub(super) fn best_order(clusters: &Clusters, piece: &Piece) -> (Vec<u32>, usize
         }
         staleness <= 2
     };
-    let is_done = by_end.len() < 2 || orders_of_two(clusters, piece).into_iter().any(&mut offer);
+
+    let is_done =
+        by_end.len() < 2 || two_atomic_candidates(clusters, piece).into_iter().any(&mut offer);
     if !is_done {
         let key = |member: &u32| piece.cluster(clusters, *member);
         let mut by_call = by_end.clone();
@@ -174,31 +183,32 @@ pub(super) fn best_order(clusters: &Clusters, piece: &Piece) -> (Vec<u32>, usize
         offer(by_call);
         offer(by_low);
     }
-    // The order by first ends always keeps real time.
+
+    // The order by first ends always respects real time.
     offer(by_end.clone());
     let (staleness, order) = best.unwrap_or((by_end.len().max(1), by_end));
     (piece.named(&order), staleness)
 }
 
 /// The only orders that a piece of staleness 2 can have.
-fn orders_of_two(clusters: &Clusters, piece: &Piece) -> Vec<Vec<u32>> {
+fn two_atomic_candidates(clusters: &Clusters, piece: &Piece) -> Vec<Vec<u32>> {
     let is_forward = |member: &u32| {
         let cluster = piece.cluster(clusters, *member);
         cluster.is_some_and(Cluster::is_forward)
     };
-    let (row, backward): (Vec<u32>, Vec<u32>) = (0..piece.len()).partition(is_forward);
-    let mut swapped = row.clone();
+    let (sequence, backward): (Vec<u32>, Vec<u32>) = (0..piece.len()).partition(is_forward);
+    let mut swapped = sequence.clone();
     if let [first, second, ..] = swapped.as_mut_slice() {
         core::mem::swap(first, second);
     }
+
     let mut orders = Vec::new();
-    for row in [row.as_slice(), &swapped] {
+    for sequence in [sequence.as_slice(), &swapped] {
         match *backward.as_slice() {
-            [] => orders.push(row.to_vec()),
-            [one] => orders.extend([[&[one], row].concat(), [row, &[one]].concat()]),
-            [one, two] => {
-                orders.extend([[&[one], row, &[two]].concat(), [&[two], row, &[one]].concat()])
-            }
+            [] => orders.push(sequence.to_vec()),
+            [one] => orders.extend([[&[one], sequence].concat(), [sequence, &[one]].concat()]),
+            [one, two] => orders
+                .extend([[&[one], sequence, &[two]].concat(), [&[two], sequence, &[one]].concat()]),
             _ => {}
         }
     }
@@ -213,7 +223,8 @@ pub(super) fn certain(clusters: &Clusters, piece: &Piece) -> Option<Certain> {
     calls.sort_unstable();
     let mut by_within: Vec<u32> = (0..piece.len()).collect();
     by_within.arrange_by_key(|it| piece.within.get(*it as usize).copied());
-    let mut counts = Counts(vec![0; calls.len().saturating_add(1)]);
+
+    let mut counts = FenwickTree(vec![0; calls.len().saturating_add(1)]);
     let mut added = 0;
     let mut best: Option<Certain> = None;
     for member in by_within {
@@ -223,6 +234,7 @@ pub(super) fn certain(clusters: &Clusters, piece: &Piece) -> Option<Certain> {
             counts.add(calls.partition_point(|other| *other < call));
             added = added.saturating_add(1);
         }
+
         let end = piece.cluster(clusters, member).map_or(0, |it| it.first_end);
         let early = counts.below(calls.partition_point(|call| *call <= end));
         let count = (added as usize).saturating_sub(early);
@@ -252,7 +264,7 @@ pub(super) fn between(
     })
 }
 
-/// Two clusters in conflict, in a piece of several.
+/// Finds two conflicting clusters in a piece that has more than one.
 pub(super) fn conflict(clusters: &Clusters, piece: &Piece) -> Vec<u32> {
     let known = || piece.members.iter().filter_map(|it| Some((*it, clusters.get(*it)?)));
     let Some((first, one)) = known().find(|(_, it)| it.is_forward()) else {
@@ -281,19 +293,19 @@ pub(super) fn shrink(clusters: &Clusters, piece: &Piece) -> Vec<u32> {
 }
 
 /// Counts the entries below an index: a Fenwick tree.
-struct Counts(Vec<usize>);
+struct FenwickTree(Vec<usize>);
 
-impl Counts {
-    fn add(&mut self, place: usize) {
-        let mut node = place.saturating_add(1);
+impl FenwickTree {
+    fn add(&mut self, index: usize) {
+        let mut node = index.saturating_add(1);
         while let Some(count) = self.0.get_mut(node) {
             *count = count.saturating_add(1);
             node = node.saturating_add(node & node.wrapping_neg());
         }
     }
 
-    fn below(&self, place: usize) -> usize {
-        let (mut node, mut sum) = (place, 0_usize);
+    fn below(&self, index: usize) -> usize {
+        let (mut node, mut sum) = (index, 0_usize);
         while node > 0 {
             sum = sum.saturating_add(self.0.get(node).copied().unwrap_or(0));
             node &= node.wrapping_sub(1);

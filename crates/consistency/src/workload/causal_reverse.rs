@@ -27,7 +27,7 @@ struct Writes<'a> {
 /// O(n log n) for n operations and values read.
 pub(super) fn check(operations: &[PlainOperation], keeps_ties: bool, found: &mut Faults) {
     let mut keys: IndexedMap<&Option<Value>, Writes<'_>> = IndexedMap::new();
-    for (place, operation) in operations.iter().enumerate() {
+    for (index, operation) in operations.iter().enumerate() {
         if operation.input.function == Function::Read {
             continue;
         }
@@ -36,20 +36,22 @@ pub(super) fn check(operations: &[PlainOperation], keeps_ties: bool, found: &mut
         if keeps_ties
             && let Some(last) = writes.last.get(&operation.process).filter(|(end, ..)| *end > call)
         {
-            writes.tied.insert(place, *last);
+            writes.tied.insert(index, *last);
         }
+
         match &operation.completion {
             Completion::Ok { at, .. } => {
-                writes.returned.push((at.position, value, place));
-                writes.last.insert(operation.process, (at.position, value, place));
+                writes.returned.push((at.position, value, index));
+                writes.last.insert(operation.process, (at.position, value, index));
             }
             Completion::Info { .. } => {}
             Completion::Fail { .. } => continue,
         }
-        writes.called.entry(value).or_insert((call, place));
+        writes.called.entry(value).or_insert((call, index));
     }
     keys.for_each_mut(|_, writes| writes.returned.arrange_by_key(|(end, ..)| *end));
-    for (place, operation) in operations.iter().enumerate() {
+
+    for (index, operation) in operations.iter().enumerate() {
         let (Function::Read, Some(Value::List(values))) =
             (&operation.input.function, operation.completion.output())
         else {
@@ -59,6 +61,8 @@ pub(super) fn check(operations: &[PlainOperation], keeps_ties: bool, found: &mut
         let Some(writes) = keys.get(&operation.input.key) else {
             continue;
         };
+
+        // The read must contain every write that returned before its last-called write was called.
         let calls = values.iter().filter_map(|value| writes.called.get(value));
         let Some((last_call, later)) = calls.clone().max() else {
             continue;
@@ -73,8 +77,9 @@ pub(super) fn check(operations: &[PlainOperation], keeps_ties: bool, found: &mut
         let Some(((_, value, earlier), later)) = first else {
             continue;
         };
+
         let others = missing.count();
-        let evidence = [*earlier, *later, place].map(OperationId);
+        let evidence = [*earlier, *later, index].map(OperationId);
         found.add("causal-reverse", &evidence, || {
             let newer = operations.get(*later).map_or(&Value::Nil, |it| &it.input.value);
             let others = if others == 0 { "".into() } else { format!(" and {others} more") };

@@ -15,19 +15,19 @@ use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::{Completion, Function, OperationId, ProcessId, Value};
 
-/// The most separate ranges of sums. More are not told apart.
+/// The maximum number of disjoint ranges of sums. Beyond it, only the extremes are kept.
 const RANGES_MAX: usize = 1 << 12;
-/// The most ranges that are visited to find the sums: less than a second.
+/// The maximum number of ranges visited while computing the sums, which takes under a second.
 const VISITS_MAX: usize = 1 << 24;
-/// The most ranges that a fault names.
+/// The maximum number of ranges listed in a violation.
 const SHOWN_MAX: usize = 4;
 
 /// The adds of one counter.
 #[derive(Default)]
 struct Adds {
-    known: i128,
-    /// The numbers whose adds have an unknown end.
-    open: Vec<i64>,
+    acknowledged: i128,
+    /// The amounts of the indeterminate adds.
+    indeterminate: Vec<i64>,
     /// The position of the last end of an add.
     last_end: u64,
     /// The process and the index of that add.
@@ -54,7 +54,8 @@ impl Adds {
     }
 }
 
-/// The last read of each process has the sum of all adds, if it was called when no add was going on.
+/// Checks that the last read of each process returns the sum of all adds, if it was called after
+/// they had all completed.
 ///
 /// The rule of Maelstrom's `pn-counter` and `g-counter` (`workload/pn_counter.clj`). Maelstrom marks these reads as final.
 /// Without such marks, the last operation of each process counts.
@@ -66,43 +67,46 @@ pub(super) fn last_reads(
 ) {
     let mut counters: IndexedMap<&Option<Value>, Adds> = IndexedMap::new();
     let mut last: IndexedMap<ProcessId, usize> = IndexedMap::new();
-    for (place, operation) in operations.iter().enumerate() {
-        last.insert(operation.process, place);
+    for (index, operation) in operations.iter().enumerate() {
+        last.insert(operation.process, index);
         let adds = counters.entry(&operation.input.key).or_default();
         let Some(number) = added(operation) else {
             continue;
         };
+
         let end = match &operation.completion {
             Completion::Ok { at, .. } => {
-                adds.known = adds.known.saturating_add(number.into());
+                adds.acknowledged = adds.acknowledged.saturating_add(number.into());
                 Some(at)
             }
             Completion::Fail { at } => Some(at),
             Completion::Info { at } => {
-                adds.open.push(number);
+                adds.indeterminate.push(number);
                 at.as_ref()
             }
         };
         let end = end.unwrap_or(&operation.call).position;
-        adds.ended(operation.process, place, end);
+        adds.ended(operation.process, index, end);
     }
+
     let mut sums: IndexedMap<&Option<Value>, Sums> = IndexedMap::new();
     if !finals.is_empty() {
         last.clear();
     }
-    for place in last.into_values().chain(finals.iter().map(|id| id.0)) {
-        let Some(operation) = operations.get(place) else {
+    for index in last.into_values().chain(finals.iter().map(|id| id.0)) {
+        let Some(operation) = operations.get(index) else {
             continue;
         };
         let key = &operation.input.key;
-        let (Some(read), Some(adds)) = (answer(operation), counters.get(key)) else {
+        let (Some(read), Some(adds)) = (value_read(operation), counters.get(key)) else {
             continue;
         };
         if operation.call.position <= adds.last_end
-            && !(keeps_ties && adds.precede_own(operation, place))
+            && !(keeps_ties && adds.precede_own(operation, index))
         {
             continue;
         }
+
         let sums = sums.entry(key).or_insert_with(|| Sums::of(adds));
         let is_within = sums.contain(read);
         if is_within && !sums.are_exact {
@@ -110,52 +114,54 @@ pub(super) fn last_reads(
         }
         found.judged = found.judged.saturating_add(1);
         if !is_within {
-            found.add("final-read", &[OperationId(place)], || {
+            found.add("final-read", &[OperationId(index)], || {
                 let process = operation.process;
-                let allowed = sums.in_words();
+                let allowed = sums.describe();
                 format!("the last read of process {process} answered {read}, and the adds allow {allowed}")
             });
         }
     }
 }
 
-/// Each read answers at least the adds that had returned when it was called, and at most those that were called when it
-/// returned.
+/// Checks that each read includes at least the adds that returned before its call, and at most
+/// those that were called before its return.
 ///
-/// The rule of Jepsen's `checker/counter`, which knows positive numbers only. A negative one counts for the other bound.
+/// This is the rule of Jepsen's `checker/counter`, which supports only positive amounts. Here a
+/// negative amount counts towards the opposite bound.
 pub(super) fn bounds(operations: &[PlainOperation], keeps_ties: bool, found: &mut Faults) {
     let mut moments: Vec<(u64, bool, usize)> =
         Vec::with_capacity(operations.len().saturating_mul(2));
-    for (place, operation) in operations.iter().enumerate() {
+    for (index, operation) in operations.iter().enumerate() {
         if matches!(operation.completion, Completion::Fail { .. }) {
             continue;
         }
-        moments.push((operation.call.position, false, place));
+        moments.push((operation.call.position, false, index));
         if let Completion::Ok { at, .. } = &operation.completion {
-            moments.push((at.position, true, place));
+            moments.push((at.position, true, index));
         }
     }
     moments.arrange_by_key(|(position, is_end, _)| (*position, *is_end));
-    let mut counters: IndexedMap<&Option<Value>, Span> = IndexedMap::new();
-    let mut processes: IndexedMap<(&Option<Value>, ProcessId), Span> = IndexedMap::new();
+
+    let mut counters: IndexedMap<&Option<Value>, Totals> = IndexedMap::new();
+    let mut processes: IndexedMap<(&Option<Value>, ProcessId), Totals> = IndexedMap::new();
     let mut reads: IndexedMap<usize, OpenRead> = IndexedMap::new();
-    for (_, is_end, place) in moments {
-        let Some(operation) = operations.get(place) else {
+    for (_, is_end, index) in moments {
+        let Some(operation) = operations.get(index) else {
             continue;
         };
-        let span = counters.entry(&operation.input.key).or_default();
+        let totals = counters.entry(&operation.input.key).or_default();
         let own = processes.entry((&operation.input.key, operation.process)).or_default();
         match (added(operation), is_end) {
             (Some(number), false) => {
-                for span in [span].into_iter().chain(keeps_ties.then_some(own)) {
-                    span.called.add(number);
+                for totals in [totals].into_iter().chain(keeps_ties.then_some(own)) {
+                    totals.called.add(number);
                     if operation.completion.output().is_some() {
-                        span.successful.add(number);
+                        totals.successful.add(number);
                     }
                 }
             }
             (Some(number), true) => {
-                span.returned.add(number);
+                totals.returned.add(number);
                 if keeps_ties {
                     own.returned.add(number);
                 }
@@ -163,20 +169,21 @@ pub(super) fn bounds(operations: &[PlainOperation], keeps_ties: bool, found: &mu
             // At equal timestamps, the positions of a read may overlap those of its process's adds.
             // These count by program order instead.
             (None, false) => {
-                let before = span.returned.replacing(own.returned, own.successful);
-                reads.insert(place, OpenRead { before, own_called: own.called });
+                let before = totals.returned.replacing(own.returned, own.successful);
+                reads.insert(index, OpenRead { before, own_called: own.called });
             }
             (None, true) => {
-                let OpenRead { before, own_called } = reads.remove(&place).unwrap_or_default();
-                let called = span.called.replacing(own.called, own_called);
+                let OpenRead { before, own_called } = reads.remove(&index).unwrap_or_default();
+                let called = totals.called.replacing(own.called, own_called);
                 let low = before.positive.saturating_add(called.negative);
                 let high = called.positive.saturating_add(before.negative);
-                let Some(read) = answer(operation) else {
+
+                let Some(read) = value_read(operation) else {
                     continue;
                 };
                 found.judged = found.judged.saturating_add(1);
                 if !(low..=high).contains(&read) {
-                    found.add("out-of-bounds", &[OperationId(place)], || {
+                    found.add("out-of-bounds", &[OperationId(index)], || {
                         let (process, allowed) = (operation.process, between(low, high));
                         format!("process {process} read {read}, and the adds allow {allowed}")
                     });
@@ -188,7 +195,7 @@ pub(super) fn bounds(operations: &[PlainOperation], keeps_ties: bool, found: &mu
 
 /// The adds of one counter so far.
 #[derive(Default)]
-struct Span {
+struct Totals {
     called: Sum,
     /// Those that were called, and have returned successfully or will.
     successful: Sum,
@@ -230,17 +237,17 @@ fn added(operation: &PlainOperation) -> Option<i64> {
     }
 }
 
-/// The answer of a read.
-fn answer(operation: &PlainOperation) -> Option<i128> {
+/// The value that a read returned.
+fn value_read(operation: &PlainOperation) -> Option<i128> {
     match (&operation.input.function, operation.completion.output()) {
         (Function::Read, Some(Value::Int(number))) => Some((*number).into()),
         _ => None,
     }
 }
 
-/// The sums of the known adds and any of the open ones.
+/// The possible sums of all acknowledged adds and any subset of the indeterminate ones.
 struct Sums {
-    /// Ascending ranges with gaps between them. Both ends belong to a range.
+    /// Ascending inclusive ranges, with gaps between them.
     ranges: Vec<(i128, i128)>,
     /// Whether every number in a range is such a sum.
     are_exact: bool,
@@ -248,9 +255,9 @@ struct Sums {
 
 impl Sums {
     fn of(adds: &Adds) -> Self {
-        let mut ranges = vec![(adds.known, adds.known)];
+        let mut ranges = vec![(adds.acknowledged, adds.acknowledged)];
         let mut visits = 0_usize;
-        for number in adds.open.iter().map(|number| i128::from(*number)) {
+        for number in adds.indeterminate.iter().map(|number| i128::from(*number)) {
             let moved = ranges.iter().map(|(low, high)| {
                 let [low, high] = [low, high].map(|end| end.saturating_add(number));
                 (low, high)
@@ -265,6 +272,7 @@ impl Sums {
                 }
                 joins
             });
+
             visits = visits.saturating_add(ranges.len());
             if ranges.len() > RANGES_MAX || visits > VISITS_MAX {
                 return Self::between_extremes(adds);
@@ -274,24 +282,25 @@ impl Sums {
     }
 
     fn between_extremes(adds: &Adds) -> Self {
-        let mut open = Sum::default();
-        adds.open.iter().for_each(|number| open.add(*number));
-        let [low, high] = [open.negative, open.positive].map(|sum| adds.known.saturating_add(sum));
+        let mut indeterminate = Sum::default();
+        adds.indeterminate.iter().for_each(|number| indeterminate.add(*number));
+        let [low, high] = [indeterminate.negative, indeterminate.positive]
+            .map(|sum| adds.acknowledged.saturating_add(sum));
         Self { ranges: vec![(low, high)], are_exact: false }
     }
 
     fn contain(&self, sum: i128) -> bool {
-        let place = self.ranges.partition_point(|(_, high)| *high < sum);
-        self.ranges.get(place).is_some_and(|(low, _)| *low <= sum)
+        let index = self.ranges.partition_point(|(_, high)| *high < sum);
+        self.ranges.get(index).is_some_and(|(low, _)| *low <= sum)
     }
 
-    fn in_words(&self) -> String {
+    fn describe(&self) -> String {
         let shown = self.ranges.iter().take(SHOWN_MAX);
-        let mut words: Vec<String> = shown.map(|(low, high)| between(*low, *high)).collect();
+        let mut parts: Vec<String> = shown.map(|(low, high)| between(*low, *high)).collect();
         if self.ranges.len() > SHOWN_MAX {
-            words.push("…".into());
+            parts.push("…".into());
         }
-        words.join(", ")
+        parts.join(", ")
     }
 }
 
@@ -304,10 +313,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sums_beyond_the_limit_are_only_bounded() {
-        // Powers of three have as many sums as subsets.
-        let open: Vec<i64> = (0..20).map(|power| 3_i64.pow(power)).collect();
-        let adds = Adds { known: 7, open, ..Adds::default() };
+    fn too_many_sums_fall_back_to_bounds() {
+        // Every subset of the powers of three has a different sum.
+        let indeterminate: Vec<i64> = (0..20).map(|power| 3_i64.pow(power)).collect();
+        let adds = Adds { acknowledged: 7, indeterminate, ..Adds::default() };
         let sums = Sums::of(&adds);
         assert!(!sums.are_exact);
         assert_eq!(sums.ranges, [(7, 7 + (3_i128.pow(20) - 1) / 2)]);

@@ -9,16 +9,16 @@ use super::{Faults, PlainOperation};
 use crate::OperationId;
 
 pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
-    for (place, operation) in operations.iter().enumerate() {
-        let Some(answer) = operation.completion.output() else {
+    for (index, operation) in operations.iter().enumerate() {
+        let Some(response) = operation.completion.output() else {
             continue;
         };
         found.judged = found.judged.saturating_add(1);
         let sent = &operation.input.value;
-        let heard = answer.entry(&"echo".into()).unwrap_or(answer);
-        if heard != sent {
-            found.add("wrong-echo", &[OperationId(place)], || {
-                format!("{sent} was answered with {heard}")
+        let echoed = response.entry(&"echo".into()).unwrap_or(response);
+        if echoed != sent {
+            found.add("wrong-echo", &[OperationId(index)], || {
+                format!("{sent} was answered with {echoed}")
             });
         }
     }

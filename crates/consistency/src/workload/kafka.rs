@@ -33,7 +33,7 @@ const SENT: &str = "a list of steps [send key [offset message]]";
 const POLL: &str = "a list of steps [poll]";
 const POLLED: &str = "a list of steps [poll {key [[offset message]]}]";
 const STEPS: &str = "a list of steps [send key message] and [poll]";
-const ANSWERED: &str =
+const COMPLETED: &str =
     "a list of steps [send key [offset message]] and [poll {key [[offset message]]}]";
 
 /// Checks the notation of a call.
@@ -54,13 +54,13 @@ pub(super) fn read_call(function: &str, value: &Value) -> Result<(), &'static st
     }
 }
 
-/// Checks the notation of an answer.
+/// Checks the notation of a response.
 pub(super) fn read_ok(function: &str, value: &Value) -> Result<(), &'static str> {
     let steps = steps(value).unwrap_or_default();
     match function {
         "send" if !steps.iter().all(|step| sent(step).is_some()) => Err(SENT),
         "poll" if !steps.iter().all(|step| polled(step).is_some()) => Err(POLLED),
-        "txn" if !steps.iter().all(is_answered) => Err(ANSWERED),
+        "txn" if !steps.iter().all(is_completed) => Err(COMPLETED),
         _ => Ok(()),
     }
 }
@@ -81,7 +81,7 @@ fn is_step(step: &Value, word: &str) -> bool {
     matches!(first, Some(Value::Text(first)) if first.as_ref() == word)
 }
 
-fn is_answered(step: &Value) -> bool {
+fn is_completed(step: &Value) -> bool {
     if is_step(step, "send") { sent(step).is_some() } else { polled(step).is_some() }
 }
 
@@ -96,7 +96,7 @@ fn entry(value: &Value) -> Option<Entry<'_>> {
     }
 }
 
-/// Key, offset and message of an answered send. The answer may leave out the offset.
+/// The key, offset and message of a completed send. The response may omit the offset.
 fn sent(step: &Value) -> Option<(&Value, Entry<'_>)> {
     match list(step)? {
         [_, key, message @ (Value::Int(_) | Value::Text(_))] => Some((key, (None, message))),
@@ -105,7 +105,7 @@ fn sent(step: &Value) -> Option<(&Value, Entry<'_>)> {
     }
 }
 
-/// The keys and messages of an answered poll.
+/// The keys and messages of a completed poll.
 fn polled(step: &Value) -> Option<Vec<(&Value, Vec<Entry<'_>>)>> {
     let keys = match list(step)? {
         [_, Value::Map(keys)] => keys,
@@ -119,7 +119,7 @@ fn polled(step: &Value) -> Option<Vec<(&Value, Vec<Entry<'_>>)>> {
     keys.collect()
 }
 
-/// The fields of JSON objects are text, also where the key of a send is a number.
+/// Normalizes a key: JSON object keys are strings even where the key of a send is a number.
 fn key_of(key: &Value) -> Value {
     match key {
         Value::Text(text) => text.parse().map_or_else(|_| key.clone(), Value::Int),
@@ -133,14 +133,14 @@ struct Log<'a> {
     /// The messages at each offset, each with an operation that showed it there.
     offsets: IndexedMap<i64, Vec<(&'a Value, OperationId)>>,
     sends: IndexedMap<&'a Value, OperationId>,
-    /// The return of the first poll that answered each message, and this poll.
+    /// For each message, the return position and ID of the first poll that returned it.
     polls: IndexedMap<&'a Value, (u64, OperationId)>,
-    /// The first and the last place of each message among all offsets that have one.
-    places: IndexedMap<&'a Value, (usize, usize)>,
+    /// The first and last index of each message among the occupied offsets.
+    indices: IndexedMap<&'a Value, (usize, usize)>,
 }
 
 impl<'a> Log<'a> {
-    fn has(&mut self, (offset, message): Entry<'a>, shown_by: OperationId) {
+    fn record(&mut self, (offset, message): Entry<'a>, shown_by: OperationId) {
         let Some(offset) = offset else { return };
         let messages = self.offsets.entry(offset).or_default();
         if messages.iter().all(|(known, _)| *known != message) {
@@ -148,17 +148,17 @@ impl<'a> Log<'a> {
         }
     }
 
-    fn number(&mut self) {
-        for (place, messages) in self.offsets.values().enumerate() {
+    fn index_messages(&mut self) {
+        for (index, messages) in self.offsets.values().enumerate() {
             for (message, _) in messages {
-                self.places.entry(message).or_insert((place, place)).1 = place;
+                self.indices.entry(message).or_insert((index, index)).1 = index;
             }
         }
     }
 
-    /// How far the second message is behind the first, if both have a place.
+    /// The signed distance in the log between two messages, if both have a known offset.
     fn distance(&self, from: &Value, to: &Value) -> Option<i64> {
-        let [from, to] = [self.places.get(from)?.1, self.places.get(to)?.1];
+        let [from, to] = [self.indices.get(from)?.1, self.indices.get(to)?.1];
         Some((to as i64).saturating_sub(from as i64))
     }
 }
@@ -167,23 +167,24 @@ impl<'a> Log<'a> {
 pub(super) fn check(operations: &[PlainOperation], unrecorded: &[OperationId], found: &mut Faults) {
     let mut logs: IndexedMap<Value, Log<'_>> = IndexedMap::new();
     let mut has_subscribed = false;
-    for (place, operation) in operations.iter().enumerate() {
-        let id = OperationId(place);
+    for (index, operation) in operations.iter().enumerate() {
+        let id = OperationId(index);
         has_subscribed |= operation.input.function.name() == "subscribe";
         for step in steps(&operation.input.value).unwrap_or_default() {
             if let Some([_, key, message]) = list(step).filter(|_| is_step(step, "send")) {
                 let log = logs.entry(key_of(key)).or_default();
                 let send = log.sends.entry(message).or_insert(id);
-                // It may be sent again after a failure.
+                // A message may be sent again after a failure.
                 if has_failed(operations, *send) {
                     *send = id;
                 }
             }
         }
-        for (key, entries, is_poll) in answers(operation) {
+
+        for (key, entries, is_poll) in responses(operation) {
             let log = logs.entry(key_of(key)).or_default();
             for entry in entries {
-                log.has(entry, id);
+                log.record(entry, id);
                 if is_poll {
                     let poll = (operation.return_position(), id);
                     let first = log.polls.entry(entry.1).or_insert(poll);
@@ -192,18 +193,20 @@ pub(super) fn check(operations: &[PlainOperation], unrecorded: &[OperationId], f
             }
         }
     }
+
     // Without a poll only the offsets of the sends are known.
     let is_polled = logs.values().any(|log| !log.polls.is_empty());
-    let blind = unrecorded.iter().filter_map(|id| operations.get(id.0)).filter(|it| has_poll(it));
-    let blind_until = blind.filter_map(end_position).max();
+    let unrecorded_polls =
+        unrecorded.iter().filter_map(|id| operations.get(id.0)).filter(|it| has_poll(it));
+    let unrecorded_until = unrecorded_polls.filter_map(end_position).max();
     logs.for_each_mut(|key, log| {
-        log.number();
-        offsets(key, log, found);
+        log.index_messages();
+        check_offsets(key, log, found);
         if is_polled {
-            messages(key, log, operations, blind_until, found);
+            check_messages(key, log, operations, unrecorded_until, found);
         }
     });
-    order(operations, &logs, has_subscribed, unrecorded, found);
+    check_order(operations, &logs, has_subscribed, unrecorded, found);
 }
 
 fn has_poll(operation: &PlainOperation) -> bool {
@@ -222,22 +225,22 @@ fn has_failed(operations: &[PlainOperation], id: OperationId) -> bool {
     operation.is_some_and(|it| matches!(it.completion, Completion::Fail { .. }))
 }
 
-/// Each key of an answered operation, with its messages.
-fn answers(operation: &PlainOperation) -> Vec<(&Value, Vec<Entry<'_>>, bool)> {
-    let mut answers = Vec::new();
+/// Each key in an operation's response, with its messages and whether they were polled.
+fn responses(operation: &PlainOperation) -> Vec<(&Value, Vec<Entry<'_>>, bool)> {
+    let mut responses = Vec::new();
     for step in operation.completion.output().and_then(steps).unwrap_or_default() {
         if is_step(step, "send") {
-            answers.extend(sent(step).map(|(key, entry)| (key, [entry].into(), false)));
+            responses.extend(sent(step).map(|(key, entry)| (key, [entry].into(), false)));
         } else if is_step(step, "poll") {
             let polled = polled(step).unwrap_or_default().into_iter();
-            answers.extend(polled.map(|(key, entries)| (key, entries, true)));
+            responses.extend(polled.map(|(key, entries)| (key, entries, true)));
         }
     }
-    answers
+    responses
 }
 
-/// Each offset has one message, and each message one offset.
-fn offsets(key: &Value, log: &Log<'_>, found: &mut Faults) {
+/// Checks that each offset has one message, and each message one offset.
+fn check_offsets(key: &Value, log: &Log<'_>, found: &mut Faults) {
     let mut before: IndexedMap<&Value, (i64, OperationId)> = IndexedMap::new();
     for (offset, messages) in &log.offsets {
         if let [(one, first), (other, second), ..] = messages.as_slice() {
@@ -245,6 +248,7 @@ fn offsets(key: &Value, log: &Log<'_>, found: &mut Faults) {
                 format!("offset {offset} of key {key} has the messages {one} and {other}")
             });
         }
+
         for (message, id) in messages {
             if let Some((earlier, first)) = before.insert(message, (*offset, *id)) {
                 found.add("duplicate", &[first, *id], || {
@@ -257,20 +261,21 @@ fn offsets(key: &Value, log: &Log<'_>, found: &mut Faults) {
     }
 }
 
-/// Nothing acknowledged is lost, and nothing else is polled. `blind_until` is the last return of a poll without a recorded
-/// result.
-fn messages(
+/// Checks that no acknowledged message is lost, and that only sent messages are polled.
+/// `unrecorded_until` is the last return of a poll without a recorded result.
+fn check_messages(
     key: &Value,
     log: &Log<'_>,
     operations: &[PlainOperation],
-    blind_until: Option<u64>,
+    unrecorded_until: Option<u64>,
     found: &mut Faults,
 ) {
     let furthest = log.polls.iter().filter_map(|(message, (_, poll))| {
-        let (first, _) = log.places.get(message)?;
+        let (first, _) = log.indices.get(message)?;
         Some((*first, *poll))
     });
     let furthest = furthest.max();
+
     for (message, send) in &log.sends {
         let Some(operation) = operations.get(send.0) else {
             continue;
@@ -279,13 +284,14 @@ fn messages(
         if !is_acknowledged || log.polls.contains_key(message) {
             continue;
         }
-        if blind_until.is_some_and(|end| operation.call.position <= end) {
+        if unrecorded_until.is_some_and(|end| operation.call.position <= end) {
             found.undecided = found.undecided.saturating_add(1);
             continue;
         }
-        let place = log.places.get(message).map(|(_, last)| *last);
-        if let (Some(place), Some((furthest, poll))) = (place, furthest)
-            && place <= furthest
+
+        let index = log.indices.get(message).map(|(_, last)| *last);
+        if let (Some(index), Some((furthest, poll))) = (index, furthest)
+            && index <= furthest
         {
             found.add("lost-write", &[*send, poll], || {
                 format!("message {message} of key {key} was acknowledged and never polled, but a later one was")
@@ -295,6 +301,7 @@ fn messages(
             format!("message {message} of key {key} was acknowledged and never polled")
         });
     }
+
     for (message, (returned, poll)) in &log.polls {
         found.judged = found.judged.saturating_add(1);
         let Some(send) = log.sends.get(message) else {
@@ -320,8 +327,8 @@ fn messages(
 /// The last message of a key that a process sent or polled.
 type Last<'a> = BTreeMap<(Value, bool), (Option<&'a Value>, OperationId)>;
 
-/// Producers and consumers go on where they were.
-fn order(
+/// Checks that producers and consumers continue from their previous offsets.
+fn check_order(
     operations: &[PlainOperation],
     logs: &IndexedMap<Value, Log<'_>>,
     has_subscribed: bool,
@@ -330,13 +337,14 @@ fn order(
 ) {
     let mut processes: IndexedMap<ProcessId, Last<'_>> = IndexedMap::new();
     // The last poll without a recorded result of each process.
-    let mut blind: IndexedMap<ProcessId, OperationId> = IndexedMap::new();
-    for (place, operation) in operations.iter().enumerate() {
-        let id = OperationId(place);
+    let mut unrecorded_poll: IndexedMap<ProcessId, OperationId> = IndexedMap::new();
+    for (index, operation) in operations.iter().enumerate() {
+        let id = OperationId(index);
         if unrecorded.binary_search(&id).is_ok() && has_poll(operation) {
-            blind.insert(operation.process, id);
+            unrecorded_poll.insert(operation.process, id);
         }
-        let blind = blind.get(&operation.process);
+        let unrecorded_poll = unrecorded_poll.get(&operation.process);
+
         let last = processes.entry(operation.process).or_default();
         let has_ended = !matches!(operation.completion, Completion::Fail { .. });
         if matches!(operation.input.function.name(), "assign" | "subscribe") && has_ended {
@@ -345,20 +353,26 @@ fn order(
             last.retain(|(key, _), _| keys.contains(key));
             continue;
         }
-        for (key, entries, is_poll) in answers(operation) {
+
+        for (key, entries, is_poll) in responses(operation) {
             let key = key_of(key);
             let Some(log) = logs.get(&key) else { continue };
-            let is_judged = !(is_poll && has_subscribed);
+            let is_checked = !(is_poll && has_subscribed);
             let before = last.get(&(key.clone(), is_poll)).copied();
             let mut from = before.and_then(|(message, id)| Some((message?, id)));
             for (_, message) in &entries {
                 let step = from.and_then(|(from, earlier)| {
                     Some((from, earlier, log.distance(from, message)?))
                 });
-                if let Some((from, earlier, distance)) = step.filter(|_| is_judged) {
+                if let Some((from, earlier, distance)) = step.filter(|_| is_checked) {
                     let is_within = earlier == id;
                     let name = match (is_poll, distance, is_within) {
-                        (true, 2.., _) if blind.is_some_and(|blind| earlier <= *blind) => None,
+                        (true, 2.., _)
+                            if unrecorded_poll
+                                .is_some_and(|unrecorded_poll| earlier <= *unrecorded_poll) =>
+                        {
+                            None
+                        }
                         (true, 2.., false) => Some("poll-skip"),
                         (true, 2.., true) => Some("int-poll-skip"),
                         (true, ..=0, false) => Some("nonmonotonic-poll"),
@@ -370,13 +384,14 @@ fn order(
                         found.add(name, &[earlier, id], || {
                             let verb = if is_poll { "polled" } else { "sent" };
                             let process = operation.process;
-                            let way = if distance > 0 { "passes over others" } else { "goes back" };
-                            format!("process {process} {verb} {message} of key {key} after {from}, which {way}")
+                            let problem = if distance > 0 { "skips messages" } else { "goes back" };
+                            format!("process {process} {verb} {message} of key {key} after {from}, which {problem}")
                         });
                     }
                 }
                 from = Some((message, id));
             }
+
             let message = entries.last().map(|(_, message)| *message);
             last.insert((key, is_poll), (message, id));
         }

@@ -3,7 +3,7 @@
 use super::{Workload, kafka};
 use crate::{Event, EventKind, Function, Model, Notation, Operation, Value};
 
-/// An object that allows everything. It only reads and writes the notation of its workload.
+/// A model that accepts every operation. It only parses and formats the events of its workload.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Plain(pub(crate) Workload);
 

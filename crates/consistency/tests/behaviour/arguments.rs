@@ -9,7 +9,7 @@ use crate::isolation::histories::{Shape, history};
 use campaign::{LISTS, campaign};
 
 #[test]
-fn every_step_of_an_argument_is_true_and_the_last_leads_back_to_the_first() {
+fn explanations_are_valid_cycles() {
     for is_list in [true, false] {
         let counts = campaign(0..180, Shape { is_list, ..LISTS });
         println!("{counts:?}");
@@ -18,9 +18,9 @@ fn every_step_of_an_argument_is_true_and_the_last_leads_back_to_the_first() {
     }
 }
 
-/// One fault has one name in all rows of the map, and the summary uses it too.
+/// All rows of the model map, and its summary, use the same name for an anomaly.
 #[test]
-fn a_fault_has_the_same_name_at_every_level_that_it_violates() {
+fn anomaly_name_is_equal_at_all_levels() {
     for (name, lines) in [
         ("G0", &["a x 1 | a x 2", "a x 3", "r x 1,3,2"][..]),
         ("G0", &["a x 1 | a y 2", "a x 3 | a y 4", "r x 1,3", "r y 4,2"]),
@@ -43,7 +43,7 @@ fn a_fault_has_the_same_name_at_every_level_that_it_violates() {
         let map = check_all_transactions(&history(lines), &Limits::default(), &mut || true);
         let anomalies = map.rows.iter().filter_map(|row| row.judgement.anomaly());
         let mut names: Vec<&str> = anomalies.map(|anomaly| anomaly.rule.name).collect();
-        let named = map.named.as_ref().expect("it violates something");
+        let named = map.named.as_ref().expect("the history has an anomaly");
         names.extend(named.anomalies.iter().map(|found| found.anomaly.rule.name));
         names.dedup();
         assert_eq!(names, [name], "{lines:?}");

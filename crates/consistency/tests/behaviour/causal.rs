@@ -1,5 +1,5 @@
-//! Causal consistency, PRAM and the session guarantees: against their definitions, and by name.
+//! Tests of causal consistency, PRAM and the session guarantees.
 
 mod measure;
 mod named;
-mod toy;
+mod notation;

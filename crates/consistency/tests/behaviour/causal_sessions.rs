@@ -37,9 +37,9 @@ impl Run {
         self.random.choose(bound as u64) as usize
     }
 
-    fn disturb(&mut self) {
+    fn inject_fault(&mut self) {
         let (node, wall_ms) = (NodeId(self.below(3) as u32), self.random.choose(10_000));
-        let (choice, place) = (self.below(16), self.below(self.cluster.wire.len().max(1)));
+        let (choice, index) = (self.below(16), self.below(self.cluster.wire.len().max(1)));
         let cluster = &mut self.cluster;
         match choice {
             0 => cluster.crash(node, 0).and_then(|()| cluster.restart(node)).unwrap(),
@@ -48,15 +48,15 @@ impl Run {
             3 | 4 => cluster.heal(),
             5 => cluster.run(Duration::from_millis(150)).unwrap(),
             _ if cluster.wire.is_empty() => {}
-            6 => cluster.wire.push_back(cluster.wire[place].clone()),
-            7..=10 => drop(cluster.wire.remove(place)),
-            _ => cluster.deliver(place).unwrap(),
+            6 => cluster.wire.push_back(cluster.wire[index].clone()),
+            7..=10 => drop(cluster.wire.remove(index)),
+            _ => cluster.deliver(index).unwrap(),
         }
     }
 
     /// Runs a request at a random node, after some faults.
     fn request(&mut self, request: Request<i64>) -> Outcome {
-        (0..3).for_each(|_| self.disturb());
+        (0..3).for_each(|_| self.inject_fault());
         let node = NODES[self.below(3)];
         self.cluster.request(node, request).unwrap();
         self.outcome(node).unwrap_or_else(|| {
@@ -75,7 +75,7 @@ impl Run {
 }
 
 #[test]
-fn sessions_on_registers_keep_causal_convergence() {
+fn register_sessions_satisfy_causal_convergence() {
     let mut timeouts = 0;
     for seed in 0..30 {
         let mut run = Run::new(seed);
@@ -87,6 +87,7 @@ fn sessions_on_registers_keep_causal_convergence() {
                 true => (Request::update(ID, key, step), RegisterInput::write(Value::from(step))),
                 false => (Request::get(ID, key), RegisterInput::read()),
             };
+
             let (value, session) = match run.request(request.in_session(sessions[client].clone())) {
                 Err(Refusal::Behind { .. }) => {
                     timeouts += 1;
@@ -95,17 +96,19 @@ fn sessions_on_registers_keep_causal_convergence() {
                 outcome => outcome.unwrap(),
             };
             sessions[client] = session.unwrap();
+
             let read = value.and_then(|it| it.get().copied()).map_or(Value::Nil, Value::from);
             let output = if is_write { RegisterOutput::Done } else { RegisterOutput::Value(read) };
             let input = ObjectInput::Register(input.at(key));
             let id = recorder.invoke(ProcessId(client as u64), input, 0).unwrap();
             recorder.ok(id, ObjectOutput::Register(output), 0).unwrap();
         }
+
         let model = Object::Register(Register::new(Value::Nil));
         let history = model.reads_and_writes(&recorder.finish()).unwrap();
         let level = Consistency::CausalConvergence;
         let judgement = causal::check(&history, level, &Limits::default(), &mut || true);
         assert!(matches!(judgement, Judgement::Holds(_)), "seed {seed}: {judgement:?}");
     }
-    assert!(timeouts > 30, "the schedules must put nodes behind: {timeouts}");
+    assert!(timeouts > 30, "too few requests reached a lagging node: {timeouts}");
 }

@@ -1,5 +1,5 @@
-//! Files of whole operations with equal timestamps: different clients are concurrent, and each
-//! keeps its own order (Porcupine #40).
+//! Tests of coarse timestamps in files with one record per operation. At equal timestamps,
+//! different clients are concurrent, and each client keeps its program order (Porcupine #40).
 
 use consistency::generate::{self, Settings};
 use consistency::properties::{convergence_of_last_reads, staleness, verify_staleness};
@@ -36,7 +36,7 @@ fn is_linearizable(model: &str, history: &History) -> bool {
     }
 }
 
-/// Checks a register with its lines in both directions, through both readers.
+/// Checks a register history in forward and reverse line order, with both parsers.
 #[track_caller]
 fn assert_register(lines: &[Line<'_>], holds: bool) {
     let reversed: Vec<_> = lines.iter().rev().copied().collect();
@@ -53,7 +53,7 @@ fn assert_register(lines: &[Line<'_>], holds: bool) {
 }
 
 #[test]
-fn touching_operations_of_two_clients_are_concurrent() {
+fn equal_timestamps_across_clients_are_concurrent() {
     assert_register(&[(0, "write", "1", 1, 2), (1, "read", "null", 2, 3)], true);
     assert_register(&[(0, "write", "1", 2, 2), (1, "read", "null", 2, 2)], true);
     assert_register(&[(0, "write", "1", 1, 2), (1, "read", "null", 3, 4)], false);
@@ -63,7 +63,7 @@ fn touching_operations_of_two_clients_are_concurrent() {
 const BYSTANDER: [Line<'_>; 2] = [(1, "write", "8", 1, 2), (1, "write", "9", 2, 3)];
 
 #[test]
-fn a_client_keeps_its_own_order() {
+fn equal_timestamps_keep_program_order() {
     for others in [&[][..], &BYSTANDER] {
         for (start, end) in [(1, 3), (2, 3), (1, 2)] {
             for (value, holds) in [("1", true), ("null", false)] {
@@ -86,7 +86,7 @@ fn replay_rejects_a_reordered_client() {
 }
 
 #[test]
-fn separate_events_keep_the_order_of_lines() {
+fn separate_events_keep_line_order() {
     let text = r#"{"process":0,"type":"invoke","f":"write","value":1,"time":2}
         {"process":0,"type":"ok","f":"write","value":1,"time":2}
         {"process":1,"type":"invoke","f":"read","time":2}
@@ -95,7 +95,7 @@ fn separate_events_keep_the_order_of_lines() {
 }
 
 #[test]
-fn touching_transactions_keep_only_session_order() {
+fn tied_transactions_keep_only_session_order() {
     let write = (0, "txn", r#"[["w","x",1]]"#, 2, 2);
     let miss = |client| (client, "txn", r#"[["r","x",null]]"#, 2, 3);
     for (text, holds) in [
@@ -116,7 +116,7 @@ fn touching_transactions_keep_only_session_order() {
 }
 
 #[test]
-fn a_drain_keeps_the_order_of_its_values() {
+fn drain_keeps_value_order() {
     for (values, holds) in [("[1,2]", true), ("[2,1]", false)] {
         let lines =
             [(0, "enqueue", "1", 0, 1), (0, "enqueue", "2", 1, 2), (0, "drain", values, 2, 3)];
@@ -136,7 +136,7 @@ fn either_simultaneous_set_read_may_be_last() {
 }
 
 #[test]
-fn workloads_keep_the_order_of_a_client() {
+fn workloads_keep_program_order() {
     let holds = |workload: Workload, lines: &[Line<'_>]| {
         workload.check(&read(&text(lines))).unwrap().holds().unwrap()
     };
@@ -145,6 +145,7 @@ fn workloads_keep_the_order_of_a_client() {
         let lines = [add(0, "10"), (0, "read", sum, 2, 2), add(0, "10"), add(1, "1"), add(1, "1")];
         assert_eq!(holds(Workload::CounterBounds, &lines), expected, "{sum}");
     }
+
     for (seen, expected) in [("[1,2]", true), ("[2]", false)] {
         let own = [(0, "write", "1", 1, 2), (0, "write", "2", 2, 3), (2, "read", seen, 4, 5)];
         assert_eq!(holds(Workload::CausalReverse, &[&own[..], &BYSTANDER].concat()), expected);
@@ -174,7 +175,7 @@ fn generated(settings: &Settings) -> [(&'static str, History); 6] {
     ]
 }
 
-/// Records a history as whole operations, with a clock that ticks once in `tick_events` events.
+/// Rewrites a history with one record per operation, and one clock tick per `tick_events` events.
 fn coarsened(history: &History, tick_events: usize, sorted_by: SortedBy) -> History {
     let events = history.events();
     let mut lines = Vec::new();
@@ -195,6 +196,7 @@ fn coarsened(history: &History, tick_events: usize, sorted_by: SortedBy) -> Hist
         };
         lines.push((rank, line));
     }
+
     lines.sort_by_key(|(rank, _)| *rank);
     read(&lines.into_iter().map(|(_, line)| line + "\n").collect::<String>())
 }
@@ -212,6 +214,7 @@ fn coarsening_never_turns_holds_into_violated() {
             ..Settings::default()
         };
         let sorted_by = random.pick(&[SortedBy::End, SortedBy::Start, SortedBy::Client]);
+
         for (model, exact) in generated(&settings) {
             let coarse = coarsened(&exact, random.pick(&[1, 3, 10, 100]), sorted_by);
             assert!(is_linearizable(model, &coarse), "{model}, seed {seed}");
@@ -263,6 +266,7 @@ fn coarse_verdicts_agree_with_brute_force() {
             faults: 2,
             faults_from: 0,
         };
+
         for (model, exact) in generated(&settings) {
             let coarse = coarsened(&exact, random.pick(&[3, 8, 100]), SortedBy::Client);
             let object = Object::named(model, Value::Nil).unwrap();
@@ -276,7 +280,7 @@ fn coarse_verdicts_agree_with_brute_force() {
 }
 
 #[test]
-fn an_indeterminate_write_follows_its_clients_read() {
+fn indeterminate_write_follows_own_read() {
     let own = [(0, "read", "1", 1, 2), (0, "write", "1", 2, 99)];
     let text = text(&[own, BYSTANDER].concat()).replace("99", "null");
     assert!(!is_linearizable("register", &read(&text)));
@@ -301,7 +305,7 @@ fn put(client: u64, value: &str, start: u64) -> Line<'_> {
 }
 
 #[test]
-fn a_touched_drain_takes_values_concurrently() {
+fn overlapped_drain_dequeues_concurrently() {
     let own = [put(0, "1", 0), put(0, "2", 1), (0, "drain", "[2,1]", 4, 9)];
     for start in 3..=10 {
         let text = text(&[&[(1, "enqueue", "3", start, 20)][..], &own].concat());
@@ -310,7 +314,7 @@ fn a_touched_drain_takes_values_concurrently() {
 }
 
 #[test]
-fn a_touched_drain_keeps_its_clients_order() {
+fn overlapped_drain_keeps_program_order() {
     let others = [(1, "dequeue", "null", 1, 2), put(1, "4", 2)];
     for (own, holds) in [
         ([(0, "drain", "[1]", 1, 2), put(0, "1", 2)], false),
@@ -362,7 +366,7 @@ fn least_k(history: &History) -> usize {
 }
 
 #[test]
-fn staleness_keeps_the_order_of_a_client() {
+fn staleness_keeps_program_order() {
     let k = |own: [Line<'_>; 2]| least_k(&read(&text(&[own, BYSTANDER].concat())));
     assert_eq!(k([(0, "write", "1", 2, 2), (0, "read", "null", 2, 2)]), 2);
     assert_eq!(k([(0, "read", "1", 2, 2), (0, "write", "1", 2, 2)]), usize::MAX);
@@ -376,6 +380,7 @@ fn exact_and_coarse(
 ) -> [String; 2] {
     let mut random = Random::new(seed);
     let operations: Vec<_> = (1..=10).map(|number| operation(&mut random, number)).collect();
+
     let mut free_from = [0; 3];
     let mut lines = Vec::new();
     for (time, (f, value)) in (0..).step_by(2).zip(&operations) {
@@ -385,6 +390,7 @@ fn exact_and_coarse(
         free_from[client] = end + 1;
         lines.push((client as u64, *f, value.as_str(), start, end));
     }
+
     [1, random.pick(&[3, 8, 100])].map(|tick| {
         let lines = lines
             .iter()
@@ -462,7 +468,7 @@ fn coarsening_keeps_drains_and_locks_linearizable() {
 }
 
 #[test]
-fn coarsening_keeps_the_invariants_of_workloads() {
+fn coarsening_keeps_workload_invariants() {
     let counter = [
         "add 1",
         "read 0 1",
@@ -487,6 +493,7 @@ fn coarsening_keeps_the_invariants_of_workloads() {
         "read [1,2,3,4] [1,2,3,5]",
         "read []",
     ];
+
     for (workload, script) in [
         (Workload::PnCounter, counter),
         (Workload::CounterBounds, counter),
@@ -510,6 +517,7 @@ fn coarsening_keeps_transactions_strictly_serializable() {
             };
             ("txn", step)
         });
+
         let [exact, coarse] = texts.map(|text| {
             let recorded = parse_recorded(text.as_bytes(), Format::JsonLines);
             let Ok(Recorded::Transactions(history)) = recorded else { panic!("{text}") };

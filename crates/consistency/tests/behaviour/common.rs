@@ -1,5 +1,5 @@
 //! Brute-force linearizability oracle, and random small histories.
-#![allow(dead_code, reason = "each test program uses its own part")]
+#![allow(dead_code, reason = "each test binary uses a different subset")]
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use consistency::{
 use objects::check_every_order;
 use quickcheck::Gen;
 
-/// Every order of every choice of operations is tried, over the whole history at once: no splitting by key, no memory.
+/// Tries every order of every admissible subset of operations, without partitioning or memoization.
 pub(crate) fn is_linearizable<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -21,16 +21,16 @@ pub(crate) fn is_linearizable<M: Model>(
     }
 }
 
-/// The history with everything but `core` forgotten.
+/// Weakens every operation outside `core`: reads fail, and updates become indeterminate.
 pub(crate) fn keep_only<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     core: &[OperationId],
 ) -> Vec<Operation<M::Input, M::Output>> {
     let mut weaker = history.to_vec();
-    for (place, operation) in weaker.iter_mut().enumerate() {
+    for (index, operation) in weaker.iter_mut().enumerate() {
         if let Completion::Ok { at, output } = &operation.completion
-            && !core.contains(&OperationId(place))
+            && !core.contains(&OperationId(index))
         {
             operation.completion = if model.is_pure(&operation.input, Some(output)) {
                 Completion::Fail { at: *at }
@@ -42,11 +42,11 @@ pub(crate) fn keep_only<M: Model>(
     weaker
 }
 
-/// How a random history is made: inputs and what a correct object answers.
-pub(crate) trait Toy: Model {
+/// A model that can generate random inputs, correct outputs and arbitrary outputs.
+pub(crate) trait RandomModel: Model {
     fn input(&self, g: &mut Gen) -> Self::Input;
-    fn answer(&self, state: &Self::State, input: &Self::Input) -> Self::Output;
-    fn wrong(&self, g: &mut Gen, input: &Self::Input) -> Self::Output;
+    fn correct_output(&self, state: &Self::State, input: &Self::Input) -> Self::Output;
+    fn arbitrary_output(&self, g: &mut Gen, input: &Self::Input) -> Self::Output;
 }
 
 pub(crate) fn below(g: &mut Gen, bound: u64) -> u64 {
@@ -58,7 +58,7 @@ fn value(g: &mut Gen) -> Value {
     Value::Int(below(g, 3) as i64)
 }
 
-impl Toy for CasRegister {
+impl RandomModel for CasRegister {
     fn input(&self, g: &mut Gen) -> RegisterInput {
         match below(g, 4) {
             0 => RegisterInput::read(),
@@ -68,14 +68,14 @@ impl Toy for CasRegister {
         }
     }
 
-    fn answer(&self, state: &Value, input: &RegisterInput) -> RegisterOutput {
+    fn correct_output(&self, state: &Value, input: &RegisterInput) -> RegisterOutput {
         [RegisterOutput::Value(state.clone()), RegisterOutput::Done, RegisterOutput::Mismatch]
             .into_iter()
             .find(|output| self.step(state, input, Some(output)).is_some())
-            .expect("an answer")
+            .expect("some output is legal")
     }
 
-    fn wrong(&self, g: &mut Gen, input: &RegisterInput) -> RegisterOutput {
+    fn arbitrary_output(&self, g: &mut Gen, input: &RegisterInput) -> RegisterOutput {
         match input.call {
             consistency::RegisterCall::Read => RegisterOutput::Value(value(g)),
             _ if below(g, 2) == 0 => RegisterOutput::Done,
@@ -84,7 +84,7 @@ impl Toy for CasRegister {
     }
 }
 
-impl Toy for KeyValue {
+impl RandomModel for KeyValue {
     fn input(&self, g: &mut Gen) -> KvInput {
         let key = if below(g, 2) == 0 { "x" } else { "y" };
         let text = |g: &mut Gen| if below(g, 2) == 0 { "a" } else { "b" };
@@ -97,14 +97,14 @@ impl Toy for KeyValue {
         }
     }
 
-    fn answer(&self, state: &Value, input: &KvInput) -> KvOutput {
+    fn correct_output(&self, state: &Value, input: &KvInput) -> KvOutput {
         [KvOutput::Value(state.clone()), KvOutput::Done, KvOutput::Mismatch]
             .into_iter()
             .find(|output| self.step(state, input, Some(output)).is_some())
-            .expect("an answer")
+            .expect("some output is legal")
     }
 
-    fn wrong(&self, g: &mut Gen, input: &KvInput) -> KvOutput {
+    fn arbitrary_output(&self, g: &mut Gen, input: &KvInput) -> KvOutput {
         match input {
             KvInput::Get { .. } => KvOutput::Value(match below(g, 4) {
                 0 => Value::Nil,
@@ -118,26 +118,27 @@ impl Toy for KeyValue {
     }
 }
 
-/// Clients call, a correct object takes their operations one at a time, they return: in a random order. One in
-/// `heard_of` operations is never heard of, one in eight fails. With `mutations`, that many answers are replaced.
-pub(crate) fn random_history<M: Toy>(
+/// Randomly interleaves calls, their execution by a correct object, and returns. One operation in
+/// `timeout_one_in` times out, and one in eight fails. Finally, `mutations` outputs are replaced.
+pub(crate) fn random_history<M: RandomModel>(
     model: &M,
     g: &mut Gen,
     operations: u64,
-    heard_of: u64,
+    timeout_one_in: u64,
     mutations: u64,
 ) -> Vec<Operation<M::Input, M::Output>> {
     let mut history: Vec<Operation<M::Input, M::Output>> = Vec::new();
     let mut states: BTreeMap<M::Key, M::State> = BTreeMap::new();
     let mut waiting: Vec<usize> = Vec::new();
-    let mut answered: Vec<(usize, M::Output)> = Vec::new();
+    let mut executed: Vec<(usize, M::Output)> = Vec::new();
     let mut position = 0;
     let moment = |g: &mut Gen, position: &mut u64| {
-        // Now and then two events share a position: then they are concurrent.
+        // Occasionally two events share a position, which makes them concurrent.
         *position += u64::from(below(g, 8) > 0);
         Moment { position: *position, time_ns: None }
     };
-    while (history.len() as u64) < operations || !waiting.is_empty() || !answered.is_empty() {
+
+    while (history.len() as u64) < operations || !waiting.is_empty() || !executed.is_empty() {
         match below(g, 3) {
             0 if (history.len() as u64) < operations => {
                 let call = moment(g, &mut position);
@@ -150,36 +151,38 @@ pub(crate) fn random_history<M: Toy>(
                 });
             }
             1 if !waiting.is_empty() => {
-                let place = waiting.remove(below(g, waiting.len() as u64) as usize);
+                let index = waiting.remove(below(g, waiting.len() as u64) as usize);
                 if below(g, 8) == 0 {
                     let at = moment(g, &mut position);
-                    history[place].completion = Completion::Fail { at };
+                    history[index].completion = Completion::Fail { at };
                     continue;
                 }
-                let input = history[place].input.clone();
+
+                let input = history[index].input.clone();
                 let key = model.key(&input);
                 let state = states.remove(&key).unwrap_or_else(|| model.initial(&key));
-                let output = model.answer(&state, &input);
+                let output = model.correct_output(&state, &input);
                 let next = model.step(&state, &input, Some(&output));
-                states.insert(key, next.expect("a legal answer"));
-                if below(g, heard_of) > 0 {
-                    answered.push((place, output));
+                states.insert(key, next.expect("the output is legal"));
+                if below(g, timeout_one_in) > 0 {
+                    executed.push((index, output));
                 }
             }
-            2 if !answered.is_empty() => {
-                let (place, output) = answered.remove(below(g, answered.len() as u64) as usize);
+            2 if !executed.is_empty() => {
+                let (index, output) = executed.remove(below(g, executed.len() as u64) as usize);
                 let at = moment(g, &mut position);
-                history[place].completion = Completion::Ok { at, output };
+                history[index].completion = Completion::Ok { at, output };
             }
             _ => {}
         }
     }
+
     for _ in 0..mutations {
-        let place = below(g, history.len() as u64) as usize;
-        let Some(operation) = history.get_mut(place) else {
+        let index = below(g, history.len() as u64) as usize;
+        let Some(operation) = history.get_mut(index) else {
             break;
         };
-        let wrong = model.wrong(g, &operation.input);
+        let wrong = model.arbitrary_output(g, &operation.input);
         if let Completion::Ok { output, .. } = &mut operation.completion {
             *output = wrong;
         }

@@ -1,16 +1,16 @@
 //! History formats: fixtures, error locations, round trips, streaming, and malformed input.
 
-mod complaints;
-mod hostile;
+mod chunks;
+mod errors;
 mod operations;
-mod pieces;
+mod robustness;
 mod streaming;
 mod transactions;
 mod weak;
 
 use consistency::{Error, Format, Recorded, parse_recorded, transactions::Transactions};
 
-use pieces::{FIXTURES, OPERATIONS_COUNT};
+use chunks::{FIXTURES, OPERATIONS_COUNT};
 
 fn transactions(text: &[u8], format: Format) -> Result<Transactions, Error> {
     match parse_recorded(text, format)? {

@@ -1,5 +1,4 @@
-//! Prefix consistency, snapshot isolation, serializability: the checkers against the definition, and every anomaly by
-//! name.
+//! Tests of prefix consistency, snapshot isolation, serializability and anomaly classification.
 
 mod anomalies;
 pub(crate) mod histories;

@@ -1,4 +1,4 @@
-//! Maps as values, and the objects beyond registers: models, staleness, convergence.
+//! Tests of the object models, map values, staleness, convergence and workloads.
 
 mod answers;
 mod any;

@@ -1,4 +1,5 @@
-//! Interpretation of ambiguous notation in histories. Users of history checkers met each case.
+//! Interpretation of ambiguous notation in histories. Users of history checkers have run into each
+//! of these cases.
 
 use consistency::{
     Consistency, Error, Format, Function, History, KeyPlace, Limits, Object, Recorded, Value,
@@ -11,7 +12,7 @@ fn read(text: &str, format: Format) -> History {
 
 fn holds_from(model: &str, initial: Value, history: &History) -> bool {
     let object = Object::named(model, initial).expect("a model");
-    let operations = history.operations(&object).expect("operations of it");
+    let operations = history.operations(&object).expect("valid notation");
     let verdict = object.check_linearizable(&operations, &Limits::default(), &mut || true);
     verdict.holds()
 }
@@ -20,7 +21,7 @@ fn holds(model: &str, history: &History) -> bool {
     holds_from(model, Value::Nil, history)
 }
 
-/// Each call, and its completion.
+/// A Jepsen log of one process, from pairs of an invocation and its completion.
 fn log(pairs: &[(&str, &str)]) -> String {
     let event = |kind: &str, it: &str| format!("0\t:{kind}\t{it}\n");
     let pairs = pairs.iter();
@@ -28,9 +29,9 @@ fn log(pairs: &[(&str, &str)]) -> String {
     pairs.collect()
 }
 
-// The register workload of Jepsen, and with it those of etcd and many others.
+// Jepsen's register workload uses this notation, as do its tests of etcd and many other systems.
 #[test]
-fn a_read_called_with_a_key_and_nil_shows_independent_keys() {
+fn key_value_pairs_indicate_independent_keys() {
     let write = |key: &str, value: &str| format!(":write\t[{key} {value}]");
     for (one, other) in [("1", "2"), ("\"x\"", ":y"), ("[1 2]", "[1 3]")] {
         let (first, second) = (write(one, "5"), write(other, "7"));
@@ -42,6 +43,7 @@ fn a_read_called_with_a_key_and_nil_shows_independent_keys() {
         let keyed = history.with_keys_from_values().expect("pairs");
         assert!(holds("register", &keyed) && holds("kv", &keyed), "{one}");
     }
+
     let cas = ":cas\t[1 [0 4]]";
     let history = read(&log(&[(cas, cas)]), Format::JepsenLog);
     assert_eq!(history.key_place(), KeyPlace::Value);
@@ -62,35 +64,38 @@ fn plain_pairs_are_values() {
         let history = read(&text, Format::JepsenLog);
         assert_eq!(history.key_place(), KeyPlace::Field, "{text}");
     }
+
     let unclear = read(&log(&[(write, write)]), Format::JepsenLog);
     assert_eq!(unclear.key_place(), KeyPlace::Unclear);
+
     let bare = read(&log(&[(":read\t[1 nil]", ":read\t5")]), Format::JepsenLog);
-    let refused = bare.with_keys_from_values().expect_err("no pair");
-    assert!(matches!(refused, Error::NotKeyed { line: 2, .. }), "{refused}");
+    let result = bare.with_keys_from_values().expect_err("no pair");
+    assert!(matches!(result, Error::NotKeyed { line: 2, .. }), "{result}");
     let other = read(&log(&[(":read\t[1 nil]", ":read\t[2 5]")]), Format::JepsenLog);
-    let refused = other.with_keys_from_values().expect_err("another key");
-    assert!(matches!(refused, Error::PairDiffers { line: 2, .. }), "{refused}");
+    let result = other.with_keys_from_values().expect_err("another key");
+    assert!(matches!(result, Error::PairDiffers { line: 2, .. }), "{result}");
 }
 
-// Knossos: "we do not know what it saw".
+// In Knossos, a nil read means that the result is unknown. Here that applies only on request, or to
+// models for which nil is not a valid result.
 #[test]
-fn a_read_that_answered_nil_is_unknown_only_where_that_is_asked_for_or_nil_is_no_answer() {
+fn nil_read_is_unknown_only_on_request() {
     let history = read(&log(&[(":read\tnil", ":read\tnil")]), Format::JepsenLog);
     assert!(!holds_from("register", 0.into(), &history));
     assert!(holds_from("register", 0.into(), &history.clone().with_nil_reads_unknown()));
     assert!(holds("set", &history) && holds("counter", &history));
 }
 
-/// Two clients, each with its log: a read that ended before the write began, and one in the tick in which it ended.
+/// The file contains the log of one client followed by the log of another.
 #[test]
-fn the_logs_of_two_clients_in_one_file_are_sorted_by_time() {
+fn concatenated_logs_are_sorted_by_time() {
     let event = |process: u8, kind: &str, f: &str, value: &str, time: u32| {
         format!(
             "{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"value\":{value},\"time\":{time}}}\n"
         )
     };
     let written = event(0, "invoke", "write", "1", 10) + &event(0, "ok", "write", "1", 20);
-    let judge = |call: u32, value: &str, end: u32| {
+    let read_holds = |call: u32, value: &str, end: u32| {
         let read_event =
             event(1, "invoke", "read", "null", call) + &event(1, "ok", "read", value, end);
         let history = read(&(written.clone() + &read_event), Format::JsonLines);
@@ -101,22 +106,26 @@ fn the_logs_of_two_clients_in_one_file_are_sorted_by_time() {
         assert!(history.iter().map(|event| event.time_ns).is_sorted());
         holds("register", &history)
     };
-    assert!(judge(0, "null", 5) && !judge(0, "1", 5));
-    assert!(judge(19, "null", 30), "side by side");
+
+    assert!(read_holds(0, "null", 5) && !read_holds(0, "1", 5));
+    assert!(read_holds(19, "null", 30), "the read is concurrent");
+
     let late = event(1, "invoke", "read", "null", 30) + &event(1, "ok", "read", "null", 40);
     let early = event(2, "invoke", "read", "null", 1) + &event(2, "ok", "read", "null", 2);
     let stale = read(&(written.clone() + &late + &early), Format::JsonLines);
-    assert!(!holds("register", &stale), "it began after the write had ended");
+    assert!(!holds("register", &stale), "the read began after the write had ended");
+
     let late = late.replace("30", "20");
     let tick = read(&(written.clone() + &late + &early), Format::JsonLines);
-    assert!(holds("register", &tick), "the clock does not tell which was first");
+    assert!(holds("register", &tick), "equal timestamps are concurrent");
+
     let untimed = early.replace(",\"time\":2}", "}");
-    let refused = parse((written + &untimed).as_bytes(), Format::JsonLines);
-    assert_eq!(refused, Err(Error::TimeFalls { line: 3 }));
+    let result = parse((written + &untimed).as_bytes(), Format::JsonLines);
+    assert_eq!(result, Err(Error::TimeFalls { line: 3 }));
 }
 
 #[test]
-fn one_process_keeps_its_order_within_a_tick() {
+fn process_keeps_order_within_a_tick() {
     let text: String = [(1, 5, 6), (2, 6, 6), (3, 6, 7), (9, 0, 1)]
         .map(|(value, call, end)| {
             let event = |kind, time| {
@@ -128,6 +137,7 @@ fn one_process_keeps_its_order_within_a_tick() {
             event("invoke", call) + &event("ok", end)
         })
         .concat();
+
     let history = read(&text, Format::JepsenEdn);
     assert!(history.is_sorted_by_time());
     let register = Object::named("register", Value::Nil).expect("a model");
@@ -137,13 +147,13 @@ fn one_process_keeps_its_order_within_a_tick() {
 }
 
 #[test]
-fn an_index_gives_the_order_whatever_the_times_are() {
+fn index_takes_precedence_over_time() {
     let text = "{:process 0 :type :invoke :f :read :time 9 :index 0}{:process 0 :type :ok :f :read :time 3 :index 1}";
     assert!(!read(text, Format::JepsenEdn).is_sorted_by_time());
 }
 
 #[test]
-fn transactions_of_several_clients_are_sorted_by_time() {
+fn transactions_are_sorted_by_time() {
     let event = |process: u8, kind: &str, value: &str, time: u32| {
         format!("{{:process {process}, :type :{kind}, :value {value}, :time {time}}}\n")
     };
@@ -151,6 +161,7 @@ fn transactions_of_several_clients_are_sorted_by_time() {
         + &event(0, "ok", "[[:w 1 5]]", 20)
         + &event(1, "invoke", "[[:r 1 nil]]", 0)
         + &event(1, "ok", "[[:r 1 nil]]", 5);
+
     let Ok(Recorded::Transactions(history)) = parse_recorded(text.as_bytes(), Format::JepsenEdn)
     else {
         panic!("transactions");
@@ -162,9 +173,9 @@ fn transactions_of_several_clients_are_sorted_by_time() {
     assert_eq!(lines, [Some(3), Some(1)]);
 }
 
-// The first example of Elle's README: only what committed was recorded.
+// As in the first example of Elle's README, only completions are recorded.
 #[test]
-fn a_file_of_completions_orders_only_the_operations_of_one_process() {
+fn completions_alone_imply_only_program_order() {
     let stale = "0\t:ok\t:write\t1\n0\t:ok\t:write\t2\n1\t:ok\t:read\t1\n";
     let history = read(stale, Format::JepsenLog);
     assert_eq!(history.operations_count(), 3);
@@ -174,14 +185,14 @@ fn a_file_of_completions_orders_only_the_operations_of_one_process() {
 }
 
 #[test]
-fn a_failure_without_a_call_is_passed_over() {
+fn failure_without_invocation_is_skipped() {
     let text = "1\t:fail\t:write\t3\n0\t:invoke\t:read\tnil\n0\t:ok\t:read\tnil\n";
     let history = read(text, Format::JepsenLog);
     assert!(history.operations_count() == 1 && holds("register", &history));
 }
 
 #[test]
-fn a_drain_takes_everything_that_is_left() {
+fn drain_must_return_all_remaining_values() {
     let put = |value: &str| format!(":enqueue\t{value}");
     let (one, two) = (put("1"), put("2"));
     let drained_as = |model: &str, values: &str| {
@@ -193,22 +204,24 @@ fn a_drain_takes_everything_that_is_left() {
         holds(model, &history)
     };
     let drained = |values: &str| drained_as("queue", values);
+
     assert!(drained("[1 2]"));
     assert!(!drained("[1]") && !drained_as("unordered-queue", "[1]"), "2 is lost");
     assert!(drained_as("unordered-queue", "[2 1]"));
-    assert!(!drained_as("unordered-queue", "[2 2 1]"), "2 came twice");
+    assert!(!drained_as("unordered-queue", "[2 2 1]"), "2 is duplicated");
     assert!(!drained("[2 1]"), "out of order");
-    assert!(!drained("[1 2 3]"), "nobody put 3");
+    assert!(!drained("[1 2 3]"), "3 was never enqueued");
+
     let text = log(&[(&one, &one)])
         + "1\t:invoke\t:drain\tnil\n"
         + &log(&[(&two, &two)])
         + "1\t:info\t:drain\tnil\n";
     let unknown = read(&text, Format::JepsenLog).with_drains_as(&Function::Dequeue);
-    assert!(holds("queue", &unknown.expect("an unknown end")));
+    assert!(holds("queue", &unknown.expect("an indeterminate drain")));
 }
 
 #[test]
-fn accounts_may_be_named_by_text() {
+fn account_names_may_be_strings() {
     let text = r#"{"process":0,"type":"invoke","f":"read"}
 {"process":0,"type":"ok","f":"read","value":{"0":10,"1":10}}
 {"process":0,"type":"invoke","f":"transfer","value":{"from":0,"to":"1","amount":3}}
@@ -232,18 +245,22 @@ fn sets_are_equal_in_any_order() {
 }
 
 #[test]
-fn a_completion_that_names_another_value_than_its_call_is_refused() {
+fn completion_with_different_value_is_rejected() {
     let register = Object::named("register", Value::Nil).expect("a model");
-    let refused = |ok: &str| {
+    let is_rejected = |ok: &str| {
         let history = read(&log(&[(":write\t1", ok)]), Format::JepsenLog);
         history.operations(&register).is_err()
     };
-    assert!(refused(":write\t2"));
-    assert!(!refused(":write\tnil") && !refused(":write\t\"OK\"") && !refused(":write\ttrue"));
+    assert!(is_rejected(":write\t2"));
+    assert!(
+        !is_rejected(":write\tnil")
+            && !is_rejected(":write\t\"OK\"")
+            && !is_rejected(":write\ttrue")
+    );
 }
 
 #[test]
-fn lists_may_have_elements_before_the_first_transaction() {
+fn lists_may_have_initial_elements() {
     let holds = |read_list: &str, initial: Value| {
         let text = format!(
             "{{:type :invoke, :value [[:append 1 5]]}} {{:type :ok, :value [[:append 1 5]]}}
@@ -255,39 +272,41 @@ fn lists_may_have_elements_before_the_first_transaction() {
         let level = Consistency::StrictSerializable;
         transactions::check(&history, level, &Limits::default(), &mut || true).holds()
     };
+
     let loaded = || Value::list([8.into(), 9.into()]);
     assert!(!holds("[8 9 5]", Value::Nil));
     assert!(holds("[8 9 5]", loaded()) && holds("[5]", loaded()));
     assert!(holds("[8 5]", 8.into()));
     assert!(!holds("[8 9]", loaded()), "the append is lost");
-    assert!(!holds("[8]", loaded()), "a part of it never was");
+    assert!(!holds("[8]", loaded()), "the initial list is incomplete");
 }
 
-/// Names of Maelstrom's workloads.
 #[test]
-fn messages_locks_and_identifiers_have_their_own_functions() {
+fn maelstrom_function_names_are_accepted() {
     let sent = (":broadcast\t3", ":broadcast\t3");
     let seen = |values| log(&[sent, (":read\tnil", values)]);
     assert!(holds("set", &read(&seen(":read\t[3]"), Format::JepsenLog)));
     assert!(!holds("set", &read(&seen(":read\t[]"), Format::JepsenLog)));
+
     let (lock, unlock) = ((":lock\tnil", ":lock\tnil"), (":unlock\tnil", ":unlock\tnil"));
     let locked = |steps: &[_]| holds("mutex", &read(&log(steps), Format::JepsenLog));
     assert!(locked(&[lock, unlock, lock]) && !locked(&[lock, lock]));
-    let given = |id| (":generate\tnil", id);
+
+    let generated = |id| (":generate\tnil", id);
     let unique = |ids: [&'static str; 3]| {
-        let history = read(&log(&ids.map(given)), Format::JepsenLog);
+        let history = read(&log(&ids.map(generated)), Format::JepsenLog);
         holds("unique-ids", &history)
     };
     assert!(unique([":generate\t1", ":generate\t\"1\"", ":generate\t[1 2]"]));
     assert!(!unique([":generate\t1", ":generate\t2", ":generate\t1"]));
 }
 
-/// As saved by old programs of the Macintosh: the second event would pass for a remark of the first.
+/// With CR line endings, the second event could be mistaken for a trailing comment on the first.
 #[test]
-fn a_log_with_carriage_returns_alone_is_refused() {
+fn log_with_cr_line_endings_is_rejected() {
     let text = log(&[(":write\t1", ":write\t1"), (":read\tnil", ":read\t9")]);
-    let refused = parse(text.replace('\n', "\r").as_bytes(), Format::JepsenLog);
-    assert!(matches!(refused, Err(Error::Parse { line: 1, column: 19, .. })), "{refused:?}");
+    let result = parse(text.replace('\n', "\r").as_bytes(), Format::JepsenLog);
+    assert!(matches!(result, Err(Error::Parse { line: 1, column: 19, .. })), "{result:?}");
     let both = text.replace('\n', "\r\n");
     assert!(!holds("register", &read(&both, Format::JepsenLog)));
 }

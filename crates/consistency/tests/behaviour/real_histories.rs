@@ -10,7 +10,7 @@ use consistency::{
 /// The environment variable that names the directory of the histories. They are not in the repository.
 const DIRECTORY: &str = "CONCORD_HISTORIES";
 
-/// Name and whether it is linearizable.
+/// Each file name, and whether the history is linearizable.
 const REGISTERS: [(&str, bool); 10] = [
     ("etcd_000.log", false),
     ("etcd_001.log", false),
@@ -36,15 +36,17 @@ fn read(name: &str) -> Option<Vec<u8>> {
     Some(fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display())))
 }
 
-fn judge<M: Notation>(name: &str, model: &M, expected: bool) {
+fn check_file<M: Notation>(name: &str, model: &M, expected: bool) {
     let Some(bytes) = read(name) else { return };
     let format = Format::detect(&bytes).expect("a known format");
     let history = parse(&bytes, format).expect("a well-formed file");
     let operations = history.operations(model).expect("operations of the model");
+
     let start = Instant::now();
     let verdict = check_linearizable(model, &operations, &Limits::default(), &mut || true);
     println!("{name}: {} operations, {:?}", operations.len(), start.elapsed());
     assert_eq!(verdict.holds(), expected, "{name}");
+
     match verdict {
         Verdict::Holds(witness) => assert_eq!(replay(model, &operations, &witness), Ok(())),
         Verdict::Violated(violation) => {
@@ -58,20 +60,21 @@ fn judge<M: Notation>(name: &str, model: &M, expected: bool) {
         }
         Verdict::Unknown { reason, .. } => panic!("{name}: {reason}"),
     }
+
     let again = parse(write_json_lines(&history).as_bytes(), Format::JsonLines);
-    assert_eq!(again.expect("our own format"), history);
+    assert_eq!(again.expect("valid JSON lines"), history);
 }
 
-/// The core alone, everything else forgotten, is violated.
+/// Asserts that the core is still a violation when all other operations are weakened.
 fn confirm<M: Notation>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     core: &[OperationId],
 ) {
     let mut weaker = history.to_vec();
-    for (place, operation) in weaker.iter_mut().enumerate() {
+    for (index, operation) in weaker.iter_mut().enumerate() {
         if let Completion::Ok { at, output } = &operation.completion
-            && !core.contains(&OperationId(place))
+            && !core.contains(&OperationId(index))
         {
             operation.completion = if model.is_pure(&operation.input, Some(output)) {
                 Completion::Fail { at: *at }
@@ -80,33 +83,35 @@ fn confirm<M: Notation>(
             };
         }
     }
+
     let limits = Limits { shrink_steps_max: 0, ..Limits::default() };
     let verdict = check_linearizable(model, &weaker, &limits, &mut || true);
     assert!(matches!(verdict, Verdict::Violated(_)));
 }
 
 #[test]
-fn registers_of_etcd_and_others() {
+fn register_histories_have_expected_verdicts() {
     for (name, expected) in REGISTERS {
-        judge(name, &CasRegister::new(Value::Nil), expected);
+        check_file(name, &CasRegister::new(Value::Nil), expected);
     }
 }
 
 #[test]
-fn stores_with_appends() {
+fn append_histories_have_expected_verdicts() {
     for (name, expected) in STORES {
-        judge(name, &KeyValue::new(Value::from("")), expected);
+        check_file(name, &KeyValue::new(Value::from("")), expected);
     }
 }
 
 #[test]
-fn a_transactional_history_is_read_and_refused_where_operations_are_wanted() {
+fn elle_history_parses_only_as_transactions() {
     let Some(bytes) = read("elle-paper-example.edn") else {
         return;
     };
     assert_eq!(Format::detect(&bytes), Some(Format::JepsenEdn));
-    let refused = parse(&bytes, Format::JepsenEdn);
-    assert_eq!(refused.err(), Some(Error::Transaction { line: 1 }));
+    let result = parse(&bytes, Format::JepsenEdn);
+    assert_eq!(result.err(), Some(Error::Transaction { line: 1 }));
+
     let recorded = parse_recorded(&bytes, Format::JepsenEdn).expect("a well-formed file");
     let Recorded::Transactions(history) = recorded else {
         panic!("{recorded:?}");

@@ -1,4 +1,4 @@
-//! Reports: what the text says, and that a page is whole, safe and always the same.
+//! Tests of the text and HTML reports: content, escaping, self-containment and determinism.
 
 use consistency::report::{Finding, Report};
 use consistency::transactions::{Builder, Ending, MicroOperation};
@@ -12,16 +12,17 @@ fn at(position: u64) -> Moment {
     Moment { position, time_ns: None }
 }
 
-/// Two writes one after the other, a write that nobody heard of, and a read by `process 2`.
+/// Two consecutive writes, an indeterminate write, and a read by process 2.
 fn history(written: &Value, read: &Value) -> Operations<CasRegister> {
     let mut recorder = Recorder::new();
     for value in [written.clone(), 2.into()] {
-        let write = recorder.invoke(ProcessId(0), RegisterInput::write(value), 0).expect("idle");
-        recorder.ok(write, RegisterOutput::Done, 0).expect("open");
+        let write =
+            recorder.invoke(ProcessId(0), RegisterInput::write(value), 0).expect("process is idle");
+        recorder.ok(write, RegisterOutput::Done, 0).expect("operation is open");
     }
-    recorder.invoke(ProcessId(1), RegisterInput::write(9), 0).expect("idle");
-    let call = recorder.invoke(ProcessId(2), RegisterInput::read(), 0).expect("idle");
-    recorder.ok(call, RegisterOutput::Value(read.clone()), 0).expect("open");
+    recorder.invoke(ProcessId(1), RegisterInput::write(9), 0).expect("process is idle");
+    let call = recorder.invoke(ProcessId(2), RegisterInput::read(), 0).expect("process is idle");
+    recorder.ok(call, RegisterOutput::Value(read.clone()), 0).expect("operation is open");
     recorder.finish()
 }
 
@@ -33,15 +34,15 @@ fn report(written: impl Into<Value>, read: impl Into<Value>) -> Report {
     Report::linearizable("a run", &model, &history, &verdict, &lines)
 }
 
-/// The data of a page, as the script reads it.
+/// The JSON data embedded in an HTML report.
 fn data(page: &str) -> serde_json::Value {
     let (_, rest) = page.split_once("id=\"data\">").expect("data");
-    let (data, _) = rest.split_once("</script>").expect("its end");
+    let (data, _) = rest.split_once("</script>").expect("a closing tag");
     serde_json::from_str(data).expect("JSON")
 }
 
 #[test]
-fn a_violation_is_explained_by_its_core_the_longest_order_and_what_is_blocked() {
+fn violation_shows_core_and_longest_order() {
     let report = report(1, 1);
     assert_eq!(report.finding(), Finding::Violated);
     let text = report.explain();
@@ -60,7 +61,7 @@ fn a_violation_is_explained_by_its_core_the_longest_order_and_what_is_blocked() 
 }
 
 #[test]
-fn what_holds_shows_the_beginning_of_its_order() {
+fn success_shows_start_of_order() {
     let report = report(1, 2);
     assert_eq!(report.finding(), Finding::Holds);
     let text = report.explain();
@@ -70,7 +71,7 @@ fn what_holds_shows_the_beginning_of_its_order() {
 }
 
 #[test]
-fn what_is_unknown_says_that_it_is_no_success() {
+fn unknown_is_not_reported_as_success() {
     let model = CasRegister::new(Value::Nil);
     let history = history(&1.into(), &1.into());
     let verdict = check_linearizable(&model, &history, &Limits::default(), &mut || false);
@@ -80,11 +81,12 @@ fn what_is_unknown_says_that_it_is_no_success() {
 }
 
 #[test]
-fn a_page_marks_exactly_the_core() {
+fn html_marks_exactly_the_core() {
     let page = report(1, 1).html();
     let data = data(&page);
     let bars = data["bars"].as_array().expect("bars");
-    // id, row, start, end, fate, update, mark, letter, …
+
+    // A bar is [id, row, start, end, outcome, is_update, mark, letter, …].
     let marks: Vec<_> =
         bars.iter().map(|bar| (bar[0].as_u64(), bar[6].as_u64(), bar[7].as_str())).collect();
     assert_eq!(
@@ -96,14 +98,15 @@ fn a_page_marks_exactly_the_core() {
             (Some(3), Some(1), Some("C")),
         ]
     );
-    // The write that nobody heard of is open.
-    let fates: Vec<_> = bars.iter().map(|bar| bar[4].as_u64()).collect();
-    assert_eq!(fates, [Some(0), Some(0), Some(2), Some(0)]);
+
+    // Outcome 2 is the indeterminate write.
+    let outcomes: Vec<_> = bars.iter().map(|bar| bar[4].as_u64()).collect();
+    assert_eq!(outcomes, [Some(0), Some(0), Some(2), Some(0)]);
     assert_eq!(data["lanes"].as_array().map(Vec::len), Some(3));
 }
 
 #[test]
-fn no_value_ends_the_script_or_becomes_markup() {
+fn html_escapes_values() {
     let evil = "</script><script>alert(1)</script><!--<b>&amp;\u{2028}\"'";
     let page = report(evil, evil).html();
     assert_eq!(page.matches("<script").count(), 2, "the data and the program");
@@ -115,7 +118,7 @@ fn no_value_ends_the_script_or_becomes_markup() {
 }
 
 #[test]
-fn a_page_names_no_place_in_the_network_and_forbids_it() {
+fn html_makes_no_network_requests() {
     let page = report(1, 1).html();
     for part in ["http:", "https:", "//cdn", "src=", "@import", "url(http"] {
         assert!(!page.contains(part), "{part}");
@@ -126,21 +129,22 @@ fn a_page_names_no_place_in_the_network_and_forbids_it() {
 }
 
 #[test]
-fn the_same_report_gives_the_same_bytes() {
+fn reports_are_deterministic() {
     assert_eq!(report(1, 1).html(), report(1, 1).html());
     assert_eq!(report(1, 1).explain(), report(1, 1).explain());
 }
 
 #[test]
-fn the_greatest_positions_and_times_are_drawn_by_rank() {
+fn large_positions_are_drawn_by_rank() {
     let mut history = history(&1.into(), &1.into());
-    for (place, operation) in history.iter_mut().enumerate() {
+    for (index, operation) in history.iter_mut().enumerate() {
         operation.call.position += u64::MAX - 20;
-        operation.call.time_ns = Some(u64::MAX - place as u64);
+        operation.call.time_ns = Some(u64::MAX - index as u64);
         if let consistency::Completion::Ok { at, .. } = &mut operation.completion {
             at.position += u64::MAX - 20;
         }
     }
+
     let model = CasRegister::new(Value::Nil);
     let verdict = check_linearizable(&model, &history, &Limits::default(), &mut || true);
     let page = Report::linearizable("late", &model, &history, &verdict, &|_| None).html();
@@ -149,14 +153,15 @@ fn the_greatest_positions_and_times_are_drawn_by_rank() {
     assert_eq!(data["bars"][3][3], 6);
 }
 
-// Histories made by hand may overlap on one process.
+// In a history that is built directly, operations of one process may overlap.
 #[test]
-fn operations_of_one_process_that_overlap_get_rows_of_their_own() {
+fn overlapping_operations_get_separate_rows() {
     let mut history = history(&1.into(), &2.into());
     for operation in &mut history {
         operation.process = ProcessId(7);
         operation.call.position = 0;
     }
+
     let model = CasRegister::new(Value::Nil);
     let verdict = check_linearizable(&model, &history, &Limits::default(), &mut || true);
     let page = Report::linearizable("heap", &model, &history, &verdict, &|_| None).html();
@@ -165,7 +170,7 @@ fn operations_of_one_process_that_overlap_get_rows_of_their_own() {
     let mut rows: Vec<_> = (0..4).map(|bar| data["bars"][bar][1].as_u64()).collect();
     rows.sort();
     rows.dedup();
-    assert_eq!(rows.len(), 3, "the open one shares a row, because it fades out");
+    assert_eq!(rows.len(), 3, "the indeterminate write shares a row");
 }
 
 fn cycle() -> Anomaly {
@@ -186,17 +191,20 @@ fn cycle() -> Anomaly {
 }
 
 #[test]
-fn a_cycle_of_transactions_is_told_edge_by_edge_and_drawn() {
+fn transaction_cycle_is_explained_and_drawn() {
     let mut builder = Builder::new();
     for process in 0..2 {
         let id = builder.invoke(ProcessId(process), at(process));
         let steps = [MicroOperation::Write { key: "x".into(), value: 1.into() }];
-        builder.complete(id, Ending::Committed, Some(at(10 + process)), steps).expect("open");
+        builder
+            .complete(id, Ending::Committed, Some(at(10 + process)), steps)
+            .expect("operation is open");
     }
     let history = builder.finish();
     let judgement = Judgement::Violated(Box::new(cycle()));
     let level = Consistency::SnapshotIsolation;
     let report = Report::transactions("a run", &history, level, &judgement);
+
     let text = report.explain();
     for part in [
         "The 2 transactions are not snapshot-isolation: G-single.",
@@ -206,6 +214,7 @@ fn a_cycle_of_transactions_is_told_edge_by_edge_and_drawn() {
     ] {
         assert!(text.contains(part), "{part}: {text}");
     }
+
     let page = report.html();
     assert_eq!(page.matches("<g class=\"node\">").count(), 2);
     assert_eq!(page.matches("<g class=\"arrow\">").count(), 2);
@@ -217,7 +226,7 @@ fn a_cycle_of_transactions_is_told_edge_by_edge_and_drawn() {
 }
 
 #[test]
-fn an_argument_that_is_no_cycle_is_not_drawn_as_one() {
+fn acyclic_edges_are_not_drawn_as_cycle() {
     let model = CasRegister::new(Value::Nil);
     let history = history(&1.into(), &1.into());
     let mut anomaly = cycle();
@@ -231,7 +240,7 @@ fn an_argument_that_is_no_cycle_is_not_drawn_as_one() {
 }
 
 #[test]
-fn what_cannot_be_checked_is_unknown_and_says_why() {
+fn not_checkable_is_unknown_with_reason() {
     let model = CasRegister::new(Value::Nil);
     let history = history(&1.into(), &1.into());
     let reason = consistency::NotCheckable::NotReadOrWrite { operation: OperationId(3) };
@@ -243,30 +252,32 @@ fn what_cannot_be_checked_is_unknown_and_says_why() {
 }
 
 #[test]
-fn a_history_without_operations_has_a_page_without_a_picture() {
+fn empty_history_has_no_timeline() {
     let model = CasRegister::new(Value::Nil);
     let verdict = check_linearizable(&model, &[], &Limits::default(), &mut || true);
     let page = Report::linearizable("none", &model, &[], &verdict, &|_| None).html();
     assert!(page.contains("holds") && !page.contains("<canvas"));
 }
 
-/// The evidence of a fast check is a part; how far an order goes is told of the whole.
+/// A log-linear checker's evidence is a subset, but the longest order must cover the whole history.
 #[test]
-fn an_explanation_speaks_of_the_whole_history() {
-    let explain = |answer: Value| {
+fn longest_order_covers_whole_history() {
+    let explain = |response: Value| {
         let mut recorder = Recorder::new();
         for value in [1, 2, 3] {
             let write = recorder.invoke(ProcessId(0), RegisterInput::write(value), 0);
-            let done = recorder.ok(write.expect("idle"), RegisterOutput::Done, 0);
-            done.expect("open");
+            let done = recorder.ok(write.expect("process is idle"), RegisterOutput::Done, 0);
+            done.expect("operation is open");
         }
         let read = recorder.invoke(ProcessId(1), RegisterInput::read(), 0);
-        let done = recorder.ok(read.expect("idle"), RegisterOutput::Value(answer), 0);
-        done.expect("open");
+        let done = recorder.ok(read.expect("process is idle"), RegisterOutput::Value(response), 0);
+        done.expect("operation is open");
+
         let (model, history) = (Register::new(Value::Nil), recorder.finish());
         let verdict = check_linearizable(&model, &history, &Limits::default(), &mut || true);
         Report::linearizable("", &model, &history, &verdict, &|_| None).explain()
     };
+
     let stale = explain(1.into());
     assert!(stale.contains("has 3 operations") && stale.contains("in the state 3"), "{stale}");
     assert!(!stale.contains("No operation wrote"), "{stale}");
@@ -275,9 +286,9 @@ fn an_explanation_speaks_of_the_whole_history() {
     assert!(text.contains("it was written as a number, 2, and read as text"), "{text}");
 }
 
-/// A format without times tells the order of each session only.
+/// A format without timestamps gives only the order within each session.
 #[test]
-fn transactions_without_times_lie_side_by_side() {
+fn untimed_transactions_are_laid_out_by_session() {
     let text = b"w x 1\n-----\nr x 1\n-----\nw x 2\n=====\nr x 2\n";
     let recorded = parse_recorded(text, Format::Sessions).expect("sessions");
     let Recorded::Transactions(history) = recorded else { panic!("{recorded:?}") };
@@ -285,9 +296,9 @@ fn transactions_without_times_lie_side_by_side() {
     let level = Consistency::Serializable;
     let page = Report::transactions("", &history, level, &judgement).html();
     let data = data(&page);
-    let place = |bar: usize| (data["bars"][bar][2].as_u64(), data["bars"][bar][3].as_u64());
-    let places = [0, 1, 2, 3].map(place);
+    let span = |bar: usize| (data["bars"][bar][2].as_u64(), data["bars"][bar][3].as_u64());
+    let spans = [0, 1, 2, 3].map(span);
     let expected = [(0, 1), (2, 3), (4, 5), (0, 1)];
-    assert_eq!(places, expected.map(|(start, end)| (Some(start), Some(end))));
+    assert_eq!(spans, expected.map(|(start, end)| (Some(start), Some(end))));
     assert!(page.contains("The file has no timestamps"));
 }

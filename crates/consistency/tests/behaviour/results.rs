@@ -1,4 +1,4 @@
-//! Results that were not recorded, reads marked `final?`, and the shares of a timeout.
+//! Tests of unrecorded results, reads marked `final?`, and timeout sharing.
 
 use consistency::{
     Consistency, EventKind, Format, History, Judgement, Limits, Object, OperationId, Set, Timeout,
@@ -29,12 +29,12 @@ fn poll(result: &str) -> String {
 }
 
 fn kafka(operations: &[String]) -> Option<bool> {
-    Workload::Kafka.check(&history(operations)).expect("its notation").holds()
+    Workload::Kafka.check(&history(operations)).expect("valid notation").holds()
 }
 
 #[test]
-fn a_missing_result_is_unknown_and_nil_is_a_result() {
-    // The second of each is read by the form of the first.
+fn missing_result_differs_from_nil() {
+    // Each operation is repeated because the parser reuses the layout of the previous event.
     let (bare, nil) = (operation(0, "read", "", ""), operation(0, "read", "", ", :value nil"));
     let history = history(&[bare.clone(), bare, nil.clone(), nil]);
     let ends: Vec<EventKind> = history.iter().skip(1).step_by(2).map(|end| end.kind).collect();
@@ -43,7 +43,7 @@ fn a_missing_result_is_unknown_and_nil_is_a_result() {
 }
 
 #[test]
-fn a_poll_without_its_result_may_have_seen_what_was_sent_before() {
+fn unrecorded_poll_may_cover_earlier_sends() {
     let first = || poll("{0 [[0 0]]}");
     assert_eq!(kafka(&[send(0), first(), send(1), poll("")]), None);
     assert_eq!(kafka(&[send(0), first(), poll("")]), Some(true));
@@ -54,7 +54,7 @@ fn a_poll_without_its_result_may_have_seen_what_was_sent_before() {
 }
 
 #[test]
-fn a_consumer_may_skip_over_a_poll_without_its_result_but_not_go_back() {
+fn unrecorded_poll_allows_skip_but_not_rewind() {
     let run =
         |next: &str| kafka(&[send(0), send(1), send(2), poll("{0 [[0 0]]}"), poll(""), poll(next)]);
     assert_eq!(run("{0 [[2 2]]}"), None);
@@ -62,7 +62,7 @@ fn a_consumer_may_skip_over_a_poll_without_its_result_but_not_go_back() {
 }
 
 #[test]
-fn a_final_read_has_every_element_that_was_acknowledged_before_it() {
+fn final_read_must_contain_acknowledged_elements() {
     let add = || operation(0, "add", ", :value 1", ", :value 1");
     let read = |process, rest: &str| operation(process, "read", "", &format!(", :value {rest}"));
     let holds = |operations: &[String]| {
@@ -72,6 +72,7 @@ fn a_final_read_has_every_element_that_was_acknowledged_before_it() {
             .expect("no remove")
             .holds()
     };
+
     let last = || read(0, "[1], :final? true");
     assert_eq!(holds(&[add(), read(1, "[], :final? true"), last()]), Some(false));
     assert_eq!(holds(&[add(), read(1, "[], :final? false"), last()]), Some(true));
@@ -79,7 +80,7 @@ fn a_final_read_has_every_element_that_was_acknowledged_before_it() {
 }
 
 #[test]
-fn marks_stay_with_their_events_when_these_are_sorted_or_get_calls() {
+fn markers_survive_sorting_and_inserted_invocations() {
     let sorted = [
         operation(0, "read", ", :time 5", ", :time 6, :final? true"),
         operation(1, "read", ", :time 1", ", :time 2, :value 1"),
@@ -91,7 +92,8 @@ fn marks_stay_with_their_events_when_these_are_sorted_or_get_calls() {
     }
 }
 
-/// A clock that ticks with each question. The check with the number `endless` uses its whole share.
+/// A clock that ticks on each call of `keep_going`. The check with the number `endless` uses its
+/// whole share.
 struct Ticks {
     left: usize,
     share: usize,
@@ -114,7 +116,7 @@ impl Timeout for Ticks {
 }
 
 #[test]
-fn a_check_that_uses_up_its_share_leaves_time_for_all_others() {
+fn slow_check_does_not_starve_others() {
     let write = |value: &str| operation(0, "write", value, value);
     let history = history(&[
         write(", :value 1"),
@@ -122,7 +124,8 @@ fn a_check_that_uses_up_its_share_leaves_time_for_all_others() {
         operation(1, "read", "", ", :value 1"),
     ]);
     let model = Object::named("register", Value::Nil).expect("a model");
-    let operations = history.operations(&model).expect("its notation");
+    let operations = history.operations(&model).expect("valid notation");
+
     for endless in 1..=6 {
         let mut ticks = Ticks { left: 1_000_000, share: 0, checks: 0, endless };
         let map = model.check_all_within(&operations, &Limits::default(), &mut ticks);

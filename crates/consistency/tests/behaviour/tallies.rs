@@ -1,4 +1,4 @@
-//! Counters and banks with many clients.
+//! Linearizability of counters and banks with many clients.
 
 mod campaign;
 
@@ -8,7 +8,7 @@ use consistency::{
     UnknownReason, Verdict, check_linearizable, replay,
 };
 
-fn crowded(faults: usize) -> Settings {
+fn many_clients(faults: usize) -> Settings {
     Settings {
         seed: 1,
         operations: 400,
@@ -20,13 +20,13 @@ fn crowded(faults: usize) -> Settings {
     }
 }
 
-/// The verdict within an effort that is far too small for the general search.
+/// Checks with a budget that is far too small for the general search.
 fn check<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Verdict<M::Key> {
-    let mut questions = 0;
+    let mut polls = 0;
     let limits = Limits { shrink_steps_max: 10_000, ..Limits::default() };
     let verdict = check_linearizable(model, history, &limits, &mut || {
-        questions += 1;
-        questions < 5_000
+        polls += 1;
+        polls < 5_000
     });
     if let Verdict::Holds(order) = &verdict {
         assert_eq!(replay(model, history, order), Ok(()));
@@ -45,9 +45,10 @@ fn random_banks_agree_with_the_general_search() {
 }
 
 #[test]
-fn a_counter_of_thirty_clients_with_timeouts_is_decided() {
-    assert!(check(&Counter::new(0), &generate::counter(&crowded(0))).holds());
-    let mut history = generate::counter(&crowded(0));
+fn thirty_client_counter_is_decided() {
+    assert!(check(&Counter::new(0), &generate::counter(&many_clients(0))).holds());
+
+    let mut history = generate::counter(&many_clients(0));
     let last_read = history.iter_mut().rev().find_map(|it| match &mut it.completion {
         Completion::Ok { output: CounterOutput::Value(sum), .. } => Some(sum),
         _ => None,
@@ -57,12 +58,13 @@ fn a_counter_of_thirty_clients_with_timeouts_is_decided() {
 }
 
 #[test]
-fn a_bank_of_thirty_clients_with_timeouts_is_decided() {
-    let (bank, history) = generate::bank(&crowded(0), 8);
+fn thirty_client_bank_is_decided() {
+    let (bank, history) = generate::bank(&many_clients(0), 8);
     assert!(check(&bank, &history).holds());
-    let (bank, history) = generate::bank(&crowded(1), 8);
+
+    let (bank, history) = generate::bank(&many_clients(1), 8);
     let Verdict::Violated(violation) = check(&bank, &history) else {
-        panic!("a wrong total");
+        panic!("a wrong total must be a violation");
     };
     assert!(violation.operations.len() == 1 && violation.is_minimal);
 }
@@ -75,6 +77,7 @@ fn sums_beyond_sixty_four_bits_are_exact() {
         input,
         completion: Completion::Ok { at: Moment::at(2 * number + 1), output },
     };
+
     for (sum, holds) in [(i64::MAX, true), (i64::MAX - 1, false)] {
         let add =
             |(number, amount)| operation(number, CounterInput::add(amount), CounterOutput::Done);
@@ -85,15 +88,16 @@ fn sums_beyond_sixty_four_bits_are_exact() {
 }
 
 #[test]
-fn deadline_and_memory_end_in_unknown() {
-    let (model, history) = (Counter::new(0), generate::counter(&crowded(0)));
+fn deadline_and_memory_limit_give_unknown() {
+    let (model, history) = (Counter::new(0), generate::counter(&many_clients(0)));
     let unknown = |reason| Verdict::Unknown { key: None, reason };
-    let mut questions = 0;
+    let mut polls = 0;
     let late = check_linearizable(&model, &history, &Limits::default(), &mut || {
-        questions += 1;
-        questions < 4
+        polls += 1;
+        polls < 4
     });
     assert_eq!(late, unknown(UnknownReason::Interrupted));
+
     let limits = Limits { bytes_max: 1_000, ..Limits::default() };
     assert_eq!(
         check_linearizable(&model, &history, &limits, &mut || true),

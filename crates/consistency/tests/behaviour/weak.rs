@@ -1,4 +1,5 @@
-//! Read committed, read atomic, causal transactions: the checkers against the definition.
+//! Tests of the weak isolation levels: read committed, read atomic and transactional causal
+//! consistency.
 
 #![expect(
     clippy::unwrap_used,

@@ -1,6 +1,7 @@
-//! The search against the definition: every order tried, on every tiny history and on many random small ones.
+//! Comparison of the linearizability search with brute force, on all tiny and many random
+//! histories.
 
-use crate::common::{Toy, below, is_linearizable, keep_only, random_history};
+use crate::common::{RandomModel, below, is_linearizable, keep_only, random_history};
 use consistency::{
     CasRegister, Completion, KeyValue, KvInput, KvOutput, Limits, Model, Moment, Operation,
     OperationId, ProcessId, Recorder, RegisterInput, RegisterOutput, Value, Verdict, Violation,
@@ -10,7 +11,7 @@ use quickcheck::Gen;
 use transport::testing::times;
 
 /// Compares the verdict with the definition, and checks the certificate that comes with it.
-fn judge<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> bool {
+fn compare_with_oracle<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> bool {
     let verdict = check_linearizable(model, history, &Limits::default(), &mut || true);
     let expected = is_linearizable(model, history);
     match verdict {
@@ -39,9 +40,10 @@ fn check_evidence<M: Model>(
     for id in core {
         let others: Vec<OperationId> = core.iter().copied().filter(|other| other != id).collect();
         let rest = keep_only(model, history, &others);
-        assert!(is_linearizable(model, &rest), "{id} of {core:?} is idle in {history:#?}");
+        assert!(is_linearizable(model, &rest), "{id} of {core:?} is redundant in {history:#?}");
     }
-    // The longest order goes well, and none of the blocked ones fits behind it.
+
+    // The longest order is legal, and no blocked operation can extend it.
     let mut state = model.initial(&violation.key);
     for id in &violation.longest {
         let operation = &history[id.0];
@@ -56,16 +58,16 @@ fn check_evidence<M: Model>(
     }
 }
 
-fn campaign<M: Toy>(model: &M, seed: u64) -> (u64, u64) {
+fn campaign<M: RandomModel>(model: &M, seed: u64) -> (u64, u64) {
     let mut g = Gen::from_size_and_seed(64, seed);
     let (mut held, mut violated) = (0, 0);
     for round in 0..times(60_000) {
         let operations = 1 + below(&mut g, 7);
         let mutations = round % 3;
-        let heard_of = 2 + round % 5;
-        let history = random_history(model, &mut g, operations, heard_of, mutations);
-        let holds = judge(model, &history);
-        assert!(holds || mutations > 0, "a correct object: {history:#?}");
+        let timeout_one_in = 2 + round % 5;
+        let history = random_history(model, &mut g, operations, timeout_one_in, mutations);
+        let holds = compare_with_oracle(model, &history);
+        assert!(holds || mutations > 0, "an unmutated history must hold: {history:#?}");
         if holds {
             held += 1;
         } else {
@@ -76,29 +78,29 @@ fn campaign<M: Toy>(model: &M, seed: u64) -> (u64, u64) {
 }
 
 #[test]
-fn random_cas_registers_agree_with_the_definition() {
+fn random_cas_registers_match_brute_force() {
     let (held, violated) = campaign(&CasRegister::new(Value::Int(0)), 1);
     assert!(held > 30_000 && violated > 5_000, "{held} held, {violated} violated");
 }
 
-/// The definition looks at the whole store at once, the search at one key after the other: locality (Herlihy and
-/// Wing 1990, theorem 1).
+/// The oracle checks the whole store at once, and the search one key at a time. They agree because
+/// linearizability is local (Herlihy and Wing 1990, theorem 1).
 #[test]
-fn random_stores_of_two_keys_agree_with_the_definition_on_the_whole_store() {
+fn split_by_key_matches_brute_force() {
     let (held, violated) = campaign(&KeyValue::new(Value::Nil), 2);
     assert!(held > 30_000 && violated > 5_000, "{held} held, {violated} violated");
 }
 
-/// One object of all keys, which is never split, gets the verdict of the keys.
+/// `Whole` treats all keys as one object, which is never split.
 #[test]
-fn a_whole_store_gets_the_verdict_of_its_keys() {
+fn unsplit_store_matches_split_verdict() {
     let (parts, mut g) = (KeyValue::new(Value::Nil), Gen::from_size_and_seed(64, 3));
     let whole = Whole::new(parts.clone());
     let mut held = 0;
     for round in 0..times(10_000) {
         let operations = 1 + below(&mut g, 7);
         let history = random_history(&parts, &mut g, operations, 2 + round % 5, round % 3);
-        let holds = judge(&whole, &history);
+        let holds = compare_with_oracle(&whole, &history);
         let limits = Limits::default();
         let split = check_linearizable(&parts, &history, &limits, &mut || true);
         assert_eq!(holds, split.holds(), "{history:#?}");
@@ -109,7 +111,7 @@ fn a_whole_store_gets_the_verdict_of_its_keys() {
 
 /// Three operations of seven kinds, in all ninety ways to overlap.
 #[test]
-fn every_history_of_three_operations_agrees_with_the_definition() {
+fn three_operation_histories_match_brute_force() {
     let at = |position| Moment { position, time_ns: None };
     let kinds = |call, end| {
         let ok = |output| Completion::Ok { at: at(end), output };
@@ -130,26 +132,31 @@ fn every_history_of_three_operations_agrees_with_the_definition() {
             operation(RegisterInput::cas(1, 0), unknown()),
         ]
     };
+
     let mut orders = Vec::new();
     events(&mut vec![], &mut orders);
     assert_eq!(orders.len(), 90);
+
     let model = CasRegister::new(Value::Int(0));
     let (mut held, mut all) = (0, 0);
     for order in orders {
-        let place = |event: usize| order.iter().position(|it| *it == event).expect("there") as u64;
+        let position_of =
+            |event: usize| order.iter().position(|it| *it == event).expect("entry exists") as u64;
         for kind in 0..343 {
             let picks = [kind % 7, kind / 7 % 7, kind / 49];
-            let history: Vec<_> =
-                (0..3).map(|i| kinds(place(2 * i), place(2 * i + 1))[picks[i]].clone()).collect();
-            held += u64::from(judge(&model, &history));
+            let history: Vec<_> = (0..3)
+                .map(|i| kinds(position_of(2 * i), position_of(2 * i + 1))[picks[i]].clone())
+                .collect();
+            held += u64::from(compare_with_oracle(&model, &history));
             all += 1;
         }
     }
+
     assert_eq!(all, 30_870);
     assert!(held > 5_000 && held < 25_000, "{held} of {all}");
 }
 
-/// Orders of the events 0 to 5 in which every call 2i stands before its return 2i + 1.
+/// Orders of the events 0 to 5 in which every call 2i precedes its return 2i + 1.
 fn events(order: &mut Vec<usize>, orders: &mut Vec<Vec<usize>>) {
     if order.len() == 6 {
         orders.push(order.clone());
@@ -164,9 +171,10 @@ fn events(order: &mut Vec<usize>, orders: &mut Vec<Vec<usize>>) {
     }
 }
 
-/// Histories too large for the definition: what is forgotten from the core is judged by the search instead.
-fn small_cores<T: Toy, M: Model<Input = T::Input, Output = T::Output>>(
-    toy: &T,
+/// Checks that cores are minimal. These histories are too large for brute force, so the search is
+/// the oracle. Returns the number of violations and the size of the largest core.
+fn small_cores<T: RandomModel, M: Model<Input = T::Input, Output = T::Output>>(
+    generator: &T,
     model: &M,
     seed: u64,
     operations: u64,
@@ -176,14 +184,16 @@ fn small_cores<T: Toy, M: Model<Input = T::Input, Output = T::Output>>(
     let holds = |history: &[Operation<M::Input, M::Output>]| {
         check_linearizable_by_search(model, history, &limits, &mut || true).verdict.holds()
     };
+
     let (mut violated, mut largest) = (0, 0);
     for round in 0..150 {
-        let history = random_history(toy, &mut g, operations, 3 + round % 3, 1);
+        let history = random_history(generator, &mut g, operations, 3 + round % 3, 1);
         let limits = Limits::default();
         let checked = check_linearizable_by_search(model, &history, &limits, &mut || true);
         let Verdict::Violated(violation) = checked.verdict else {
             continue;
         };
+
         let core = violation.operations;
         assert!(violation.is_minimal, "{history:#?}");
         assert!(!holds(&keep_only(model, &history, &core)), "{core:?}");
@@ -202,32 +212,37 @@ fn large_violations_get_small_cores_too() {
     let register = CasRegister::new(Value::Int(0));
     let (violated, largest) = small_cores(&register, &register, 4, 60);
     assert!(violated > 25 && largest < 8, "{violated}, {largest}");
+
     let parts = KeyValue::new(Value::Nil);
     let (violated, largest) = small_cores(&parts, &Whole::new(parts.clone()), 5, 40);
     assert!(violated > 15 && largest < 12, "{violated}, {largest}");
 }
 
-/// Two clients, one writes 1, 2, 3, … and now and then hears nothing, the other reads it each time; the last read sees
-/// 5 again.
+/// One client writes 1, 2, 3, … with occasional timeouts, and another reads each value. The last
+/// read returns 5 again.
 #[test]
-fn a_stale_read_behind_thousands_of_operations_has_a_core_of_three() {
+fn late_stale_read_has_core_of_three() {
     let mut recorder = Recorder::new();
     let mut writer = 0;
     for value in 1..=3_000 {
-        let write =
-            recorder.invoke(ProcessId(2 * writer), RegisterInput::write(value), 0).expect("idle");
-        let read = recorder.invoke(ProcessId(1), RegisterInput::read(), 0).expect("idle");
+        let write = recorder
+            .invoke(ProcessId(2 * writer), RegisterInput::write(value), 0)
+            .expect("process is idle");
+        let read =
+            recorder.invoke(ProcessId(1), RegisterInput::read(), 0).expect("process is idle");
         if value % 150 == 0 {
-            recorder.info(write, 0).expect("open");
+            recorder.info(write, 0).expect("operation is open");
             writer += 1;
         } else {
-            recorder.ok(write, RegisterOutput::Done, 0).expect("open");
+            recorder.ok(write, RegisterOutput::Done, 0).expect("operation is open");
         }
-        recorder.ok(read, RegisterOutput::Value(value.into()), 0).expect("open");
+        recorder.ok(read, RegisterOutput::Value(value.into()), 0).expect("operation is open");
     }
-    let stale = recorder.invoke(ProcessId(1), RegisterInput::read(), 0).expect("idle");
-    recorder.ok(stale, RegisterOutput::Value(5.into()), 0).expect("open");
+
+    let stale = recorder.invoke(ProcessId(1), RegisterInput::read(), 0).expect("process is idle");
+    recorder.ok(stale, RegisterOutput::Value(5.into()), 0).expect("operation is open");
     let history = recorder.finish();
+
     let model = CasRegister::new(Value::Int(0));
     let limits = Limits::default();
     let checked = check_linearizable_by_search(&model, &history, &limits, &mut || true);
@@ -240,26 +255,29 @@ fn a_stale_read_behind_thousands_of_operations_has_a_core_of_three() {
     assert!(violation.operations.contains(&write) && violation.operations.contains(&stale));
 }
 
-/// Nine keys of one object take appends at the same time, and one read of one key sees an append that another misses.
+/// Nine keys of one object receive concurrent appends. On one key, a read misses an append that an
+/// earlier read saw.
 #[test]
-fn a_violation_of_a_whole_store_is_that_of_one_key() {
+fn unsplit_violation_shrinks_to_one_key() {
     let mut recorder = Recorder::new();
     for round in 0..4 {
         let calls: Vec<OperationId> = (0..9_u64)
             .map(|key| {
                 let input = KvInput::append(key as i64, format!("{round};"));
-                recorder.invoke(ProcessId(key), input, 0).expect("idle")
+                recorder.invoke(ProcessId(key), input, 0).expect("process is idle")
             })
             .collect();
         for call in calls {
-            recorder.ok(call, KvOutput::Done, 0).expect("open");
+            recorder.ok(call, KvOutput::Done, 0).expect("operation is open");
         }
     }
+
     for seen in ["0;1;2;3;", "0;1;2;"] {
-        let get = recorder.invoke(ProcessId(9), KvInput::get(7), 0).expect("idle");
-        recorder.ok(get, KvOutput::Value(seen.into()), 0).expect("open");
+        let get = recorder.invoke(ProcessId(9), KvInput::get(7), 0).expect("process is idle");
+        recorder.ok(get, KvOutput::Value(seen.into()), 0).expect("operation is open");
     }
     let history = recorder.finish();
+
     let model = Whole::new(KeyValue::new(Value::Nil));
     let verdict = check_linearizable(&model, &history, &Limits::default(), &mut || true);
     let Verdict::Violated(violation) = verdict else {
@@ -271,29 +289,30 @@ fn a_violation_of_a_whole_store_is_that_of_one_key() {
     assert!(violation.forgotten.iter().all(is_seven));
 }
 
-/// A text that was read gives the order of its appends: trying all orders of twenty would take years.
+/// A read reveals the order of the appends. Trying all orders of twenty would take years.
 #[test]
-fn appends_at_once_are_ordered_by_the_text_that_was_read() {
+fn concurrent_appends_are_ordered_by_read() {
     for (read, holds) in [("cabdefghijklmnopqrst", true), ("cabdefghijklmnopqrs", false)] {
         let mut recorder = Recorder::new();
         let appends: Vec<_> = (b'a'..=b't')
             .map(|letter| {
                 let part = char::from(letter).to_string();
                 let input = KvInput::append("x", part);
-                recorder.invoke(ProcessId(letter.into()), input, 0).expect("idle")
+                recorder.invoke(ProcessId(letter.into()), input, 0).expect("process is idle")
             })
             .collect();
         for append in appends {
-            recorder.ok(append, KvOutput::Done, 0).expect("open");
+            recorder.ok(append, KvOutput::Done, 0).expect("operation is open");
         }
-        let get = recorder.invoke(ProcessId(0), KvInput::get("x"), 0).expect("idle");
-        recorder.ok(get, KvOutput::Value(read.into()), 0).expect("open");
-        let mut questions = 0;
+        let get = recorder.invoke(ProcessId(0), KvInput::get("x"), 0).expect("process is idle");
+        recorder.ok(get, KvOutput::Value(read.into()), 0).expect("operation is open");
+
+        let mut polls = 0;
         let model = KeyValue::new(Value::Nil);
         let limits = Limits { shrink_steps_max: 0, ..Limits::default() };
         let verdict = check_linearizable(&model, &recorder.finish(), &limits, &mut || {
-            questions += 1;
-            questions < 100
+            polls += 1;
+            polls < 100
         });
         assert_eq!(verdict.holds(), holds, "{verdict:?}");
         assert!(!matches!(verdict, Verdict::Unknown { .. }), "{verdict:?}");

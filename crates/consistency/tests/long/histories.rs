@@ -1,4 +1,4 @@
-//! The keys of a history of events give the verdicts of its typed operations.
+//! Tests of `History` and `HistoryKeys`: untyped events give the same results as typed operations.
 
 use consistency::generate::{self, Settings};
 use consistency::{
@@ -8,8 +8,8 @@ use consistency::{
 };
 use testkit::Random;
 
-/// Checks both ways, and returns the verdict.
-fn both(object: &Object, history: &History) -> Checked<Option<Value>> {
+/// Checks the history as events and as typed operations, and returns the common result.
+fn check_both(object: &Object, history: &History) -> Checked<Option<Value>> {
     let operations = history.operations(object).expect("the notation of the object");
     let expected =
         check_linearizable_in_full(object, &operations, &Limits::default(), &mut || true);
@@ -17,6 +17,7 @@ fn both(object: &Object, history: &History) -> Checked<Option<Value>> {
     let check = |index| keys.check(index, &Limits::default(), &mut || true);
     let checked = Checked::combine((0..keys.len()).map(check));
     assert_eq!(checked, expected);
+
     let lines = |position| history.line(position);
     let report = consistency::report::Report::linearizable(
         "",
@@ -27,23 +28,22 @@ fn both(object: &Object, history: &History) -> Checked<Option<Value>> {
     );
     let ours = keys.report("", &checked.verdict);
     assert_eq!((ours.explain(), ours.html()), (report.explain(), report.html()));
+
     if let Verdict::Holds(order) = &checked.verdict {
         assert_eq!(keys.replay(order), Ok(()));
         assert_eq!(replay(object, &operations, order), Ok(()));
+
         let mut fewer = order.clone();
         let missing = fewer.orders[0].1.pop();
         if let Some(operation) = missing {
-            let refused = keys.replay(&fewer);
-            assert!(
-                matches!(refused, Err(Error::WitnessMisses { .. })),
-                "{operation}: {refused:?}"
-            );
+            let result = keys.replay(&fewer);
+            assert!(matches!(result, Err(Error::WitnessMisses { .. })), "{operation}: {result:?}");
         }
     }
     checked
 }
 
-/// A store of three keys; one read in some hundred is stale.
+/// A store of three keys, in which one read in 40 is stale.
 fn random_store(seed: u64) -> History {
     let mut random = Random::new(seed);
     let mut below = |end| random.below(end);
@@ -59,35 +59,37 @@ fn random_store(seed: u64) -> History {
             let Ok(put) = put else { continue };
             values[key].push(value);
             if below(10) > 0 {
-                recorder.ok(put, KvOutput::Done, time).expect("it is open");
+                recorder.ok(put, KvOutput::Done, time).expect("operation is open");
             }
         } else if let Ok(get) = recorder.invoke(process, KvInput::get(name), time) {
             let back = usize::from(below(40) == 0);
             let seen = values[key].iter().rev().nth(back).copied();
             let seen = KvOutput::Value(seen.map_or(Value::Nil, Value::from));
-            recorder.ok(get, seen, time).expect("it is open");
+            recorder.ok(get, seen, time).expect("operation is open");
         }
     }
+
     let model = KeyValue::new(Value::Nil);
     History::from_operations(&model, &recorder.finish()).expect("each process has one open call")
 }
 
 #[test]
-fn the_keys_of_a_history_have_the_verdicts_and_reports_of_its_operations() {
+fn history_keys_match_typed_operations() {
     let object = Object::named("kv", Value::Nil).expect("a model");
-    let verdicts = (0..300).map(|seed| both(&object, &random_store(seed)).verdict);
+    let verdicts = (0..300).map(|seed| check_both(&object, &random_store(seed)).verdict);
     let holding = verdicts.filter(Verdict::holds).count();
     assert!((50..250).contains(&holding), "{holding} of 300 hold");
 }
 
 #[test]
-fn a_large_object_is_checked_without_a_list_of_its_operations() {
+fn large_object_is_checked_without_conversion() {
     fn history_of<M: Notation>(
         model: &M,
         operations: &[Operation<M::Input, M::Output>],
     ) -> History {
         History::from_operations(model, operations).expect("a history")
     }
+
     let settings = Settings { operations: 140_000, ..Settings::default() };
     let nil = || Value::Nil;
     let (register, queue) = (consistency::Register::new(nil()), consistency::FifoQueue);
@@ -99,7 +101,7 @@ fn a_large_object_is_checked_without_a_list_of_its_operations() {
         ];
         for (name, shape, history) in histories {
             let object = Object::named(name, Value::Nil).expect("a model");
-            let checked = both(&object, &history);
+            let checked = check_both(&object, &history);
             assert_eq!(checked.verdict.holds(), holds, "{name}");
             assert_eq!(checked.methods, [(None, Method::Fast(shape))]);
         }
@@ -107,19 +109,19 @@ fn a_large_object_is_checked_without_a_list_of_its_operations() {
 }
 
 #[test]
-fn a_history_that_the_object_cannot_read_is_refused_at_the_same_event() {
+fn split_reports_same_notation_error() {
     let text =
         b"{:process 0, :type :invoke, :f :write, :value 1}\n{:process 1, :type :invoke, :f :pop}";
     let history = parse(text, Format::JepsenEdn).expect("a history");
     let object = Object::named("register", Value::Nil).expect("a model");
-    let refused = object.split(&history).map(|keys| keys.len());
-    assert_eq!(refused, history.operations(&object).map(|all| all.len()));
-    assert!(matches!(refused, Err(Error::Notation { line: 2, .. })), "{refused:?}");
+    let result = object.split(&history).map(|keys| keys.len());
+    assert_eq!(result, history.operations(&object).map(|all| all.len()));
+    assert!(matches!(result, Err(Error::Notation { line: 2, .. })), "{result:?}");
 }
 
-/// Every field at its bounds, beside events that lack it.
+/// Uses boundary values for every field, and events that omit the optional fields.
 #[test]
-fn a_history_gives_back_the_events_that_it_was_made_of() {
+fn history_preserves_its_events() {
     let wide = u64::from(u32::MAX);
     let processes = [0, 1, (1 << 16) - 1, 1 << 16, wide - 1, wide, wide + 1, u64::MAX];
     let functions = ["read", "drain", "a-long-name-of-a-function", "a-long-name-of-b-function"];
@@ -143,6 +145,7 @@ fn a_history_gives_back_the_events_that_it_was_made_of() {
             ..call
         });
     }
+
     let history = History::from_events(events.clone()).expect("each call ends");
     assert_eq!(history.events(), events);
     assert_eq!(history.iter().collect::<Vec<_>>(), events);
@@ -152,6 +155,7 @@ fn a_history_gives_back_the_events_that_it_was_made_of() {
         assert_eq!(history.events_of(id), Some((call, Some(end))));
         assert_eq!(history.call_and_end(id), Some((call.clone(), Some(end.clone()))));
     }
-    fn is_shared<T: Send + Sync>(_: &T) {}
-    is_shared(&history);
+
+    fn assert_send_sync<T: Send + Sync>(_: &T) {}
+    assert_send_sync(&history);
 }

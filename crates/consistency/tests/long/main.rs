@@ -1,5 +1,5 @@
-//! The checkers against brute-force oracles, on all small histories and on thousands of random
-//! ones; and large histories.
+//! Long-running tests: comparisons with brute-force oracles on all small and thousands of random
+//! histories, and tests of large histories.
 
 #[path = "../behaviour/common.rs"]
 mod common;
@@ -14,8 +14,8 @@ mod arguments {
     mod random;
 }
 mod causal {
-    #[path = "../../behaviour/causal/toy.rs"]
-    mod toy;
+    #[path = "../../behaviour/causal/notation.rs"]
+    mod notation;
 
     mod agreement;
     mod definition;
@@ -26,8 +26,8 @@ mod fast {
     mod whole_sets;
 }
 mod formats {
-    #[path = "../../behaviour/formats/pieces.rs"]
-    mod pieces;
+    #[path = "../../behaviour/formats/chunks.rs"]
+    mod chunks;
 
     mod streaming;
 }

@@ -1,4 +1,4 @@
-//! Sequential consistency against the definition, on random histories.
+//! Randomized and large-scale tests of the sequential consistency checker.
 
 #[path = "../behaviour/sequential/definition.rs"]
 mod definition;
@@ -14,12 +14,13 @@ use consistency::{
 };
 use quickcheck::Gen;
 
-use crate::common::{Toy, below, is_linearizable, random_history};
-use definition::judge;
+use crate::common::{RandomModel, below, is_linearizable, random_history};
+use definition::compare_with_oracle;
 use transport::testing::times;
 
-/// Gives the operations to processes so that none overlaps with itself; an indeterminate one frees its process.
-fn deal<I, O>(history: &mut [Operation<I, O>], g: &mut Gen, processes: u64) {
+/// Assigns the operations to processes without overlap. An indeterminate operation frees its
+/// process at once.
+fn assign_processes<I, O>(history: &mut [Operation<I, O>], g: &mut Gen, processes: u64) {
     let mut busy_until: BTreeMap<ProcessId, u64> = BTreeMap::new();
     for operation in history {
         let call = operation.call.position;
@@ -29,15 +30,16 @@ fn deal<I, O>(history: &mut [Operation<I, O>], g: &mut Gen, processes: u64) {
             Completion::Fail { at } => at.position,
             Completion::Info { .. } => call,
         };
+
         let is_free = |process: &ProcessId| busy_until.get(process).is_none_or(|end| *end < call);
         let process = (0..).map(|more| ProcessId(wanted + more)).find(is_free);
-        operation.process = process.expect("there are more numbers than operations");
+        operation.process = process.expect("some process is free");
         busy_until.insert(operation.process, end);
     }
 }
 
-/// Takes the overlaps away, which linearizability needs and sequential consistency does not look at.
-fn one_by_one<I, O>(history: &mut [Operation<I, O>]) {
+/// Makes the history serial. Overlaps matter to linearizability but not to sequential consistency.
+fn remove_overlaps<I, O>(history: &mut [Operation<I, O>]) {
     for (number, operation) in (0..).zip(history) {
         operation.call.position = 2 * number;
         if let Completion::Ok { at, .. } | Completion::Fail { at } = &mut operation.completion {
@@ -46,17 +48,18 @@ fn one_by_one<I, O>(history: &mut [Operation<I, O>]) {
     }
 }
 
-fn campaign<M: Toy>(model: &M, seed: u64, rounds: u64) -> [u64; 3] {
+fn campaign<M: RandomModel>(model: &M, seed: u64, rounds: u64) -> [u64; 3] {
     let mut g = Gen::from_size_and_seed(64, seed);
     let mut counts = [0; 3];
     for round in 0..rounds {
         let operations = 1 + below(&mut g, 6);
         let mut history = random_history(model, &mut g, operations, 2 + round % 5, round % 3);
         if round % 2 == 0 {
-            one_by_one(&mut history);
+            remove_overlaps(&mut history);
         }
-        deal(&mut history, &mut g, 1 + round % 3);
-        let holds = judge(model, &history);
+        assign_processes(&mut history, &mut g, 1 + round % 3);
+
+        let holds = compare_with_oracle(model, &history);
         let is_linearizable = is_linearizable(model, &history);
         assert!(holds || !is_linearizable, "linearizable, so sequential: {history:#?}");
         counts[usize::from(holds) + usize::from(is_linearizable)] += 1;
@@ -65,29 +68,29 @@ fn campaign<M: Toy>(model: &M, seed: u64, rounds: u64) -> [u64; 3] {
 }
 
 #[test]
-fn random_registers_agree_with_the_definition() {
+fn random_registers_match_brute_force() {
     let counts = campaign(&CasRegister::new(Value::Int(0)), 11, times(30_000));
     assert!(counts.iter().all(|count| *count > 300), "{counts:?}");
 }
 
 #[test]
-fn random_stores_of_two_keys_agree_with_the_definition() {
+fn random_two_key_stores_match_brute_force() {
     let counts = campaign(&KeyValue::new(Value::Nil), 12, times(30_000));
     assert!(counts.iter().all(|count| *count > 300), "{counts:?}");
 }
 
 #[test]
-fn random_stores_of_distinct_values_agree_with_the_definition_and_the_general_search() {
+fn distinct_values_match_both_oracles() {
     distinct::agree_with_the_definition(times(30_000));
     distinct::agree_with_the_general_search(times(10_000));
 }
 
 #[test]
-fn random_stores_with_deletes_and_repeated_values_agree_with_the_general_search() {
-    distinct::agree_when_blurred(times(6_000));
+fn ambiguous_values_match_general_search() {
+    distinct::agree_on_ambiguous_values(times(6_000));
 }
 
-/// Also with the clocks of the clients so far apart that the order of the returns misleads.
+/// Some cases skew the clients' clocks so much that return order is a poor guide for the search.
 #[test]
 fn large_histories_with_stale_reads_are_decided() {
     let (model, limits) =
@@ -105,6 +108,7 @@ fn large_histories_with_stale_reads_are_decided() {
                 at.position += offset;
             }
         }
+
         let Judgement::Holds(order) = check_sequential(&model, &history, &limits, &mut || true)
         else {
             panic!("{clients} clients, {keys} keys, skew {skew}");

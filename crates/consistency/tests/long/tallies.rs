@@ -1,4 +1,4 @@
-//! Counters and banks against the general search, and with many clients.
+//! Randomized and large-scale tests of the counter and bank checkers.
 
 #[path = "../behaviour/tallies/campaign.rs"]
 mod campaign;
@@ -9,7 +9,7 @@ use consistency::{Counter, Limits, Model, Operation, Verdict, check_linearizable
 use transport::testing::times;
 
 #[test]
-fn random_counters_and_banks_agree_with_the_general_search() {
+fn counters_and_banks_match_general_search() {
     campaign::counters_agree(times(30_000));
     campaign::banks_agree(times(30_000));
 }
@@ -23,7 +23,7 @@ fn assert_holds<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>])
 }
 
 #[test]
-fn two_thousand_operations_of_many_clients_with_timeouts_hold() {
+fn large_histories_with_timeouts_hold() {
     for (seed, clients) in (0..).zip([20, 25, 30]) {
         let settings = Settings {
             seed,

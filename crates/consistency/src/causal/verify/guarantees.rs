@@ -7,61 +7,61 @@ use alloc::{
 
 use consistency_history::table::Table as _;
 
-use super::lines::{Line, Lines};
+use super::records::{Record, Records};
 use crate::{Consistency, Error, OperationId};
 
-pub(super) fn apply(lines: &Lines, level: Consistency) -> Result<(), Error> {
-    for (place, line) in lines.all.iter().enumerate() {
-        let Some(read) = line.read else {
+pub(super) fn apply(records: &Records, level: Consistency) -> Result<(), Error> {
+    for (index, record) in records.all.iter().enumerate() {
+        let Some(read) = record.read else {
             continue;
         };
-        let of_key = OfKey { lines, level, key: read.key() };
-        let required = of_key.required(place)?;
+        let versions = KeyVersions { records, level, key: read.key() };
+        let required = versions.required(index)?;
 
-        let is_right = match line.source {
+        let is_legal = match record.source {
             // Every write is newer than "never written".
             None => read.is_initial() && required.is_empty(),
-            Some(source) => !of_key.older_than(required)?.contains(&source),
+            Some(source) => !versions.older_than(required)?.contains(&source),
         };
-        if !is_right {
-            return Err(Error::WitnessIllegal { operation: OperationId(place) });
+        if !is_legal {
+            return Err(Error::WitnessIllegal { operation: OperationId(index) });
         }
     }
     Ok(())
 }
 
 /// The versions of one key, each named by the operation that wrote it.
-struct OfKey<'a> {
-    lines: &'a Lines,
+struct KeyVersions<'a> {
+    records: &'a Records,
     level: Consistency,
     key: usize,
 }
 
-impl OfKey<'_> {
+impl KeyVersions<'_> {
     /// The versions that the guarantee requires for this read.
     fn required(&self, read: usize) -> Result<Vec<usize>, Error> {
         let mut required = Vec::new();
         match self.level {
-            Consistency::ReadYourWrites => self.walk_back(read, |place, line| {
-                required.extend(self.writes(line).then_some(place));
+            Consistency::ReadYourWrites => self.walk_back(read, |index, record| {
+                required.extend(self.writes(record).then_some(index));
             })?,
-            Consistency::MonotonicReads => self.walk_back(read, |_, line| {
-                required.extend(self.version_read(line));
+            Consistency::MonotonicReads => self.walk_back(read, |_, record| {
+                required.extend(self.version_read(record));
             })?,
             Consistency::MonotonicWrites => {
                 for write in self.latest_of_sessions(&self.writes_read(read)?)? {
-                    self.walk_back(write, |place, line| {
-                        required.extend(self.writes(line).then_some(place));
+                    self.walk_back(write, |index, record| {
+                        required.extend(self.writes(record).then_some(index));
                     })?;
                 }
             }
             Consistency::WritesFollowReads => {
                 let writes = self.writes_read(read)?;
                 for write in &writes {
-                    required.extend(self.version_read(self.lines.all.at(*write)?));
+                    required.extend(self.version_read(self.records.all.at(*write)?));
                 }
                 for write in self.latest_of_sessions(&writes)? {
-                    self.walk_back(write, |_, line| required.extend(self.version_read(line)))?;
+                    self.walk_back(write, |_, record| required.extend(self.version_read(record)))?;
                 }
             }
             level => return Err(Error::WitnessKind { level }),
@@ -78,15 +78,15 @@ impl OfKey<'_> {
                 pending.extend(version.filter(|version| older.insert(*version)));
             };
 
-            // Walk back to the session's previous write of the key. The rest is older than that one.
-            let mut line = self.lines.all.at(write)?;
+            // Stop at the session's previous write of the key, which covers all earlier versions.
+            let mut record = self.records.all.at(write)?;
             loop {
-                add(self.version_read(line).filter(|_| follows_reads));
-                let Some(previous) = line.previous else {
+                add(self.version_read(record).filter(|_| follows_reads));
+                let Some(previous) = record.previous else {
                     break;
                 };
-                line = self.lines.all.at(previous)?;
-                if self.writes(line) {
+                record = self.records.all.at(previous)?;
+                if self.writes(record) {
                     add(Some(previous));
                     break;
                 }
@@ -97,36 +97,36 @@ impl OfKey<'_> {
 
     /// The writes of any key that the session has read, up to and including this read.
     fn writes_read(&self, read: usize) -> Result<Vec<usize>, Error> {
-        let mut writes = Vec::from_iter(self.lines.all.at(read)?.source);
-        self.walk_back(read, |_, line| writes.extend(line.source))?;
+        let mut writes = Vec::from_iter(self.records.all.at(read)?.source);
+        self.walk_back(read, |_, record| writes.extend(record.source))?;
         Ok(writes)
     }
 
-    /// The last of these operations in each session. What precedes the others also precedes it.
+    /// The last of these operations in each session. Its predecessors include those of the others.
     fn latest_of_sessions(&self, operations: &[usize]) -> Result<Vec<usize>, Error> {
         let mut latest = BTreeMap::new();
-        for place in operations.iter().copied() {
-            let known = latest.entry(self.lines.all.at(place)?.session).or_insert(place);
-            *known = place.max(*known);
+        for index in operations.iter().copied() {
+            let known = latest.entry(self.records.all.at(index)?.session).or_insert(index);
+            *known = index.max(*known);
         }
         Ok(latest.into_values().collect())
     }
 
     /// Visits the committed operations of the same session before this one.
-    fn walk_back(&self, from: usize, mut visit: impl FnMut(usize, &Line)) -> Result<(), Error> {
-        let mut line = self.lines.all.at(from)?;
-        while let Some(previous) = line.previous {
-            line = self.lines.all.at(previous)?;
-            visit(previous, line);
+    fn walk_back(&self, from: usize, mut visit: impl FnMut(usize, &Record)) -> Result<(), Error> {
+        let mut record = self.records.all.at(from)?;
+        while let Some(previous) = record.previous {
+            record = self.records.all.at(previous)?;
+            visit(previous, record);
         }
         Ok(())
     }
 
-    fn writes(&self, line: &Line) -> bool {
-        line.written.is_some_and(|written| written.key() == self.key)
+    fn writes(&self, record: &Record) -> bool {
+        record.written.is_some_and(|written| written.key() == self.key)
     }
 
-    fn version_read(&self, line: &Line) -> Option<usize> {
-        line.source.filter(|_| line.read.is_some_and(|read| read.key() == self.key))
+    fn version_read(&self, record: &Record) -> Option<usize> {
+        record.source.filter(|_| record.read.is_some_and(|read| read.key() == self.key))
     }
 }

@@ -5,13 +5,14 @@
 //! - CC: a write of its key that has the write it read in its own past;
 //! - CCv: a write of its key that the order places after the write it read.
 //!
-//! An indeterminate write precedes nothing of its session, so it counts as a session of its own.
+//! An indeterminate write precedes no operation of its session, so it counts as a session of its
+//! own.
 
 use alloc::{collections::BTreeMap, rc::Rc, vec, vec::Vec};
 
 use consistency_history::table::Table as _;
 
-use super::lines::{Line, Lines, Placed};
+use super::records::{Placed, Record, Records};
 use crate::{Error, OperationId, transactions::Ending};
 
 /// The order in which one write of a key replaces another.
@@ -24,19 +25,19 @@ pub(super) enum Overwrites {
 }
 
 pub(super) fn replay(
-    lines: &Lines,
+    records: &Records,
     order: &[OperationId],
     overwrites: Overwrites,
 ) -> Result<(), Error> {
-    let mut placed = Placed::new(lines);
-    let mut replay = Replay::new(lines, order, overwrites)?;
+    let mut placed = Placed::new(records);
+    let mut replay = Replay::new(records, order, overwrites)?;
     for operation in order.iter().copied() {
-        let line = lines.placed(operation)?;
-        placed.place(operation, line.previous)?;
-        placed.has_source(operation, line)?;
-        replay.step(operation, line)?;
+        let record = records.placed(operation)?;
+        placed.place(operation, record.previous)?;
+        placed.has_source(operation, record)?;
+        replay.step(operation, record)?;
     }
-    placed.has_all(lines, |_, _| true)
+    placed.has_all(records, |_, _| true)
 }
 
 /// An operation, and the session under which clocks count it.
@@ -46,12 +47,13 @@ struct Stamp {
     operation: u32,
 }
 
-/// For each session the last known operation, plus one. Nothing is known of sessions beyond its end.
+/// A vector clock: for each session the last known operation, plus one. Missing components are
+/// zero.
 #[derive(Clone, Default)]
 struct Clock(Vec<u32>);
 
 impl Clock {
-    fn knows(&self, stamp: Stamp) -> bool {
+    fn contains(&self, stamp: Stamp) -> bool {
         self.0.get(stamp.session as usize).is_some_and(|known| *known > stamp.operation)
     }
 
@@ -78,7 +80,7 @@ impl Clock {
 struct Entry {
     /// The number of operations that have yet to join its clock.
     joins_left: u32,
-    /// Its clock, from its own step until the last of those.
+    /// Its clock, kept from its own step until the last join.
     clock: Option<Rc<Clock>>,
     /// For a placed write: its index in [`Key::writes`].
     index: Option<u32>,
@@ -98,10 +100,11 @@ struct Key {
 }
 
 impl Key {
-    /// The last write of each session that this clock knows.
+    /// The last write of each session that `clock` contains.
     fn last_known<'a>(&'a self, clock: &'a Clock) -> impl Iterator<Item = u32> + 'a {
         self.by_session.iter().filter_map(|(&session, writes)| {
-            let known = writes.partition_point(|&it| clock.knows(Stamp { session, operation: it }));
+            let known =
+                writes.partition_point(|&it| clock.contains(Stamp { session, operation: it }));
             writes[..known].last().copied()
         })
     }
@@ -121,58 +124,62 @@ struct Replay {
 
 /// The operations whose clocks this one joins. An indeterminate write cannot take its session's
 /// clock: the order may place later operations of the session before it.
-fn joined(line: &Line) -> impl Iterator<Item = usize> {
-    let previous = line.previous.filter(|_| line.ending == Ending::Indeterminate);
-    line.source.into_iter().chain(previous)
+fn joined(record: &Record) -> impl Iterator<Item = usize> {
+    let previous = record.previous.filter(|_| record.ending == Ending::Indeterminate);
+    record.source.into_iter().chain(previous)
 }
 
 impl Replay {
-    fn new(lines: &Lines, order: &[OperationId], overwrites: Overwrites) -> Result<Self, Error> {
-        let mut operations = vec![Entry::default(); lines.all.len()];
-        let mut remaining = vec![0; lines.sessions_count];
+    fn new(
+        records: &Records,
+        order: &[OperationId],
+        overwrites: Overwrites,
+    ) -> Result<Self, Error> {
+        let mut operations = vec![Entry::default(); records.all.len()];
+        let mut remaining = vec![0; records.sessions_count];
         for operation in order {
-            let line = lines.placed(*operation)?;
-            for other in joined(line) {
+            let record = records.placed(*operation)?;
+            for other in joined(record) {
                 operations.at_mut(other)?.joins_left += 1;
             }
-            *remaining.at_mut(line.session)? += usize::from(line.ending == Ending::Committed);
+            *remaining.at_mut(record.session)? += usize::from(record.ending == Ending::Committed);
         }
         Ok(Self {
             overwrites,
-            sessions: vec![Rc::default(); lines.sessions_count],
+            sessions: vec![Rc::default(); records.sessions_count],
             remaining,
             operations,
-            keys: vec![Key::default(); lines.keys_count],
-            next_session: lines.sessions_count as u32,
+            keys: vec![Key::default(); records.keys_count],
+            next_session: records.sessions_count as u32,
         })
     }
 
-    fn step(&mut self, operation: OperationId, line: &Line) -> Result<(), Error> {
-        let is_committed = line.ending == Ending::Committed;
-        let mut stamp = Stamp { session: line.session as u32, operation: operation.0 as u32 };
+    fn step(&mut self, operation: OperationId, record: &Record) -> Result<(), Error> {
+        let is_committed = record.ending == Ending::Committed;
+        let mut stamp = Stamp { session: record.session as u32, operation: operation.0 as u32 };
         let mut clock = Rc::default();
         if is_committed {
-            clock = core::mem::take(self.sessions.at_mut(line.session)?);
+            clock = core::mem::take(self.sessions.at_mut(record.session)?);
         } else {
             stamp.session = self.next_session;
             self.next_session += 1;
         }
-        for other in joined(line) {
+        for other in joined(record) {
             let theirs = self.clock_to_join(other)?;
             Rc::make_mut(&mut clock).join(&theirs);
         }
 
-        if let Some(read) = line.read {
-            if !self.is_latest(read.key(), line.source, &clock)? {
+        if let Some(read) = record.read {
+            if !self.is_latest(read.key(), record.source, &clock)? {
                 return Err(Error::WitnessIllegal { operation });
             }
-            if let Some(source) = line.source
+            if let Some(source) = record.source
                 && self.operations.at(source)?.joins_left == 0
             {
                 self.keys.at_mut(read.key())?.awaited.remove(&(source as u32));
             }
         }
-        if let Some(written) = line.written {
+        if let Some(written) = record.written {
             self.write(written.key(), stamp, &clock)?;
         }
 
@@ -182,10 +189,10 @@ impl Replay {
             entry.clock = Some(Rc::clone(&clock));
         }
         if is_committed {
-            let remaining = self.remaining.at_mut(line.session)?;
+            let remaining = self.remaining.at_mut(record.session)?;
             *remaining -= 1;
             if *remaining > 0 {
-                *self.sessions.at_mut(line.session)? = clock;
+                *self.sessions.at_mut(record.session)? = clock;
             }
         }
         Ok(())
@@ -209,13 +216,18 @@ impl Replay {
             return Ok(key.last_known(past).next().is_none());
         };
         if self.overwrites == Overwrites::ByCausality {
-            return Ok(!self.operations.at(source)?.newer.iter().any(|write| past.knows(*write)));
+            return Ok(!self
+                .operations
+                .at(source)?
+                .newer
+                .iter()
+                .any(|write| past.contains(*write)));
         }
 
         // Both lists give the same result, so the shorter one is searched.
         let index = self.index_of(source)?;
         if key.writes.len() - index <= key.by_session.len() {
-            return Ok(!key.writes.iter().skip(index + 1).any(|write| past.knows(*write)));
+            return Ok(!key.writes.iter().skip(index + 1).any(|write| past.contains(*write)));
         }
         for write in key.last_known(past) {
             if self.index_of(write as usize)? > index {
@@ -246,21 +258,22 @@ impl Replay {
         Ok(())
     }
 
-    /// Records a write in [`Entry::newer`] of those in its past that may still be read.
+    /// Adds a write to [`Entry::newer`] of each write in its past that may still be read.
     fn overwrite(&mut self, key: usize, stamp: Stamp, past: &Clock) -> Result<(), Error> {
-        // The second list lacks only writes that a later one of their own session has replaced.
+        // Search the shorter list. `last_known` omits only writes that their own session has
+        // overwritten.
         let key = self.keys.at(key)?;
         let older: Vec<u32> = if key.awaited.len() <= key.by_session.len() {
             let awaited =
                 key.awaited.iter().map(|(&operation, &session)| Stamp { session, operation });
-            awaited.filter(|write| past.knows(*write)).map(|write| write.operation).collect()
+            awaited.filter(|write| past.contains(*write)).map(|write| write.operation).collect()
         } else {
             key.last_known(past).filter(|write| key.awaited.contains_key(write)).collect()
         };
 
         for write in older {
             let newer = &mut self.operations.at_mut(write as usize)?.newer;
-            if !newer.iter().any(|write| past.knows(*write)) {
+            if !newer.iter().any(|write| past.contains(*write)) {
                 newer.push(stamp);
             }
         }

@@ -4,7 +4,7 @@ use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use consistency_history::table::Table as _;
 
-use super::lines::{Line, Lines, Placed};
+use super::records::{Placed, Record, Records};
 use crate::{
     Error, OperationId, ProcessId,
     transactions::{Ending, Transactions},
@@ -29,18 +29,18 @@ struct Owner {
 }
 
 impl Owner {
-    fn owns(self, place: usize, line: &Line) -> bool {
-        let is_of_session = line.session == self.session && line.ending == Ending::Committed;
+    fn owns(self, index: usize, record: &Record) -> bool {
+        let is_of_session = record.session == self.session && record.ending == Ending::Committed;
         match self.branch {
             None => is_of_session,
-            Some(branch) => place == branch || is_of_session && place < branch,
+            Some(branch) => index == branch || is_of_session && index < branch,
         }
     }
 }
 
 pub(super) fn replay(
     history: &Transactions,
-    lines: &Lines,
+    records: &Records,
     views: &[(ProcessId, Vec<OperationId>)],
     respects: Respects,
 ) -> Result<(), Error> {
@@ -52,64 +52,67 @@ pub(super) fn replay(
         ending_with.extend(order.last().map(|last| (*last, order)));
     }
 
-    let mut is_verified = vec![false; lines.sessions_count];
-    for (place, line) in lines.all.iter().enumerate().filter(|(_, line)| line.read.is_some()) {
-        let operation = OperationId(place);
-        let owner = Owner { session: line.session, branch: line.is_branch().then_some(place) };
-        let order = if line.is_branch() {
+    let mut is_verified = vec![false; records.sessions_count];
+    for (index, record) in
+        records.all.iter().enumerate().filter(|(_, record)| record.read.is_some())
+    {
+        let operation = OperationId(index);
+        let owner = Owner { session: record.session, branch: record.is_branch().then_some(index) };
+        let order = if record.is_branch() {
             ending_with.get(&operation)
-        } else if !core::mem::replace(is_verified.at_mut(line.session)?, true) {
-            of_process.get(&history.process(line.session as u32))
+        } else if !core::mem::replace(is_verified.at_mut(record.session)?, true) {
+            of_process.get(&history.process(record.session as u32))
         } else {
             continue;
         };
-        one(lines, owner, order.ok_or(Error::WitnessMisses { operation })?, respects)?;
+        replay_view(records, owner, order.ok_or(Error::WitnessMisses { operation })?, respects)?;
     }
     Ok(())
 }
 
-fn one(
-    lines: &Lines,
+fn replay_view(
+    records: &Records,
     owner: Owner,
     order: &[OperationId],
     respects: Respects,
 ) -> Result<(), Error> {
-    let is_in_view = |place: usize, line: &Line| {
-        respects == Respects::Causality || owner.owns(place, line) || line.written.is_some()
+    let is_in_view = |index: usize, record: &Record| {
+        respects == Respects::Causality || owner.owns(index, record) || record.written.is_some()
     };
 
-    let mut placed = Placed::new(lines);
-    let mut store = vec![Transactions::NIL; lines.keys_count];
+    let mut placed = Placed::new(records);
+    let mut store = vec![Transactions::NIL; records.keys_count];
     for operation in order.iter().copied() {
-        let line = lines.placed(operation)?;
-        if !is_in_view(operation.0, line) {
+        let record = records.placed(operation)?;
+        if !is_in_view(operation.0, record) {
             return Err(Error::WitnessStranger { operation });
         }
 
-        let mut previous = line.previous;
-        while let Some(place) = previous
-            && !is_in_view(place, lines.all.at(place)?)
+        let mut previous = record.previous;
+        while let Some(index) = previous
+            && !is_in_view(index, records.all.at(index)?)
         {
-            previous = lines.all.at(place)?.previous;
+            previous = records.all.at(index)?.previous;
         }
         placed.place(operation, previous)?;
         if respects == Respects::Causality {
-            placed.has_source(operation, line)?;
+            placed.has_source(operation, record)?;
         }
 
-        if let Some(read) = line.read.filter(|_| owner.owns(operation.0, line))
+        if let Some(read) = record.read.filter(|_| owner.owns(operation.0, record))
             && *store.at(read.key())? != read.value
         {
             return Err(Error::WitnessIllegal { operation });
         }
-        if let Some(written) = line.written {
+        if let Some(written) = record.written {
             *store.at_mut(written.key())? = written.value;
         }
     }
 
-    // What the view of a branch leaves out can follow it, since none of the owner's reads do.
+    // Operations that a branch's view omits can be ordered after it, since the owner has no later
+    // read.
     match owner.branch {
-        Some(_) => placed.has_all(lines, |place, line| owner.owns(place, line)),
-        None => placed.has_all(lines, is_in_view),
+        Some(_) => placed.has_all(records, |index, record| owner.owns(index, record)),
+        None => placed.has_all(records, is_in_view),
     }
 }

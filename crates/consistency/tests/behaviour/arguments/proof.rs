@@ -1,10 +1,15 @@
-//! The separate checker of arguments. It reads the printed steps and the history, and shares no code with the checkers.
+//! Independent verifier for explanations of isolation anomalies. It reads only the reported edges
+//! and the history, and shares no code with the checkers.
 //!
-//! Each transaction has a snapshot and a commit. A step is a link between two of these: *so*, *rt* and *wr* lead from a
-//! commit to a snapshot, *ww* from a commit to a commit (from snapshot isolation on, to a snapshot), *rw* from a snapshot
-//! to a commit. A snapshot is followed by its own commit. For serializability both are one. An argument is complete when
-//! its links lead back to where they began. Below prefix consistency, a cycle has one *rw* at most, and the rest of it is
-//! what the reader had to see.
+//! Each transaction has a snapshot point and a commit point, and an edge links two such points:
+//!
+//! - *so*, *rt* and *wr* lead from a commit to a snapshot;
+//! - *ww* leads from a commit to a commit (to a snapshot under snapshot isolation and above);
+//! - *rw* leads from a snapshot to a commit.
+//!
+//! A snapshot precedes its own commit, and under serializability the two coincide. An explanation
+//! is complete when its links form a cycle. Below prefix consistency, a cycle has at most one *rw*
+//! edge, and the other edges show why the reader had to see the write.
 
 use std::collections::BTreeSet;
 
@@ -29,73 +34,85 @@ enum Link {
     Missed { and_writes: bool },
 }
 
-/// A read from others: its step, its key, and the value, or the list without the reader's own end.
+/// An external read: its step index, its key, and the value, or the list without the reader's own
+/// appends.
 struct Seen {
     step: usize,
     key: Value,
     values: Vec<Value>,
 }
 
-pub(crate) struct Proof {
+pub(crate) struct Verifier {
     all: Vec<Transaction>,
     level: Consistency,
     keeps_sessions: bool,
     keeps_time: bool,
-    /// The links of the steps before the cycle.
+    /// The links of the edges that precede the cycle.
     lemmas: BTreeSet<(usize, usize, Link)>,
 }
 
 type Checked<T> = Result<T, String>;
 
-fn ensure(is_true: bool, why: &str) -> Checked<()> {
-    if is_true { Ok(()) } else { Err(why.to_owned()) }
+fn ensure(is_true: bool, message: &str) -> Checked<()> {
+    if is_true { Ok(()) } else { Err(message.to_owned()) }
 }
 
-/// Whether every step is true in the history and of a kind that the level keeps, and the last leads back to the first.
+/// Verifies that every edge is true in the history and enforced by the level, and that the edges
+/// form a cycle.
 pub(crate) fn check(history: &Transactions, level: Consistency, anomaly: &Anomaly) -> Checked<()> {
     let get = |number| history.get(OperationId(number)).expect("a transaction");
-    let of_sessions = level.with_sessions();
-    let mut proof = Proof {
+    let session_level = level.with_sessions();
+    let mut verifier = Verifier {
         all: (0..history.len()).map(get).collect(),
-        level: match of_sessions {
+        level: match session_level {
             Consistency::StrongSnapshotIsolation => Consistency::StrongSessionSnapshotIsolation,
             Consistency::StrongReadCommitted => Consistency::StrongSessionReadCommitted,
             level => level,
         },
         keeps_time: level.keeps_real_time(),
-        keeps_sessions: of_sessions == level && level != Consistency::ReadUncommitted,
+        keeps_sessions: session_level == level && level != Consistency::ReadUncommitted,
         lemmas: BTreeSet::new(),
     };
+
     let is_named = |name: &str| name.ends_with("-process") || name == "stale-session-read";
-    ensure(proof.keeps_sessions || !is_named(anomaly.rule.name), "a name that speaks of sessions")?;
+    ensure(
+        verifier.keeps_sessions || !is_named(anomaly.rule.name),
+        "session anomaly at a level without sessions",
+    )?;
     let is_skew = anomaly.rule.name.starts_with("G2") || anomaly.rule.name == "write-skew";
-    ensure(!is_skew || level.implies(Consistency::RepeatableRead), "a name that the level allows")?;
+    ensure(
+        !is_skew || level.implies(Consistency::RepeatableRead),
+        "the level allows this anomaly",
+    )?;
+
     let cycle = anomaly.cycle();
     let before = anomaly.edges.len() - cycle.len();
     if cycle.is_empty() {
-        return proof.fault(anomaly);
+        return verifier.check_acyclic(anomaly);
     }
+
     for edge in &anomaly.edges[..before] {
-        let link = proof.link(edge).map_err(|why| format!("{edge:?}: {why}"))?;
-        proof.lemmas.insert((edge.source.0, edge.target.0, link));
+        let link = verifier.link(edge).map_err(|message| format!("{edge:?}: {message}"))?;
+        verifier.lemmas.insert((edge.source.0, edge.target.0, link));
     }
     let mut links = Vec::new();
     for edge in cycle {
-        links.push((edge, proof.link(edge).map_err(|why| format!("{edge:?}: {why}"))?));
+        links.push((edge, verifier.link(edge).map_err(|message| format!("{edge:?}: {message}"))?));
     }
-    // In a cycle with one missed write, the other steps show what its reader had to see.
+
+    // In a cycle with one missed write, the other edges show what its reader had to see.
     let others = links.iter().filter(|(_, link)| *link != Link::Missed { and_writes: false });
     let others = others.map(|(edge, link)| (edge.source.0, edge.target.0, *link));
-    proof.lemmas.extend(others.collect::<Vec<_>>());
-    proof.closes(&links)
+    verifier.lemmas.extend(others.collect::<Vec<_>>());
+    verifier.check_cycle(&links)
 }
 
-impl Proof {
+impl Verifier {
     fn is(&self, levels: &[Consistency]) -> bool {
         levels.contains(&self.level)
     }
 
-    /// Below prefix consistency.
+    /// Whether the level is weaker than prefix consistency.
     fn is_weak(&self) -> bool {
         !self.is(&[
             Consistency::StrongSessionPrefix,
@@ -120,20 +137,21 @@ impl Proof {
     }
 
     fn may_follow(&self, here: Point, next: Point) -> bool {
-        let is_one = self.is_weak()
+        let points_coincide = self.is_weak()
             || self.is(&[Consistency::StrongSessionSerializable, Consistency::StrictSerializable]);
-        is_one || here <= next
+        points_coincide || here <= next
     }
 
-    fn closes(&self, links: &[(&Edge, Link)]) -> Checked<()> {
+    fn check_cycle(&self, links: &[(&Edge, Link)]) -> Checked<()> {
         for ((edge, link), (next_edge, next)) in links.iter().zip(links.iter().cycle().skip(1)) {
-            ensure(edge.target == next_edge.source, "the steps are no cycle")?;
+            ensure(edge.target == next_edge.source, "the edges do not form a cycle")?;
             let (here, there) = (self.ends(*link).1, self.ends(*next).0);
             ensure(self.may_follow(here, there), "the level allows this cycle")?;
         }
         if !self.is_weak() {
             return Ok(());
         }
+
         let is_plain = |link: &Link| matches!(link, Link::Missed { and_writes: false });
         let is_parallel = self.level == Consistency::StrongSessionParallelSnapshotIsolation;
         let is_missed = |link: &Link| match link {
@@ -142,18 +160,19 @@ impl Proof {
         };
         let missed = links.iter().filter(|(_, link)| is_missed(link)).count();
         ensure(missed <= 1, "the level allows several missed writes")?;
-        let Some(place) = links.iter().position(|(_, link)| is_missed(link)) else {
+        let Some(index) = links.iter().position(|(_, link)| is_missed(link)) else {
             return Ok(());
         };
-        let (last, _) = links[place];
-        let through = links.iter().cycle().skip(place + 2).take(links.len() - 2);
+
+        let (last, _) = links[index];
+        let through = links.iter().cycle().skip(index + 2).take(links.len() - 2);
         let through: Vec<usize> = through.map(|(edge, _)| edge.source.0).collect();
         let key = match &last.reason {
             Reason::Misses { key, .. }
             | Reason::MissesAppend { key, .. }
             | Reason::Replaces { key, .. }
             | Reason::MissesLater { key, .. } => key,
-            other => return Err(format!("{other:?} is no missed write")),
+            other => return Err(format!("{other:?} is not a missed write")),
         };
         let steps = self.seen(last.source.0).into_iter();
         let steps = steps.filter(|seen| seen.key == *key).map(|seen| seen.step);
@@ -171,18 +190,19 @@ impl Proof {
             Consistency::ReadUncommitted | Consistency::StrongSessionReadCommitted => {
                 Err("the level lets a transaction miss what it saw".into())
             }
-            Consistency::StrongSessionMonotonicAtomicView => {
-                ensure(through.is_empty() && reads_directly(step), "not read before")
-            }
+            Consistency::StrongSessionMonotonicAtomicView => ensure(
+                through.is_empty() && reads_directly(step),
+                "no earlier step read from the writer",
+            ),
             Consistency::StrongSessionReadAtomic => {
                 let is_seen = reads_directly(usize::MAX) || self.is_session(from, to);
-                ensure(through.is_empty() && is_seen, "neither read from nor of its session")
+                ensure(through.is_empty() && is_seen, "no reads-from or session edge")
             }
             _ => self.path((from, Point::Commit), (to, Point::Snapshot), through),
         }
     }
 
-    /// Whether links lead from one point to the other by way of these transactions.
+    /// Checks that links lead from one point to the other through these transactions.
     fn path(&self, from: (usize, Point), to: (usize, Point), through: &[usize]) -> Checked<()> {
         let mut here = vec![from.1];
         let mut source = from.0;
@@ -197,7 +217,7 @@ impl Proof {
         ensure(here.iter().any(|it| self.may_follow(*it, to.1)), "the path ends too late")
     }
 
-    /// Everything that puts one transaction before the other by itself, or by an earlier step.
+    /// All direct links between two transactions, including those that earlier edges proved.
     fn links(&self, one: usize, other: usize) -> Vec<Link> {
         let mut links = Vec::new();
         if self.is_session(one, other) || self.is_earlier(one, other) {
@@ -212,24 +232,26 @@ impl Proof {
         if is_causal {
             return links;
         }
-        for (place, _) in self.all.iter().enumerate() {
-            for seen in self.seen(place) {
-                let of = |number: usize| {
+
+        for (index, _) in self.all.iter().enumerate() {
+            for seen in self.seen(index) {
+                let position_of = |number: usize| {
                     let mut written = self.written(number, &seen.key).into_iter();
                     written.find_map(|value| seen.values.iter().position(|it| *it == value))
                 };
                 let is_list = self.is_list(&seen.key);
                 let writes_both = !self.written(other, &seen.key).is_empty();
-                let is_behind = match (of(one), of(other)) {
+                let is_ordered = match (position_of(one), position_of(other)) {
                     (Some(one), Some(other)) => one < other,
-                    (Some(_), None) => writes_both && self.takes_part(other),
+                    (Some(_), None) => writes_both && self.took_effect(other),
                     _ => false,
                 };
-                if one != other && is_list && is_behind {
+                if one != other && is_list && is_ordered {
                     links.push(Link::Versions);
                 }
             }
         }
+
         if !self.is_weak() || self.level == Consistency::StrongSessionParallelSnapshotIsolation {
             for seen in self.seen(one) {
                 let written = self.written(other, &seen.key);
@@ -241,14 +263,15 @@ impl Proof {
                 }
             }
         }
+
         let lemmas = self.lemmas.iter().filter(|lemma| (lemma.0, lemma.1) == (one, other));
         links.extend(lemmas.map(|lemma| lemma.2));
         links
     }
 
-    /// Whether this write surely follows the version that the read saw.
+    /// Whether this write must follow the version that the read saw.
     fn is_later(&self, seen: &Seen, writer: usize, newer: &Value) -> bool {
-        if !self.takes_part(writer) || seen.values.contains(newer) {
+        if !self.took_effect(writer) || seen.values.contains(newer) {
             return false;
         }
         let replaces = |it: &Seen| it.key == seen.key && it.values == seen.values;
@@ -257,31 +280,36 @@ impl Proof {
             || self.seen(writer).iter().any(replaces)
     }
 
-    /// The step as a link, if it is true.
+    /// Verifies an edge against the history, and converts it to a link.
     fn link(&self, edge: &Edge) -> Checked<Link> {
         let (source, target) = (edge.source.0, edge.target.0);
-        ensure(source != target, "a step from a transaction to itself")?;
-        ensure(self.takes_part(source) && self.takes_part(target), "one of them never happened")?;
+        ensure(source != target, "edge from a transaction to itself")?;
+        ensure(
+            self.took_effect(source) && self.took_effect(target),
+            "a transaction did not commit",
+        )?;
+
         let wrote = |number: usize, key: &Value, value: &Value| {
-            ensure(self.written(number, key).contains(value), "not its write")
+            ensure(self.written(number, key).contains(value), "no such write")
         };
         let last = |number: usize, key: &Value, value: &Value| {
             ensure(self.written(number, key).last() == Some(value), "not its last write")
         };
-        let saw = |number: usize, key: &Value, is_it: &dyn Fn(&Seen) -> bool| {
+        let saw = |number: usize, key: &Value, predicate: &dyn Fn(&Seen) -> bool| {
             let all = self.seen(number);
-            ensure(all.iter().any(|seen| seen.key == *key && is_it(seen)), "no such read")
+            ensure(all.iter().any(|seen| seen.key == *key && predicate(seen)), "no such read")
         };
         let ids = |path: &[OperationId]| path.iter().map(|id| id.0).collect::<Vec<usize>>();
         let missed =
             |key: &Value| Link::Missed { and_writes: !self.written(source, key).is_empty() };
+
         Ok(match &edge.reason {
             Reason::Session => {
-                ensure(self.is_session(source, target), "the level keeps no such session")?;
+                ensure(self.is_session(source, target), "not in session order at this level")?;
                 Link::Before
             }
             Reason::RealTime => {
-                ensure(self.is_earlier(source, target), "the level keeps no such time")?;
+                ensure(self.is_earlier(source, target), "not in real-time order at this level")?;
                 Link::Before
             }
             Reason::ReadsFrom { key, value } => {
@@ -297,16 +325,16 @@ impl Proof {
             Reason::AppendsBehind { key, older, newer, reader } => {
                 wrote(source, key, older)?;
                 wrote(target, key, newer)?;
-                let place = |seen: &Seen, value| seen.values.iter().position(|it| it == value);
-                self.showed(reader.0, key, &|seen| {
-                    place(seen, older).is_some() && place(seen, older) < place(seen, newer)
+                let position = |seen: &Seen, value| seen.values.iter().position(|it| it == value);
+                self.has_list_read(reader.0, key, &|seen| {
+                    position(seen, older).is_some() && position(seen, older) < position(seen, newer)
                 })?;
                 Link::Versions
             }
             Reason::AppendsBeyond { key, older, newer, reader } => {
                 wrote(source, key, older)?;
                 wrote(target, key, newer)?;
-                self.showed(reader.0, key, &|seen| {
+                self.has_list_read(reader.0, key, &|seen| {
                     seen.values.contains(older) && !seen.values.contains(newer)
                 })?;
                 Link::Versions
@@ -320,7 +348,7 @@ impl Proof {
             }
             Reason::Replaces { key, newer } => {
                 wrote(target, key, newer)?;
-                ensure(!self.written(source, key).is_empty(), "it does not write there")?;
+                ensure(!self.written(source, key).is_empty(), "the source does not write the key")?;
                 saw(source, key, &|seen| self.is_later(seen, target, newer))?;
                 missed(key)
             }
@@ -351,76 +379,89 @@ impl Proof {
                 let weakest = Consistency::StrongSessionSnapshotIsolation;
                 ensure(self.level.implies(weakest), "such writers may overlap")?;
                 let both = [source, target].map(|number| self.written(number, key).is_empty());
-                ensure(both == [false; 2], "they do not both write it")?;
+                ensure(both == [false; 2], "only one transaction writes the key")?;
                 self.path((source, Point::Snapshot), (target, Point::Commit), &ids(through))?;
                 Link::Versions
             }
-            other => return Err(format!("{other:?} orders nothing")),
+            other => return Err(format!("{other:?} is not an ordering edge")),
         })
     }
 
-    /// A read shows the order of a list with the reader's own appends.
-    fn showed(&self, reader: usize, key: &Value, is_it: &dyn Fn(&Seen) -> bool) -> Checked<()> {
+    /// Checks that `reader` read a matching list, including its own appends.
+    fn has_list_read(
+        &self,
+        reader: usize,
+        key: &Value,
+        predicate: &dyn Fn(&Seen) -> bool,
+    ) -> Checked<()> {
         let steps = self.all[reader].steps.iter();
         let lists = steps.filter_map(|step| match step {
-            MicroOperation::ReadList { key: of, values: Some(values) } if of == key => {
-                Some(Seen { step: 0, key: of.clone(), values: values.clone() })
+            MicroOperation::ReadList { key: step_key, values: Some(values) } if step_key == key => {
+                Some(Seen { step: 0, key: step_key.clone(), values: values.clone() })
             }
             _ => None,
         });
-        ensure({ lists }.any(|seen| is_it(&seen)), "no such list was read")
+        ensure({ lists }.any(|seen| predicate(&seen)), "no such list was read")
     }
 
-    /// A violation without a cycle.
-    fn fault(&self, anomaly: &Anomaly) -> Checked<()> {
+    /// Verifies a violation that has no cycle.
+    fn check_acyclic(&self, anomaly: &Anomaly) -> Checked<()> {
         if anomaly.rule.name == "no-commit-order" {
-            return ensure(anomaly.edges.is_empty(), "steps without a conclusion");
+            return ensure(anomaly.edges.is_empty(), "edges without a cycle");
         }
         let [edge] = anomaly.edges.as_slice() else {
-            return Err("neither a cycle nor one fact".into());
+            return Err("neither a cycle nor a single edge".into());
         };
+
         let (one, other) = (edge.source.0, edge.target.0);
-        let reads = self.all[one].steps.iter().enumerate().filter_map(|(place, step)| {
+        let reads = self.all[one].steps.iter().enumerate().filter_map(|(index, step)| {
             let values = match step {
                 MicroOperation::ReadList { values: Some(values), .. } => values.clone(),
                 MicroOperation::Read { value: Some(value), .. } => vec![value.clone()],
                 _ => return None,
             };
-            Some((place, step.key().clone(), values))
+            Some((index, step.key().clone(), values))
         });
         let reads: Vec<(usize, Value, Vec<Value>)> = reads.collect();
-        let any = |is_it: &dyn Fn(usize, &Value, &[Value]) -> bool| {
-            ensure({ reads.iter() }.any(|(place, key, values)| is_it(*place, key, values)), "false")
+        let any = |predicate: &dyn Fn(usize, &Value, &[Value]) -> bool| {
+            ensure(
+                { reads.iter() }.any(|(index, key, values)| predicate(*index, key, values)),
+                "no such read",
+            )
         };
-        let everybody = 0..self.all.len();
+        let all_ids = 0..self.all.len();
+
         match (&edge.reason, anomaly.rule.name) {
             (Reason::ReadsAborted { key, value }, "G1a") => {
-                ensure(self.all[one].ending == Ending::Aborted, "it did not abort")?;
-                ensure(self.written(one, key).contains(value), "not its write")?;
+                ensure(self.all[one].ending == Ending::Aborted, "the writer did not abort")?;
+                ensure(self.written(one, key).contains(value), "no such write")?;
                 let saw = |seen: &Seen| seen.key == *key && seen.values.contains(value);
                 ensure(self.seen(other).iter().any(saw), "no such read")
             }
             (Reason::ReadsIntermediate { key, value, newer }, "G1b") => {
                 let written = self.written(one, key);
-                ensure(written.last() == Some(newer) && value != newer, "it is its last write")?;
-                ensure(written.contains(value), "not its write")?;
+                ensure(
+                    written.last() == Some(newer) && value != newer,
+                    "not an intermediate write",
+                )?;
+                ensure(written.contains(value), "no such write")?;
                 let saw = |seen: &Seen| seen.key == *key && seen.values.last() == Some(value);
                 ensure(self.seen(other).iter().any(saw), "no such read")
             }
             (Reason::Because(_), "thin-air-read") => any(&|_, key, values| {
                 let is_written = |value: &Value| {
                     *value == Value::Nil
-                        || everybody.clone().any(|it| self.written(it, key).contains(value))
+                        || all_ids.clone().any(|it| self.written(it, key).contains(value))
                 };
                 !values.iter().all(is_written)
             }),
-            (Reason::Because(_), "future-read") => any(&|place, key, values| {
-                let later = self.all[one].steps[place..].iter();
+            (Reason::Because(_), "future-read") => any(&|index, key, values| {
+                let later = self.all[one].steps[index..].iter();
                 let mut later = later.filter_map(|step| write(step).filter(|it| it.0 == key));
                 later.any(|(_, value)| values.contains(value))
             }),
-            (Reason::Because(_), "internal") => any(&|place, key, values| {
-                let before = self.all[one].steps[..place].iter();
+            (Reason::Because(_), "internal") => any(&|index, key, values| {
+                let before = self.all[one].steps[..index].iter();
                 let own = before.filter_map(|step| write(step).filter(|it| it.0 == key));
                 let own: Vec<Value> = own.map(|(_, value)| value.clone()).collect();
                 let is_list = self.is_list(key);
@@ -445,7 +486,7 @@ impl Proof {
                         || !own.iter().zip(shown).all(|(one, other)| one == other)
                 })
             }
-            (reason, name) => Err(format!("{reason:?} is no reason for {name}")),
+            (reason, name) => Err(format!("{reason:?} does not explain {name}")),
         }
     }
 
@@ -461,7 +502,7 @@ impl Proof {
         self.keeps_time && end.is_some_and(|end| end.position < self.all[other].call.position)
     }
 
-    fn takes_part(&self, number: usize) -> bool {
+    fn took_effect(&self, number: usize) -> bool {
         match self.all[number].ending {
             Ending::Committed => true,
             Ending::Aborted => false,
@@ -477,7 +518,7 @@ impl Proof {
 
     fn written(&self, number: usize, key: &Value) -> Vec<Value> {
         let writes = self.all[number].steps.iter().filter_map(write);
-        writes.filter(|(of, _)| *of == key).map(|(_, value)| value.clone()).collect()
+        writes.filter(|(step_key, _)| *step_key == key).map(|(_, value)| value.clone()).collect()
     }
 
     fn is_list(&self, key: &Value) -> bool {
@@ -488,13 +529,14 @@ impl Proof {
         })
     }
 
-    /// The reads of a committed transaction from others.
+    /// The external reads of a committed transaction.
     fn seen(&self, number: usize) -> Vec<Seen> {
         let transaction = &self.all[number];
         let mut seen = Vec::new();
         if transaction.ending != Ending::Committed {
             return seen;
         }
+
         for (step, operation) in transaction.steps.iter().enumerate() {
             let before = transaction.steps[..step].iter().filter_map(write);
             let own = before.filter(|(key, _)| *key == operation.key());

@@ -1,42 +1,44 @@
-//! How long a large history takes. One of these at a time, with the machine's own clock around it:
-//! `/usr/bin/time -f "%U s %M KB" <test program> measure --ignored --exact measure::causal`
+//! Time and memory measurements on large histories. Run one at a time:
+//! `/usr/bin/time -f "%U s %M KB" <test binary> --ignored --exact causal::measure::causal`
 
 use consistency::causal::{check, verify};
 use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
 use consistency::{Consistency, Judgement, Limits, Moment, ProcessId, Value};
 use testkit::Random;
 
-/// Half reads, half writes, of one store that is always up to date.
-fn large(count: u64, sessions: u64, keys: u64) -> Transactions {
-    let mut dice = Random::new(0x9e37_79b9_7f4a_7c15);
+/// A history of a linearizable store, with half reads and half writes.
+fn large_history(count: u64, sessions: u64, keys: u64) -> Transactions {
+    let mut rng = Random::new(0x9e37_79b9_7f4a_7c15);
     let mut builder = Builder::new();
     let mut store = vec![Value::Nil; keys as usize];
+
     for position in 0..count {
         let at = Moment { position, time_ns: None };
-        let id = builder.invoke(ProcessId(dice.below(sessions)), at);
-        let number = dice.below(keys);
+        let id = builder.invoke(ProcessId(rng.below(sessions)), at);
+        let number = rng.below(keys);
         let key = Value::Int(number as i64);
-        let held = &mut store[number as usize];
-        let step = if dice.below(2) == 0 {
-            let value = Some(held.clone());
+        let stored = &mut store[number as usize];
+        let step = if rng.below(2) == 0 {
+            let value = Some(stored.clone());
             MicroOperation::Read { key, value }
         } else {
             let value = Value::Int(position as i64 + 1);
-            *held = value.clone();
+            *stored = value.clone();
             MicroOperation::Write { key, value }
         };
-        builder.complete(id, Ending::Committed, Some(at), [step]).expect("open");
+        builder.complete(id, Ending::Committed, Some(at), [step]).expect("operation is open");
     }
     builder.finish()
 }
 
 fn measure(level: Consistency, count: u64, sessions: u64, keys: u64) {
-    let history = large(count, sessions, keys);
+    let history = large_history(count, sessions, keys);
     // The clocks of 20,000 sessions take 2.5 GB, more than the default allows.
     let mut limits = Limits::default();
     if sessions > 1_000 {
         limits.bytes_max = limits.bytes_max.saturating_mul(4);
     }
+
     let judgement = check(&history, level, &limits, &mut || true);
     let Judgement::Holds(certificate) = judgement else {
         panic!("{level}: {judgement:?}");

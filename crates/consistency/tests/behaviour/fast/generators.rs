@@ -1,4 +1,4 @@
-//! Generated histories match their settings.
+//! Tests of the history generators.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use consistency::{
 use consistency::{Limits, Set};
 
 #[test]
-fn equal_settings_give_equal_histories_and_other_seeds_others() {
+fn generator_is_deterministic_per_seed() {
     let one =
         generate::Settings { faults: 2, unknown_per_mille: 50, ..generate::Settings::default() };
     let other = generate::Settings { seed: 1, ..one };
@@ -18,7 +18,7 @@ fn equal_settings_give_equal_histories_and_other_seeds_others() {
 }
 
 #[test]
-fn the_first_operations_of_a_seed_stay_what_they_are() {
+fn default_seed_output_is_stable() {
     let settings =
         generate::Settings { operations: 3, clients: 2, ..generate::Settings::default() };
     let history = generate::queue(&settings);
@@ -28,7 +28,7 @@ fn the_first_operations_of_a_seed_stay_what_they_are() {
 }
 
 #[test]
-fn a_correct_object_is_linearizable_whatever_else_is_set() {
+fn fault_free_histories_are_linearizable() {
     for seed in 0..300 {
         let settings = generate::Settings {
             seed,
@@ -38,15 +38,23 @@ fn a_correct_object_is_linearizable_whatever_else_is_set() {
             repeated_per_mille: 200,
             ..generate::Settings::default()
         };
+
         let limits = Limits::default();
         let register = generate::register(&settings);
         let model = Register::new(Value::Nil);
-        let mut go = || true;
-        assert!(check_linearizable_by_search(&model, &register, &limits, &mut go).verdict.holds());
+        let mut keep_going = || true;
+        assert!(
+            check_linearizable_by_search(&model, &register, &limits, &mut keep_going)
+                .verdict
+                .holds()
+        );
+
         let set = generate::set(&settings);
-        assert!(check_linearizable_by_search(&Set, &set, &limits, &mut go).verdict.holds());
+        assert!(check_linearizable_by_search(&Set, &set, &limits, &mut keep_going).verdict.holds());
+
         let queue = generate::priority_queue(&settings);
-        let checked = check_linearizable_by_search(&PriorityQueue, &queue, &limits, &mut go);
+        let checked =
+            check_linearizable_by_search(&PriorityQueue, &queue, &limits, &mut keep_going);
         assert!(checked.verdict.holds());
     }
 }
@@ -62,7 +70,7 @@ fn clients_call_one_operation_at_a_time() {
 }
 
 #[test]
-fn shares_are_about_what_was_asked_for() {
+fn rates_match_settings() {
     let settings = generate::Settings {
         operations: 20_000,
         unknown_per_mille: 100,
@@ -70,9 +78,11 @@ fn shares_are_about_what_was_asked_for() {
         ..generate::Settings::default()
     };
     let history = generate::register(&settings);
+
     let unknown = history.iter().filter(|it| matches!(it.completion, Completion::Info { .. }));
     let unknown = unknown.count();
     assert!((1_700..2_300).contains(&unknown), "{unknown}");
+
     let writes = history.iter().filter_map(|it| match &it.input.call {
         RegisterCall::Write(value) => Some(value),
         _ => None,
@@ -84,13 +94,14 @@ fn shares_are_about_what_was_asked_for() {
 }
 
 #[test]
-fn faults_spare_what_was_called_before() {
+fn faults_start_at_faults_from() {
     let right = generate::Settings::default();
     let wrong = generate::Settings { faults: 20, faults_from: 800, ..right };
     let (right, wrong) = (generate::stack(&right), generate::stack(&wrong));
     assert_eq!(right[..800], wrong[..800]);
     let changed = right.iter().zip(&wrong).filter(|(one, other)| one != other).count();
     assert!((15..=40).contains(&changed), "{changed}");
+
     let puts = |it: &[consistency::Operation<_, _>]| {
         let is_put = |it: &&consistency::Operation<consistency::PoolInput, _>| {
             matches!(it.input.call, PoolCall::Put(_))

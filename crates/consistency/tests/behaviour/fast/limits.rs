@@ -1,4 +1,4 @@
-//! Deadlines, memory, and sizes.
+//! Deadlines, memory limits and scalability of the log-linear checkers.
 
 use consistency::{
     FifoQueue, Limits, Method, PoolInput, PoolOutput, PriorityQueue, ProcessId, Recorder, Register,
@@ -11,28 +11,29 @@ fn settings(operations: usize) -> generate::Settings {
 }
 
 #[test]
-fn a_deadline_ends_a_fast_check_in_unknown() {
+fn deadline_gives_unknown() {
     let history = generate::stack(&settings(20_000));
-    let mut questions_max = 0;
+    let mut polls_max = 0;
     loop {
-        let mut questions = 0;
+        let mut polls = 0;
         let verdict = check_linearizable(&Stack, &history, &Limits::default(), &mut || {
-            questions += 1;
-            questions <= questions_max
+            polls += 1;
+            polls <= polls_max
         });
         match verdict {
             Verdict::Holds(_) => break,
             Verdict::Unknown { reason, .. } => assert_eq!(reason, UnknownReason::Interrupted),
-            Verdict::Violated(_) => panic!("a correct stack"),
+            Verdict::Violated(_) => panic!("the history is linearizable"),
         }
-        assert_eq!(questions, questions_max + 1, "it ends when it is told to");
-        questions_max += 1;
+
+        assert_eq!(polls, polls_max + 1, "the check continued after the deadline");
+        polls_max += 1;
     }
-    assert!(questions_max > 10, "{questions_max} questions in 20,000 operations");
+    assert!(polls_max > 10, "only {polls_max} polls in 20,000 operations");
 }
 
 #[test]
-fn a_memory_bound_ends_a_fast_check_in_unknown() {
+fn memory_limit_gives_unknown() {
     let history = generate::queue(&settings(1_000));
     let limits = Limits { bytes_max: 10_000, ..Limits::default() };
     let verdict = check_linearizable(&FifoQueue, &history, &limits, &mut || true);
@@ -40,10 +41,10 @@ fn a_memory_bound_ends_a_fast_check_in_unknown() {
     assert_eq!(verdict, Verdict::Unknown { key: None, reason });
 }
 
-/// A queue that grows to 20,000 values has 20,000 states. Each takes more than its place in the table of states, which is 1 MB
-/// in all.
+/// A queue that grows to 20,000 values has 20,000 states. Their heap memory must be counted, not
+/// just their slots in the state table, which total 1 MB.
 #[test]
-fn the_states_of_a_long_queue_count_as_memory_of_the_search() {
+fn queue_states_count_towards_memory_limit() {
     let mut recorder = Recorder::new();
     for value in 0..20_000_i64 {
         let put = recorder.invoke(ProcessId(0), PoolInput::put(value), 0);
@@ -51,6 +52,7 @@ fn the_states_of_a_long_queue_count_as_memory_of_the_search() {
         recorder.ok(put, PoolOutput::Done, 0).expect("the operation is open");
     }
     let history = recorder.finish();
+
     let verdict = |bytes_max| {
         let limits = Limits { bytes_max, ..Limits::default() };
         check_linearizable_by_search(&FifoQueue, &history, &limits, &mut || true).verdict
@@ -60,9 +62,9 @@ fn the_states_of_a_long_queue_count_as_memory_of_the_search() {
     assert!(verdict(100 << 20).holds());
 }
 
-/// The search cannot do this: 20 clients, tens of thousands of operations.
+/// The general search cannot handle 20 clients and tens of thousands of operations.
 #[test]
-fn long_histories_of_many_clients_are_decided_with_a_witness() {
+fn long_concurrent_histories_get_a_witness() {
     let settings = settings(20_000);
     macro_rules! holds {
         ($model:expr, $history:expr) => {
@@ -74,6 +76,7 @@ fn long_histories_of_many_clients_are_decided_with_a_witness() {
             assert_eq!(replay(&model, &history, &witness), Ok(()));
         };
     }
+
     holds!(Register::new(Value::Nil), generate::register(&settings));
     holds!(Set, generate::set(&settings));
     holds!(FifoQueue, generate::queue(&settings));
@@ -82,7 +85,7 @@ fn long_histories_of_many_clients_are_decided_with_a_witness() {
 }
 
 #[test]
-fn a_late_fault_of_a_long_history_is_shown_by_a_handful_of_operations() {
+fn late_violation_has_small_evidence() {
     let settings = generate::Settings { faults: 40, faults_from: 19_000, ..settings(20_000) };
     let limits = Limits::default();
     macro_rules! violated {
@@ -93,6 +96,7 @@ fn a_late_fault_of_a_long_history_is_shown_by_a_handful_of_operations() {
             assert!(!violation.blocked.is_empty());
         };
     }
+
     violated!(Register::new(Value::Nil), generate::register(&settings));
     violated!(Set, generate::set(&settings));
     violated!(FifoQueue, generate::queue(&settings));

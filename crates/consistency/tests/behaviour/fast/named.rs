@@ -56,7 +56,7 @@ fn check<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Che
     checked
 }
 
-/// Holds, by the fast check.
+/// Asserts that a log-linear checker accepts the history.
 #[track_caller]
 fn holds<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) {
     let checked = check(model, history);
@@ -64,7 +64,7 @@ fn holds<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) {
     assert!(checked.verdict.holds(), "{:?}", checked.verdict);
 }
 
-/// Violated, by the fast check, with this core.
+/// Asserts that a log-linear checker rejects the history with this minimal core.
 #[track_caller]
 fn violated<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>], core: &[usize]) {
     let checked = check(model, history);
@@ -76,7 +76,7 @@ fn violated<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>], cor
 }
 
 #[track_caller]
-fn is_left_to_the_search<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) {
+fn assert_uses_search<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) {
     let checked = check(model, history);
     assert!(matches!(checked.methods[..], [(_, Method::Search)]), "{:?}", checked.methods);
 }
@@ -85,59 +85,59 @@ fn register() -> Register {
     Register::new(Value::Nil)
 }
 
-// Gibbons and Korach 1997: the zones.
+// Zones are defined by Gibbons and Korach 1997.
 #[test]
-fn two_forward_zones_that_overlap_are_a_violation() {
+fn overlapping_forward_zones_are_violation() {
     let history = [write(0, 1, 1), write(2, 2, 3), read(4, 1, 5), read(6, 2, 7)];
     violated(&register(), &history, &[0, 1, 2]);
-    // Touching is no overlap: the read of 1 is called at the position at which 2 is first heard of.
+    // Zones that only touch do not overlap: the read of 1 is called just as the write of 2 returns.
     let history = [write(0, 1, 1), write(2, 2, 6), read(6, 1, 7), read(7, 2, 9), read(9, 2, 9)];
     holds(&register(), &history);
 }
 
 #[test]
-fn a_backward_zone_inside_a_forward_zone_is_a_violation() {
+fn backward_zone_inside_forward_is_violation() {
     violated(&register(), &[write(0, 1, 1), write(2, 2, 3), read(4, 1, 5)], &[0, 1, 2]);
     holds(&register(), &[write(0, 1, 1), write(2, 2, 4), read(4, 1, 5)]);
 }
 
 #[test]
-fn a_read_that_returned_before_its_write_was_called_is_a_violation() {
+fn future_read_is_violation() {
     violated(&register(), &[read(0, 1, 1), write(2, 1, 3)], &[0]);
     holds(&register(), &[read(0, 1, 2), write(2, 1, 3)]);
 }
 
 #[test]
-fn a_read_of_a_value_that_nobody_wrote_is_a_violation() {
+fn unwritten_value_is_violation() {
     violated(&register(), &[write(0, 1, 1), read(2, 7, 3)], &[1]);
 }
 
 #[test]
-fn the_initial_value_is_a_write_before_everything() {
+fn initial_value_precedes_all_writes() {
     violated(&register(), &[write(0, 1, 1), read(2, Value::Nil, 3)], &[0, 1]);
     holds(&register(), &[read(0, Value::Nil, 1), write(2, 1, 4), read(3, Value::Nil, 5)]);
     holds(&Register::new(Value::Int(1)), &[read(0, 1, 1)]);
 }
 
 #[test]
-fn values_that_are_not_distinct_are_left_to_the_search() {
-    is_left_to_the_search(&register(), &[write(0, 1, 1), write(2, 1, 3), read(4, 1, 5)]);
-    is_left_to_the_search(&FifoQueue, &[put(0, 1, 1), put(2, 1, 3), take(4, 1, 5)]);
+fn duplicate_values_fall_back_to_search() {
+    assert_uses_search(&register(), &[write(0, 1, 1), write(2, 1, 3), read(4, 1, 5)]);
+    assert_uses_search(&FifoQueue, &[put(0, 1, 1), put(2, 1, 3), take(4, 1, 5)]);
     // The initial value counts as written.
     let model = Register::new(Value::Int(1));
-    is_left_to_the_search(&model, &[write(0, 2, 1), write(2, 1, 3), read(4, 1, 5)]);
+    assert_uses_search(&model, &[write(0, 2, 1), write(2, 1, 3), read(4, 1, 5)]);
 }
 
 #[test]
-fn operations_outside_the_shape_are_left_to_the_search() {
+fn cas_and_append_fall_back_to_search() {
     let swap = operation(2, RegisterInput::cas(1, 2), 3, RegisterOutput::Done);
-    is_left_to_the_search(&CasRegister::new(Value::Nil), &[write(0, 1, 1), swap]);
+    assert_uses_search(&CasRegister::new(Value::Nil), &[write(0, 1, 1), swap]);
     let append = operation(0, KvInput::append("x", "1"), 1, KvOutput::Done);
-    is_left_to_the_search(&KeyValue::new(Value::Nil), &[append]);
+    assert_uses_search(&KeyValue::new(Value::Nil), &[append]);
 }
 
 #[test]
-fn an_unknown_write_counts_when_its_value_was_read() {
+fn indeterminate_write_counts_once_read() {
     holds(&register(), &[unknown(0, RegisterInput::write(1)), write(1, 2, 2), read(3, 2, 4)]);
     let history =
         [unknown(0, RegisterInput::write(1)), write(1, 2, 2), read(3, 1, 4), read(5, 2, 6)];
@@ -145,17 +145,17 @@ fn an_unknown_write_counts_when_its_value_was_read() {
 }
 
 #[test]
-fn an_unknown_take_is_left_to_the_search() {
-    is_left_to_the_search(&FifoQueue, &[put(0, 1, 1), unknown(2, PoolInput::take()), empty(3, 4)]);
+fn indeterminate_take_falls_back_to_search() {
+    assert_uses_search(&FifoQueue, &[put(0, 1, 1), unknown(2, PoolInput::take()), empty(3, 4)]);
     let history = [put(0, 1, 1), unknown(2, PoolInput::take()), empty(3, 4)];
     assert!(check(&Stack, &history).verdict.holds());
 }
 
 #[test]
-fn each_key_is_decided_in_its_own_way() {
+fn method_is_chosen_per_key() {
     let mut history = vec![write(0, 1, 1), write(2, 2, 3), write(4, 5, 5), write(6, 5, 7)];
-    for (place, operation) in history.iter_mut().enumerate() {
-        operation.input.key = Some(if place < 2 { "x".into() } else { "y".into() });
+    for (index, operation) in history.iter_mut().enumerate() {
+        operation.input.key = Some(if index < 2 { "x".into() } else { "y".into() });
     }
     let methods = check(&register(), &history).methods;
     let expected =
@@ -163,43 +163,44 @@ fn each_key_is_decided_in_its_own_way() {
     assert_eq!(methods, expected);
 }
 
-// Henzinger, Sezgin and Vafeiadis 2013: the four ways in which a queue goes wrong.
+// The next tests cover the four queue violations of Henzinger, Sezgin and Vafeiadis 2013.
 #[test]
-fn a_queue_takes_nothing_that_was_not_put_and_nothing_twice() {
+fn queue_rejects_unknown_and_duplicate_takes() {
     violated(&FifoQueue, &[take(0, 1, 1)], &[0]);
     violated(&FifoQueue, &[take(0, 1, 1), put(2, 1, 3)], &[0]);
     violated(&FifoQueue, &[put(0, 1, 1), take(2, 1, 3), take(4, 1, 5)], &[1, 2]);
 }
 
 #[test]
-fn a_queue_takes_in_the_order_of_puts() {
+fn queue_requires_fifo_order() {
     violated(&FifoQueue, &[put(0, 1, 1), put(2, 2, 3), take(4, 2, 5), take(6, 1, 7)], &[0, 2]);
     // 1 is never taken.
     violated(&FifoQueue, &[put(0, 1, 1), put(2, 2, 3), take(4, 2, 5)], &[0, 2]);
     // The puts overlap.
     holds(&FifoQueue, &[put(0, 1, 2), put(2, 2, 3), take(4, 2, 5), take(6, 1, 7)]);
-    // The take of 1 began before 2 was there, and the put of 1 ended after.
+    // 1 is taken before the put of 2 is called, although the put of 1 returns later.
     holds(&FifoQueue, &[put(0, 1, 9), take(1, 1, 2), put(3, 2, 4), take(5, 2, 6)]);
 }
 
 #[test]
-fn a_take_that_finds_nothing_needs_a_moment_with_nothing_inside() {
-    // Never: 1 and 2 take turns.
+fn empty_take_requires_an_empty_instant() {
+    // The queue is never empty: 2 is inserted before 1 is removed.
     let history = [put(0, 1, 1), empty(2, 9), put(3, 2, 4), take(5, 1, 6), take(10, 2, 11)];
     violated(&FifoQueue, &history, &[0, 1, 2]);
     let history = [put(0, 1, 1), empty(2, 3), take(4, 1, 5)];
     violated(&Stack, &history, &[0, 1]);
     violated(&PriorityQueue, &history, &[0, 1]);
-    // Between them there is one.
+
+    // The collection is empty between the take of 1 and the put of 2.
     let history = [put(0, 1, 1), empty(2, 9), take(3, 1, 4), put(5, 2, 6), take(10, 2, 11)];
     holds(&FifoQueue, &history);
     holds(&Stack, &history);
     holds(&PriorityQueue, &history);
 }
 
-/// The moment may be one at which a value goes out and another comes in.
+/// The collection may be empty at the position where one value is removed and another inserted.
 #[test]
-fn a_take_may_find_nothing_between_two_events_of_one_position() {
+fn empty_take_fits_between_tied_events() {
     let history = [put(0, 1, 1), empty(2, 8), take(5, 1, 6), put(4, 2, 5), take(9, 2, 9)];
     holds(&FifoQueue, &history);
     holds(&Stack, &history);
@@ -207,7 +208,7 @@ fn a_take_may_find_nothing_between_two_events_of_one_position() {
 }
 
 #[test]
-fn a_stack_takes_the_last_put_first() {
+fn stack_requires_lifo_order() {
     violated(&Stack, &[put(0, 1, 1), put(2, 2, 3), take(4, 1, 5), take(6, 2, 7)], &[0, 1, 2]);
     holds(&Stack, &[put(0, 1, 1), put(2, 2, 3), take(4, 2, 5), take(6, 1, 7)]);
     // 2 is never taken, but 1 is.
@@ -216,9 +217,9 @@ fn a_stack_takes_the_last_put_first() {
     holds(&Stack, &[put(0, 1, 3), put(2, 2, 4), take(5, 1, 6), take(7, 2, 8)]);
 }
 
-/// The bottom of a stretch is not always the value that came first or the one that goes last: here it is 2.
+/// The bottom value of a non-empty interval need not be the first pushed. Here it is 2.
 #[test]
-fn the_bottom_of_a_stack_must_reach_over_the_whole_stretch() {
+fn stack_bottom_must_span_its_interval() {
     let history =
         [put(0, 1, 3), put(1, 2, 4), put(2, 3, 5), take(6, 1, 7), take(8, 3, 11), take(9, 2, 12)];
     holds(&Stack, &history);
@@ -227,9 +228,9 @@ fn the_bottom_of_a_stack_must_reach_over_the_whole_stretch() {
     violated(&Stack, &no_bottom, &[0, 2, 3]);
 }
 
-/// After the bottom is settled the rest falls apart, and each part has a bottom of its own.
+/// Once the bottom value is fixed, the rest splits into intervals, each with its own bottom value.
 #[test]
-fn a_stack_is_settled_stretch_by_stretch() {
+fn stack_intervals_are_checked_recursively() {
     let mut history = vec![put(0, 1, 1)];
     for value in 2..=9 {
         let start = 10 * value as u64;
@@ -238,30 +239,32 @@ fn a_stack_is_settled_stretch_by_stretch() {
     }
     history.push(take(200, 1, 201));
     holds(&Stack, &history);
+
+    // Pop the last pair in the wrong order.
     let last = history.len() - 2;
     history.swap(last, last - 1);
     let positions = [(94, 95), (96, 97)];
-    for (place, (call, end)) in [last - 1, last].into_iter().zip(positions) {
-        let value = [9, -9][place - (last - 1)];
-        history[place] = take(call, value, end);
+    for (index, (call, end)) in [last - 1, last].into_iter().zip(positions) {
+        let value = [9, -9][index - (last - 1)];
+        history[index] = take(call, value, end);
     }
     violated(&Stack, &history, &[last - 3, last - 2, last - 1]);
 }
 
 #[test]
-fn a_priority_queue_takes_the_greatest_that_is_surely_there() {
+fn priority_queue_takes_greatest_present_value() {
     violated(&PriorityQueue, &[put(0, 1, 1), put(2, 2, 3), take(4, 1, 5), take(6, 2, 7)], &[1, 2]);
     holds(&PriorityQueue, &[put(0, 2, 1), put(2, 1, 3), take(4, 2, 5), take(6, 1, 7)]);
-    // 2 may come after 1 has gone.
+    // 2 may be inserted after 1 is removed.
     holds(&PriorityQueue, &[put(0, 1, 1), put(2, 2, 5), take(4, 1, 6), take(7, 2, 8)]);
-    // Greater values take turns: one of them is always there.
+    // At every instant, at least one of the greater values is present.
     let history =
         [put(0, 1, 1), put(2, 3, 3), take(4, 1, 13), put(5, 2, 6), take(7, 3, 8), take(14, 2, 15)];
     violated(&PriorityQueue, &history, &[1, 2, 3]);
 }
 
 #[test]
-fn priorities_that_are_not_numbers_are_compared_as_values() {
+fn string_priorities_are_compared_as_values() {
     let text = |name: &str| PoolInput::put(name);
     let taken = |name: &str| PoolOutput::Taken(name.into());
     let history = [
@@ -290,7 +293,7 @@ fn discard(call: u64, end: u64) -> Operation<SetInput, SetOutput> {
 }
 
 #[test]
-fn a_set_holds_a_value_from_its_add_to_its_removal() {
+fn set_contains_value_between_add_and_remove() {
     violated(&Set, &[add(0, 1), contains(2, false, 3)], &[0, 1]);
     violated(&Set, &[contains(0, true, 1), add(2, 3)], &[0]);
     violated(&Set, &[add(0, 1), removed(2, true, 3), contains(4, true, 5)], &[1, 2]);
@@ -300,37 +303,37 @@ fn a_set_holds_a_value_from_its_add_to_its_removal() {
     holds(&Set, &[add(0, 9), contains(2, true, 3), contains(0, false, 2)]);
 }
 
-/// Which of several silent removes removed, the others tell.
+/// When removes return no result, the other operations determine which one took effect.
 #[test]
-fn a_silent_remove_may_have_removed_or_not() {
+fn remove_without_result_may_be_a_no_op() {
     holds(
         &Set,
         &[discard(0, 1), add(2, 3), contains(4, true, 5), discard(6, 7), contains(8, false, 9)],
     );
     violated(&Set, &[add(0, 1), discard(2, 3), contains(4, true, 5)], &[0, 1, 2]);
-    // It ends before the add does: the value came and went at once.
+    // The remove returns before the add does, so both take effect within the remove.
     holds(&Set, &[add(0, 9), discard(1, 2), contains(10, false, 11)]);
-    // One that never returned removes when it is needed.
+    // An indeterminate remove may take effect at any later time.
     let late = unknown(2, SetInput::remove(1));
     holds(&Set, &[add(0, 1), late.clone(), contains(3, true, 4), contains(5, false, 6)]);
     violated(&Set, &[add(0, 1), late, contains(3, false, 4), contains(5, true, 6)], &[0, 2, 3]);
 }
 
 #[test]
-fn a_read_of_the_whole_set_is_left_to_the_search_only_beside_other_operations() {
+fn set_read_with_contains_uses_search() {
     let all = operation(2, SetInput::read(), 3, SetOutput::Values(vec![1.into()]));
     holds(&Set, &[add(0, 1), all.clone()]);
-    is_left_to_the_search(&Set, &[add(0, 1), all, contains(4, true, 5)]);
+    assert_uses_search(&Set, &[add(0, 1), all, contains(4, true, 5)]);
 }
 
-/// Positions are nanoseconds in some harnesses, and reach the last one.
+/// Some harnesses use nanoseconds as positions, up to `u64::MAX`.
 #[test]
-fn far_positions_keep_their_order() {
+fn large_positions_keep_their_order() {
     let far = u64::MAX;
     holds(&FifoQueue, &[put(0, 1, 1 << 60), put(1 << 61, 2, 1 << 62), take(far - 1, 1, far)]);
     let history = [put(0, 1, 1 << 60), put(1 << 61, 2, 1 << 62), take(far - 1, 2, far)];
     violated(&FifoQueue, &history, &[0, 2]);
-    // A take that returned at the very last position is not one that never happened.
+    // A return at `u64::MAX` must not be mistaken for a missing return.
     let history = [put(0, 1, 1), put(2, 2, 3), take(far, 1, far)];
     violated(&Stack, &history, &[0, 1, 2]);
 }

@@ -1,4 +1,4 @@
-//! The fixtures of the formats for single operations.
+//! Detection and parsing of the history formats for single operations.
 
 use consistency::{
     CasRegister, Completion, Format, History, KeyValue, KvInput, Limits, OperationId, RegisterCall,
@@ -7,46 +7,49 @@ use consistency::{
 
 use super::{FIXTURES, OPERATIONS_COUNT};
 
-fn fixture(name: usize) -> History {
-    let (bytes, format) = FIXTURES[name];
+fn fixture(index: usize) -> History {
+    let (bytes, format) = FIXTURES[index];
     parse(bytes, format).expect("a well-formed fixture")
 }
 
 #[test]
-fn every_fixture_is_detected_as_itself_with_any_line_ends_and_a_mark() {
+fn format_detection_ignores_crlf_and_bom() {
     for (bytes, format) in FIXTURES {
         assert_eq!(Format::detect(bytes), Some(format));
         let text = str::from_utf8(bytes).expect("text");
         let windows = text.replace('\n', "\r\n");
         assert_eq!(Format::detect(windows.as_bytes()), Some(format));
-        let marked = format!("\u{feff}\n  {text}");
-        assert_eq!(Format::detect(marked.as_bytes()), Some(format));
+        let with_bom = format!("\u{feff}\n  {text}");
+        assert_eq!(Format::detect(with_bom.as_bytes()), Some(format));
         assert_eq!(Format::from_name(format.name()), Some(format));
     }
 }
 
 #[test]
-fn what_is_alike_is_not_mistaken() {
+fn similar_formats_are_distinguished() {
     let detected = |text: &str| Format::detect(text.as_bytes());
     let log = "INFO  jepsen.util - 0\t:invoke\t:read\tnil\n";
     assert_eq!(detected(&format!("-----\n{log}")), Some(Format::JepsenLog));
     assert_eq!(detected(&format!("w starts now\n{log}")), Some(Format::JepsenLog));
+
     let map = "{:process 0, :type :invoke, :f :put, :key \"x\", :value 1}";
     assert_eq!(detected(map), Some(Format::KeyValueLog));
     let timed = map.replace('}', ", :time 4}");
-    assert_eq!(detected(&timed), Some(Format::JepsenEdn), "times are Jepsen's");
+    assert_eq!(detected(&timed), Some(Format::JepsenEdn), "only Jepsen records times");
     assert_eq!(detected(&format!("[{map}]")), Some(Format::JepsenEdn));
     assert_eq!(detected(&map.replace(":put", ":write")), Some(Format::JepsenEdn));
+
     assert_eq!(detected("[[]]"), Some(Format::DbcopJson));
     assert_eq!(detected("{\"data\": []}"), Some(Format::DbcopJson));
     assert_eq!(detected("{\"value\": [[]]}"), Some(Format::JsonLines));
+
     for prose in ["", "\n", "read me", "w x", "-----\n=====", "r x 1 2", "42", "\u{feff}"] {
         assert_eq!(detected(prose), None, "{prose:?}");
     }
 }
 
 #[test]
-fn every_fixture_of_operations_is_written_back_the_same() {
+fn operation_fixtures_round_trip() {
     for (bytes, format) in &FIXTURES[..OPERATIONS_COUNT] {
         let history = parse(bytes, *format).expect("a well-formed fixture");
         assert!(history.operations_count() > 3);
@@ -56,13 +59,13 @@ fn every_fixture_of_operations_is_written_back_the_same() {
 }
 
 #[test]
-fn line_ends_of_windows_and_a_mark_change_nothing() {
+fn parsing_ignores_crlf_and_bom() {
     for (bytes, format) in &FIXTURES[..OPERATIONS_COUNT] {
         let history = parse(bytes, *format).expect("a well-formed fixture");
         let text = str::from_utf8(bytes).expect("text").trim_end();
         let unix = text.replace('\r', "");
         let windows = format!("\u{feff}{}", unix.replace('\n', "\r\n"));
-        let again = parse(windows.as_bytes(), *format).expect("the same");
+        let again = parse(windows.as_bytes(), *format).expect("well formed");
         assert_eq!(again, history);
         let positions = 0..history.events().len() as u64;
         let lines = |it: &History| positions.clone().map(|at| it.line(at)).collect::<Vec<_>>();
@@ -71,7 +74,7 @@ fn line_ends_of_windows_and_a_mark_change_nothing() {
 }
 
 #[test]
-fn maps_and_words_are_values() {
+fn edn_maps_and_keywords_parse_as_values() {
     let text = "{:process 0 :type :invoke :f :transfer :value {:from :a, 2 [nil :b], :amount {}}}";
     let history = parse(text.as_bytes(), Format::JepsenEdn).expect("well formed");
     let expected = Value::map([
@@ -80,6 +83,7 @@ fn maps_and_words_are_values() {
         ("amount".into(), Value::map([])),
     ]);
     assert_eq!(history.events()[0].value, expected);
+
     let many: String = (0..200).map(|account| format!("{account} 10 ")).collect();
     let text = format!("{{:process 0 :type :invoke :f :read :value {{{many}}}}}");
     let history = parse(text.as_bytes(), Format::JepsenEdn).expect("a bank of 200 accounts");
@@ -89,7 +93,7 @@ fn maps_and_words_are_values() {
 }
 
 #[test]
-fn json_lines_of_a_stale_read_are_violated_by_three_operations() {
+fn stale_read_evidence_has_line_numbers() {
     let history = fixture(0);
     let model = KeyValue::new(Value::Nil);
     let operations = history.operations(&model).expect("operations");
@@ -118,7 +122,7 @@ fn json_lines_hold_text_bytes_errors_and_times() {
 }
 
 #[test]
-fn jepsen_edn_reads_tags_comments_discards_and_skips_the_nemesis() {
+fn edn_handles_tags_comments_and_nemesis() {
     let history = fixture(2);
     assert_eq!(history.skipped(), 1);
     let model = CasRegister::new(Value::Nil);
@@ -132,21 +136,22 @@ fn jepsen_edn_reads_tags_comments_discards_and_skips_the_nemesis() {
     assert!(check_linearizable(&model, &operations, &Limits::default(), &mut || true).holds());
 }
 
-/// As for the reader of Clojure. Otherwise a file with line ends of old Macintosh programs would be one comment.
+/// Clojure's reader does the same. Otherwise a file with CR line endings would be one comment.
 #[test]
-fn a_comment_of_edn_ends_at_a_carriage_return_too() {
+fn edn_comment_ends_at_carriage_return() {
     let text = "; a run\r{:process 0, :type :invoke, :f :read}\r";
     let history = parse(text.as_bytes(), Format::JepsenEdn).expect("an event");
     assert_eq!(history.operations_count(), 1);
 }
 
 #[test]
-fn a_jepsen_log_keeps_timeouts_apart() {
+fn jepsen_log_distinguishes_timeouts() {
     let history = fixture(3);
     assert_eq!(history.skipped(), 2);
     let timed_out = Some(Value::from("timed-out"));
     let reasons: Vec<_> = history.events().iter().filter(|it| it.error.is_some()).collect();
     assert!(reasons.iter().all(|it| it.error == timed_out && it.value == Value::Nil));
+
     let model = CasRegister::new(Value::Nil);
     let operations = history.operations(&model).expect("operations");
     let ends: Vec<_> = operations.iter().map(|it| (&it.completion, it.process.0)).collect();
@@ -158,7 +163,7 @@ fn a_jepsen_log_keeps_timeouts_apart() {
 }
 
 #[test]
-fn the_key_value_log_starts_with_empty_strings() {
+fn key_value_log_starts_with_empty_strings() {
     let initial = Format::KeyValueLog.initial_value().expect("part of the format");
     let model = KeyValue::new(initial);
     let operations = fixture(4).operations(&model).expect("operations");

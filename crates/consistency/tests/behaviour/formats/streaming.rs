@@ -1,48 +1,49 @@
-//! Parsing does not depend on chunk boundaries.
+//! Tests of the streaming parser: results do not depend on chunk boundaries.
 
 use consistency::{
     CasRegister, Error, Event, Format, KeyValue, Notation, Operations, OperationsBuilder, Reader,
     Recorded, Value, parse, parse_recorded, write_transactions,
 };
 
-use super::pieces::{FIXTURES, OPERATIONS_COUNT, in_pieces, shown};
+use super::chunks::{FIXTURES, OPERATIONS_COUNT, parse_in_chunks, render};
 
 #[test]
-fn events_come_as_soon_as_they_are_complete() {
+fn events_are_emitted_once_complete() {
     let mut reader = Reader::new(Format::JepsenEdn);
     let mut count = 0;
     let text = "[{:process 0 :type :invoke :f :read}\n {:process 0 :type :ok :f :read :value 3}";
-    for (place, byte) in text.bytes().enumerate() {
+    for (index, byte) in text.bytes().enumerate() {
         let fed = reader.feed(&[byte], &mut |_, _| {
             count += 1;
             Ok(())
         });
         assert_eq!(fed, Ok(()));
-        let closed = text[..=place].matches('}').count();
-        assert_eq!(count, closed, "after {place} bytes");
+        let closed = text[..=index].matches('}').count();
+        assert_eq!(count, closed, "after {index} bytes");
     }
+
     let unclosed = reader.finish(&mut |_, _| Ok(()));
     assert!(matches!(unclosed, Err(Error::Parse { line: 2, column: 42, .. })), "{unclosed:?}");
 }
 
 #[test]
-fn an_error_of_the_taker_ends_the_reading() {
+fn callback_error_stops_reader() {
     let mut reader = Reader::new(Format::JsonLines);
     let stop = Error::NotTransaction { line: 7 };
     let line = b"{\"process\":0,\"type\":\"invoke\",\"f\":\"read\"}\n";
     let fed = reader.feed(line, &mut |_, _| Err(stop.clone()));
     assert_eq!(fed.as_ref(), Err(&stop));
-    assert_eq!(reader.finish(&mut |_, _| panic!("over")), Err(stop));
+    assert_eq!(reader.finish(&mut |_, _| panic!("callback ran after the error")), Err(stop));
 }
 
 #[test]
-fn a_reader_of_operations_refuses_transactions() {
+fn operation_reader_rejects_transactions() {
     for (bytes, format) in &FIXTURES[OPERATIONS_COUNT..] {
         let line = if *format == Format::DbcopJson { 6 } else { 1 };
-        let refused = Err(Error::Transaction { line });
-        assert_eq!(parse(bytes, *format).map(drop), refused);
+        let expected = Err(Error::Transaction { line });
+        assert_eq!(parse(bytes, *format).map(drop), expected);
         let fed = Reader::new(*format).feed(bytes, &mut |_, _| Ok(()));
-        assert_eq!(fed, refused);
+        assert_eq!(fed, expected);
     }
 }
 
@@ -58,16 +59,17 @@ fn operations_of<M: Notation>(
         count += 1;
         builder.push(line, event)
     };
-    for piece in bytes.chunks(100) {
-        reader.feed(piece, &mut take)?;
+
+    for chunk in bytes.chunks(100) {
+        reader.feed(chunk, &mut take)?;
     }
     reader.finish(&mut take)?;
     let (operations, lines) = builder.finish();
-    Ok((operations, (0..count).map(|place| lines.get(place)).collect()))
+    Ok((operations, (0..count).map(|index| lines.get(index)).collect()))
 }
 
 #[test]
-fn operations_built_while_reading_are_those_of_the_history() {
+fn streamed_operations_match_batch_parsing() {
     fn agree<M: Notation>(model: &M, bytes: &[u8], format: Format)
     where
         M::Output: PartialEq,
@@ -79,8 +81,9 @@ fn operations_built_while_reading_are_those_of_the_history() {
         let expected: Vec<_> = (0..count).map(|at| history.line(at)).collect();
         assert_eq!(lines, expected);
     }
-    for (place, (bytes, format)) in FIXTURES[..OPERATIONS_COUNT].iter().enumerate() {
-        if [0, 1, 4].contains(&place) {
+
+    for (index, (bytes, format)) in FIXTURES[..OPERATIONS_COUNT].iter().enumerate() {
+        if [0, 1, 4].contains(&index) {
             agree(&KeyValue::new(Value::Nil), bytes, *format);
         } else {
             agree(&CasRegister::new(Value::Nil), bytes, *format);
@@ -89,7 +92,7 @@ fn operations_built_while_reading_are_those_of_the_history() {
 }
 
 #[test]
-fn operations_built_while_reading_keep_the_rules_of_pairing() {
+fn streamed_operations_enforce_event_pairing() {
     let model = KeyValue::new(Value::Nil);
     let event = |kind: &str, rest: &str| format!("{{\"process\":4,\"type\":\"{kind}\",{rest}}}\n");
     let (get, put) = ("\"f\":\"get\",\"key\":1", "\"f\":\"get\",\"key\":2");
@@ -100,6 +103,7 @@ fn operations_built_while_reading_keep_the_rules_of_pairing() {
         event("invoke", get) + &event("ok", "\"f\":\"put\""),
         event("invoke", "\"f\":\"enqueue\""),
     ];
+
     for text in bad {
         let history = parse(text.as_bytes(), Format::JsonLines);
         let expected = history.and_then(|history| history.operations(&model).map(drop));
@@ -107,22 +111,23 @@ fn operations_built_while_reading_keep_the_rules_of_pairing() {
         assert!(got.is_err());
         assert_eq!(got, expected, "{text}");
     }
+
     let reused =
         event("invoke", get) + &event("info", get) + &event("invoke", "\"f\":\"get\",\"key\":2");
     let (operations, _) =
-        operations_of(&model, reused.as_bytes(), Format::JsonLines).expect("good");
+        operations_of(&model, reused.as_bytes(), Format::JsonLines).expect("well formed");
     assert_eq!(operations.len(), 2);
 }
 
 #[test]
-fn transactions_in_pieces_are_written_the_same() {
+fn chunked_transactions_match_batch_parsing() {
     for (bytes, format) in &FIXTURES[OPERATIONS_COUNT..] {
         let Ok(Recorded::Transactions(history)) = parse_recorded(bytes, *format) else {
             panic!("transactions");
         };
         if let Ok(text) = write_transactions(&history) {
-            let again = in_pieces(text.as_bytes(), Format::JsonLines, &[3, 50]);
-            assert_eq!(again, shown(parse_recorded(text.as_bytes(), Format::JsonLines)));
+            let again = parse_in_chunks(text.as_bytes(), Format::JsonLines, &[3, 50]);
+            assert_eq!(again, render(parse_recorded(text.as_bytes(), Format::JsonLines)));
         }
     }
 }

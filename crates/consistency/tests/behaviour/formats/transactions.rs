@@ -8,7 +8,7 @@ use consistency::{
 
 use super::transactions;
 
-/// Process, ending, line, and the steps as our own format writes them.
+/// Formats the process, outcome, line and steps of each transaction.
 fn described(history: &Transactions) -> Vec<String> {
     let describe = |id| {
         let it = history.get(OperationId(id)).expect("in range");
@@ -19,7 +19,7 @@ fn described(history: &Transactions) -> Vec<String> {
 }
 
 #[test]
-fn transactions_of_lists_and_registers_are_read_and_written_back() {
+fn list_and_register_transactions_round_trip() {
     let text = r#"
         {:index 3 :type :invoke :process 4 :f :txn :value [[:append :x 1] [:r :x nil] [:r 2 nil]] :time 5}
         {:index 4 :type :invoke :process 1 :f :txn :value [[:w "y" 1] [:r :y nil]]}
@@ -32,6 +32,7 @@ fn transactions_of_lists_and_registers_are_read_and_written_back() {
         {:type :invoke :process 0 :f :txn :value [[:append 2 6]]}
         {:type :ok :process 1 :f :txn :value [[:r "y" nil]]}"#;
     let history = transactions(text.as_bytes(), Format::JepsenEdn).expect("well formed");
+
     let written = r#"{"process":4,"type":"invoke","f":"txn","value":[["append","x",1],["r","x",null],["r",2,null]],"time":5}
 {"process":1,"type":"invoke","f":"txn","value":[["w","y",1],["r","y",null]]}
 {"process":4,"type":"ok","f":"txn","value":[["append","x",1],["r","x",[1]],["r",2,[]]],"time":9}
@@ -45,16 +46,17 @@ fn transactions_of_lists_and_registers_are_read_and_written_back() {
     assert_eq!(write_transactions(&history).as_deref(), Ok(written));
     let again = transactions(written.as_bytes(), Format::JsonLines).expect("well formed");
     assert_eq!(write_transactions(&again).as_deref(), Ok(written));
+
     let lines: Vec<_> = (0..5).map(|id| history.line(OperationId(id))).collect();
     assert_eq!(lines, [2, 3, 7, 9, 10].map(Some));
     let endings: Vec<_> =
-        (0..5).map(|id| history.get(OperationId(id)).expect("there").ending).collect();
+        (0..5).map(|id| history.get(OperationId(id)).expect("entry exists").ending).collect();
     use Ending::{Aborted, Committed, Indeterminate};
     assert_eq!(endings, [Committed, Aborted, Indeterminate, Committed, Indeterminate]);
 }
 
 #[test]
-fn transactions_without_processes_are_each_of_a_client_of_their_own() {
+fn transactions_parse_without_process_ids() {
     let bytes = include_bytes!("../../data/transaction.edn");
     let history = transactions(bytes, Format::JepsenEdn).expect("well formed");
     assert_eq!(
@@ -68,38 +70,42 @@ fn transactions_without_processes_are_each_of_a_client_of_their_own() {
 }
 
 #[test]
-fn transactions_that_contradict_themselves_are_refused() {
-    let refused = |text: &str| transactions(text.as_bytes(), Format::JepsenEdn).expect_err("bad");
+fn inconsistent_transactions_are_rejected() {
+    let parse_error =
+        |text: &str| transactions(text.as_bytes(), Format::JepsenEdn).expect_err("invalid input");
     let pair = |call: &str, ok: &str| {
         let call = format!("{{:process 0 :type :invoke :f :txn :value {call}}}\n");
         format!("{call}{{:process 0 :type :ok :f :txn :value {ok}}}\n")
     };
+
     assert_eq!(
-        refused(&pair("[[:append 1 1] [:w 1 2]]", "[[:append 1 1] [:w 1 2]]")),
+        parse_error(&pair("[[:append 1 1] [:w 1 2]]", "[[:append 1 1] [:w 1 2]]")),
         Error::KeyOfTwoKinds { line: 1, key: "1".into() }
     );
     let differs = Error::PairDiffers { line: 2, opened_line: 1 };
-    assert_eq!(refused(&pair("[[:w 1 1]]", "[[:w 1 2]]")), differs);
-    assert_eq!(refused(&pair("[[:r 1 nil]]", "[]")), differs);
+    assert_eq!(parse_error(&pair("[[:w 1 1]]", "[[:w 1 2]]")), differs);
+    assert_eq!(parse_error(&pair("[[:r 1 nil]]", "[]")), differs);
+
     let twice = pair("[[:r 1 nil]]", "[[:r 1 4]]").replace(":ok", ":invoke");
-    assert!(matches!(refused(&twice), Error::ProcessBusy { line: 2, .. }));
+    assert!(matches!(parse_error(&twice), Error::ProcessBusy { line: 2, .. }));
     let unnamed = "{:type :invoke :value [[:r 1 nil]]}{:type :invoke :value [[:r 1 nil]]}";
-    assert!(matches!(refused(unnamed), Error::ProcessBusy { line: 1, .. }));
+    assert!(matches!(parse_error(unnamed), Error::ProcessBusy { line: 1, .. }));
     let never = "{:type :invoke :value [[:r 1 nil]]}{:type :ok :value [[:r 1 nil]]}{:type :ok :value [[:r 1 nil]]}";
-    assert!(matches!(refused(never), Error::NeverInvoked { line: 1, .. }));
+    assert!(matches!(parse_error(never), Error::NeverInvoked { line: 1, .. }));
+
     let mixed = pair("[[:r 1 nil]]", "[[:r 1 4]]") + "{:process 0 :type :invoke :f :read}";
-    assert_eq!(refused(&mixed), Error::NotTransaction { line: 3 });
+    assert_eq!(parse_error(&mixed), Error::NotTransaction { line: 3 });
     let mixed = "{:process 0 :type :invoke :f :read}\n{:process 1 :type :invoke :f :txn :value []}";
-    let refused = parse_recorded(mixed.as_bytes(), Format::JepsenEdn);
-    assert_eq!(refused.err(), Some(Error::Transaction { line: 2 }));
+    let result = parse_recorded(mixed.as_bytes(), Format::JepsenEdn);
+    assert_eq!(result.err(), Some(Error::Transaction { line: 2 }));
 }
 
 #[test]
-fn transactions_are_refused_by_name() {
+fn parse_rejects_transactions() {
     let bytes = include_bytes!("../../data/transaction.edn");
     assert_eq!(Format::detect(bytes), Some(Format::JepsenEdn));
-    let refused = parse(bytes, Format::JepsenEdn);
-    assert_eq!(refused, Err(Error::Transaction { line: 1 }));
+    let result = parse(bytes, Format::JepsenEdn);
+    assert_eq!(result, Err(Error::Transaction { line: 1 }));
     let named = b"{:process 0, :type :invoke, :f :txn, :value [[:r 1 nil]]}";
     assert_eq!(parse(named, Format::JepsenEdn), Err(Error::Transaction { line: 1 }));
     let logged = b"0\t:invoke\t:txn\t[[:r 1 nil]]";
@@ -107,7 +113,7 @@ fn transactions_are_refused_by_name() {
 }
 
 #[test]
-fn our_own_transactions_keep_lines_times_and_endings() {
+fn json_transactions_keep_lines_times_and_outcomes() {
     let bytes = include_bytes!("../../data/transactions.jsonl");
     let history = transactions(bytes, Format::JsonLines).expect("well formed");
     let expected = [
@@ -119,18 +125,23 @@ fn our_own_transactions_keep_lines_times_and_endings() {
          Append { key: Text(\"y\"), value: Text(\"é\") }]",
     ];
     assert_eq!(described(&history), expected);
-    let first = history.get(OperationId(0)).expect("there");
-    assert_eq!((first.call.time_ns, first.end.expect("over").time_ns), (Some(10), Some(20)));
-    assert_eq!((first.call.position, first.end.expect("over").position), (0, 2));
+
+    let first = history.get(OperationId(0)).expect("entry exists");
+    assert_eq!(
+        (first.call.time_ns, first.end.expect("it completed").time_ns),
+        (Some(10), Some(20))
+    );
+    assert_eq!((first.call.position, first.end.expect("it completed").position), (0, 2));
+
     let written = write_transactions(&history).expect("no overlap");
     let again = transactions(written.as_bytes(), Format::JsonLines).expect("well formed");
     assert_eq!(write_transactions(&again), Ok(written));
 }
 
 #[test]
-fn a_process_that_overlaps_itself_cannot_be_written() {
+fn writer_rejects_overlap_within_process() {
     let text = b"w(0,1,5,0)\nw(0,2,5,1)\n";
     let history = transactions(text, Format::Plume).expect("well formed");
-    let refused = write_transactions(&history);
-    assert!(matches!(refused, Err(Error::ProcessBusy { line: 2, opened_line: 1, .. })));
+    let result = write_transactions(&history);
+    assert!(matches!(result, Err(Error::ProcessBusy { line: 2, opened_line: 1, .. })));
 }

@@ -7,8 +7,8 @@ use consistency::{
 
 use super::transactions;
 
-/// Process, ending, line and steps: `w0=1` writes 1 to 0, `r0=1` heard 1, `r0=?` heard that it was never written, and
-/// `r0` nothing.
+/// Formats the process, line, outcome and steps of each transaction. `w0=1` writes 1 to key 0,
+/// `r0=1` reads 1, `r0=?` reads "never written", and `r0` is a read without a result.
 fn described(history: &Transactions) -> Vec<String> {
     let step = |step: &MicroOperation| match step {
         MicroOperation::Write { key, value } => format!("w{key}={value}"),
@@ -18,11 +18,13 @@ fn described(history: &Transactions) -> Vec<String> {
         }
         other => panic!("{other:?}"),
     };
+
     let describe = |id| {
         let it = history.get(OperationId(id)).expect("in range");
         assert_eq!(it.call.position, 0, "no times");
         let end = it.end.map(|end| end.position);
         assert_eq!(end, (it.ending == Ending::Committed).then_some(0));
+
         let steps: Vec<_> = it.steps.iter().map(step).collect();
         let line = history.line(OperationId(id)).expect("read from a file");
         let ending = match it.ending {
@@ -39,9 +41,10 @@ fn read(text: &str, format: Format) -> Vec<String> {
     described(&transactions(text.as_bytes(), format).expect("well formed"))
 }
 
-/// The loaders of IsoVista and AWDIT: transactions by number, -1 for aborted, 0 for the initial value.
+/// As in IsoVista and AWDIT, steps are grouped by transaction number, -1 means aborted, and 0 is
+/// the initial value.
 #[test]
-fn plume_gathers_scattered_transactions_and_knows_zero() {
+fn plume_groups_interleaved_transactions() {
     let text = include_str!("../../data/long-fork.plume");
     let expected = [
         "7:1 w0=0 w1=0",
@@ -56,16 +59,17 @@ fn plume_gathers_scattered_transactions_and_knows_zero() {
 }
 
 #[test]
-fn plume_transactions_do_not_change_their_session() {
+fn plume_rejects_transaction_in_two_sessions() {
     let text = "w(0,1,0,5)\nw(0,2,0,6)\nw(0,3,1,5)";
-    let refused = transactions(text.as_bytes(), Format::Plume).expect_err("moved");
+    let error = transactions(text.as_bytes(), Format::Plume).expect_err("the session changed");
     let text = "line 3: this transaction began in another session, in line 1";
-    assert_eq!(refused.to_string(), text);
+    assert_eq!(error.to_string(), text);
 }
 
-/// DBCop: 0 is the implicit initial value, `null` an uninitialized read; not committed is aborted or in flight.
+/// In DBCop, 0 is the implicit initial value, and `null` an uninitialized read. An uncommitted
+/// transaction is aborted or in flight.
 #[test]
-fn dbcop_reads_every_way_of_writing_an_event() {
+fn dbcop_accepts_all_event_encodings() {
     let text = include_str!("../../data/lost-update.json");
     let expected =
         ["0:6 w0=1", "1:8 r0=1 w0=2", "1:9 aborted r1 w1=9", "3:12 r0=1 w0=3 r1=?", "4:13 r1=?"];
@@ -76,7 +80,7 @@ fn dbcop_reads_every_way_of_writing_an_event() {
     assert_eq!(read("{\"data\":[],\"more\":{\"a\":[1.5]}}", Format::DbcopJson).len(), 0);
 }
 
-/// AWDIT's text for tests: a read of a zero that nobody writes stays a read of zero.
+/// In AWDIT's test format, 0 is an ordinary value even if it is never written.
 #[test]
 fn sessions_are_separated_by_lines() {
     let text = include_str!("../../data/long-fork.sessions");
@@ -92,9 +96,9 @@ fn sessions_are_separated_by_lines() {
     assert_eq!(read(sloppy, Format::Sessions), ["1:3 w\"k\"=\"v\"", "2:8 r\"k\"=0"]);
 }
 
-/// Some programs write every number as text.
+/// Some programs write every number as a string.
 #[test]
-fn a_version_of_zero_means_never_written_also_as_text() {
+fn dbcop_string_zero_means_never_written() {
     let read_zero = r#"[[{"events":[["r","0","0"]],"committed":true}]]"#;
     assert_eq!(read(read_zero, Format::DbcopJson), [r#"0:1 r"0"=?"#]);
 }

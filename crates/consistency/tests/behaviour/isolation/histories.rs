@@ -1,5 +1,5 @@
 //! A compact notation for transaction histories, and random histories.
-#![allow(dead_code, reason = "each test program uses its own part")]
+#![allow(dead_code, reason = "each test binary uses a different subset")]
 
 use std::collections::BTreeMap;
 
@@ -19,25 +19,28 @@ pub(crate) struct Plan {
     pub(crate) steps: Vec<MicroOperation>,
 }
 
-pub(crate) fn built(plans: &[Plan]) -> Transactions {
+pub(crate) fn build(plans: &[Plan]) -> Transactions {
     let at = |position| Moment { position, time_ns: None };
     let mut builder = Builder::new();
     for plan in plans {
         let id = builder.invoke(ProcessId(plan.process), at(plan.call));
         let end = (plan.ending == Ending::Committed).then(|| at(plan.end));
         let steps = plan.steps.iter().cloned();
-        builder.complete(id, plan.ending, end, steps).expect("open");
+        builder.complete(id, plan.ending, end, steps).expect("operation is open");
     }
     builder.finish()
 }
 
-/// Transactions in letters: `a x 1` appends, `r x 1,2` reads a list (`r x -` the empty one), `w x 1` writes, `g x 1`
-/// gets (`g x nil` before any write). Each on a process of its own, all concurrent, unless the line begins with
-/// `P0 0..3:` (process, call, end). `!` before the steps: aborted; `?`: indeterminate.
+/// Parses one transaction per line, with steps separated by `|`.
+///
+/// `a x 1` appends, `r x 1,2` reads a list (`r x -` an empty one), `w x 1` writes, and `g x 1`
+/// reads a register (`g x nil` before any write). A leading `!` marks an aborted transaction, and
+/// `?` an indeterminate one. All transactions are concurrent and have separate processes, unless a
+/// line begins with a process, a call and an end, as in `P0 0..3:`.
 pub(crate) fn history(lines: &[&str]) -> Transactions {
     let plans: Vec<Plan> =
         lines.iter().enumerate().map(|(number, line)| plan(number as u64, line)).collect();
-    built(&plans)
+    build(&plans)
 }
 
 fn plan(number: u64, line: &str) -> Plan {
@@ -49,6 +52,7 @@ fn plan(number: u64, line: &str) -> Plan {
         call = from.parse().expect("a call");
         end = to.parse().expect("an end");
     }
+
     let ending = match body.chars().next() {
         Some('!') => Ending::Aborted,
         Some('?') => Ending::Indeterminate,
@@ -65,6 +69,7 @@ fn step(text: &str) -> MicroOperation {
     };
     let key = Value::from(key);
     let number = |text: &str| Value::Int(text.parse().expect("a number"));
+
     match verb {
         "a" => MicroOperation::Append { key, value: number(value) },
         "w" => MicroOperation::Write { key, value: number(value) },
@@ -77,7 +82,7 @@ fn step(text: &str) -> MicroOperation {
     }
 }
 
-/// How random histories look.
+/// Parameters of a random history.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
     pub(crate) is_list: bool,
@@ -85,63 +90,66 @@ pub(crate) struct Shape {
     pub(crate) keys: u64,
     pub(crate) steps: u64,
     pub(crate) processes: u64,
-    /// How far behind the end of the order a snapshot may be.
+    /// The maximum number of commits by which a snapshot may lag.
     pub(crate) lag: u64,
-    /// One read in so many is made wrong.
+    /// One read in this many is corrupted.
     pub(crate) wrong: u64,
 }
 
-/// A random history: each transaction reads from a snapshot of its own choice, which may be too old for this or that
-/// level.
+/// Generates a history in which each transaction reads from a random snapshot, which may be too old
+/// for some levels.
 pub(crate) fn random(random: &mut Random, shape: Shape) -> Vec<Plan> {
     let count = 1 + random.below(shape.transactions);
     let mut states: Vec<BTreeMap<u64, Vec<i64>>> = vec![BTreeMap::new()];
-    let mut fresh = 0;
+    let mut last_value = 0;
     let mut plans: Vec<Plan> = Vec::new();
     let mut commit_at = 0;
     for _ in 0..count {
         let back = random.below(shape.lag + 1).min(states.len() as u64 - 1);
         let mut view = states[states.len() - 1 - back as usize].clone();
         if random.one_in(5) {
-            // No snapshot at all: one key is of another time than the rest.
+            // Break the snapshot: take one key from a different point in time.
             let other = random.below(states.len() as u64) as usize;
             let key = random.below(shape.keys);
-            let held = states[other].get(&key).cloned().unwrap_or_default();
-            view.insert(key, held);
+            let stored = states[other].get(&key).cloned().unwrap_or_default();
+            view.insert(key, stored);
         }
+
         let mut after = states[states.len() - 1].clone();
         let ending = match random.below(10) {
             0 => Ending::Aborted,
             1 => Ending::Indeterminate,
             _ => Ending::Committed,
         };
+
         let mut steps = Vec::new();
         for _ in 0..1 + random.below(shape.steps) {
             let key = random.below(shape.keys);
             let name = Value::Int(key as i64);
             if random.one_in(2) {
-                fresh += 1;
+                last_value += 1;
                 for state in [&mut view, &mut after] {
-                    let held = state.entry(key).or_default();
+                    let stored = state.entry(key).or_default();
                     if !shape.is_list {
-                        held.clear();
+                        stored.clear();
                     }
-                    held.push(fresh);
+                    stored.push(last_value);
                 }
-                let value = Value::Int(fresh);
+                let value = Value::Int(last_value);
                 steps.push(if shape.is_list {
                     MicroOperation::Append { key: name, value }
                 } else {
                     MicroOperation::Write { key: name, value }
                 });
             } else {
-                let mut held = view.get(&key).cloned().unwrap_or_default();
+                let mut stored = view.get(&key).cloned().unwrap_or_default();
                 if random.one_in(shape.wrong) {
-                    spoil(random, &mut held, fresh);
+                    corrupt(random, &mut stored, last_value);
                 }
-                steps.push(read(shape.is_list, name, &held));
+                steps.push(read(shape.is_list, name, &stored));
             }
         }
+
         if ending != Ending::Aborted && !(ending == Ending::Indeterminate && random.one_in(2)) {
             states.push(after);
         }
@@ -155,30 +163,31 @@ pub(crate) fn random(random: &mut Random, shape: Shape) -> Vec<Plan> {
             steps,
         });
     }
+
     plans.sort_by_key(|plan| plan.call);
     plans
 }
 
-fn read(is_list: bool, key: Value, held: &[i64]) -> MicroOperation {
+fn read(is_list: bool, key: Value, stored: &[i64]) -> MicroOperation {
     if is_list {
-        let values = Some(held.iter().map(|value| Value::Int(*value)).collect());
+        let values = Some(stored.iter().map(|value| Value::Int(*value)).collect());
         MicroOperation::ReadList { key, values }
     } else {
-        let value = Some(held.last().map_or(Value::Nil, |value| Value::Int(*value)));
+        let value = Some(stored.last().map_or(Value::Nil, |value| Value::Int(*value)));
         MicroOperation::Read { key, value }
     }
 }
 
-fn spoil(random: &mut Random, held: &mut Vec<i64>, fresh: i64) {
+fn corrupt(random: &mut Random, stored: &mut Vec<i64>, last_value: i64) {
     match random.below(4) {
         0 => {
-            held.pop();
+            stored.pop();
         }
-        1 => held.push(1 + random.below(fresh as u64 + 1) as i64),
-        2 => held.reverse(),
+        1 => stored.push(1 + random.below(last_value as u64 + 1) as i64),
+        2 => stored.reverse(),
         _ => {
-            let place = random.below(held.len() as u64 + 1) as usize;
-            held.truncate(place);
+            let index = random.below(stored.len() as u64 + 1) as usize;
+            stored.truncate(index);
         }
     }
 }

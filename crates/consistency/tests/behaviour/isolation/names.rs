@@ -22,18 +22,18 @@ fn found(lines: &[&str]) -> Found {
     transactions::anomalies(&history(lines), &Limits::default(), &mut || true)
 }
 
-fn words(edges: &[Edge]) -> Vec<String> {
+fn sentences(edges: &[Edge]) -> Vec<String> {
     let name = |id: OperationId| format!("T{id}");
     edges.iter().map(|edge| edge.in_words(&name)).collect()
 }
 
 #[test]
-fn what_follows_from_real_time_says_so() {
+fn real_time_anomalies_have_realtime_suffix() {
     let stale = ["P0 0..1: w x 1", "P1 2..3: w x 2", "P2 4..5: g x 1"];
     let anomaly = anomaly(&stale, StrictSerializable);
     assert_eq!(anomaly.rule.name, "G-single-realtime");
-    let words = words(&anomaly.edges).concat();
-    assert!(!words.contains("which T0 followed with 1"), "{words}");
+    let sentences = sentences(&anomaly.edges).concat();
+    assert!(!sentences.contains("which T0 followed with 1"), "{sentences}");
     let found = found(&stale);
     assert!(!found.anomalies.is_empty());
     for found in found.anomalies {
@@ -43,19 +43,19 @@ fn what_follows_from_real_time_says_so() {
 }
 
 #[test]
-fn two_that_miss_and_replace_each_other_lose_an_update_of_lists() {
+fn mutual_list_overwrite_is_lost_update() {
     let skew = ["r x - | a x 1 | a y 1", "r y - | a x 2 | a y 2"];
     let anomaly = anomaly(&skew, Serializable);
     assert_eq!(anomaly.rule.name, "lost-update");
-    let words = words(&anomaly.edges).concat();
-    assert!(!words.contains("behind it"), "{words}");
+    let sentences = sentences(&anomaly.edges).concat();
+    assert!(!sentences.contains("behind it"), "{sentences}");
     for found in found(&skew).anomalies {
         assert!(!found.anomaly.rule.name.starts_with("G0"), "{found:?}");
     }
 }
 
 #[test]
-fn two_that_miss_and_replace_each_other_lose_an_update_of_registers() {
+fn mutual_register_overwrite_is_lost_update() {
     let skew = ["g a nil | w a 1 | w c 1", "g c nil | w a 3 | w c 2"];
     assert_eq!(name(&skew, Serializable), "lost-update");
     for found in found(&skew).anomalies {
@@ -64,7 +64,7 @@ fn two_that_miss_and_replace_each_other_lose_an_update_of_registers() {
 }
 
 #[test]
-fn no_anomaly_goes_from_a_transaction_to_itself() {
+fn lost_updates_have_no_self_edges() {
     let all = ["g x nil | w x 1", "g x nil | w x 2", "g x nil | w x 3"];
     let found = found(&all);
     assert!(!found.anomalies.is_empty());
@@ -76,7 +76,7 @@ fn no_anomaly_goes_from_a_transaction_to_itself() {
 }
 
 #[test]
-fn the_weakest_level_of_all_cores_is_excluded() {
+fn anomaly_reports_weakest_violated_level() {
     let orders = ["P0 0..9: a x 1", "P1 6..9: a x 2 | r x 1,2", "P2 1..3: r x 2"];
     let found = found(&orders);
     let order = found.anomalies.iter();
@@ -85,7 +85,7 @@ fn the_weakest_level_of_all_cores_is_excluded() {
 }
 
 #[test]
-fn nothing_is_drawn_from_a_list_with_an_intermediate_read() {
+fn intermediate_read_yields_no_spurious_cycle() {
     let found = found(&["a x 1 | a x 2", "r x 1", "a x 3 | r x 3"]);
     let names = found.anomalies.iter().map(|found| found.anomaly.rule.name);
     assert!(names.clone().any(|name| name == "G1b"));
@@ -93,14 +93,14 @@ fn nothing_is_drawn_from_a_list_with_an_intermediate_read() {
 }
 
 #[test]
-fn a_session_against_time_is_no_circle_of_writes() {
+fn session_against_real_time_is_not_g0() {
     let crossed = ["P0 4..5: r z -", "P0 2..3: r z -"];
     let anomaly = anomaly(&crossed, StrictSerializable);
     assert_eq!(anomaly.rule.name, "session-against-time");
 }
 
 #[test]
-fn a_bound_on_memory_is_told() {
+fn memory_limit_is_reported() {
     let lines: Vec<String> = (0..100).map(|number| format!("w x {number} | g y nil")).collect();
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
     let limits = Limits { bytes_max: 200_000, ..Limits::default() };

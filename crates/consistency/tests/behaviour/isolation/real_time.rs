@@ -1,4 +1,4 @@
-//! Strong snapshot isolation and strong read committed against every commit order.
+//! Brute-force tests of strong snapshot isolation and strong read committed over all commit orders.
 
 use consistency::{
     Consistency, Judgement, Limits, OperationId,
@@ -6,9 +6,9 @@ use consistency::{
 };
 use testkit::Random;
 
-use super::histories::{Shape, built, random};
+use super::histories::{Shape, build, random};
 
-/// Whether `accepts` some order that begins with `order`.
+/// Whether `accepts` holds for some order that begins with `order`.
 fn has_order(
     count: usize,
     order: &mut Vec<OperationId>,
@@ -28,15 +28,16 @@ fn has_order(
 
 fn keeps_time(history: &Transactions, order: &[OperationId]) -> bool {
     let all: Vec<_> = order.iter().filter_map(|id| history.get(*id)).collect();
-    all.iter().enumerate().all(|(place, later)| {
+    all.iter().enumerate().all(|(index, later)| {
         let end = later.end.filter(|_| later.ending == Ending::Committed);
         end.is_none_or(|end| {
-            all[..place].iter().all(|earlier| earlier.call.position <= end.position)
+            all[..index].iter().all(|earlier| earlier.call.position <= end.position)
         })
     })
 }
 
-/// Compares `level` with the orders that `accepts`. Some histories must violate only real time.
+/// Compares the checker for `level` with a search for an order that satisfies `accepts`. Some
+/// histories must violate only real time.
 fn compare(
     level: Consistency,
     with_sessions: Consistency,
@@ -54,13 +55,15 @@ fn compare(
             wrong: 25,
         };
         let mut plans = random(&mut Random::new(seed), shape);
-        // The generator reads only the past. Exchanged steps may read the future.
+
+        // Generated transactions read only the past. Swapping their steps can produce future reads.
         if let [first, .., last] = plans.as_mut_slice()
             && seed % 3 == 0
         {
             std::mem::swap(&mut first.steps, &mut last.steps);
         }
-        let history = built(&plans);
+
+        let history = build(&plans);
         let check = |level| transactions::check(&history, level, &Limits::default(), &mut || true);
         match check(level) {
             Judgement::Holds(order) => {
@@ -82,7 +85,7 @@ fn compare(
 }
 
 #[test]
-fn strong_read_committed_is_read_committed_in_an_order_within_real_time() {
+fn strong_read_committed_matches_brute_force() {
     let with_sessions = Consistency::StrongSessionReadCommitted;
     compare(Consistency::StrongReadCommitted, with_sessions, &|history, order| {
         transactions::verify(history, with_sessions, order).is_ok() && keeps_time(history, order)
@@ -90,7 +93,7 @@ fn strong_read_committed_is_read_committed_in_an_order_within_real_time() {
 }
 
 #[test]
-fn strong_snapshot_isolation_holds_exactly_when_the_verifier_accepts_an_order() {
+fn strong_snapshot_isolation_matches_brute_force() {
     let level = Consistency::StrongSnapshotIsolation;
     compare(level, Consistency::StrongSessionSnapshotIsolation, &|history, order| {
         transactions::verify(history, level, order).is_ok()

@@ -9,23 +9,23 @@ use consistency::{
 
 type History = Vec<Operation<RegisterInput, RegisterOutput>>;
 
-/// Operations one after the other: process, key, value written or read.
-fn in_turn(steps: &[(u64, &str, Result<i64, i64>)]) -> History {
+/// A serial history. Each step is a process, a key, and `Ok(value written)` or `Err(value read)`.
+fn serial(steps: &[(u64, &str, Result<i64, i64>)]) -> History {
     let at = |position| Moment { position, time_ns: None };
-    let operation = |(place, (process, key, what)): (usize, &(u64, &str, Result<i64, i64>))| {
-        let (input, output) = match what {
+    let operation = |(index, (process, key, access)): (usize, &(u64, &str, Result<i64, i64>))| {
+        let (input, output) = match access {
             Ok(written) => (RegisterInput::write(*written), RegisterOutput::Done),
             Err(read) => {
                 let value = Value::from(*read);
                 (RegisterInput::read(), RegisterOutput::Value(value))
             }
         };
-        let place = 2 * place as u64;
+        let index = 2 * index as u64;
         Operation {
             process: ProcessId(*process),
-            call: at(place),
+            call: at(index),
             input: input.at(*key),
-            completion: Completion::Ok { at: at(place + 1), output },
+            completion: Completion::Ok { at: at(index + 1), output },
         }
     };
     steps.iter().enumerate().map(operation).collect()
@@ -39,11 +39,11 @@ fn source(map: &ModelMap, level: Consistency) -> Source {
     map.row(level).expect("a row").source
 }
 
-/// One process writes, another reads it and writes, a third sees only the second write: causality lost on the way
-/// (Lipton and Sandberg 1988 allow it, Ahamad and others 1995 do not).
+/// One process writes, another reads that value and writes, and a third sees only the second write.
+/// PRAM (Lipton and Sandberg 1988) allows this; causal memory (Ahamad et al. 1995) does not.
 #[test]
-fn a_lost_cause_is_pram_and_not_causal() {
-    let history = in_turn(&[
+fn missed_dependency_is_pram_but_not_causal() {
+    let history = serial(&[
         (0, "x", Ok(1)),
         (1, "x", Err(1)),
         (1, "y", Ok(1)),
@@ -58,8 +58,8 @@ fn a_lost_cause_is_pram_and_not_causal() {
 }
 
 #[test]
-fn what_holds_at_the_top_takes_one_check() {
-    let history = in_turn(&[(0, "x", Ok(1)), (1, "x", Err(1))]);
+fn linearizable_history_takes_one_check() {
+    let history = serial(&[(0, "x", Ok(1)), (1, "x", Err(1))]);
     let map = map(&history);
     assert_eq!(map.strongest(), [Consistency::Linearizable]);
     for row in &map.rows {
@@ -73,8 +73,8 @@ fn what_holds_at_the_top_takes_one_check() {
 
 /// A model that a polynomial check refutes is not searched.
 #[test]
-fn a_violated_weaker_model_convicts_sequential_consistency_without_its_search() {
-    let history = in_turn(&[(0, "x", Ok(1)), (0, "x", Ok(2)), (1, "x", Err(2)), (1, "x", Err(1))]);
+fn weaker_violation_skips_sequential_search() {
+    let history = serial(&[(0, "x", Ok(1)), (0, "x", Ok(2)), (1, "x", Err(2)), (1, "x", Err(1))]);
     let map = map(&history);
     assert_eq!(
         source(&map, Consistency::Sequential),
@@ -85,8 +85,8 @@ fn a_violated_weaker_model_convicts_sequential_consistency_without_its_search() 
 }
 
 #[test]
-fn the_table_says_who_said_so() {
-    let history = in_turn(&[(0, "x", Ok(1)), (1, "x", Err(0))]);
+fn table_shows_source_of_each_result() {
+    let history = serial(&[(0, "x", Ok(1)), (1, "x", Err(0))]);
     let text = map(&history).to_string();
     let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
     assert_eq!(lines[0], "model                answer    because");
@@ -100,22 +100,24 @@ fn the_table_says_who_said_so() {
 }
 
 #[test]
-fn a_deadline_leaves_rows_unknown_and_nothing_is_shown_to_hold() {
-    let history = in_turn(&[(0, "x", Ok(1)), (1, "x", Err(0))]);
+fn deadline_leaves_all_rows_unknown() {
+    let history = serial(&[(0, "x", Ok(1)), (1, "x", Err(0))]);
     let model = Register::new(0.into());
     let map = check_all(&model, &history, &Limits::default(), &mut || false);
     let unknown = Judgement::Unknown(UnknownReason::Interrupted);
     assert!(map.rows.iter().all(|row| row.judgement == unknown), "{map}");
     assert!(map.strongest().is_empty());
     assert_eq!(map.staleness, Some(Judgement::Unknown(UnknownReason::Interrupted)));
+
     let transactions = Builder::new().finish();
     let map = check_all_transactions(&transactions, &Limits::default(), &mut || false);
     assert!(map.strongest().is_empty(), "{map}");
 }
 
-/// Twelve writes at once of three values, and then a read of none of them: every order must be tried.
+/// Twelve concurrent writes of three values, then a read of a fourth value. The search must try
+/// every order, which exceeds the budget of the first round.
 #[test]
-fn what_the_first_questions_do_not_decide_is_asked_again_without_a_bound() {
+fn undecided_check_is_retried_without_probe_limit() {
     let at = |position| Moment { position, time_ns: None };
     let operation = |process: u64, call, end, input, output| Operation {
         process: ProcessId(process),
@@ -130,21 +132,23 @@ fn what_the_first_questions_do_not_decide_is_asked_again_without_a_bound() {
         .collect();
     let unseen = RegisterOutput::Value(0.into());
     history.push(operation(12, 200, 201, RegisterInput::read(), unseen));
+
     let limits = Limits { steps_per_question: 1, shrink_steps_max: 0, ..Limits::default() };
-    let mut questions = 0_u64;
+    let mut polls = 0_u64;
     let model = CasRegister::new(0.into());
     let map = check_all(&model, &history, &limits, &mut || {
-        questions += 1;
+        polls += 1;
         true
     });
-    assert!(questions > consistency::PROBE_QUESTIONS, "{questions}");
+    assert!(polls > consistency::PROBE_QUESTIONS, "{polls}");
     let row = map.row(Consistency::Linearizable).expect("a row");
     assert!(row.judgement.anomaly().is_some(), "{map}");
 }
 
-/// Time orders 1 before 2, so linearizability allows it; as a session, process 0 called the read first.
+/// The operations overlap, so the write may be linearized first. In session order, the read is
+/// first.
 #[test]
-fn overlapping_operations_of_one_process_break_the_arrows_from_real_time() {
+fn overlapping_session_disables_real_time_implications() {
     let at = |position| Moment { position, time_ns: None };
     let operation = |call, end, input: RegisterInput, output| Operation {
         process: ProcessId(0),
@@ -157,6 +161,7 @@ fn overlapping_operations_of_one_process_break_the_arrows_from_real_time() {
         operation(0, 9, RegisterInput::read(), value(1)),
         operation(1, 2, RegisterInput::write(1), RegisterOutput::Done),
     ];
+
     let map = map(&history);
     assert!(map.row(Consistency::Linearizable).is_some_and(|row| row.judgement.holds()));
     for row in &map.rows {
@@ -167,7 +172,7 @@ fn overlapping_operations_of_one_process_break_the_arrows_from_real_time() {
 }
 
 #[test]
-fn what_is_no_register_is_judged_by_the_two_models_of_any_object() {
+fn causal_models_do_not_apply_to_mutex() {
     let lock = |process, call, input: fn(ProcessId) -> MutexInput| {
         let moment = |position| Moment { position, time_ns: None };
         Operation {
@@ -178,6 +183,7 @@ fn what_is_no_register_is_judged_by_the_two_models_of_any_object() {
         }
     };
     let history = [lock(0, 0, MutexInput::acquire), lock(1, 2, MutexInput::acquire)];
+
     let map = check_all_of_object(&Mutex, &history, &Limits::default(), &mut || true);
     assert!(map.strongest().is_empty());
     for level in [Consistency::Linearizable, Consistency::Sequential] {
@@ -187,10 +193,10 @@ fn what_is_no_register_is_judged_by_the_two_models_of_any_object() {
     assert!(matches!(causal, Some(Judgement::NotCheckable(_))));
 }
 
-/// A value written twice cannot be told from its twin, yet what is linearizable is causal.
+/// The causal checker cannot handle a value written twice, but linearizability implies its result.
 #[test]
-fn what_is_not_checkable_alone_may_follow() {
-    let history = in_turn(&[(0, "x", Ok(1)), (1, "x", Ok(1)), (2, "x", Err(1))]);
+fn uncheckable_model_can_follow_from_stronger() {
+    let history = serial(&[(0, "x", Ok(1)), (1, "x", Ok(1)), (2, "x", Err(1))]);
     let model = CasRegister::new(0.into());
     let map = check_all(&model, &history, &Limits::default(), &mut || true);
     assert!(map.row(Consistency::Causal).is_some_and(|row| row.judgement.holds()));
@@ -198,7 +204,7 @@ fn what_is_not_checkable_alone_may_follow() {
 }
 
 #[test]
-fn a_write_skew_is_named_with_what_it_excludes() {
+fn table_names_write_skew_and_excluded_level() {
     let mut builder = Builder::new();
     let at = |position| Moment { position, time_ns: None };
     for (process, seen, key) in [(0, "x", "y"), (1, "y", "x")] {
@@ -206,8 +212,9 @@ fn a_write_skew_is_named_with_what_it_excludes() {
         let read = MicroOperation::ReadList { key: seen.into(), values: Some(vec![]) };
         let append = MicroOperation::Append { key: key.into(), value: 1.into() };
         let done = builder.complete(id, Ending::Committed, Some(at(9)), [read, append]);
-        done.expect("open");
+        done.expect("operation is open");
     }
+
     let map = check_all_transactions(&builder.finish(), &Limits::default(), &mut || true);
     assert_eq!(map.strongest(), [Consistency::StrongSessionSnapshotIsolation]);
     let text = map.to_string();

@@ -8,12 +8,12 @@ use consistency::{
 };
 use quickcheck::Gen;
 
-use crate::common::{Toy, random_history};
+use crate::common::{RandomModel, random_history};
 
-/// Process, function, argument and answer, one operation after the other.
+/// A process, a function, its argument and its response.
 type Step = (u64, &'static str, &'static str, &'static str);
 
-/// Steps that go well, and a last one that does not. A key stands as `key=` before the function.
+/// For each model, valid steps and a final invalid step. A key is written as `key=function`.
 const CASES: [(&str, &[Step], Step); 15] = [
     ("register", &[(0, "write", "1", "1")], (1, "read", "null", "2")),
     (
@@ -74,10 +74,10 @@ fn object(name: &str) -> Object {
 
 fn history<'a>(steps: impl IntoIterator<Item = &'a Step>) -> History {
     let mut text = String::new();
-    for (process, function, argument, answer) in steps {
+    for (process, function, argument, response) in steps {
         let (key, function) = function.split_once('=').unwrap_or(("", function));
         let key = if key.is_empty() { String::new() } else { format!(r#""key":"{key}","#) };
-        for (kind, value) in [("invoke", argument), ("ok", answer)] {
+        for (kind, value) in [("invoke", argument), ("ok", response)] {
             text += &format!(
                 r#"{{"process":{process},"type":"{kind}","f":"{function}",{key}"value":{value}}}"#
             );
@@ -87,8 +87,8 @@ fn history<'a>(steps: impl IntoIterator<Item = &'a Step>) -> History {
     parse(text.as_bytes(), Format::JsonLines).expect("a history")
 }
 
-fn judge(object: &Object, history: &History) -> Verdict<Option<Value>> {
-    let operations = history.operations(object).expect("its operations");
+fn verified_verdict(object: &Object, history: &History) -> Verdict<Option<Value>> {
+    let operations = history.operations(object).expect("valid notation");
     let verdict = object.check_linearizable(&operations, &Limits::default(), &mut || true);
     if let Verdict::Holds(order) = &verdict {
         assert_eq!(replay(object, &operations, order), Ok(()));
@@ -97,13 +97,14 @@ fn judge(object: &Object, history: &History) -> Verdict<Option<Value>> {
 }
 
 #[test]
-fn every_model_is_found_by_its_name_and_judges_as_itself() {
+fn every_named_model_detects_its_violation() {
     assert_eq!(CASES.map(|(name, ..)| name), *Object::NAMES);
     for (name, steps, wrong) in CASES {
         let object = object(name);
         assert_eq!(object.name(), name);
-        assert!(judge(&object, &history(steps)).holds(), "{name}");
-        let verdict = judge(&object, &history(steps.iter().chain([&wrong])));
+        assert!(verified_verdict(&object, &history(steps)).holds(), "{name}");
+
+        let verdict = verified_verdict(&object, &history(steps.iter().chain([&wrong])));
         let Verdict::Violated(violation) = verdict else {
             panic!("{name}: {verdict:?}");
         };
@@ -119,24 +120,26 @@ fn core<K>(verdict: &Verdict<K>) -> Option<&[OperationId]> {
     }
 }
 
-/// Verdicts, evidence and notation on random histories, right and wrong ones.
-fn compare<M: ReadWrite + Notation + Toy>(model: &M, object: &Object) {
+/// Compares verdicts, evidence and notation on valid and invalid random histories.
+fn compare<M: ReadWrite + Notation + RandomModel>(model: &M, object: &Object) {
     let (mut g, limits) = (Gen::new(10), Limits::default());
     let mut violated = 0;
     for round in 0..400 {
         let operations = random_history(model, &mut g, 6, 8, round % 2);
-        let history = History::from_operations(model, &operations).expect("a process each");
+        let history = History::from_operations(model, &operations).expect("no process overlaps");
         let (own, any) = (
-            history.operations(model).expect("its own"),
-            history.operations(object).expect("the same"),
+            history.operations(model).expect("valid notation"),
+            history.operations(object).expect("valid notation"),
         );
         assert_eq!(format!("{own:?}"), format!("{any:?}"));
         assert_eq!(History::from_operations(object, &any), History::from_operations(model, &own));
+
         let own_verdict = check_linearizable(model, &own, &limits, &mut || true);
         let any_verdict = object.check_linearizable(&any, &limits, &mut || true);
         assert_eq!(own_verdict.holds(), any_verdict.holds());
         assert_eq!(core(&own_verdict), core(&any_verdict));
         violated += usize::from(!own_verdict.holds());
+
         assert_eq!(
             check_sequential(model, &own, &limits, &mut || true),
             object.check_sequential(&any, &limits, &mut || true)
@@ -150,18 +153,18 @@ fn compare<M: ReadWrite + Notation + Toy>(model: &M, object: &Object) {
 }
 
 #[test]
-fn verdicts_and_evidence_are_those_of_the_model() {
+fn object_matches_wrapped_model() {
     compare(&KeyValue::new(Value::Nil), &object("kv"));
     compare(&CasRegister::new(Value::Nil), &object("cas-register"));
 }
 
 #[test]
-fn only_objects_of_reads_and_writes_are_held_to_the_causal_models() {
+fn causal_models_need_reads_and_writes() {
     for name in Object::NAMES {
         let object = object(name);
         let map = object.check_all(&[], &Limits::default(), &mut || true);
-        let is_open = matches!(map.staleness, Some(Judgement::NotCheckable(_)));
-        assert_eq!(is_open, !object.has_reads_and_writes(), "{name}");
+        let is_uncheckable = matches!(map.staleness, Some(Judgement::NotCheckable(_)));
+        assert_eq!(is_uncheckable, !object.has_reads_and_writes(), "{name}");
         assert_eq!(
             object.has_reads_and_writes(),
             ["register", "cas-register", "kv", "map"].contains(name)
@@ -170,7 +173,7 @@ fn only_objects_of_reads_and_writes_are_held_to_the_causal_models() {
 }
 
 #[test]
-fn no_state_allows_an_operation_of_another_model() {
+fn operation_of_other_model_is_illegal() {
     let kv = object("kv");
     let get = ObjectInput::Kv(KvInput::get("x"));
     let state = kv.initial(&Some("x".into()));
@@ -183,14 +186,14 @@ fn no_state_allows_an_operation_of_another_model() {
 }
 
 #[test]
-fn a_name_or_an_initial_value_that_does_not_fit_is_refused() {
-    let refused = |name, initial| Object::named(name, initial).expect_err("refused");
+fn invalid_name_or_initial_value_is_rejected() {
+    let error_of = |name, initial| Object::named(name, initial).expect_err("invalid arguments");
     let name = "list".into();
-    assert_eq!(refused("list", Value::Nil), Error::UnknownModel { name });
-    let error = refused("counter", "many".into()).to_string();
+    assert_eq!(error_of("list", Value::Nil), Error::UnknownModel { name });
+    let error = error_of("counter", "many".into()).to_string();
     assert_eq!(error, r#"a counter begins with an integer, not with "many""#);
     for initial in [Value::Nil, Value::map([("a".into(), "much".into())])] {
-        let error = refused("bank", initial);
+        let error = error_of("bank", initial);
         assert!(matches!(error, Error::InitialValue { model: "bank", .. }));
     }
 }

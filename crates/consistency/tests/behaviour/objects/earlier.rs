@@ -1,4 +1,4 @@
-//! Unknown initial states: no initial state that explains a history is overlooked.
+//! Tests of initial state inference: it must find every initial state that explains a history.
 
 use std::collections::BTreeSet;
 
@@ -10,12 +10,14 @@ use consistency::{
 };
 use quickcheck::Gen;
 
-use crate::common::{Toy, below, is_linearizable, random_history};
+use crate::common::{RandomModel, below, is_linearizable, random_history};
 
-/// The verdict on an object that was in use, as a program that asks for it finds it.
+/// Whether the history is linearizable from the inferred initial state or one of its alternatives.
 fn holds(object: Object, history: History) -> bool {
-    let (first, history) = object.in_use_before(history).expect("its notation").expect("an object");
-    let operations = history.operations(&first).expect("its notation");
+    let (first, history) =
+        object.in_use_before(history).expect("valid notation").expect("an object");
+    let operations = history.operations(&first).expect("valid notation");
+
     let (mut open, mut tried) = (vec![first], Vec::new());
     while let Some(object) = open.pop() {
         match object.check_linearizable(&operations, &Limits::default(), &mut || true) {
@@ -23,7 +25,7 @@ fn holds(object: Object, history: History) -> bool {
             Verdict::Violated(violation) => {
                 let level = Consistency::Linearizable;
                 let others = object.begun_otherwise(&history, &violation.operations, level);
-                let others = others.expect("its notation").expect("few keys");
+                let others = others.expect("valid notation").expect("few keys");
                 tried.push(object);
                 open.extend(others.into_iter().filter(|it| !tried.contains(it)));
             }
@@ -34,24 +36,27 @@ fn holds(object: Object, history: History) -> bool {
 }
 
 /// Compares random histories with the definition. Returns how many hold.
-fn campaign<M: Toy + Notation>(
+fn campaign<M: RandomModel + Notation>(
     name: &str,
-    begins: impl Fn(Value) -> M,
-    beginnings: impl Fn(&[Operation<M::Input, M::Output>]) -> BTreeSet<Value>,
+    with_initial: impl Fn(Value) -> M,
+    initial_values: impl Fn(&[Operation<M::Input, M::Output>]) -> BTreeSet<Value>,
 ) -> u32 {
     let (mut g, mut count) = (Gen::from_size_and_seed(64, 21), 0);
     for round in 0..1_500 {
-        let started = begins(Value::Int(below(&mut g, 3) as i64));
+        let model = with_initial(Value::Int(below(&mut g, 3) as i64));
         let length = 1 + below(&mut g, 5);
-        let history = random_history(&started, &mut g, length, 6, round % 3);
-        let key = history.first().map(|it| started.key(&it.input));
-        let of_key = history.into_iter().filter(|it| Some(started.key(&it.input)) == key);
+        let history = random_history(&model, &mut g, length, 6, round % 3);
+        let key = history.first().map(|it| model.key(&it.input));
+        let of_key = history.into_iter().filter(|it| Some(model.key(&it.input)) == key);
         let history: Vec<_> = of_key.collect();
-        let events = History::from_operations(&started, &history).expect("a process each");
-        // Events of one position became events one after the other.
-        let history = events.operations(&started).expect("its notation");
-        let expected =
-            beginnings(&history).into_iter().any(|value| is_linearizable(&begins(value), &history));
+
+        let events = History::from_operations(&model, &history).expect("no process overlaps");
+        // The conversion orders events that shared a position, so use the converted history.
+        let history = events.operations(&model).expect("valid notation");
+
+        let expected = initial_values(&history)
+            .into_iter()
+            .any(|value| is_linearizable(&with_initial(value), &history));
         let object = Object::named(name, Value::Nil).expect("a model");
         assert_eq!(holds(object, events), expected, "{history:#?}");
         count += u32::from(expected);
@@ -60,15 +65,15 @@ fn campaign<M: Toy + Notation>(
 }
 
 #[test]
-fn a_register_is_convicted_only_if_no_first_value_explains_it() {
+fn register_inference_matches_brute_force() {
     let values = |_: &[_]| (0..3).map(Value::Int).chain([Value::Nil, "other".into()]).collect();
     let count = campaign("cas-register", CasRegister::new, values);
     assert!((300..1_490).contains(&count), "{count}");
 }
 
 #[test]
-fn a_text_may_have_begun_before_what_was_appended_to_it() {
-    let beginnings = |history: &[Operation<_, KvOutput>]| {
+fn string_prefix_inference_matches_brute_force() {
+    let initial_values = |history: &[Operation<_, KvOutput>]| {
         let mut values = BTreeSet::from([Value::Nil, "".into(), "other".into()]);
         for operation in history {
             if let KvInput::Cas { expected, .. } = &operation.input {
@@ -84,11 +89,11 @@ fn a_text_may_have_begun_before_what_was_appended_to_it() {
         Value::Int(number) => KeyValue::new(["", "a", "ab"][number as usize].into()),
         text => KeyValue::new(text),
     };
-    let count = campaign("kv", texts, beginnings);
+    let count = campaign("kv", texts, initial_values);
     assert!((300..1_490).contains(&count), "{count}");
 }
 
-impl Toy for Set {
+impl RandomModel for Set {
     fn input(&self, g: &mut Gen) -> SetInput {
         let element = below(g, 3) as i64;
         match below(g, 6) {
@@ -99,15 +104,15 @@ impl Toy for Set {
         }
     }
 
-    fn answer(&self, state: &Self::State, input: &SetInput) -> SetOutput {
+    fn correct_output(&self, state: &Self::State, input: &SetInput) -> SetOutput {
         let values = SetOutput::Values(state.iter().cloned().collect());
         [values, SetOutput::Done, SetOutput::Truth(true), SetOutput::Truth(false)]
             .into_iter()
             .find(|output| self.step(state, input, Some(output)).is_some())
-            .expect("an answer")
+            .expect("some output is legal")
     }
 
-    fn wrong(&self, g: &mut Gen, input: &SetInput) -> SetOutput {
+    fn arbitrary_output(&self, g: &mut Gen, input: &SetInput) -> SetOutput {
         match input.call {
             SetCall::Read => {
                 let elements = (0..3).filter(|_| below(g, 2) == 0).map(Value::Int);
@@ -118,9 +123,9 @@ impl Toy for Set {
     }
 }
 
-/// The first operations of a long history are the time before it.
+/// The first operations are dropped from the history, so they become its unknown initial state.
 #[test]
-fn a_correct_set_that_was_in_use_is_never_convicted() {
+fn prepopulated_set_has_no_false_violation() {
     let (mut g, mut violated) = (Gen::from_size_and_seed(64, 22), 0);
     for round in 0..3_000 {
         let mut history = random_history(&Set, &mut g, 8, 8, 0);
@@ -132,14 +137,16 @@ fn a_correct_set_that_was_in_use_is_never_convicted() {
             continue;
         }
         history.retain(|it| !is_before(it));
+
         if round % 2 == 0 {
-            let place = below(&mut g, history.len() as u64) as usize;
-            let wrong = Set.wrong(&mut g, &history[place].input);
-            if let consistency::Completion::Ok { output, .. } = &mut history[place].completion {
+            let index = below(&mut g, history.len() as u64) as usize;
+            let wrong = Set.arbitrary_output(&mut g, &history[index].input);
+            if let consistency::Completion::Ok { output, .. } = &mut history[index].completion {
                 *output = wrong;
             }
         }
-        let events = History::from_operations(&Set, &history).expect("a process each");
+
+        let events = History::from_operations(&Set, &history).expect("no process overlaps");
         let holds = holds(Object::Set(Set), events);
         assert!(holds || round % 2 == 0, "{history:#?}");
         violated += u32::from(!holds);
@@ -147,20 +154,21 @@ fn a_correct_set_that_was_in_use_is_never_convicted() {
     assert!(violated > 5, "{violated}");
 }
 
-/// The second run of one test on one server: it puts the same values in again.
+/// A second run of a test against the same server inserts the same values again.
 #[test]
-fn a_queue_may_hold_the_values_of_the_run_before() {
-    let operation = |(process, function, call, answer): &(u64, &str, &str, &str)| {
+fn queue_may_hold_values_of_previous_run() {
+    let operation = |(process, function, call, response): &(u64, &str, &str, &str)| {
         ["invoke", "ok"].map(|kind| {
-            let value = if kind == "ok" { answer } else { call };
+            let value = if kind == "ok" { response } else { call };
             format!("{{:process {process}, :type :{kind}, :f :{function}, :value {value}}}")
         })
     };
-    let judge = |operations: &[(u64, &str, &str, &str)]| {
+    let queue_holds = |operations: &[(u64, &str, &str, &str)]| {
         let text: String = operations.iter().flat_map(operation).collect();
         let history = parse(text.as_bytes(), Format::JepsenEdn).expect("a history");
         holds(Object::named("queue", Value::Nil).expect("a model"), history)
     };
+
     let again = [
         (0, "enqueue", "1", "1"),
         (1, "dequeue", "nil", "2"),
@@ -168,16 +176,16 @@ fn a_queue_may_hold_the_values_of_the_run_before() {
         (1, "dequeue", "nil", "1"),
         (1, "dequeue", "nil", "2"),
     ];
-    assert!(judge(&again));
-    assert!(!judge(&[&again[..], &[(1, "dequeue", "nil", "2")]].concat()), "delivered twice");
+    assert!(queue_holds(&again));
+    assert!(!queue_holds(&[&again[..], &[(1, "dequeue", "nil", "2")]].concat()), "delivered twice");
 }
 
-/// The same for rows and lists of transactions.
+/// A second run also rewrites the values of registers and lists.
 #[test]
-fn transactions_may_write_the_values_of_the_run_before() {
-    let transaction = |(call, answer): &(&str, &str)| {
+fn transactions_may_rewrite_initial_values() {
+    let transaction = |(call, response): &(&str, &str)| {
         ["invoke", "ok"].map(|kind| {
-            let steps = if kind == "ok" { answer } else { call };
+            let steps = if kind == "ok" { response } else { call };
             format!("{{:process 0, :type :{kind}, :f :txn, :value [{steps}]}}")
         })
     };
@@ -188,9 +196,11 @@ fn transactions_may_write_the_values_of_the_run_before() {
         let (history, level) = (history.with_initial_unknown(), Consistency::StrictSerializable);
         transactions::check(&history, level, &Limits::default(), &mut || true).holds()
     };
+
     let row = [("[:r 1 nil]", "[:r 1 5]"), ("[:w 1 5]", "[:w 1 5]"), ("[:r 1 nil]", "[:r 1 5]")];
     assert!(holds(&row));
     assert!(!holds(&[&row[..], &[("[:w 1 6]", "[:w 1 6]"), ("[:r 1 nil]", "[:r 1 5]")]].concat()));
+
     let list = [
         ("[:r 2 nil]", "[:r 2 [1 2]]"),
         ("[:append 2 1]", "[:append 2 1]"),
@@ -200,8 +210,8 @@ fn transactions_may_write_the_values_of_the_run_before() {
     assert!(!holds(&[&list[..], &[("[:r 2 nil]", "[:r 2 [1 2]]")]].concat()));
 }
 
-/// A few transactions of two clients on a row and a row or list, with values that are written once and may have been there
-/// before.
+/// A few transactions of two clients on two keys: a register, and a register or list. Each value is
+/// written at most once, but may also be an initial value.
 fn random_rows(g: &mut Gen, has_list: bool) -> Transactions {
     let (mut builder, mut open) = (Builder::new(), [None; 2]);
     let mut unwritten: Vec<(i64, i64)> =
@@ -213,6 +223,7 @@ fn random_rows(g: &mut Gen, has_list: bool) -> Transactions {
             open[client] = Some(builder.invoke(ProcessId(client as u64), at));
             continue;
         };
+
         let mut steps: Vec<MicroOperation> = (0..=below(g, 2))
             .map(|_| {
                 let number = below(g, 2) as i64;
@@ -232,9 +243,10 @@ fn random_rows(g: &mut Gen, has_list: bool) -> Transactions {
                     .map_or(read, |value| MicroOperation::Write { key: number.into(), value })
             })
             .collect();
+
         let ending = if below(g, 4) == 0 { Ending::Aborted } else { Ending::Committed };
         if ending == Ending::Aborted {
-            // It has no answers.
+            // An aborted transaction has no read results.
             steps.retain(|step| {
                 matches!(step, MicroOperation::Write { .. } | MicroOperation::Append { .. })
             });
@@ -244,13 +256,13 @@ fn random_rows(g: &mut Gen, has_list: bool) -> Transactions {
     builder.finish()
 }
 
-/// Every second time a value that was not written to this key yet, if there is one.
+/// With probability 1/2, takes a value that has not yet been written to this key.
 fn unwritten_of(g: &mut Gen, unwritten: &mut Vec<(i64, i64)>, key: i64) -> Option<Value> {
-    let place = unwritten.iter().position(|(of, _)| *of == key).filter(|_| below(g, 2) == 0)?;
-    Some(unwritten.remove(place).1.into())
+    let index = unwritten.iter().position(|(of, _)| *of == key).filter(|_| below(g, 2) == 0)?;
+    Some(unwritten.remove(index).1.into())
 }
 
-/// Whether some order of all transactions explains every read, by the definition: they run one after the other.
+/// Whether some serial order of all transactions explains every read.
 fn is_serial(
     history: &[Transaction],
     level: Consistency,
@@ -259,8 +271,8 @@ fn is_serial(
 ) -> bool {
     let left: Vec<usize> = (0..history.len()).filter(|it| !done.contains(it)).collect();
     left.is_empty()
-        || left.iter().any(|place| {
-            let next = &history[*place];
+        || left.iter().any(|index| {
+            let next = &history[*index];
             let is_before = |other: &Transaction| match level {
                 Consistency::StrictSerializable => {
                     other.end.map(|end| end.position) < Some(next.call.position)
@@ -270,10 +282,11 @@ fn is_serial(
                 }
                 _ => false,
             };
+
             let mut rows = rows.clone();
-            left.iter().all(|it| it == place || !is_before(&history[*it]))
+            left.iter().all(|it| it == index || !is_before(&history[*it]))
                 && next.steps.iter().all(|step| explains(&mut rows, step))
-                && is_serial(history, level, &[done, &[*place]].concat(), &rows)
+                && is_serial(history, level, &[done, &[*index]].concat(), &rows)
         })
 }
 
@@ -287,6 +300,7 @@ fn explains(rows: &mut [Value; 2], step: &MicroOperation) -> bool {
         Value::List(values) => values.to_vec(),
         _ => Vec::new(),
     };
+
     match step {
         MicroOperation::Write { value, .. } => *row = value.clone(),
         MicroOperation::Append { value, .. } => {
@@ -298,7 +312,8 @@ fn explains(rows: &mut [Value; 2], step: &MicroOperation) -> bool {
     true
 }
 
-/// Compares random histories with the definition. Returns how many were violated, held, and were left open.
+/// Compares random histories with the definition. Returns how many were violated, held, or
+/// undecided.
 fn transactions_campaign(rounds: u32, seed: u64) -> [u32; 3] {
     let levels = [
         Consistency::StrictSerializable,
@@ -311,13 +326,15 @@ fn transactions_campaign(rounds: u32, seed: u64) -> [u32; 3] {
     let pairs = values().flat_map(|one| values().map(move |other| vec![one.clone(), other]));
     let lists = values().map(|value| vec![value]).chain(pairs).map(Value::list);
     let lists: Vec<Value> = lists.collect();
+
     for round in 0..rounds {
         let has_list = round % 2 == 0;
         let history = random_rows(&mut g, has_list);
-        let begun = history.clone().with_initial_unknown();
+        let unknown_initial = history.clone().with_initial_unknown();
         let all = (0..history.len()).filter_map(|id| history.get(OperationId(id)));
         let committed = all.filter(|it| it.ending == Ending::Committed);
         let committed: Vec<Transaction> = committed.collect();
+
         let firsts = || values().chain([Value::Nil]);
         let seconds = || -> Vec<Value> {
             let nothing = [Value::Nil];
@@ -327,18 +344,19 @@ fn transactions_campaign(rounds: u32, seed: u64) -> [u32; 3] {
                 firsts().collect()
             }
         };
+
         for level in levels {
-            let mut beginnings =
+            let mut initial_values =
                 firsts().flat_map(|one| seconds().into_iter().map(move |it| [one.clone(), it]));
             let mut is_explained =
-                || beginnings.any(|rows| is_serial(&committed, level, &[], &rows));
-            match transactions::check(&begun, level, &Limits::default(), &mut || true) {
+                || initial_values.any(|rows| is_serial(&committed, level, &[], &rows));
+            match transactions::check(&unknown_initial, level, &Limits::default(), &mut || true) {
                 Judgement::Violated(anomaly) => {
                     assert!(!is_explained(), "{level}: {anomaly:?} of {committed:#?}");
                     counts[0] += 1;
                 }
                 Judgement::Holds(_) => {
-                    // Weaker than one order; and a list that lost its beginning is not a violation.
+                    // Read committed needs no serial order, and a list may lose its initial prefix.
                     let is_weak = level == Consistency::ReadCommitted || has_list;
                     assert!(is_weak || is_explained(), "{level} holds: {committed:#?}");
                     counts[1] += 1;
@@ -351,7 +369,7 @@ fn transactions_campaign(rounds: u32, seed: u64) -> [u32; 3] {
 }
 
 #[test]
-fn transactions_are_convicted_only_if_no_beginning_explains_them() {
+fn transaction_inference_matches_brute_force() {
     let counts = transactions_campaign(300, 23);
     assert!(counts.iter().all(|count| *count > 20), "{counts:?}");
 }

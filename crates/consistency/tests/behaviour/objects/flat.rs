@@ -6,12 +6,12 @@ use consistency::{Moment, OperationId, ProcessId, Value};
 use crate::common::below;
 use quickcheck::Gen;
 
-/// One operation: when, by whom, what.
+/// A read or a write.
 #[derive(Clone, Debug)]
 pub(crate) struct Step {
     pub(crate) process: u64,
     pub(crate) call: u64,
-    /// `None` for an indeterminate one.
+    /// `None` for an indeterminate operation.
     pub(crate) end: Option<u64>,
     pub(crate) ending: Ending,
     pub(crate) key: &'static str,
@@ -37,33 +37,34 @@ pub(crate) fn flat(steps: &[Step]) -> Transactions {
             MicroOperation::Write { key, value }
         };
         let end = step.end.map(at);
-        builder.complete(id, step.ending, end, [micro]).expect("open");
+        builder.complete(id, step.ending, end, [micro]).expect("operation is open");
     }
     builder.finish()
 }
 
-/// The steps with these numbers, alone.
+/// The sub-history of the `kept` steps.
 pub(crate) fn only(steps: &[Step], kept: &[OperationId]) -> Vec<Step> {
     kept.iter().map(|id| steps[id.0].clone()).collect()
 }
 
-/// Operations of up to `width` positions each, distinct values, reads of values that were written or of none; with
-/// `is_loose` also reads of what nobody wrote, failures and timeouts. Equal positions occur.
-pub(crate) fn random(g: &mut Gen, count: u64, width: u64, is_loose: bool) -> Vec<Step> {
+/// Generates operations that span up to `width` positions, which may coincide. Writes have distinct
+/// values, and reads return a written or the initial value. `with_faults` adds thin-air reads,
+/// failures and timeouts.
+pub(crate) fn random(g: &mut Gen, count: u64, width: u64, with_faults: bool) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut call = 0;
     let writes = 1 + below(g, count);
-    for place in 0..count {
+    for index in 0..count {
         call += below(g, 3);
         let is_read = below(g, 2) == 0;
         let ending = match below(g, 8) {
-            0 if is_loose => Ending::Indeterminate,
-            1 if is_loose => Ending::Aborted,
+            0 if with_faults => Ending::Indeterminate,
+            1 if with_faults => Ending::Aborted,
             _ => Ending::Committed,
         };
         let end = (ending == Ending::Committed).then(|| call + below(g, width));
         steps.push(Step {
-            process: place,
+            process: index,
             call,
             end,
             ending,
@@ -76,9 +77,10 @@ pub(crate) fn random(g: &mut Gen, count: u64, width: u64, is_loose: bool) -> Vec
             },
         });
     }
+
     let written = steps.iter().filter(|step| !step.is_read).count() as i64;
     for step in &mut steps {
-        if step.is_read && !is_loose {
+        if step.is_read && !with_faults {
             step.value %= written + 1;
         }
     }

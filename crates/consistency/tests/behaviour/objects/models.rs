@@ -1,4 +1,4 @@
-//! The models against the definition of linearizability, and their notation in files.
+//! Tests of the object models: comparisons with brute force, and their notation in files.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use consistency::{
 };
 use quickcheck::Gen;
 
-use crate::common::{Toy, below, is_linearizable, random_history};
+use crate::common::{RandomModel, below, is_linearizable, random_history};
 
 fn name(g: &mut Gen) -> Value {
     ["x", "y"][below(g, 2) as usize].into()
@@ -21,7 +21,7 @@ fn small(g: &mut Gen) -> i64 {
     below(g, 3) as i64
 }
 
-impl Toy for MultiRegister {
+impl RandomModel for MultiRegister {
     fn input(&self, g: &mut Gen) -> MultiInput {
         if below(g, 6) == 0 {
             return MultiInput::Read;
@@ -33,7 +33,7 @@ impl Toy for MultiRegister {
         MultiInput::Steps((0..1 + below(g, 3)).map(|_| step(g)).collect())
     }
 
-    fn answer(&self, state: &Self::State, input: &MultiInput) -> MultiOutput {
+    fn correct_output(&self, state: &Self::State, input: &MultiInput) -> MultiOutput {
         let mut all: BTreeMap<Value, Value> =
             [("x".into(), 0.into()), ("y".into(), 0.into())].into();
         all.extend(state.clone());
@@ -54,7 +54,7 @@ impl Toy for MultiRegister {
         }
     }
 
-    fn wrong(&self, g: &mut Gen, input: &MultiInput) -> MultiOutput {
+    fn arbitrary_output(&self, g: &mut Gen, input: &MultiInput) -> MultiOutput {
         match input {
             MultiInput::Read => MultiOutput::Seen(vec![(name(g), small(g).into())]),
             MultiInput::Steps(steps) => {
@@ -65,7 +65,7 @@ impl Toy for MultiRegister {
     }
 }
 
-impl Toy for Counter {
+impl RandomModel for Counter {
     fn input(&self, g: &mut Gen) -> CounterInput {
         let input = match below(g, 2) {
             0 => CounterInput::read(),
@@ -74,8 +74,8 @@ impl Toy for Counter {
         if below(g, 2) == 0 { input.at("x") } else { input }
     }
 
-    fn answer(&self, state: &i128, input: &CounterInput) -> CounterOutput {
-        let sum = |state: i128| CounterOutput::Value(i64::try_from(state).expect("small"));
+    fn correct_output(&self, state: &i128, input: &CounterInput) -> CounterOutput {
+        let sum = |state: i128| CounterOutput::Value(i64::try_from(state).expect("fits in i64"));
         match self.step(state, input, Some(&CounterOutput::Done)) {
             Some(after) if after % 2 == 0 => sum(after),
             Some(_) => CounterOutput::Done,
@@ -83,13 +83,13 @@ impl Toy for Counter {
         }
     }
 
-    fn wrong(&self, g: &mut Gen, _: &CounterInput) -> CounterOutput {
+    fn arbitrary_output(&self, g: &mut Gen, _: &CounterInput) -> CounterOutput {
         CounterOutput::Value(small(g))
     }
 }
 
 /// A correct bank of three accounts.
-impl Toy for Bank {
+impl RandomModel for Bank {
     fn input(&self, g: &mut Gen) -> BankInput {
         if below(g, 3) == 0 {
             return BankInput::Read;
@@ -98,18 +98,18 @@ impl Toy for Bank {
         BankInput::transfer(account(g), account(g), small(g))
     }
 
-    fn answer(&self, state: &Self::State, input: &BankInput) -> BankOutput {
-        let balances = state
-            .iter()
-            .map(|(account, balance)| (account.clone(), i64::try_from(*balance).expect("small")));
+    fn correct_output(&self, state: &Self::State, input: &BankInput) -> BankOutput {
+        let balances = state.iter().map(|(account, balance)| {
+            (account.clone(), i64::try_from(*balance).expect("fits in i64"))
+        });
         let balances = BankOutput::Balances(balances.collect());
         [balances, BankOutput::Done, BankOutput::Refused]
             .into_iter()
             .find(|output| self.step(state, input, Some(output)).is_some())
-            .expect("an answer")
+            .expect("some output is legal")
     }
 
-    fn wrong(&self, g: &mut Gen, input: &BankInput) -> BankOutput {
+    fn arbitrary_output(&self, g: &mut Gen, input: &BankInput) -> BankOutput {
         match input {
             BankInput::Read => {
                 let (a, b) = (small(g), small(g));
@@ -150,13 +150,13 @@ impl NondeterministicModel for Lossy {
     ) {
         match (&input.call, output) {
             (RegisterCall::Write(value), _) => next.extend([value.clone(), state.clone()]),
-            (_, Some(RegisterOutput::Value(heard))) if heard != state => {}
+            (_, Some(RegisterOutput::Value(observed))) if observed != state => {}
             _ => next.push(state.clone()),
         }
     }
 }
 
-impl Toy for Nondeterministic<Lossy> {
+impl RandomModel for Nondeterministic<Lossy> {
     fn input(&self, g: &mut Gen) -> RegisterInput {
         match below(g, 2) {
             0 => RegisterInput::read(),
@@ -164,14 +164,14 @@ impl Toy for Nondeterministic<Lossy> {
         }
     }
 
-    fn answer(&self, states: &Vec<Value>, input: &RegisterInput) -> RegisterOutput {
+    fn correct_output(&self, states: &Vec<Value>, input: &RegisterInput) -> RegisterOutput {
         match input.call {
             RegisterCall::Read => RegisterOutput::Value(states[states.len() / 2].clone()),
             _ => RegisterOutput::Done,
         }
     }
 
-    fn wrong(&self, g: &mut Gen, input: &RegisterInput) -> RegisterOutput {
+    fn arbitrary_output(&self, g: &mut Gen, input: &RegisterInput) -> RegisterOutput {
         match input.call {
             RegisterCall::Read => RegisterOutput::Value(small(g).into()),
             _ => RegisterOutput::Done,
@@ -179,7 +179,7 @@ impl Toy for Nondeterministic<Lossy> {
     }
 }
 
-fn agrees<M: Toy>(model: &M, seed: u64, rounds: u64) -> (u64, u64) {
+fn agrees<M: RandomModel>(model: &M, seed: u64, rounds: u64) -> (u64, u64) {
     let mut g = Gen::from_size_and_seed(64, seed);
     let (mut held, mut violated) = (0, 0);
     for round in 0..rounds {
@@ -203,7 +203,7 @@ fn agrees<M: Toy>(model: &M, seed: u64, rounds: u64) -> (u64, u64) {
 }
 
 #[test]
-fn random_histories_of_every_object_agree_with_the_definition() {
+fn random_histories_match_brute_force() {
     let bank = || Bank::new([("a".into(), 2), ("b".into(), 0), ("c".into(), 0)]);
     for (object, (held, violated)) in [
         ("multi", agrees(&MultiRegister::new(0.into()), 1, 3_000)),
@@ -216,27 +216,28 @@ fn random_histories_of_every_object_agree_with_the_definition() {
     }
 }
 
-/// The set of states against all the ways, one by one.
+/// Compares the state set with an explicit enumeration of all paths.
 #[test]
-fn a_set_of_states_follows_every_way_and_no_other() {
+fn state_set_matches_path_enumeration() {
     let mut g = Gen::from_size_and_seed(64, 6);
     let model = Nondeterministic(Lossy);
     let (mut legal, mut illegal) = (0, 0);
     for _ in 0..5_000 {
-        let (mut set, mut ways) = (Some(model.initial(&None)), vec![vec![Value::from(0)]]);
+        let (mut set, mut paths) = (Some(model.initial(&None)), vec![vec![Value::from(0)]]);
         for _ in 0..6 {
             let input = model.input(&mut g);
-            let output = (below(&mut g, 3) > 0).then(|| model.wrong(&mut g, &input));
+            let output = (below(&mut g, 3) > 0).then(|| model.arbitrary_output(&mut g, &input));
             set = set.and_then(|set| model.step(&set, &input, output.as_ref()));
-            let extend = |way: &Vec<Value>| {
+            let extend = |path: &Vec<Value>| {
                 let mut next = vec![];
-                Lossy.steps(&way[way.len() - 1], &input, output.as_ref(), &mut next);
-                let longer = |state| [way.as_slice(), &[state]].concat();
+                Lossy.steps(&path[path.len() - 1], &input, output.as_ref(), &mut next);
+                let longer = |state| [path.as_slice(), &[state]].concat();
                 next.into_iter().map(longer).collect::<Vec<_>>()
             };
-            ways = ways.iter().flat_map(extend).collect();
+            paths = paths.iter().flat_map(extend).collect();
         }
-        let mut ends: Vec<Value> = ways.iter().map(|way| way[6].clone()).collect();
+
+        let mut ends: Vec<Value> = paths.iter().map(|path| path[6].clone()).collect();
         ends.sort();
         ends.dedup();
         assert_eq!(set.unwrap_or_default(), ends);
@@ -245,16 +246,16 @@ fn a_set_of_states_follows_every_way_and_no_other() {
     assert!(legal > 500 && illegal > 500, "{legal} {illegal}");
 }
 
-/// Every history of five operations of two processes in turn: an order is right when the lock is never held twice.
+/// Enumerates all serial histories of five operations by two processes.
 #[test]
-fn every_order_of_acquires_and_releases_agrees_with_alternation() {
+fn mutex_requires_alternating_acquire_and_release() {
     for picks in 0..4_u32.pow(5) {
-        let pick = |place: u32| picks / 4_u32.pow(place) % 4;
+        let pick = |index: u32| picks / 4_u32.pow(index) % 4;
         let (mut shared, mut owned) = (Some(false), Some(None));
         let (mut depth, mut holder, mut is_legal, mut is_owned) = (0, None, true, true);
-        for place in 0..5 {
-            let process = ProcessId(u64::from(pick(place) / 2));
-            let input = if pick(place) % 2 == 0 {
+        for index in 0..5 {
+            let process = ProcessId(u64::from(pick(index) / 2));
+            let input = if pick(index) % 2 == 0 {
                 depth += 1;
                 is_owned &= holder.is_none();
                 holder = Some(process);
@@ -265,6 +266,7 @@ fn every_order_of_acquires_and_releases_agrees_with_alternation() {
                 holder = None;
                 MutexInput::release(process)
             };
+
             is_legal &= depth == 0 || depth == 1;
             shared = shared.and_then(|it| Mutex.step(&it, &input, Some(&())));
             owned = owned.and_then(|it| OwnedMutex.step(&it, &input, Some(&())));
@@ -274,9 +276,8 @@ fn every_order_of_acquires_and_releases_agrees_with_alternation() {
     }
 }
 
-/// Two processes hold the lock at once: the smallest history that a lock forbids.
 #[test]
-fn a_lock_held_twice_is_violated_and_a_timed_out_release_may_explain_it() {
+fn double_acquire_needs_a_possible_release() {
     let lock = |release: &str| {
         format!(
             "{{:process 0 :type :invoke :f :acquire}} {{:process 0 :type :ok :f :acquire}}\
@@ -284,18 +285,19 @@ fn a_lock_held_twice_is_violated_and_a_timed_out_release_may_explain_it() {
              {{:process 1 :type :invoke :f :acquire}} {{:process 1 :type :ok :f :acquire}}"
         )
     };
-    fn judge<M: Notation>(model: &M, text: &str) -> bool {
+    fn holds<M: Notation>(model: &M, text: &str) -> bool {
         let history = parse(text.as_bytes(), Format::JepsenEdn).expect("EDN");
-        let operations = history.operations(model).expect("a lock's");
+        let operations = history.operations(model).expect("lock operations");
         check_linearizable(model, &operations, &Limits::default(), &mut || true).holds()
     }
-    assert!(!judge(&Mutex, &lock("fail")));
-    assert!(judge(&Mutex, &lock("info")));
-    assert!(!judge(&OwnedMutex, &lock("info")));
-    assert!(judge(&Mutex, &lock("ok")));
+
+    assert!(!holds(&Mutex, &lock("fail")));
+    assert!(holds(&Mutex, &lock("info")));
+    assert!(!holds(&OwnedMutex, &lock("info")));
+    assert!(holds(&Mutex, &lock("ok")));
 }
 
-/// What `History::from_operations` writes, the same model reads.
+/// Asserts that the model parses the events that `History::from_operations` writes.
 fn round_trips<M: Notation>(
     model: &M,
     calls: impl IntoIterator<Item = (M::Input, M::Output)>,
@@ -304,15 +306,16 @@ where
     M::Output: PartialEq,
 {
     let mut recorder = consistency::Recorder::new();
-    for (place, (input, output)) in calls.into_iter().enumerate() {
-        let process = ProcessId(place as u64 % 3);
-        let id = recorder.invoke(process, input.clone(), 0).expect("idle");
-        recorder.ok(id, output, 1).expect("open");
-        let id = recorder.invoke(process, input.clone(), 2).expect("idle");
-        recorder.fail(id, 3).expect("open");
-        let id = recorder.invoke(process, input, 2).expect("idle");
-        recorder.info(id, 3).expect("open");
+    for (index, (input, output)) in calls.into_iter().enumerate() {
+        let process = ProcessId(index as u64 % 3);
+        let id = recorder.invoke(process, input.clone(), 0).expect("process is idle");
+        recorder.ok(id, output, 1).expect("operation is open");
+        let id = recorder.invoke(process, input.clone(), 2).expect("process is idle");
+        recorder.fail(id, 3).expect("operation is open");
+        let id = recorder.invoke(process, input, 2).expect("process is idle");
+        recorder.info(id, 3).expect("operation is open");
     }
+
     let operations = recorder.finish();
     let history = History::from_operations(model, &operations).expect("paired");
     assert_eq!(history.operations(model), Ok(operations));
@@ -320,23 +323,25 @@ where
 }
 
 #[test]
-fn what_every_object_writes_it_reads() {
+fn notation_of_every_model_round_trips() {
     let mut g = Gen::from_size_and_seed(64, 7);
     for _ in 0..50 {
         let multi = MultiRegister::new(0.into());
         let input = multi.input(&mut g);
-        let output = multi.wrong(&mut g, &input);
+        let output = multi.arbitrary_output(&mut g, &input);
         round_trips(&multi, [(input, output)]);
         let bank = Bank::new([("a".into(), 2), ("b".into(), 0), ("c".into(), 0)]);
         let input = bank.input(&mut g);
-        let output = bank.wrong(&mut g, &input);
+        let output = bank.arbitrary_output(&mut g, &input);
         round_trips(&bank, [(input, output)]);
     }
+
     let counter = [
         (CounterInput::read(), CounterOutput::Value(-3)),
         (CounterInput::add(i64::MIN).at("x"), CounterOutput::Done),
     ];
     round_trips(&Counter::new(0), counter);
+
     let locks = [MutexCall::Acquire, MutexCall::Release].map(|call| {
         let (key, process) = (Some("x".into()), ProcessId(0));
         [(MutexInput { key, call, process }, ())]
@@ -352,11 +357,12 @@ fn event(kind: EventKind, function: Function, value: Value, error: Option<Value>
 }
 
 #[test]
-fn a_multi_register_is_read_from_maps_keys_and_micro_operations() {
+fn multi_register_parses_all_notations() {
     let model = MultiRegister::new(Value::Nil);
     let list = |values: &[Value]| Value::list(values.iter().cloned());
     let map = |x: Value, y: Value| Value::map([("x".into(), x), ("y".into(), y)]);
     let call = |function, value| model.read_call(&event(EventKind::Invoke, function, value, None));
+
     let both = MultiInput::read(["x".into(), "y".into()]);
     assert_eq!(call(Function::Read, map(Value::Nil, Value::Nil)), Ok(both.clone()));
     assert_eq!(call(Function::Read, Value::Nil), Ok(MultiInput::Read));
@@ -367,6 +373,7 @@ fn a_multi_register_is_read_from_maps_keys_and_micro_operations() {
         list(&["w".into(), "y".into(), 2.into()]),
     ]);
     let txn = call(Function::Txn, steps).expect("micro-operations");
+
     let ok = |input: &MultiInput, function, value| {
         model.read_ok(input, &event(EventKind::Ok, function, value, None))
     };
@@ -374,16 +381,18 @@ fn a_multi_register_is_read_from_maps_keys_and_micro_operations() {
         Ok(MultiOutput::Reads(values.iter().map(|value| (*value).into()).collect()))
     };
     assert_eq!(ok(&both, Function::Read, map(1.into(), 2.into())), reads(&[1, 2]));
-    let answer = |key: &str| {
+
+    let response = |key: &str| {
         list(&[
             list(&["r".into(), key.into(), 7.into()]),
             list(&["w".into(), "y".into(), 2.into()]),
         ])
     };
-    assert_eq!(ok(&txn, Function::Txn, answer("x")), reads(&[7]));
-    assert!(ok(&txn, Function::Txn, answer("z")).is_err());
+    assert_eq!(ok(&txn, Function::Txn, response("x")), reads(&[7]));
+    assert!(ok(&txn, Function::Txn, response("z")).is_err());
     assert!(ok(&txn, Function::Txn, list(&[])).is_err());
     assert!(call(Function::Cas, Value::Nil).is_err());
+
     let keyed =
         Event { key: Some("x".into()), ..event(EventKind::Ok, Function::Read, 5.into(), None) };
     assert_eq!(model.read_call(&keyed), Ok(MultiInput::read(["x".into()])));
@@ -392,27 +401,28 @@ fn a_multi_register_is_read_from_maps_keys_and_micro_operations() {
 }
 
 #[test]
-fn a_transfer_that_failed_observed_something_only_when_it_was_for_want_of_money() {
+fn failed_transfer_observes_only_insufficient_funds() {
     let bank = Bank::new([("a".into(), 1), ("b".into(), 0)]);
     let input = BankInput::transfer("a", "b", 1);
     let fail = |error: Option<Value>| {
         bank.read_fail(&input, &event(EventKind::Fail, Function::Transfer, Value::Nil, error))
     };
-    let refused = Some(BankOutput::Refused);
+    let rejected = Some(BankOutput::Refused);
     assert_eq!(fail(None), None);
-    assert_eq!(fail(Some("insufficient-funds".into())), refused);
+    assert_eq!(fail(Some("insufficient-funds".into())), rejected);
     let negative = Value::list(["negative".into(), "a".into(), (-1).into()]);
-    assert_eq!(fail(Some(negative)), refused);
+    assert_eq!(fail(Some(negative)), rejected);
     assert_eq!(fail(Some("timeout".into())), None);
+
     // The rejected transfer would have been possible.
     let history = round_trips(&bank, [(input, BankOutput::Refused)]);
-    let operations = history.operations(&bank).expect("a bank's");
+    let operations = history.operations(&bank).expect("bank operations");
     let verdict = check_linearizable(&bank, &operations, &Limits::default(), &mut || true);
     assert!(!verdict.holds());
 }
 
 #[test]
-fn a_bank_that_makes_money_or_forgets_an_account_is_violated() {
+fn bank_rejects_invalid_balances_and_transfers() {
     let bank = Bank::new([("a".into(), 1), ("b".into(), 0)]);
     let state = bank.initial(&());
     let read = |balances: &[(&str, i64)]| {
@@ -423,38 +433,42 @@ fn a_bank_that_makes_money_or_forgets_an_account_is_violated() {
     assert_eq!(read(&[("a", 1), ("b", 1)]), None);
     assert_eq!(read(&[("a", 1)]), None);
     assert_eq!(read(&[("a", 1), ("b", 0), ("b", 0)]), None);
+
     let too_much = BankInput::transfer("a", "b", 2);
     let step = |bank: &Bank, output| bank.step(&state, &too_much, Some(&output));
     assert_eq!(step(&bank, BankOutput::Done), None);
     assert_eq!(step(&bank, BankOutput::Refused), Some(state.clone()));
-    let generous = bank.clone().with_overdrafts();
-    assert!(step(&generous, BankOutput::Done).is_some());
-    assert_eq!(step(&generous, BankOutput::Refused), None);
-    let strange = BankInput::transfer("a", "nobody", 1);
-    assert_eq!(bank.step(&state, &strange, None), None);
+
+    let with_overdrafts = bank.clone().with_overdrafts();
+    assert!(step(&with_overdrafts, BankOutput::Done).is_some());
+    assert_eq!(step(&with_overdrafts, BankOutput::Refused), None);
+
+    let invalid = BankInput::transfer("a", "nobody", 1);
+    assert_eq!(bank.step(&state, &invalid, None), None);
     let negative = BankInput::transfer("a", "b", -1);
     assert_eq!(bank.step(&state, &negative, None), None);
 }
 
 #[test]
-fn objects_refuse_what_is_not_theirs_and_say_what_they_expect() {
-    let refused = |text: &str| {
+fn notation_errors_state_what_was_expected() {
+    let expectation = |text: &str| {
         let history = parse(text.as_bytes(), Format::JepsenEdn).expect("EDN");
         match history.operations(&Counter::new(0)) {
             Err(Error::Notation { expected, .. }) => expected,
             other => panic!("{other:?}"),
         }
     };
-    assert_eq!(refused("{:process 0 :type :invoke :f :add :value [1]}"), "an integer to add");
-    assert_eq!(refused("{:process 0 :type :invoke :f :write :value 1}"), "add or read");
+    assert_eq!(expectation("{:process 0 :type :invoke :f :add :value [1]}"), "an integer to add");
+    assert_eq!(expectation("{:process 0 :type :invoke :f :write :value 1}"), "add or read");
+
     let bank = Bank::new([("a".into(), 1)]);
-    let strange = event(EventKind::Invoke, Function::Transfer, Value::Nil, None);
-    assert!(bank.read_call(&strange).is_err());
+    let invalid = event(EventKind::Invoke, Function::Transfer, Value::Nil, None);
+    assert!(bank.read_call(&invalid).is_err());
 }
 
-/// A counter cannot overflow: 2^63 is past what a file can hold, and still a state.
+/// The state is wider than any value in a file, so it does not overflow.
 #[test]
-fn a_counter_counts_past_64_bits() {
+fn counter_counts_past_64_bits() {
     let model = Counter::new(i64::MAX);
     let add = CounterInput::add(i64::MAX);
     let state = model.step(&model.initial(&None), &add, None);

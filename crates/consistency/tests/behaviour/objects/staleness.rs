@@ -1,4 +1,4 @@
-//! k-atomicity against its definition, on random small histories.
+//! Tests of the k-atomicity checker, including comparisons with brute force.
 
 use consistency::transactions::Ending;
 use consistency::{
@@ -10,21 +10,22 @@ use quickcheck::Gen;
 use super::flat::{Step, flat, only, random};
 use crate::common::below;
 
-/// The definition: the least k of any order, trying every one. `None` when there is no order at all.
+/// The least k over all orders, by brute force. `None` if there is no valid order.
 fn least_k(steps: &[Step]) -> Option<usize> {
     fn extend(steps: &[Step], order: &mut Vec<usize>, stale: usize, best: &mut Option<usize>) {
         if best.is_some_and(|least| least <= stale) {
             return;
         }
-        let must = |step: &Step| step.ending == Ending::Committed;
-        if (0..steps.len()).all(|it| !must(&steps[it]) || order.contains(&it)) {
+        let is_required = |step: &Step| step.ending == Ending::Committed;
+        if (0..steps.len()).all(|it| !is_required(&steps[it]) || order.contains(&it)) {
             *best = Some(stale);
             return;
         }
+
         for next in 0..steps.len() {
             let step = &steps[next];
             let is_early = |earlier: &usize| step.end.is_some_and(|end| end < steps[*earlier].call);
-            let is_idle = step.is_read && !must(step);
+            let is_idle = step.is_read && !is_required(step);
             if order.contains(&next)
                 || step.ending == Ending::Aborted
                 || is_idle
@@ -32,6 +33,7 @@ fn least_k(steps: &[Step]) -> Option<usize> {
             {
                 continue;
             }
+
             let mut stale = stale;
             if step.is_read {
                 let written = order.iter().filter(|it| !steps[**it].is_read);
@@ -42,24 +44,26 @@ fn least_k(steps: &[Step]) -> Option<usize> {
                 };
                 stale = stale.max(back + 1);
             }
+
             order.push(next);
             extend(steps, order, stale, best);
             order.pop();
         }
     }
+
     let mut best = None;
     extend(steps, &mut Vec::new(), 1, &mut best);
     best
 }
 
-fn judge(steps: &[Step]) -> Judgement<Vec<Staleness>> {
+fn measure(steps: &[Step]) -> Judgement<Vec<Staleness>> {
     staleness(&flat(steps), &Limits::default(), &mut || true)
 }
 
-/// Compares with the definition, checks both certificates, and gives k.
+/// Compares the checker with brute force, verifies both bounds, and returns k.
 fn agree(steps: &[Step]) -> Option<usize> {
     let expected = least_k(steps);
-    let keys = match judge(steps) {
+    let keys = match measure(steps) {
         Judgement::Holds(keys) => keys,
         Judgement::Violated(anomaly) => {
             assert_eq!(expected, None, "{anomaly:?} {steps:#?}");
@@ -68,17 +72,18 @@ fn agree(steps: &[Step]) -> Option<usize> {
         }
         other => panic!("{other:?}"),
     };
+
     let [found] = keys.as_slice() else {
         assert_eq!(expected, Some(1), "{steps:#?}");
         return expected;
     };
     let k = expected.expect("an order");
     assert_eq!((found.lower, found.upper), (k, k), "{steps:#?}");
-    check(steps, found);
+    verify_bounds(steps, found);
     Some(k)
 }
 
-fn check(steps: &[Step], found: &Staleness) {
+fn verify_bounds(steps: &[Step], found: &Staleness) {
     let history = flat(steps);
     let verify = |k| verify_staleness(&history, &found.key, k, &found.order);
     assert_eq!(verify(found.upper), Ok(()), "{found:?} {steps:#?}");
@@ -92,7 +97,7 @@ fn check(steps: &[Step], found: &Staleness) {
             assert_eq!(between.len() + 1, found.lower);
             let kept = write.iter().chain([read]).chain(between);
             let mut kept: Vec<OperationId> = kept.copied().collect();
-            // What makes them certain: reads of these values.
+            // The reads of these values are needed too, because they force the order of the writes.
             let value = |id: &OperationId| steps[id.0].value;
             let values: Vec<i64> = kept.iter().map(value).collect();
             let reads = (0..steps.len()).filter(|it| values.contains(&steps[*it].value));
@@ -105,11 +110,11 @@ fn check(steps: &[Step], found: &Staleness) {
     }
 }
 
-fn campaign(seed: u64, rounds: u64, most: u64) -> [u64; 6] {
+fn campaign(seed: u64, rounds: u64, operations_max: u64) -> [u64; 6] {
     let mut g = Gen::from_size_and_seed(64, seed);
     let mut counts = [0; 6];
     for round in 0..rounds {
-        let count = 1 + below(&mut g, most);
+        let count = 1 + below(&mut g, operations_max);
         let width = 1 + below(&mut g, 9);
         let steps = random(&mut g, count, width, round % 3 == 0);
         let k = agree(&steps).unwrap_or(0);
@@ -119,14 +124,14 @@ fn campaign(seed: u64, rounds: u64, most: u64) -> [u64; 6] {
 }
 
 #[test]
-fn random_histories_have_the_staleness_of_the_definition() {
+fn random_histories_match_brute_force() {
     let counts = campaign(1, 12_000, 7);
     assert!(counts.iter().all(|count| *count > 20), "{counts:?}");
 }
 
 #[test]
-#[ignore = "minutes: the same with ten times as many, and larger ones"]
-fn many_more_random_histories_have_the_staleness_of_the_definition() {
+#[ignore = "takes minutes"]
+fn many_random_histories_match_brute_force() {
     println!("{:?}", campaign(2, 300_000, 7));
     println!("{:?}", campaign(3, 40_000, 9));
 }
@@ -143,9 +148,9 @@ fn step(call: u64, end: u64, is_read: bool, value: i64) -> Step {
     }
 }
 
-/// Golab, Hurwitz and Li 2013: zones that overlap in a row may need their first two writes swapped.
+/// Golab, Hurwitz and Li 2013: a chain of overlapping zones may need its first two writes swapped.
 #[test]
-fn the_first_two_writes_of_a_row_may_have_to_be_swapped() {
+fn zone_chain_may_swap_first_two_writes() {
     // The zones (2, 3), (1, 7) and (6, 9), of which the first lies in the second.
     let steps = [
         step(0, 2, false, 1),
@@ -159,9 +164,9 @@ fn the_first_two_writes_of_a_row_may_have_to_be_swapped() {
 }
 
 #[test]
-fn a_piece_takes_two_backward_clusters_and_not_three() {
+fn backward_clusters_increase_staleness() {
     let zone = [step(0, 1, false, 1), step(10, 11, true, 1)];
-    let short = |place: u64| step(3 + place, 6 + place, false, 2 + place as i64);
+    let short = |index: u64| step(3 + index, 6 + index, false, 2 + index as i64);
     let with = |count| {
         let mut steps = zone.to_vec();
         steps.extend((0..count).map(short));
@@ -169,20 +174,20 @@ fn a_piece_takes_two_backward_clusters_and_not_three() {
     };
     assert_eq!(with(0), Some(1));
     assert_eq!(with(1), Some(2));
-    assert_eq!(with(2), Some(3)); // both certainly between: the value is written before and read after
-    // A write that overlaps them all may come after the read's last moment.
+    assert_eq!(with(2), Some(3)); // both writes lie between the first write and its read
+    // A write that overlaps all others may be ordered after the last read.
     let mut steps = vec![step(0, 4, false, 1), step(2, 2, true, 1), step(9, 12, true, 1)];
     steps.extend([step(1, 10, false, 2), step(1, 3, false, 3), step(8, 20, false, 4)]);
     agree(&steps);
 }
 
 #[test]
-fn the_initial_value_is_a_version_and_a_read_after_k_writes_is_that_stale() {
+fn initial_value_counts_as_a_version() {
     for writes in 1..6 {
         let mut steps: Vec<Step> =
             (0..writes).map(|it| step(10 * it, 10 * it + 5, false, 1 + it as i64)).collect();
         steps.push(step(1_000, 1_001, true, 0));
-        let Judgement::Holds(keys) = judge(&steps) else { panic!() };
+        let Judgement::Holds(keys) = measure(&steps) else { panic!() };
         assert_eq!(keys[0].lower as u64, writes + 1);
         assert_eq!(keys[0].upper as u64, writes + 1);
         let Some(StaleEvidence::Between { write: None, .. }) = keys[0].evidence else {
@@ -192,8 +197,8 @@ fn the_initial_value_is_a_version_and_a_read_after_k_writes_is_that_stale() {
 }
 
 #[test]
-fn reads_of_nothing_and_of_the_future_have_no_staleness_at_all() {
-    let rule = |steps: &[Step]| judge(steps).anomaly().expect("violated").rule.name;
+fn thin_air_and_future_reads_are_violations() {
+    let rule = |steps: &[Step]| measure(steps).anomaly().expect("violated").rule.name;
     assert_eq!(rule(&[step(0, 1, true, 1)]), "thin-air-read");
     let failed = Step { ending: Ending::Aborted, ..step(0, 1, false, 1) };
     assert_eq!(rule(&[failed, step(2, 3, true, 1)]), "thin-air-read");
@@ -202,31 +207,34 @@ fn reads_of_nothing_and_of_the_future_have_no_staleness_at_all() {
 }
 
 #[test]
-fn a_value_written_twice_matters_when_somebody_reads_it() {
+fn read_of_duplicate_value_is_not_checkable() {
     let twice = [step(0, 1, false, 1), step(2, 3, false, 1)];
-    assert!(judge(&twice).holds());
+    assert!(measure(&twice).holds());
     let mut read = twice.to_vec();
     read.push(step(4, 5, true, 1));
-    let Judgement::NotCheckable(NotCheckable::WrittenTwice { value, .. }) = judge(&read) else {
+    let Judgement::NotCheckable(NotCheckable::WrittenTwice { value, .. }) = measure(&read) else {
         panic!()
     };
     assert_eq!(value, Value::Int(1));
     let initial = [step(0, 1, false, 0), step(4, 5, true, 0)];
-    assert!(matches!(judge(&initial), Judgement::NotCheckable(NotCheckable::WrittenTwice { .. })));
+    assert!(matches!(
+        measure(&initial),
+        Judgement::NotCheckable(NotCheckable::WrittenTwice { .. })
+    ));
 }
 
 #[test]
-fn each_key_has_a_staleness_of_its_own() {
+fn staleness_is_measured_per_key() {
     let mut steps = vec![step(0, 1, false, 1), step(2, 3, false, 2), step(4, 5, true, 1)];
     steps.push(Step { key: "y", ..step(6, 7, false, 1) });
-    let Judgement::Holds(keys) = judge(&steps) else { panic!() };
+    let Judgement::Holds(keys) = measure(&steps) else { panic!() };
     let found: Vec<(String, usize)> =
         keys.iter().map(|it| (it.key.to_string(), it.upper)).collect();
     assert_eq!(found, [("\"x\"".into(), 2), ("\"y\"".into(), 1)]);
 }
 
 #[test]
-fn the_verifier_refuses_every_kind_of_wrong_order() {
+fn verifier_rejects_invalid_orders() {
     let failed = Step { ending: Ending::Aborted, ..step(0, 1, false, 9) };
     let other = Step { key: "y", ..step(0, 1, false, 1) };
     let steps = [step(0, 1, false, 1), step(2, 3, false, 2), step(4, 5, true, 1), failed, other];
@@ -236,12 +244,14 @@ fn the_verifier_refuses_every_kind_of_wrong_order() {
         verify_staleness(&history, &"x".into(), k, &order)
     };
     let operation = OperationId;
+
     assert_eq!(verify(2, &[0, 1, 2]), Ok(()));
     let illegal = Error::WitnessIllegal { operation: operation(2) };
     assert_eq!(verify(1, &[0, 1, 2]), Err(illegal));
-    let stranger = |id| Err(Error::WitnessStranger { operation: OperationId(id) });
-    assert_eq!(verify(2, &[0, 1, 2, 4]), stranger(4));
-    assert_eq!(verify(2, &[0, 1, 2, 5]), stranger(5));
+
+    let unknown = |id| Err(Error::WitnessStranger { operation: OperationId(id) });
+    assert_eq!(verify(2, &[0, 1, 2, 4]), unknown(4));
+    assert_eq!(verify(2, &[0, 1, 2, 5]), unknown(5));
     let failed = Error::WitnessFailed { operation: operation(3) };
     assert_eq!(verify(2, &[0, 3]), Err(failed));
     let repeats = Error::WitnessRepeats { operation: operation(0) };
@@ -253,18 +263,18 @@ fn the_verifier_refuses_every_kind_of_wrong_order() {
 }
 
 #[test]
-fn a_deadline_and_a_memory_bound_end_in_unknown() {
+fn deadline_and_memory_limit_give_unknown() {
     let history = flat(&[step(0, 1, false, 1)]);
     let stopped = staleness(&history, &Limits::default(), &mut || false);
     assert_eq!(stopped, Judgement::Unknown(UnknownReason::Interrupted));
     let small = Limits { bytes_max: 10, ..Limits::default() };
-    let refused = staleness(&history, &small, &mut || true);
-    assert_eq!(refused, Judgement::Unknown(UnknownReason::MemoryBound));
+    let result = staleness(&history, &small, &mut || true);
+    assert_eq!(result, Judgement::Unknown(UnknownReason::MemoryBound));
 }
 
-/// Many writes at once, read late: the search gives up, and the bounds still hold.
+/// Many concurrent writes that are read late exhaust the search.
 #[test]
-fn where_the_search_gives_up_the_bounds_stand_apart_and_both_are_shown() {
+fn interrupted_search_keeps_valid_bounds() {
     let mut g = Gen::from_size_and_seed(64, 4);
     let mut steps = Vec::new();
     for value in 1..400 {
@@ -274,12 +284,14 @@ fn where_the_search_gives_up_the_bounds_stand_apart_and_both_are_shown() {
         let late = call + below(&mut g, 400);
         steps.push(step(late, late + 200, true, value));
     }
+
     let history = flat(&steps);
-    let mut questions = 0;
+    let mut polls = 0;
     let judgement = staleness(&history, &Limits::default(), &mut || {
-        questions += 1;
-        questions < 300
+        polls += 1;
+        polls < 300
     });
+
     let Judgement::Holds(keys) = judgement else { panic!("{judgement:?}") };
     let found = &keys[0];
     assert!(found.lower < found.upper, "{} {}", found.lower, found.upper);
@@ -289,7 +301,7 @@ fn where_the_search_gives_up_the_bounds_stand_apart_and_both_are_shown() {
 }
 
 #[test]
-fn positions_at_the_end_of_their_range_are_no_trouble() {
+fn maximum_positions_do_not_overflow() {
     let far = u64::MAX;
     let steps = [step(far - 1, far, false, 1), step(far, far, true, 1), step(far, far, true, 0)];
     agree(&steps);

@@ -1,4 +1,4 @@
-//! A map is read back as it was written.
+//! Serialization and parsing of map values.
 
 use consistency::{
     Error, Event, EventKind, Format, Function, History, ProcessId, Value, parse, write_json_lines,
@@ -15,6 +15,7 @@ fn read_back(value: &Value) -> Value {
         error: None,
         time_ns: None,
     };
+
     let history = History::from_events([event].into()).expect("paired");
     let text = write_json_lines(&history);
     let read = parse(text.as_bytes(), Format::JsonLines).expect(&text);
@@ -27,7 +28,7 @@ fn text_map(entries: &[(&str, Value)]) -> Value {
 }
 
 #[test]
-fn a_map_is_an_object_where_reading_back_is_exact_and_pairs_elsewhere() {
+fn maps_use_json_objects_unless_ambiguous() {
     let one = Value::Int(1);
     for (map, written) in [
         (text_map(&[]), "{}"),
@@ -47,19 +48,20 @@ fn a_map_is_an_object_where_reading_back_is_exact_and_pairs_elsewhere() {
         assert_eq!(map.to_string(), written);
         assert_eq!(read_back(&map), map);
     }
+
     let wide = Value::map((0..1_000).map(|key| (format!("k{key}").into(), key.into())));
     assert_eq!(read_back(&wide), wide);
 }
 
 #[test]
-fn maps_of_equal_entries_are_equal_and_the_last_of_a_key_stands() {
+fn map_ignores_order_and_keeps_last_duplicate() {
     let map = Value::map([(2.into(), 0.into()), (1.into(), 3.into()), (2.into(), 4.into())]);
     assert_eq!(map, Value::map([(1.into(), 3.into()), (2.into(), 4.into())]));
     assert_eq!(map.entry(&2.into()), Some(&4.into()));
     assert_eq!(map.entry(&3.into()), None);
 }
 
-/// Random values with maps in every place of every kind.
+/// A random value, in which maps may be nested as keys, values or list elements.
 fn value(g: &mut Gen, depth: usize) -> Value {
     let few = |g: &mut Gen| u8::arbitrary(g) % 4;
     match u8::arbitrary(g) % 8 {
@@ -79,7 +81,7 @@ fn value(g: &mut Gen, depth: usize) -> Value {
 }
 
 #[test]
-fn whatever_map_is_written_is_read_back_the_same() {
+fn random_values_round_trip() {
     let mut g = Gen::from_size_and_seed(8, 1);
     for _ in 0..5_000 {
         let value = value(&mut g, 0);
@@ -88,7 +90,7 @@ fn whatever_map_is_written_is_read_back_the_same() {
 }
 
 #[test]
-fn edn_maps_have_keywords_for_text() {
+fn edn_keywords_become_string_keys() {
     let text = "{:process 0 :type :invoke :f :transfer :value {:from 0, :to 1, :amount 5}}\n\
                 {:process 0 :type :ok :f :transfer :value {0 95, 1 105}}";
     let history = parse(text.as_bytes(), Format::JepsenEdn).expect("a history");
@@ -99,25 +101,25 @@ fn edn_maps_have_keywords_for_text() {
 }
 
 #[test]
-fn wrong_maps_are_refused_at_their_place() {
-    for (held, column, complaint) in [
+fn malformed_maps_are_rejected_with_location() {
+    for (json, column, message) in [
         (r#"{"map":3}"#, 57, "pairs [key value]"),
         (r#"{"map":[[1,2],[3]]}"#, 64, "pairs [key value]"),
         (r#"{"map":[[1,2],[1,3]]}"#, 65, "each key once"),
         (r#"{"bytes":"f"}"#, 59, "an even number of hex digits"),
     ] {
-        let text = format!(r#"{{"process":0,"type":"invoke","f":"write","value":{held}}}"#);
-        let refused = parse(text.as_bytes(), Format::JsonLines);
-        let Err(Error::Parse { column: at, expected, .. }) = refused else {
-            panic!("{text}: {refused:?}");
+        let text = format!(r#"{{"process":0,"type":"invoke","f":"write","value":{json}}}"#);
+        let result = parse(text.as_bytes(), Format::JsonLines);
+        let Err(Error::Parse { column: at, expected, .. }) = result else {
+            panic!("{text}: {result:?}");
         };
-        assert_eq!((at, expected), (column, complaint), "{text}");
+        assert_eq!((at, expected), (column, message), "{text}");
     }
 }
 
 #[cfg(feature = "serde")]
 #[test]
-fn a_map_from_outside_may_come_in_any_order() {
+fn deserialized_map_is_sorted() {
     let (first, second) = ((1.into(), 3.into()), (2.into(), 4.into()));
     let shuffled = Value::Map([second.clone(), first.clone()].into());
     let text = serde_json::to_string(&shuffled).expect("text");

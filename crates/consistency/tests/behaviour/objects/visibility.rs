@@ -8,21 +8,21 @@ use quickcheck::Gen;
 
 use crate::common::below;
 
-/// Adds and reads one after the other, an event a nanosecond.
-fn in_turn(steps: &[Result<i64, &[i64]>]) -> Operations<Set> {
+/// A serial history of adds (`Ok`) and reads (`Err`), with one event per nanosecond.
+fn serial(steps: &[Result<i64, &[i64]>]) -> Operations<Set> {
     let mut recorder = Recorder::new();
     for (step, time) in steps.iter().zip((0..).step_by(2)) {
         let (input, output) = match step {
             Ok(value) => (SetInput::add(*value), SetOutput::Done),
-            Err(seen) => (SetInput::read(), answer(seen)),
+            Err(seen) => (SetInput::read(), read_output(seen)),
         };
-        let call = recorder.invoke(ProcessId(0), input, time).expect("idle");
-        recorder.ok(call, output, time + 1).expect("open");
+        let call = recorder.invoke(ProcessId(0), input, time).expect("process is idle");
+        recorder.ok(call, output, time + 1).expect("operation is open");
     }
     recorder.finish()
 }
 
-fn answer(seen: &[i64]) -> SetOutput {
+fn read_output(seen: &[i64]) -> SetOutput {
     SetOutput::Values(seen.iter().map(|value| Value::from(*value)).collect())
 }
 
@@ -31,8 +31,8 @@ fn found(history: &Operations<Set>) -> Visibility {
 }
 
 #[test]
-fn a_late_element_is_visible_and_its_delay_is_told() {
-    let found = found(&in_turn(&[Ok(7), Err(&[]), Err(&[7]), Err(&[7])]));
+fn late_element_is_visible_with_delay() {
+    let found = found(&serial(&[Ok(7), Err(&[]), Err(&[7]), Err(&[7])]));
     assert_eq!(found.holds(), Some(true));
     // Known at 1, missed by the read called at 2.
     let delay_ns = Some(2);
@@ -40,65 +40,68 @@ fn a_late_element_is_visible_and_its_delay_is_told() {
 }
 
 #[test]
-fn an_element_that_the_last_reads_miss_is_lost() {
-    let found = found(&in_turn(&[Ok(7), Ok(8), Err(&[7, 8]), Err(&[8])]));
+fn element_missing_from_last_read_is_lost() {
+    let found = found(&serial(&[Ok(7), Ok(8), Err(&[7, 8]), Err(&[8])]));
     assert_eq!(found.holds(), Some(false));
     let lost: Vec<_> = found.lost().map(|(lost, read)| (&lost.value, read)).collect();
     assert_eq!(lost, [(&Value::from(7), OperationId(3))]);
 }
 
 #[test]
-fn an_element_that_nobody_added_convicts() {
-    let found = found(&in_turn(&[Ok(7), Err(&[7, 9])]));
+fn unexpected_element_is_violation() {
+    let found = found(&serial(&[Ok(7), Err(&[7, 9])]));
     assert_eq!(found.unexpected, [(OperationId(1), Value::from(9))]);
     assert_eq!(found.holds(), Some(false));
 }
 
 #[test]
-fn without_a_read_nothing_is_shown() {
-    assert_eq!(found(&in_turn(&[Ok(7)])).holds(), None);
-    assert_eq!(found(&in_turn(&[Err(&[]), Ok(7)])).holds(), None);
+fn unread_set_is_inconclusive() {
+    assert_eq!(found(&serial(&[Ok(7)])).holds(), None);
+    assert_eq!(found(&serial(&[Err(&[]), Ok(7)])).holds(), None);
 }
 
 #[test]
-fn an_add_without_an_answer_may_be_missing_until_a_read_shows_it() {
+fn indeterminate_add_may_be_missing_until_read() {
     let history = |reads: [&[i64]; 2]| {
         let mut recorder = Recorder::new();
         let add = recorder.invoke(ProcessId(1), SetInput::add(7), 0);
-        recorder.info(add.expect("idle"), 1).expect("open");
+        recorder.info(add.expect("process is idle"), 1).expect("operation is open");
         for seen in reads {
             let read = recorder.invoke(ProcessId(0), SetInput::read(), 2);
-            let read = read.expect("idle");
-            recorder.ok(read, answer(seen), 3).expect("open");
+            let read = read.expect("process is idle");
+            recorder.ok(read, read_output(seen), 3).expect("operation is open");
         }
         found(&recorder.finish()).elements[0].fate
     };
+
     assert_eq!(history([&[], &[]]), ElementFate::Unread);
     let missed_by = OperationId(2);
     assert_eq!(history([&[7], &[]]), ElementFate::Lost { missed_by });
 }
 
-/// The fate of an element by the definition: all reads are asked for each one.
+/// The status of an element, computed directly from the definition.
 fn by_definition(history: &Operations<Set>, add: usize, element: &Value) -> ElementFate {
-    let end = |place: usize| match &history[place].completion {
+    let end = |index: usize| match &history[index].completion {
         consistency::Completion::Ok { at, .. } => Some(*at),
         _ => None,
     };
-    let reads = (0..history.len()).filter_map(|place| match history[place].completion.output() {
-        Some(SetOutput::Values(seen)) => Some((place, seen.contains(element))),
+    let reads = (0..history.len()).filter_map(|index| match history[index].completion.output() {
+        Some(SetOutput::Values(seen)) => Some((index, seen.contains(element))),
         _ => None,
     });
     let reads: Vec<(usize, bool)> = reads.collect();
-    let showing = reads.iter().filter(|(_, has)| *has).map(|(place, _)| *place);
+
+    let showing = reads.iter().filter(|(_, has)| *has).map(|(index, _)| *index);
     let known = showing.clone().chain([add]).filter_map(end);
     let Some(known) = known.min_by_key(|at| at.position) else {
         return ElementFate::Unread;
     };
-    let call = |place: &usize| history[*place].call;
-    let seen = showing.max_by_key(|place| call(place).position);
-    let later = |place: &usize| call(place).position > known.position;
-    let missing = reads.iter().filter(|(_, has)| !has).map(|(place, _)| *place);
-    let missed = missing.filter(later).max_by_key(|place| call(place).position);
+
+    let call = |index: &usize| history[*index].call;
+    let seen = showing.max_by_key(|index| call(index).position);
+    let later = |index: &usize| call(index).position > known.position;
+    let missing = reads.iter().filter(|(_, has)| !has).map(|(index, _)| *index);
+    let missed = missing.filter(later).max_by_key(|index| call(index).position);
     match (seen, missed) {
         (None, None) => ElementFate::Unread,
         (Some(_), None) => ElementFate::Visible { delay_ns: Some(0) },
@@ -111,7 +114,7 @@ fn by_definition(history: &Operations<Set>, add: usize, element: &Value) -> Elem
     }
 }
 
-/// Up to twelve events of three processes that add five elements and read any of them.
+/// Fewer than 24 events of three processes, which add five elements and read random subsets.
 fn random(random: &mut Gen) -> Operations<Set> {
     let mut recorder = Recorder::new();
     let mut open = [None; 3];
@@ -124,32 +127,33 @@ fn random(random: &mut Gen) -> Operations<Set> {
                 false => SetInput::read(),
             };
             let call = recorder.invoke(ProcessId(process as u64), input, time);
-            open[process] = Some((call.expect("idle"), is_add));
+            open[process] = Some((call.expect("process is idle"), is_add));
             continue;
         };
+
         let seen: Vec<i64> = (0..5).filter(|_| below(random, 2) == 0).collect();
-        let output = if is_add { SetOutput::Done } else { answer(&seen) };
+        let output = if is_add { SetOutput::Done } else { read_output(&seen) };
         match below(random, 8) {
-            0 => recorder.info(call, time).expect("open"),
-            1 => recorder.fail(call, time).expect("open"),
-            _ => recorder.ok(call, output, time).expect("open"),
+            0 => recorder.info(call, time).expect("operation is open"),
+            1 => recorder.fail(call, time).expect("operation is open"),
+            _ => recorder.ok(call, output, time).expect("operation is open"),
         }
     }
     recorder.finish()
 }
 
 #[test]
-fn each_fate_is_that_of_the_definition() {
+fn element_status_matches_definition() {
     let mut seed = Gen::from_size_and_seed(100, 14);
     let mut lost = 0;
     for round in 0..20_000 {
         let history = random(&mut seed);
         let found = found(&history);
         for element in &found.elements {
-            // A repeated add says the same again, so the first that returned counts.
+            // Of repeated adds, the first to return counts.
             let adds = (0..history.len())
-                .filter(|place| history[*place].input == SetInput::add(element.value.clone()));
-            let returned = adds.min_by_key(|place| history[*place].return_position());
+                .filter(|index| history[*index].input == SetInput::add(element.value.clone()));
+            let returned = adds.min_by_key(|index| history[*index].return_position());
             let add = returned.unwrap_or(element.add.0);
             let expected = by_definition(&history, add, &element.value);
             assert_eq!(element.fate, expected, "round {round}: {element:?} of {history:#?}");

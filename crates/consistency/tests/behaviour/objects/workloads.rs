@@ -11,8 +11,8 @@ fn event(process: u64, kind: &str, function: &str, value: &str) -> String {
 }
 
 /// An operation that returned before the next one is called.
-fn done(process: u64, function: &str, call: &str, answer: &str) -> String {
-    event(process, "invoke", function, call) + &event(process, "ok", function, answer)
+fn done(process: u64, function: &str, call: &str, response: &str) -> String {
+    event(process, "invoke", function, call) + &event(process, "ok", function, response)
 }
 
 fn history(text: &str) -> History {
@@ -20,7 +20,7 @@ fn history(text: &str) -> History {
 }
 
 fn found(workload: Workload, text: &str) -> Faults {
-    workload.check(&history(text)).expect("its notation")
+    workload.check(&history(text)).expect("valid notation")
 }
 
 fn names(workload: Workload, text: &str) -> Vec<&'static str> {
@@ -28,22 +28,24 @@ fn names(workload: Workload, text: &str) -> Vec<&'static str> {
 }
 
 #[test]
-fn an_echo_repeats_its_message() {
-    let answered = |text: &str| {
-        let answer = format!("{{:type \"echo_ok\", :echo \"{text}\", :in_reply_to 1}}");
-        done(0, "echo", "\"Please echo 7\"", &answer)
+fn echo_response_must_repeat_request() {
+    let echoed = |text: &str| {
+        let response = format!("{{:type \"echo_ok\", :echo \"{text}\", :in_reply_to 1}}");
+        done(0, "echo", "\"Please echo 7\"", &response)
     };
     let lost = event(1, "invoke", "echo", "\"a\"") + &event(1, "info", "echo", "\"a\"");
-    let right = found(Workload::Echo, &(answered("Please echo 7") + &lost));
+    let right = found(Workload::Echo, &(echoed("Please echo 7") + &lost));
     assert_eq!((right.holds(), right.judged), (Some(true), 1));
-    assert_eq!(found(Workload::Echo, &lost).holds(), None, "nothing is shown");
-    let wrong = answered("Please echo 8");
+    assert_eq!(found(Workload::Echo, &lost).holds(), None, "a timeout is inconclusive");
+
+    let wrong = echoed("Please echo 8");
     assert_eq!(names(Workload::Echo, &wrong), ["wrong-echo"]);
-    let refused = Workload::Echo.check(&history(&done(0, "write", "1", "1")));
-    assert!(matches!(refused, Err(Error::Notation { line: 1, .. })));
+    let result = Workload::Echo.check(&history(&done(0, "write", "1", "1")));
+    assert!(matches!(result, Err(Error::Notation { line: 1, .. })));
 }
 
-/// Adds 3 and -1, then perhaps 10; reads that are late; and the last read of each of two processes.
+/// Adds of 3 and -1, an indeterminate add of 10, a failed add, a stale read, and the last reads of
+/// two processes.
 fn counter(last: [i64; 2]) -> String {
     let [one, other] = last.map(|sum| sum.to_string());
     [
@@ -59,7 +61,7 @@ fn counter(last: [i64; 2]) -> String {
 }
 
 #[test]
-fn the_last_reads_of_a_counter_have_the_sum_of_all_adds() {
+fn final_counter_reads_must_equal_sum() {
     let found = |last| found(Workload::PnCounter, &counter(last));
     let right = found([2, 12]);
     assert_eq!((right.holds(), right.judged), (Some(true), 2));
@@ -73,16 +75,16 @@ fn the_last_reads_of_a_counter_have_the_sum_of_all_adds() {
 }
 
 #[test]
-fn a_read_beside_an_add_is_not_the_last_one() {
+fn read_concurrent_with_add_is_not_final() {
     let text =
         event(0, "invoke", "add", "3") + &done(1, "read", "nil", "0") + &event(0, "ok", "add", "3");
     assert_eq!(found(Workload::PnCounter, &text).holds(), None);
 }
 
-/// The example of Jepsen's own tests: reads beside adds of 1, 2 and 4.
+/// The example from Jepsen's own tests: a read during adds of 2 and 4, after an add of 1.
 #[test]
-fn a_read_of_a_counter_lies_between_the_adds_that_returned_and_those_called() {
-    let beside = |read: &str| {
+fn counter_read_must_lie_within_bounds() {
+    let concurrent = |read: &str| {
         [
             done(0, "add", "1", "1"),
             event(1, "invoke", "add", "2"),
@@ -96,9 +98,10 @@ fn a_read_of_a_counter_lies_between_the_adds_that_returned_and_those_called() {
         .concat()
     };
     for (read, is_within) in [(0, false), (1, true), (4, true), (7, true), (8, false)] {
-        let found = found(Workload::CounterBounds, &beside(&read.to_string()));
+        let found = found(Workload::CounterBounds, &concurrent(&read.to_string()));
         assert_eq!(found.holds(), Some(is_within), "{read}");
     }
+
     let negative = |read: &str| {
         let open = event(0, "invoke", "add", "-5") + &event(0, "info", "add", "-5");
         open + &done(1, "add", "2", "2") + &done(1, "read", "nil", read)
@@ -111,54 +114,58 @@ fn a_read_of_a_counter_lies_between_the_adds_that_returned_and_those_called() {
 
 fn send(process: u64, message: u64, offset: u64) -> String {
     let call = format!("[[:send \"9\" {message}]]");
-    let answer = format!("[[:send \"9\" [{offset} {message}]]]");
-    done(process, "send", &call, &answer)
+    let response = format!("[[:send \"9\" [{offset} {message}]]]");
+    done(process, "send", &call, &response)
 }
 
 fn poll(process: u64, messages: &str) -> String {
-    let answer = format!("[[:poll {{\"9\" [{messages}]}}]]");
-    done(process, "poll", "[[:poll]]", &answer)
+    let response = format!("[[:poll {{\"9\" [{messages}]}}]]");
+    done(process, "poll", "[[:poll]]", &response)
 }
 
 /// Four messages at offsets with a gap.
-fn four() -> String {
+fn four_sends() -> String {
     [(1, 0), (2, 1), (3, 5), (4, 6)].map(|(message, offset)| send(0, message, offset)).concat()
 }
 
 #[test]
-fn a_log_that_is_polled_in_order_has_no_fault() {
+fn kafka_in_order_polls_hold() {
     let crash = event(1, "invoke", "crash", "nil") + &event(1, "info", "crash", "nil");
     let lost = event(5, "invoke", "send", "[[:send \"9\" 8]]")
         + &event(5, "info", "send", "[[:send \"9\" 8]]");
-    let text = four()
+    let text = four_sends()
         + &poll(1, "[0 1] [1 2]")
         + &crash
         + &lost
         + &done(2, "assign", "[\"9\"]", "[\"9\"]")
         + &poll(2, "[0 1]")
         + &poll(2, "[1 2] [5 3] [6 4]");
+
     let found = found(Workload::Kafka, &text);
     assert_eq!((found.holds(), found.judged), (Some(true), 4), "{found:?}");
-    let unread = four();
-    assert_eq!(names(Workload::Kafka, &unread), [""; 0], "no poll, no fault");
+    let unread = four_sends();
+    assert_eq!(names(Workload::Kafka, &unread), [""; 0], "no violation without a poll");
 }
 
 #[test]
-fn each_fault_of_a_log_has_the_name_that_jepsen_gives_it() {
+fn kafka_violations_use_jepsen_names() {
     let all = "[0 1] [1 2] [5 3] [6 4]";
     let failed = event(5, "invoke", "send", "[[:send \"9\" 8]]")
         + &event(5, "fail", "send", "[[:send \"9\" 8]]");
     let cases = [
-        (four() + &poll(1, "[0 1] [1 2] [5 3]"), vec!["unseen"]),
-        // Process 1 passes over 3, which another one polled.
-        (four() + &poll(1, "[0 1] [1 2]") + &poll(1, "[6 4]") + &poll(2, all), vec!["poll-skip"]),
-        (four() + &poll(1, "[0 1] [5 3]") + &poll(2, all), vec!["int-poll-skip"]),
+        (four_sends() + &poll(1, "[0 1] [1 2] [5 3]"), vec!["unseen"]),
+        // Process 1 skips message 3, which another process polled.
         (
-            four() + &poll(1, "[0 1]") + &poll(1, "[5 3]") + &poll(2, "[6 4]"),
+            four_sends() + &poll(1, "[0 1] [1 2]") + &poll(1, "[6 4]") + &poll(2, all),
+            vec!["poll-skip"],
+        ),
+        (four_sends() + &poll(1, "[0 1] [5 3]") + &poll(2, all), vec!["int-poll-skip"]),
+        (
+            four_sends() + &poll(1, "[0 1]") + &poll(1, "[5 3]") + &poll(2, "[6 4]"),
             vec!["lost-write", "poll-skip", "unseen"],
         ),
-        (four() + &poll(1, all) + &poll(1, "[6 4]"), vec!["nonmonotonic-poll"]),
-        (four() + &poll(1, all) + &poll(2, "[1 2] [0 1]"), vec!["int-nonmonotonic-poll"]),
+        (four_sends() + &poll(1, all) + &poll(1, "[6 4]"), vec!["nonmonotonic-poll"]),
+        (four_sends() + &poll(1, all) + &poll(2, "[1 2] [0 1]"), vec!["int-nonmonotonic-poll"]),
         (send(0, 1, 3) + &send(0, 2, 0) + &poll(1, "[0 2] [3 1]"), vec!["nonmonotonic-send"]),
         (send(0, 1, 0) + &poll(1, "[0 1]") + &poll(2, "[1 1]"), vec!["duplicate"]),
         (
@@ -169,6 +176,7 @@ fn each_fault_of_a_log_has_the_name_that_jepsen_gives_it() {
         (poll(1, "[0 1]") + &send(0, 1, 0), vec!["G1c-realtime"]),
         (poll(1, "[0 1]"), vec!["unexpected"]),
     ];
+
     for (text, expected) in cases {
         let found = found(Workload::Kafka, &text);
         let counts: BTreeMap<&str, usize> = expected.into_iter().map(|name| (name, 1)).collect();
@@ -176,12 +184,13 @@ fn each_fault_of_a_log_has_the_name_that_jepsen_gives_it() {
     }
 }
 
-/// After an assign a consumer may begin anywhere in the keys that are new to it, and brokers move one that subscribed.
+/// After an assign, a consumer may start anywhere in its new keys. After a subscribe, the brokers
+/// may move it at any time.
 #[test]
-fn a_consumer_that_was_assigned_anew_may_go_back() {
+fn reassigned_consumer_may_rewind() {
     let all = "[0 1] [1 2] [5 3] [6 4]";
     let again = |between: &str| {
-        let text = four() + &poll(1, all) + between + &poll(1, all);
+        let text = four_sends() + &poll(1, all) + between + &poll(1, all);
         names(Workload::Kafka, &text)
     };
     let assign = |keys: &str| done(1, "assign", keys, keys);
@@ -191,10 +200,10 @@ fn a_consumer_that_was_assigned_anew_may_go_back() {
 }
 
 #[test]
-fn a_report_shows_the_operations_of_each_fault() {
-    let text = four() + &poll(1, "[0 1] [1 2] [5 3]");
+fn report_lists_operations_of_violation() {
+    let text = four_sends() + &poll(1, "[0 1] [1 2] [5 3]");
     let history = history(&text);
-    let found = Workload::Kafka.check(&history).expect("its notation");
+    let found = Workload::Kafka.check(&history).expect("valid notation");
     let report = Report::workload("a log", &history, Workload::Kafka, &found);
     assert_eq!(report.finding(), Finding::Violated);
     assert_eq!(report.headline(), "Faults: 1 unseen.");
@@ -205,20 +214,22 @@ fn a_report_shows_the_operations_of_each_fault() {
 
 // jepsen-io/jepsen #324.
 #[test]
-fn a_read_with_a_write_has_those_that_returned_before_it() {
+fn causal_reverse_requires_earlier_writes() {
     let writes = done(0, "write", "1", "1") + &done(1, "write", "2", "2");
-    let beside = event(2, "invoke", "write", "3") + &event(3, "invoke", "write", "4");
+    let concurrent = event(2, "invoke", "write", "3") + &event(3, "invoke", "write", "4");
     let returned = event(2, "ok", "write", "3") + &event(3, "ok", "write", "4");
     let names = |read: &str| {
-        let text = format!("{writes}{beside}{returned}{}", done(4, "read", "nil", read));
+        let text = format!("{writes}{concurrent}{returned}{}", done(4, "read", "nil", read));
         names(Workload::CausalReverse, &text)
     };
+
     for read in ["[]", "[1]", "[1 2]", "[1 2 4]", "[2 1 3]"] {
         assert!(names(read).is_empty(), "{read}");
     }
     for read in ["[2]", "[1 3]", "[4]"] {
         assert_eq!(names(read), ["causal-reverse"], "{read}");
     }
+
     let text = writes + &done(4, "read", "nil", "[2]");
     let about = &found(Workload::CausalReverse, &text).faults[0].about;
     assert_eq!(about, "a read has 2 and not 1, whose write had returned before 2 was written");

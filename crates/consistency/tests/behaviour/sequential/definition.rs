@@ -9,7 +9,7 @@ use consistency::{
 
 use crate::common::keep_only;
 
-/// Every order of every choice of operations is tried, on one copy of all objects.
+/// Tries every order of every admissible subset of operations, on all keys together.
 pub(crate) fn is_sequential<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -23,25 +23,27 @@ fn extends<M: Model>(
     order: &mut Vec<usize>,
     states: &BTreeMap<M::Key, M::State>,
 ) -> bool {
-    let is_ok = |place: usize| matches!(history[place].completion, Completion::Ok { .. });
-    if (0..history.len()).all(|place| !is_ok(place) || order.contains(&place)) {
+    let is_ok = |index: usize| matches!(history[index].completion, Completion::Ok { .. });
+    if (0..history.len()).all(|index| !is_ok(index) || order.contains(&index)) {
         return true;
     }
-    let call = |place: usize| (history[place].call.position, place);
-    for place in 0..history.len() {
-        let operation = &history[place];
+
+    let call = |index: usize| (history[index].call.position, index);
+    for index in 0..history.len() {
+        let operation = &history[index];
         let waits = |other: usize| {
             is_ok(other)
                 && history[other].process == operation.process
-                && call(other) < call(place)
+                && call(other) < call(index)
                 && !order.contains(&other)
         };
-        if order.contains(&place)
+        if order.contains(&index)
             || matches!(operation.completion, Completion::Fail { .. })
             || (0..history.len()).any(waits)
         {
             continue;
         }
+
         let key = model.key(&operation.input);
         let state = match states.get(&key) {
             Some(state) => state.clone(),
@@ -51,9 +53,10 @@ fn extends<M: Model>(
         let Some(next) = model.step(&state, &operation.input, output) else {
             continue;
         };
+
         let mut states = states.clone();
         states.insert(key, next);
-        order.push(place);
+        order.push(index);
         if extends(model, history, order, &states) {
             return true;
         }
@@ -69,8 +72,12 @@ pub(crate) fn check<M: Model>(
     check_sequential(model, history, &Limits::default(), &mut || true)
 }
 
-/// Compares the judgement with the definition, and checks its certificate.
-pub(crate) fn judge<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> bool {
+/// Compares the checker with the oracle, and verifies its evidence. Returns whether the history
+/// holds.
+pub(crate) fn compare_with_oracle<M: Model>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+) -> bool {
     let expected = is_sequential(model, history);
     match check(model, history) {
         Judgement::Holds(order) => {
@@ -81,6 +88,7 @@ pub(crate) fn judge<M: Model>(model: &M, history: &[Operation<M::Input, M::Outpu
         Judgement::Violated(anomaly) => {
             assert!(!expected, "should hold: {history:#?}");
             assert!(anomaly.is_minimal && anomaly.rule.name == "sequential");
+
             let core = &anomaly.operations;
             let rest = keep_only(model, history, core);
             assert!(!is_sequential(model, &rest), "{core:?} of {history:#?}");

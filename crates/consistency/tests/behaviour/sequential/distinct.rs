@@ -1,4 +1,4 @@
-//! Random histories of stores with distinct values, for the check that is made for them.
+//! Randomized tests of the sequential consistency checker that specializes in distinct values.
 
 use consistency::{
     Completion, Judgement, KeyValue, KvInput, KvOutput, Model, Moment, Operation, Operations,
@@ -6,7 +6,7 @@ use consistency::{
 };
 use quickcheck::Gen;
 
-use super::definition::{check, judge};
+use super::definition::{check, compare_with_oracle};
 use crate::common::{below, keep_only};
 
 /// A store that hides its shape, so that the general search decides it.
@@ -35,13 +35,15 @@ impl Model for Shapeless {
     }
 }
 
-/// Gets, puts and compare-and-sets that see one of the last values of their key, or now and then any value. Real time keeps
-/// the order of each process, and otherwise has little to do with the order in which the values were chosen.
+/// Generates gets, puts and compare-and-sets that see a recent value of their key, or occasionally
+/// any value. Real time respects program order, but is otherwise mostly unrelated to the order in
+/// which the values were chosen.
 fn random(g: &mut Gen, count: u64) -> Operations<KeyValue> {
     let (processes, keys, staleness) = (2 + below(g, 4), 1 + below(g, 3), 3 + below(g, 2 * count));
     let mut values = vec![vec![Value::Nil]; keys as usize];
     let mut clocks = vec![0; processes as usize];
     let mut history = Vec::new();
+
     for fresh in 0..count as i64 {
         let (process, key) = (below(g, processes), below(g, keys) as i64);
         let values = &mut values[key as usize];
@@ -56,6 +58,7 @@ fn random(g: &mut Gen, count: u64) -> Operations<KeyValue> {
             _ => (KvInput::get(key), KvOutput::Value(seen)),
         };
         values.extend((output == KvOutput::Done).then_some(Value::Int(fresh)));
+
         let call = clocks[process as usize] + 1 + below(g, 6);
         let at = Moment::at(call + below(g, 3));
         clocks[process as usize] = at.position;
@@ -78,44 +81,48 @@ fn random(g: &mut Gen, count: u64) -> Operations<KeyValue> {
 pub(crate) fn agree_with_the_definition(rounds: u64) {
     let mut g = Gen::from_size_and_seed(64, 21);
     let model = KeyValue::new(Value::Nil);
-    let held =
-        (0..rounds).filter(|round| judge(&model, &random(&mut g, 3 + round % 5))).count() as u64;
+    let held = (0..rounds)
+        .filter(|round| compare_with_oracle(&model, &random(&mut g, 3 + round % 5)))
+        .count() as u64;
     assert!(held > rounds / 10 && held < rounds - rounds / 50, "{held}");
 }
 
-/// Makes some writes deletes, and lets the others repeat their values. A history that held still holds.
-pub(crate) fn blur(history: &mut Operations<KeyValue>, deletes_one_in: i64, values: i64) {
-    let blurred = |value: &Value| match value {
+/// Turns some writes into deletes, and maps the others to repeated values. A consistent history
+/// stays consistent.
+pub(crate) fn make_ambiguous(history: &mut Operations<KeyValue>, deletes_one_in: i64, values: i64) {
+    let remap = |value: &Value| match value {
         Value::Int(number) if number % deletes_one_in == 0 => Value::Nil,
         Value::Int(number) => Value::Int(number % values),
         other => other.clone(),
     };
+
     for operation in history {
         operation.input = match &operation.input {
-            KvInput::Put { key, value } if blurred(value) == Value::Nil => {
+            KvInput::Put { key, value } if remap(value) == Value::Nil => {
                 KvInput::Delete { key: key.clone() }
             }
-            KvInput::Put { key, value } => KvInput::put(key.clone(), blurred(value)),
+            KvInput::Put { key, value } => KvInput::put(key.clone(), remap(value)),
             KvInput::Cas { key, expected, new } => {
-                KvInput::cas(key.clone(), blurred(expected), blurred(new))
+                KvInput::cas(key.clone(), remap(expected), remap(new))
             }
             other => other.clone(),
         };
         if let Completion::Ok { output: KvOutput::Value(value), .. } = &mut operation.completion {
-            *value = blurred(value);
+            *value = remap(value);
         }
     }
 }
 
 /// Compares histories with deletes and repeated values with the general search.
-pub(crate) fn agree_when_blurred(rounds: u64) {
+pub(crate) fn agree_on_ambiguous_values(rounds: u64) {
     let mut g = Gen::from_size_and_seed(64, 23);
     let model = Shapeless(KeyValue::new(Value::Nil));
     let limits = consistency::Limits { shrink_steps_max: 0, ..Default::default() };
     let mut held = 0;
+
     for round in 0..rounds {
         let mut history = random(&mut g, 6 + round % 20);
-        blur(&mut history, 3 + round as i64 % 5, [3, 7, 99][round as usize % 3]);
+        make_ambiguous(&mut history, 3 + round as i64 % 5, [3, 7, 99][round as usize % 3]);
         let expected = consistency::check_sequential(&model, &history, &limits, &mut || true);
         match check(&model.0, &history) {
             Judgement::Holds(order) => {
@@ -137,6 +144,7 @@ pub(crate) fn agree_with_the_general_search(rounds: u64) {
         let limits = consistency::Limits { shrink_steps_max: 0, ..Default::default() };
         consistency::check_sequential(&model, history, &limits, &mut || true).anomaly().is_some()
     };
+
     let mut held = 0;
     for round in 0..rounds {
         let history = random(&mut g, 10 + round % 31);

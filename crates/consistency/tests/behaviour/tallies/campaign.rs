@@ -1,4 +1,4 @@
-//! Random small histories of counters and banks, decided with their tallies and by the general search.
+//! Randomized comparison of the specialized counter and bank checkers with the general search.
 
 use consistency::generate::{self, Settings};
 use consistency::{
@@ -9,7 +9,8 @@ use quickcheck::Gen;
 
 use crate::common::{below, keep_only};
 
-/// Returns whether the history holds. Without steps for shrinking, the bounds give the violations that they can.
+/// Returns whether the history holds. Shrinking is disabled, so violations are reported as the
+/// bounds check finds them.
 fn agree<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> bool {
     let limits = Limits { shrink_steps_max: 0, ..Limits::default() };
     let holds = |history: &[_]| {
@@ -34,7 +35,7 @@ fn settings(seed: u64) -> Settings {
     Settings { seed, operations, clients, unknown_per_mille: 150, ..Settings::default() }
 }
 
-/// Amounts from -2 to 2, adds that answer the new sum, and arbitrary small answers.
+/// Uses amounts from -2 to 2, adds that return the new sum, and small random errors in results.
 pub(crate) fn counters_agree(rounds: u64) {
     let mut g = Gen::from_size_and_seed(64, 31);
     let mut held = 0;
@@ -54,6 +55,7 @@ pub(crate) fn counters_agree(rounds: u64) {
                 *output = CounterOutput::Value(sum + error);
             }
         }
+
         held += u64::from(agree(&Counter::new(initial), &history));
     }
     assert!(held > rounds / 10 && held < rounds - rounds / 10, "{held}");
@@ -66,10 +68,12 @@ pub(crate) fn banks_agree(rounds: u64) {
     for seed in 0..rounds {
         let accounts = 2 + seed as usize % 2;
         let (_, mut history) = generate::bank(&settings(seed), accounts);
+
         // The same history with less money in each account.
         let less = [0, 4, 7, 11][below(&mut g, 4) as usize];
         let bank = Bank::new((0..accounts as i64).map(|it| (Value::Int(it), 10 - less)));
         let bank = if seed % 7 < 2 { bank.with_overdrafts() } else { bank };
+
         let mut earlier = None;
         for operation in &mut history {
             let Completion::Ok { output, .. } = &mut operation.completion else {
@@ -87,6 +91,7 @@ pub(crate) fn banks_agree(rounds: u64) {
                 _ => {}
             }
         }
+
         held += u64::from(agree(&bank, &history));
     }
     assert!(held > rounds / 10 && held < rounds - rounds / 10, "{held}");

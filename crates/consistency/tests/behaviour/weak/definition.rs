@@ -1,5 +1,5 @@
-//! Histories of transactions in a short notation, and the definition of the weak models tried on every order.
-#![allow(dead_code, reason = "each test program uses its own part")]
+//! Brute-force oracle for the weak isolation levels, and a compact notation for histories.
+#![allow(dead_code, reason = "each test binary uses a different subset")]
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub(crate) const WEAK: [Consistency; 3] = [
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Op {
     Write(u8, i64),
-    /// Zero: never written.
+    /// The value 0 means "never written".
     Read(u8, i64),
     Append(u8, i64),
     List(u8, Vec<i64>),
@@ -28,7 +28,11 @@ pub(crate) struct Txn {
     pub(crate) ops: Vec<Op>,
 }
 
-/// `0 wx1 rx0 | 1? ax1 | 2! lx12`: sessions, `?` indeterminate, `!` aborted; keys of a letter, values of a digit.
+/// Parses a history such as `0 wx1 rx0 | 1? ax1 | 2! lx12`.
+///
+/// A transaction begins with its session, followed by `?` if it is indeterminate or `!` if it
+/// aborted. A step is `w` (write), `r` (read), `a` (append) or `l` (list read), a one-letter key,
+/// and one-digit values.
 pub(crate) fn txns(text: &str) -> Vec<Txn> {
     let txn = |text: &str| {
         let mut words = text.split_whitespace();
@@ -38,6 +42,7 @@ pub(crate) fn txns(text: &str) -> Vec<Txn> {
             Some(b'!') => Ending::Aborted,
             _ => Ending::Committed,
         };
+
         let op = |word: &str| {
             let bytes = word.as_bytes();
             let digits: Vec<i64> = bytes[2..].iter().map(|digit| i64::from(digit - b'0')).collect();
@@ -54,7 +59,7 @@ pub(crate) fn txns(text: &str) -> Vec<Txn> {
     text.split('|').map(txn).collect()
 }
 
-/// The same for the checkers, one transaction after the other.
+/// Converts the transactions to a serial history for the checkers.
 pub(crate) fn history(txns: &[Txn]) -> Transactions {
     let mut builder = Builder::new();
     let mut position = 0;
@@ -62,23 +67,26 @@ pub(crate) fn history(txns: &[Txn]) -> Transactions {
         position += 1;
         Moment { position, time_ns: None }
     };
+
     for txn in txns {
         let id = builder.invoke(ProcessId(txn.session), moment());
         let key = |key: &u8| Value::from(char::from(*key).to_string());
         let steps = txn.ops.iter().map(|op| match op {
-            Op::Write(on, value) => MicroOperation::Write { key: key(on), value: (*value).into() },
-            Op::Read(on, value) => MicroOperation::Read {
-                key: key(on),
+            Op::Write(op_key, value) => {
+                MicroOperation::Write { key: key(op_key), value: (*value).into() }
+            }
+            Op::Read(op_key, value) => MicroOperation::Read {
+                key: key(op_key),
                 value: Some(match value {
                     0 => Value::Nil,
                     value => (*value).into(),
                 }),
             },
-            Op::Append(on, value) => {
-                MicroOperation::Append { key: key(on), value: (*value).into() }
+            Op::Append(op_key, value) => {
+                MicroOperation::Append { key: key(op_key), value: (*value).into() }
             }
-            Op::List(on, values) => MicroOperation::ReadList {
-                key: key(on),
+            Op::List(op_key, values) => MicroOperation::ReadList {
+                key: key(op_key),
                 values: Some(values.iter().map(|value| (*value).into()).collect()),
             },
         });
@@ -87,29 +95,31 @@ pub(crate) fn history(txns: &[Txn]) -> Transactions {
     builder.finish()
 }
 
-/// An external read: by whom, at which place, of which key, from whom (`None`: the initial state).
+/// An external read. `writer` is `None` for the initial state.
 struct Seen {
     reader: usize,
-    place: usize,
+    step_index: usize,
     key: u8,
     writer: Option<usize>,
     base: Option<Vec<i64>>,
 }
 
-/// Whether some commit order satisfies the axioms: every one is tried. Without sessions, each transaction is alone.
+/// Whether any commit order satisfies the axioms. For a level without session guarantees, each
+/// transaction gets its own session.
 pub(crate) fn holds(txns: &[Txn], level: Consistency) -> bool {
-    let of_sessions = level.with_sessions();
-    if of_sessions != level {
-        let mut alone = txns.to_vec();
-        for (session, txn) in (0..).zip(&mut alone) {
+    let session_level = level.with_sessions();
+    if session_level != level {
+        let mut sessionless = txns.to_vec();
+        for (session, txn) in (0..).zip(&mut sessionless) {
             txn.session = session;
         }
-        return holds(&alone, of_sessions);
+        return holds(&sessionless, session_level);
     }
+
     let optional: Vec<usize> =
         (0..txns.len()).filter(|at| txns[*at].ending == Ending::Indeterminate).collect();
     (0..1_u32 << optional.len()).any(|chosen| {
-        let here: Vec<usize> = (0..txns.len())
+        let included: Vec<usize> = (0..txns.len())
             .filter(|at| match txns[*at].ending {
                 Ending::Committed => true,
                 Ending::Aborted => false,
@@ -119,23 +129,26 @@ pub(crate) fn holds(txns: &[Txn], level: Consistency) -> bool {
                 }
             })
             .collect();
+
         let is_lenient = level == Consistency::StrongSessionReadCommitted;
-        reads(txns, &here, is_lenient).is_some_and(|reads| {
-            let case = Case { txns, here: &here, reads: &reads, level };
+        reads(txns, &included, is_lenient).is_some_and(|reads| {
+            let case = Case { txns, included: &included, reads: &reads, level };
             case.extends(&mut Vec::new())
         })
     })
 }
 
-/// Whether this very order is a commit order at this level.
+/// Whether `order` is a valid commit order at this level.
 pub(crate) fn explains(txns: &[Txn], level: Consistency, order: &[usize]) -> bool {
-    let is_here = |ending| move |at: &usize| txns[*at].ending == ending;
-    let committed = (0..txns.len()).filter(is_here(Ending::Committed));
-    if order.iter().any(is_here(Ending::Aborted)) || !{ committed }.all(|at| order.contains(&at)) {
+    let has_ending = |ending| move |at: &usize| txns[*at].ending == ending;
+    let committed = (0..txns.len()).filter(has_ending(Ending::Committed));
+    if order.iter().any(has_ending(Ending::Aborted)) || !{ committed }.all(|at| order.contains(&at))
+    {
         return false;
     }
+
     reads(txns, order, false).is_some_and(|reads| {
-        let case = Case { txns, here: order, reads: &reads, level };
+        let case = Case { txns, included: order, reads: &reads, level };
         let pairs = (0..order.len()).flat_map(|one| (one..order.len()).map(move |it| (one, it)));
         let is_forward =
             pairs.into_iter().all(|(one, other)| !case.is_direct(order[other], order[one]));
@@ -143,16 +156,16 @@ pub(crate) fn explains(txns: &[Txn], level: Consistency, order: &[usize]) -> boo
     })
 }
 
-/// All external reads; `None` where one sees what it must not see whatever the order. Read committed is lenient: it does
-/// not ask that a transaction sees its own writes.
-fn reads(txns: &[Txn], here: &[usize], is_lenient: bool) -> Option<Vec<Seen>> {
+/// All external reads; `None` if a read is invalid in every order. With `is_lenient` (read
+/// committed), a transaction need not see its own writes.
+fn reads(txns: &[Txn], included: &[usize], is_lenient: bool) -> Option<Vec<Seen>> {
     let mut all = Vec::new();
-    for &reader in here {
+    for &reader in included {
         if txns[reader].ending != Ending::Committed {
             continue;
         }
         let mut own: BTreeMap<u8, Vec<i64>> = BTreeMap::new();
-        for (place, op) in txns[reader].ops.iter().enumerate() {
+        for (step_index, op) in txns[reader].ops.iter().enumerate() {
             let (key, value, base) = match op {
                 Op::Write(key, value) | Op::Append(key, value) => {
                     own.entry(*key).or_default().push(*value);
@@ -163,7 +176,7 @@ fn reads(txns: &[Txn], here: &[usize], is_lenient: bool) -> Option<Vec<Seen>> {
                         let is_own = own.last() == Some(value);
                         if is_own
                             || (is_lenient
-                                && writes_value(&txns[reader].ops[..place], *key, *value))
+                                && writes_value(&txns[reader].ops[..step_index], *key, *value))
                         {
                             continue;
                         }
@@ -180,7 +193,7 @@ fn reads(txns: &[Txn], here: &[usize], is_lenient: bool) -> Option<Vec<Seen>> {
                         None if !is_lenient => return None,
                         None if list
                             .iter()
-                            .any(|it| writes_value(&txns[reader].ops[..place], *key, *it)) =>
+                            .any(|it| writes_value(&txns[reader].ops[..step_index], *key, *it)) =>
                         {
                             continue;
                         }
@@ -189,51 +202,56 @@ fn reads(txns: &[Txn], here: &[usize], is_lenient: bool) -> Option<Vec<Seen>> {
                     (*key, base.last().copied().unwrap_or(0), Some(base.to_vec()))
                 }
             };
+
             let is_last = |at: &&usize| {
                 **at != reader
                     && txns[**at].ops.iter().rev().find_map(|op| match op {
-                        Op::Write(on, value) | Op::Append(on, value) if *on == key => Some(*value),
+                        Op::Write(op_key, value) | Op::Append(op_key, value) if *op_key == key => {
+                            Some(*value)
+                        }
                         _ => None,
                     }) == Some(value)
             };
             let writer = match value {
                 0 => None,
-                _ => Some(*here.iter().find(is_last)?),
+                _ => Some(*included.iter().find(is_last)?),
             };
-            all.push(Seen { reader, place, key, writer, base });
+            all.push(Seen { reader, step_index, key, writer, base });
         }
     }
     Some(all)
 }
 
 fn writes_value(ops: &[Op], key: u8, value: i64) -> bool {
-    let is_it = |op: &Op| match op {
-        Op::Write(on, it) | Op::Append(on, it) => (*on, *it) == (key, value),
+    let predicate = |op: &Op| match op {
+        Op::Write(op_key, it) | Op::Append(op_key, it) => (*op_key, *it) == (key, value),
         _ => false,
     };
-    ops.iter().any(is_it)
+    ops.iter().any(predicate)
 }
 
 struct Case<'a> {
     txns: &'a [Txn],
-    here: &'a [usize],
+    included: &'a [usize],
     reads: &'a [Seen],
     level: Consistency,
 }
 
 impl Case<'_> {
     fn extends(&self, order: &mut Vec<usize>) -> bool {
-        if order.len() == self.here.len() {
+        if order.len() == self.included.len() {
             return self.is_commit_order(order);
         }
-        for &next in self.here {
+
+        for &next in self.included {
             let is_early = self
-                .here
+                .included
                 .iter()
                 .any(|other| !order.contains(other) && self.is_direct(*other, next));
             if order.contains(&next) || is_early {
                 continue;
             }
+
             order.push(next);
             if self.extends(order) {
                 return true;
@@ -243,7 +261,7 @@ impl Case<'_> {
         false
     }
 
-    /// The histories here are sequential: whoever committed had returned before the next began.
+    /// These histories are serial, so a committed transaction returns before the next one begins.
     fn is_real_time(&self, one: usize, other: usize) -> bool {
         self.level == Consistency::StrictSerializable
             && one < other
@@ -266,10 +284,10 @@ impl Case<'_> {
 
     fn is_causal(&self, one: usize, other: usize) -> bool {
         let mut reached = vec![one];
-        let mut place = 0;
-        while place < reached.len() {
-            for &next in self.here {
-                if self.is_direct(reached[place], next) {
+        let mut index = 0;
+        while index < reached.len() {
+            for &next in self.included {
+                if self.is_direct(reached[index], next) {
                     if next == other {
                         return true;
                     }
@@ -278,12 +296,12 @@ impl Case<'_> {
                     }
                 }
             }
-            place += 1;
+            index += 1;
         }
         false
     }
 
-    /// By session order, reads-from and the order of versions (Cerone and Gotsman 2018).
+    /// Reachability through session order, reads-from and version order (Cerone and Gotsman 2018).
     fn depends_on(&self, reader: usize, other: usize, order: &[usize]) -> bool {
         let at = |txn: usize| order.iter().position(|other| *other == txn);
         let keys = |txn: usize| {
@@ -296,25 +314,26 @@ impl Case<'_> {
         let replaces = |one: usize, next: usize| {
             at(one) < at(next) && keys(one).any(|key| keys(next).any(|it| it == key))
         };
+
         let mut reached = vec![other];
-        let mut place = 0;
-        while place < reached.len() {
-            for &next in self.here {
-                let one = reached[place];
+        let mut index = 0;
+        while index < reached.len() {
+            for &next in self.included {
+                let one = reached[index];
                 if !reached.contains(&next) && (self.is_direct(one, next) || replaces(one, next)) {
                     reached.push(next);
                 }
             }
-            place += 1;
+            index += 1;
         }
         other != reader && reached.contains(&reader)
     }
 
     fn has_seen(&self, read: &Seen, other: usize, order: &[usize]) -> bool {
         let at = |txn: usize| order.iter().position(|other| *other == txn);
-        // Whether `other` is at or before somebody for whom this is so.
-        let before_some = |is_it: &dyn Fn(usize) -> bool| {
-            order.iter().any(|&by| at(other) <= at(by) && by != read.reader && is_it(by))
+        // Whether `other` is, or precedes, a transaction that satisfies the predicate.
+        let before_some = |predicate: &dyn Fn(usize) -> bool| {
+            order.iter().any(|&by| at(other) <= at(by) && by != read.reader && predicate(by))
         };
         let direct = |by| self.is_direct(by, read.reader);
         let writes = |txn: usize| {
@@ -328,10 +347,11 @@ impl Case<'_> {
             at(by) < at(read.reader)
                 && writes(by).any(|key| writes(read.reader).any(|it| it == key))
         };
+
         match self.level {
             Consistency::StrongSessionMonotonicAtomicView => self.reads.iter().any(|before| {
                 before.reader == read.reader
-                    && before.place < read.place
+                    && before.step_index < read.step_index
                     && before.writer == Some(other)
             }),
             Consistency::StrongSessionReadCommitted => false,
@@ -355,20 +375,21 @@ impl Case<'_> {
                 self.txns[txn]
                     .ops
                     .iter()
-                    .any(|op| matches!(op, Op::Write(on, _) | Op::Append(on, _) if *on == read.key))
+                    .any(|op| matches!(op, Op::Write(op_key, _) | Op::Append(op_key, _) if *op_key == read.key))
             };
-            let axiom = self.here.iter().all(|&other| {
+            let axiom = self.included.iter().all(|&other| {
                 Some(other) == read.writer
                     || !writes(other)
                     || !self.has_seen(read, other, order)
                     || at(other) < read.writer.and_then(at)
             });
+
             let until = read.writer.and_then(at).map_or(0, |at| at + 1);
             let whole: Vec<i64> = order[..until]
                 .iter()
                 .flat_map(|txn| &self.txns[*txn].ops)
                 .filter_map(|op| match op {
-                    Op::Append(on, value) if *on == read.key => Some(*value),
+                    Op::Append(op_key, value) if *op_key == read.key => Some(*value),
                     _ => None,
                 })
                 .collect();

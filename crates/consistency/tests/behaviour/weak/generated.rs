@@ -30,14 +30,14 @@ fn plan(seed: u64, level: Consistency, is_list: bool) -> Plan {
 }
 
 #[test]
-fn a_generated_history_keeps_its_model_and_most_break_the_next() {
-    let mut broken = [0; 3];
+fn generated_history_satisfies_its_level() {
+    let mut violations = [0; 3];
     for seed in 0..6 {
         for is_list in [false, true] {
             for level in STRONGEST_FIRST {
                 let history = generate(&plan(seed, level, is_list));
                 assert_eq!(history.len(), 300);
-                for (place, weak) in WEAK.into_iter().enumerate() {
+                for (index, weak) in WEAK.into_iter().enumerate() {
                     let judgement = check(&history, weak, &Limits::default(), &mut || true);
                     match judgement {
                         Judgement::Holds(order) => {
@@ -45,7 +45,7 @@ fn a_generated_history_keeps_its_model_and_most_break_the_next() {
                         }
                         Judgement::Violated(anomaly) => {
                             assert!(!level.implies(weak), "{seed} {level} {is_list}: {anomaly:?}");
-                            broken[place] += 1;
+                            violations[index] += 1;
                         }
                         other => panic!("{seed} {level}: {other:?}"),
                     }
@@ -53,12 +53,16 @@ fn a_generated_history_keeps_its_model_and_most_break_the_next() {
             }
         }
     }
-    // Read committed histories break read atomic; they and read atomic ones break causality.
-    assert!(broken[0] == 0 && broken[1] > 8 && broken[2] > broken[1] + 3, "{broken:?}");
+
+    // Many histories that are generated for a weak level must violate the next stronger one.
+    assert!(
+        violations[0] == 0 && violations[1] > 8 && violations[2] > violations[1] + 3,
+        "{violations:?}"
+    );
 }
 
 #[test]
-fn the_order_of_commits_explains_what_the_strong_models_generate() {
+fn strict_serial_order_verifies_at_all_levels() {
     for seed in 0..6 {
         for is_list in [false, true] {
             let history = generate(&plan(seed, Consistency::StrictSerializable, is_list));
@@ -75,7 +79,7 @@ fn the_order_of_commits_explains_what_the_strong_models_generate() {
 }
 
 #[test]
-fn what_is_planted_is_found_from_its_model_on() {
+fn planted_anomaly_violates_expected_levels() {
     for planted in Planted::ALL {
         for is_list in [false, true] {
             let plan = Plan {
@@ -83,6 +87,7 @@ fn what_is_planted_is_found_from_its_model_on() {
                 ..plan(3, Consistency::StrictSerializable, is_list)
             };
             let history = generate(&plan);
+
             for level in WEAK {
                 let judgement = check(&history, level, &Limits::default(), &mut || true);
                 let is_forbidden = level.implies(planted.violates());
@@ -97,13 +102,14 @@ fn what_is_planted_is_found_from_its_model_on() {
 }
 
 #[test]
-fn the_same_plan_gives_the_same_history() {
+fn generator_is_deterministic_per_plan() {
     let plan = plan(5, Consistency::StrongSessionCausalTransactions, false);
     let (one, other) = (generate(&plan), generate(&plan));
     let all = |history: &consistency::transactions::Transactions| -> Vec<_> {
         (0..history.len()).map(|at| history.get(consistency::OperationId(at))).collect()
     };
     assert_eq!(all(&one), all(&other));
+
     let another = generate(&Plan { seed: 6, ..plan });
     assert_ne!(all(&one), all(&another));
     assert!(

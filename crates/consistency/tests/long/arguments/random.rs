@@ -1,4 +1,4 @@
-//! The arguments against thousands of random violations.
+//! Verification of the explanations of thousands of random isolation violations.
 
 use std::ops::Range;
 
@@ -7,13 +7,13 @@ use crate::isolation::histories::Shape;
 use transport::testing::times;
 
 #[test]
-fn every_step_of_many_arguments_is_true() {
+fn random_explanations_are_valid() {
     every_shape(1_000_000..1_000_000 + times(1_500));
 }
 
 #[test]
 #[ignore = "minutes: 80,000 histories"]
-fn every_step_of_the_arguments_against_80_000_histories_is_true() {
+fn many_random_explanations_are_valid() {
     every_shape(1_000_000..1_010_000);
 }
 

@@ -1,4 +1,4 @@
-//! The checks against the definitions, on every tiny history and on many random ones.
+//! Comparison of the causal checkers with brute force, on all tiny and many random histories.
 
 use consistency::causal::verify;
 use consistency::transactions::Ending;
@@ -6,16 +6,16 @@ use consistency::{Consistency, Judgement};
 use quickcheck::Gen;
 
 use super::definition::Facts;
-use super::toy::{LEVELS, Op, cas, failed, history, judge, keep_only, r, timed_out, w};
+use super::notation::{LEVELS, Op, cas, check_ops, failed, history, keep_only, r, timed_out, w};
 use transport::testing::times;
 
-/// Compares the verdicts of all levels with the definitions; which of them hold.
+/// Compares the verdict of each level with its definition. Returns the levels that hold.
 fn agree(ops: &[Op], levels: &[Consistency]) -> Vec<Consistency> {
     let facts = Facts::of(ops);
     let mut held = Vec::new();
     for level in levels.iter().copied() {
         let expected = facts.holds(level);
-        match judge(ops, level) {
+        match check_ops(ops, level) {
             Judgement::Holds(certificate) => {
                 assert!(expected, "{level} should be violated: {ops:?}");
                 let verified = verify(&history(ops), level, &certificate);
@@ -25,6 +25,7 @@ fn agree(ops: &[Op], levels: &[Consistency]) -> Vec<Consistency> {
             Judgement::Violated(anomaly) => {
                 assert!(!expected, "{level} should hold: {ops:?}\n{anomaly:?}");
                 assert!(anomaly.is_minimal, "{ops:?}");
+
                 let core = &anomaly.operations;
                 let rest = Facts::of(&keep_only(ops, core));
                 assert!(!rest.holds(level), "{level}: {core:?} of {ops:?}");
@@ -32,12 +33,13 @@ fn agree(ops: &[Op], levels: &[Consistency]) -> Vec<Consistency> {
                     let mut others = core.clone();
                     others.retain(|it| it != id);
                     let rest = Facts::of(&keep_only(ops, &others));
-                    assert!(rest.holds(level), "{level}: {id} of {core:?} is idle: {ops:?}");
+                    assert!(rest.holds(level), "{level}: {id} of {core:?} is redundant: {ops:?}");
                 }
             }
             other => panic!("{level}: {other:?}: {ops:?}"),
         }
     }
+
     for strong in &held {
         for weak in levels.iter().filter(|weak| strong.implies(**weak)) {
             assert!(held.contains(weak), "{strong} without {weak}: {ops:?}");
@@ -46,53 +48,56 @@ fn agree(ops: &[Op], levels: &[Consistency]) -> Vec<Consistency> {
     held
 }
 
-/// Every history of so many operations over two keys: sessions in the order of their first operations, the first
-/// operation on x, written values distinct, reads of "never written", of any write of the key or of nobody's value.
-fn every(count: usize, with: &mut dyn FnMut(&[Op])) {
-    extend(count, &mut Vec::new(), with);
+/// Visits every history of `count` operations on two keys, up to renaming of sessions and keys.
+/// Written values are distinct. A read returns "never written", any write of its key, or a thin-air
+/// value.
+fn for_each_history(count: usize, visit: &mut dyn FnMut(&[Op])) {
+    extend(count, &mut Vec::new(), visit);
 }
 
-fn extend(left: usize, ops: &mut Vec<Op>, with: &mut dyn FnMut(&[Op])) {
+fn extend(left: usize, ops: &mut Vec<Op>, visit: &mut dyn FnMut(&[Op])) {
     if left == 0 {
-        return answer(0, ops, with);
+        return assign_reads(0, ops, visit);
     }
+
     let sessions = ops.iter().map(|op| op.session + 1).max().unwrap_or(0);
     for session in 0..=sessions {
         for key in if ops.is_empty() { &['x'][..] } else { &['x', 'y'] } {
             for op in [r(session, *key, 0), w(session, *key, ops.len() as i64 + 1)] {
                 ops.push(op);
-                extend(left - 1, ops, with);
+                extend(left - 1, ops, visit);
                 ops.pop();
             }
         }
     }
 }
 
-fn answer(place: usize, ops: &mut Vec<Op>, with: &mut dyn FnMut(&[Op])) {
-    let Some(op) = ops.get(place).copied() else {
-        return with(ops);
+fn assign_reads(index: usize, ops: &mut Vec<Op>, visit: &mut dyn FnMut(&[Op])) {
+    let Some(op) = ops.get(index).copied() else {
+        return visit(ops);
     };
     if op.written.is_some() {
-        return answer(place + 1, ops, with);
+        return assign_reads(index + 1, ops, visit);
     }
+
     let same = ops.iter().filter(|it| it.key == op.key);
     let values: Vec<i64> = same.filter_map(|it| it.written).chain([0, 9]).collect();
     for value in values {
-        ops[place].read = Some(value);
-        answer(place + 1, ops, with);
+        ops[index].read = Some(value);
+        assign_reads(index + 1, ops, visit);
     }
-    ops[place].read = Some(0);
+    ops[index].read = Some(0);
 }
 
 #[test]
-fn every_history_of_four_operations_is_judged_as_defined() {
+fn four_operation_histories_match_brute_force() {
     let mut all = 0;
     let mut held = [0; LEVELS.len()];
     for count in 0..=4 {
-        every(count, &mut |ops| {
+        for_each_history(count, &mut |ops| {
             all += 1;
             for level in agree(ops, &LEVELS) {
-                held[LEVELS.iter().position(|it| *it == level).expect("there")] += 1;
+                held[LEVELS.iter().position(|it| *it == level).expect("entry exists")] += 1;
             }
         });
     }
@@ -101,10 +106,10 @@ fn every_history_of_four_operations_is_judged_as_defined() {
 }
 
 #[test]
-fn no_other_causal_order_explains_what_the_least_one_does_not() {
+fn least_causal_order_is_sufficient() {
     let levels = [Consistency::Causal, Consistency::CausalConvergence, Consistency::CausalMemory];
     for count in 0..=3 {
-        every(count, &mut |ops| {
+        for_each_history(count, &mut |ops| {
             let facts = Facts::of(ops);
             for level in levels {
                 assert_eq!(
@@ -122,56 +127,59 @@ fn below(g: &mut Gen, bound: u64) -> u64 {
     g.choose(&bounds).copied().unwrap_or(0)
 }
 
-/// Sessions on replicas of a store that hands on what it knows at random, with `wrong` answers replaced.
+/// Simulates sessions on replicas that exchange values at random, then corrupts up to `wrong`
+/// reads.
 fn random(g: &mut Gen, count: u64, wrong: u64) -> Vec<Op> {
     let (sessions, keys) = (1 + below(g, 3), 1 + below(g, 2));
     let mut replicas = vec![[0_i64; 2]; sessions as usize];
     let mut ops: Vec<Op> = Vec::new();
-    for place in 0..count {
+    for index in 0..count {
         let session = below(g, sessions);
         let key = below(g, keys) as usize;
         if below(g, 3) == 0 {
             let from = replicas[below(g, sessions) as usize][key];
             replicas[session as usize][key] = from;
         }
-        let (name, new) = (['x', 'y'][key], place as i64 + 1);
-        let held = &mut replicas[session as usize][key];
+
+        let (name, new) = (['x', 'y'][key], index as i64 + 1);
+        let stored = &mut replicas[session as usize][key];
         let op = match below(g, 15) {
             0 => failed(w(session, name, new)),
             1 | 2 => {
                 if below(g, 2) == 0 {
-                    *held = new;
+                    *stored = new;
                 }
                 timed_out(w(session, name, new))
             }
-            3 => cas(session, name, core::mem::replace(held, new), new),
+            3 => cas(session, name, core::mem::replace(stored, new), new),
             12..=14 => {
-                let op = timed_out(cas(session, name, *held, new));
+                let op = timed_out(cas(session, name, *stored, new));
                 if below(g, 4) > 0 {
-                    *held = new;
+                    *stored = new;
                 }
                 op
             }
             4..=7 => {
-                *held = new;
+                *stored = new;
                 w(session, name, new)
             }
-            _ => r(session, name, *held),
+            _ => r(session, name, *stored),
         };
         ops.push(op);
     }
+
     for _ in 0..wrong {
-        let place = below(g, count) as usize;
+        let index = below(g, count) as usize;
         let value = below(g, count + 1) as i64;
-        let key = ops[place].key;
+        let key = ops[index].key;
         let is_written = value == 0 || ops[value as usize - 1].written.is_some();
         let is_same = value == 0 || ops[value as usize - 1].key == key;
-        if ops[place].ending != Ending::Aborted
-            && ops[place].read.is_some()
+        if ops[index].ending != Ending::Aborted
+            && ops[index].read.is_some()
             && is_written
             && is_same
         {
-            ops[place].read = Some(value);
+            ops[index].read = Some(value);
         }
     }
     ops
@@ -184,14 +192,14 @@ fn campaign(rounds: u64, seed: u64) -> [u64; LEVELS.len()] {
         let count = 3 + round % 6;
         let ops = random(&mut g, count, round % 4);
         for level in agree(&ops, &LEVELS) {
-            held[LEVELS.iter().position(|it| *it == level).expect("there")] += 1;
+            held[LEVELS.iter().position(|it| *it == level).expect("entry exists")] += 1;
         }
     }
     held
 }
 
 #[test]
-fn random_histories_of_up_to_eight_operations_are_judged_as_defined() {
+fn random_histories_match_brute_force() {
     let rounds = times(4_000);
     let held = campaign(rounds, 11);
     println!("{held:?}");
@@ -202,14 +210,14 @@ fn random_histories_of_up_to_eight_operations_are_judged_as_defined() {
 
 #[test]
 #[ignore = "a campaign of minutes: run it in release"]
-fn a_million_random_histories_are_judged_as_defined() {
+fn million_random_histories_match_brute_force() {
     for seed in 100..110 {
         println!("{:?}", campaign(100_000, seed));
     }
 }
 
 #[test]
-fn an_empty_history_keeps_everything() {
+fn empty_history_satisfies_all_models() {
     assert!(history(&[]).is_empty());
     assert_eq!(agree(&[], &LEVELS), LEVELS);
 }

@@ -3,13 +3,13 @@
 use consistency::Consistency;
 use consistency::transactions::Ending;
 
-use super::toy::Op;
+use super::notation::Op;
 
-/// What is left of a history: the operations that happened, their session orders, and who read from whom.
+/// The operations that took effect, with their session order and reads-from relation.
 #[derive(Debug)]
 pub(crate) struct Facts {
     ops: Vec<Op>,
-    /// Pairs of one session.
+    /// Session order, as pairs of operations.
     sessions: Vec<(usize, usize)>,
     /// For each read its writer; `None` for "never written".
     sources: Vec<Option<usize>>,
@@ -24,15 +24,16 @@ impl Facts {
         let mut happened: Vec<bool> =
             history.iter().map(|op| op.ending == Ending::Committed).collect();
         for _ in history {
-            for (place, op) in history.iter().enumerate() {
+            for (index, op) in history.iter().enumerate() {
                 let mut readers = history.iter().zip(&happened).filter(|(_, happened)| **happened);
                 let is_read = readers.any(|(it, _)| it.key == op.key && it.read == op.written);
-                happened[place] |=
+                happened[index] |=
                     op.ending == Ending::Indeterminate && op.written.is_some() && is_read;
             }
         }
         let ops = history.iter().zip(&happened).filter(|(_, happened)| **happened);
         let ops: Vec<Op> = ops.map(|(op, _)| *op).collect();
+
         let mut sessions = Vec::new();
         for (a, first) in ops.iter().enumerate() {
             for (b, second) in ops.iter().enumerate().skip(a + 1) {
@@ -41,6 +42,7 @@ impl Facts {
                 }
             }
         }
+
         let writer = |key: char, value: i64| {
             ops.iter().position(|op| op.key == key && op.written == Some(value))
         };
@@ -67,13 +69,15 @@ impl Facts {
         }
     }
 
-    /// The same for the causal models, trying every order that contains the sessions': not only the least.
+    /// As `holds` for the causal models, but tries every order that contains session order, not
+    /// only the least.
     pub(crate) fn holds_for_some_order(&self, level: Consistency) -> bool {
         let count = self.ops.len();
         let pairs: Vec<(usize, usize)> = (0..count)
             .flat_map(|a| (0..count).map(move |b| (a, b)))
             .filter(|(a, b)| a != b)
             .collect();
+
         !self.is_thin_air
             && (0..1_u32 << pairs.len()).any(|choice| {
                 let chosen = (0..pairs.len()).filter(|bit| choice >> bit & 1 == 1);
@@ -89,13 +93,14 @@ impl Facts {
         closure(self.ops.len(), reads.chain(self.sessions.iter().copied()))
     }
 
-    /// Bouajjani and others 2017, table 1: the axioms of the three models for this causal order.
+    /// Bouajjani et al. 2017, table 1: the axioms of the three models for this causal order.
     fn explains(&self, level: Consistency, order: &Relation) -> bool {
         let all: Vec<usize> = (0..self.ops.len()).collect();
         let past = |of: usize| -> Vec<usize> {
             let before = all.iter().copied().filter(|it| order[*it][of]);
             before.chain([of]).collect()
         };
+
         match level {
             Consistency::CausalConvergence => {
                 let sees = |arbitration: &[usize]| {
@@ -146,12 +151,12 @@ impl Facts {
 
     /// Whether the visible ones among these reads saw the last write before them.
     fn is_legal(&self, order: &[usize], visible: &[usize]) -> bool {
-        order.iter().enumerate().all(|(place, it)| {
+        order.iter().enumerate().all(|(index, it)| {
             let op = self.ops[*it];
             let Some(read) = op.read.filter(|_| visible.contains(it)) else {
                 return true;
             };
-            let before = order[..place].iter().rev();
+            let before = order[..index].iter().rev();
             let mut writes = before.map(|it| self.ops[*it]).filter(|it| it.key == op.key);
             let last = writes.find_map(|it| it.written);
             last.unwrap_or(0) == read
@@ -166,6 +171,7 @@ impl Facts {
             let Some(value) = self.ops[read].read else {
                 return true;
             };
+
             let key = self.ops[read].key;
             let is_version =
                 |it: &usize| self.ops[*it].key == key && self.ops[*it].written.is_some();
@@ -174,6 +180,7 @@ impl Facts {
             let known: Vec<usize> =
                 all.clone().filter(seen_until).filter_map(|it| self.sources[it]).collect();
             let before_known = |it: &usize| known.iter().any(|write| is_session(*it, *write));
+
             let required: Vec<usize> = match level {
                 Consistency::ReadYourWrites => {
                     all.clone().filter(is_version).filter(|it| is_session(*it, read)).collect()
@@ -194,6 +201,7 @@ impl Facts {
                     .filter(is_version)
                     .collect(),
             };
+
             required.iter().all(|required| match self.sources[read] {
                 Some(source) => !newer[source][*required],
                 None => value != 0,
@@ -215,8 +223,9 @@ impl Facts {
                 pairs.extend(self.sources[*first].map(|source| (source, *second)));
             }
         }
+
         if level == Consistency::WritesFollowReads {
-            // A swap reads and then writes too.
+            // A compare-and-set also reads before it writes.
             let swaps = self.ops.iter().enumerate().filter(|(_, op)| op.written.is_some());
             pairs.extend(swaps.filter_map(|(it, _)| Some((self.sources[it]?, it))));
         }
@@ -243,33 +252,35 @@ fn is_acyclic(order: &Relation) -> bool {
     (0..order.len()).all(|it| !order[it][it])
 }
 
-/// Whether there is an order of these that keeps the relation, whose prefixes go well, and the whole too.
+/// Whether some linear extension of `order` over `all` is accepted, along with each of its
+/// prefixes.
 fn some_order(
     all: &[usize],
     order: &Relation,
-    prefix_goes: &mut dyn FnMut(&[usize]) -> bool,
-    whole_goes: &mut dyn FnMut(&[usize]) -> bool,
+    accepts_prefix: &mut dyn FnMut(&[usize]) -> bool,
+    accepts_whole: &mut dyn FnMut(&[usize]) -> bool,
 ) -> bool {
-    extend(all, order, &mut Vec::new(), prefix_goes, whole_goes)
+    extend(all, order, &mut Vec::new(), accepts_prefix, accepts_whole)
 }
 
 fn extend(
     all: &[usize],
     order: &Relation,
     prefix: &mut Vec<usize>,
-    prefix_goes: &mut dyn FnMut(&[usize]) -> bool,
-    whole_goes: &mut dyn FnMut(&[usize]) -> bool,
+    accepts_prefix: &mut dyn FnMut(&[usize]) -> bool,
+    accepts_whole: &mut dyn FnMut(&[usize]) -> bool,
 ) -> bool {
     if prefix.len() == all.len() {
-        return whole_goes(prefix);
+        return accepts_whole(prefix);
     }
+
     for next in all {
         let is_early = |it: &usize| order[*it][*next] && !prefix.contains(it);
         if prefix.contains(next) || all.iter().any(is_early) {
             continue;
         }
         prefix.push(*next);
-        if prefix_goes(prefix) && extend(all, order, prefix, prefix_goes, whole_goes) {
+        if accepts_prefix(prefix) && extend(all, order, prefix, accepts_prefix, accepts_whole) {
             return true;
         }
         prefix.pop();

@@ -1,7 +1,8 @@
-//! Each fast check against the general search, on random small histories and on all tiny ones.
+//! Comparison of each log-linear checker with the general search, on all tiny and many random
+//! histories.
 //!
-//! Two kinds of random histories: those a correct object gave, with and without wrong answers; and wild ones, whose
-//! calls and returns are shuffled and whose answers are guessed.
+//! There are two kinds of random histories. *Generated* ones come from a correct object, with or
+//! without corrupted results. *Arbitrary* ones have random intervals and results.
 
 use std::fmt::Debug;
 
@@ -23,8 +24,11 @@ pub(crate) struct Tally {
     pub(crate) searched: u64,
 }
 
-pub(crate) fn judge<M>(model: &M, history: &[Operation<M::Input, M::Output>], tally: &mut Tally)
-where
+pub(crate) fn compare_with_search<M>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    tally: &mut Tally,
+) where
     M: Model<Key = Option<Value>>,
     M::Input: Debug,
     M::Output: PartialEq,
@@ -35,6 +39,7 @@ where
         tally.searched += 1;
         return;
     };
+
     let expected = check_linearizable_by_search(model, history, &limits, &mut || true);
     match &checked.verdict {
         Verdict::Holds(witness) => {
@@ -48,6 +53,7 @@ where
         }
         Verdict::Unknown { reason, .. } => panic!("{reason}: {history:#?}"),
     }
+
     if checked.verdict.holds() {
         tally.held += 1;
     } else {
@@ -55,8 +61,8 @@ where
     }
 }
 
-/// The core is violated when the rest of what it is about is forgotten and all other values are left out, and each
-/// operation of it is needed.
+/// Asserts that the core is a violation when the `forgotten` operations become indeterminate and
+/// all others are removed, and that each of its operations is needed.
 fn check_core<M: Model<Key = Option<Value>>>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -65,11 +71,11 @@ fn check_core<M: Model<Key = Option<Value>>>(
 ) {
     let holds = |core: &[OperationId], forgotten: &[OperationId]| {
         let mut kept = Vec::new();
-        for (place, operation) in history.iter().enumerate() {
+        for (index, operation) in history.iter().enumerate() {
             let mut operation = operation.clone();
-            if forgotten.contains(&OperationId(place)) {
+            if forgotten.contains(&OperationId(index)) {
                 operation.completion = Completion::Info { at: None };
-            } else if !core.contains(&OperationId(place)) {
+            } else if !core.contains(&OperationId(index)) {
                 continue;
             }
             kept.push(operation);
@@ -77,6 +83,7 @@ fn check_core<M: Model<Key = Option<Value>>>(
         let checked = check_linearizable_by_search(model, &kept, &Limits::default(), &mut || true);
         checked.verdict.holds()
     };
+
     assert!(!holds(core, forgotten), "the core {core:?} of {history:#?}");
     for id in core {
         let operation = &history[id.0];
@@ -86,13 +93,13 @@ fn check_core<M: Model<Key = Option<Value>>>(
         if !model.is_pure(&operation.input, operation.completion.output()) {
             forgotten.push(*id);
         }
-        assert!(holds(&rest, &forgotten), "{id} of {core:?} is idle in {history:#?}");
+        assert!(holds(&rest, &forgotten), "{id} of {core:?} is redundant in {history:#?}");
     }
 }
 
-/// Positions that now and then coincide: then the events are concurrent.
-fn blur<I, O>(history: &mut [Operation<I, O>], dice: &mut Random) {
-    let shift = u64::from(dice.index(4) == 0);
+/// Sometimes halves all positions, so that some events coincide and become concurrent.
+fn coarsen<I, O>(history: &mut [Operation<I, O>], rng: &mut Random) {
+    let shift = u64::from(rng.index(4) == 0);
     for operation in history {
         operation.call.position >>= shift;
         if let Completion::Ok { at, .. } = &mut operation.completion {
@@ -103,60 +110,62 @@ fn blur<I, O>(history: &mut [Operation<I, O>], dice: &mut Random) {
 
 pub(crate) type History<I, O> = Vec<Operation<I, O>>;
 
-/// A history of these operations, each with an answer or none, whose calls and returns are shuffled.
-pub(crate) fn wild<I, O>(operations: Vec<(I, Option<O>)>, dice: &mut Random) -> History<I, O> {
+/// Assigns random intervals to these operations. An operation without an output is indeterminate.
+pub(crate) fn arbitrary<I, O>(operations: Vec<(I, Option<O>)>, rng: &mut Random) -> History<I, O> {
     let at = |position| Moment { position, time_ns: None };
-    // Some histories are long and thin, some are all concurrent.
-    let reach = 1 + dice.index(8);
+    // Some histories are almost serial, and others fully concurrent.
+    let reach = 1 + rng.index(8);
     let mut history = Vec::new();
     let mut position = 0_u64;
-    for (place, (input, output)) in operations.into_iter().enumerate() {
-        position += dice.index(3) as u64;
+
+    for (index, (input, output)) in operations.into_iter().enumerate() {
+        position += rng.index(3) as u64;
         let call = at(position);
-        let end = at(position + dice.index(reach) as u64);
+        let end = at(position + rng.index(reach) as u64);
         let completion = match output {
             Some(output) => Completion::Ok { at: end, output },
             None => Completion::Info { at: None },
         };
-        let process = ProcessId(place as u64);
+        let process = ProcessId(index as u64);
         history.push(Operation { process, call, input, completion });
     }
     history
 }
 
-pub(crate) fn shuffle<T>(items: &mut [T], dice: &mut Random) {
+pub(crate) fn shuffle<T>(items: &mut [T], rng: &mut Random) {
     for last in (1..items.len()).rev() {
-        items.swap(last, dice.index(last + 1));
+        items.swap(last, rng.index(last + 1));
     }
 }
 
-fn wild_pool(dice: &mut Random) -> History<PoolInput, PoolOutput> {
-    let values = 1 + dice.index(4);
+fn arbitrary_pool(rng: &mut Random) -> History<PoolInput, PoolOutput> {
+    let values = 1 + rng.index(4);
     let mut operations = Vec::new();
     for value in 1..=values as i64 {
-        let heard = (dice.index(12) > 0).then_some(PoolOutput::Done);
-        operations.push((PoolInput::put(value), heard));
-        if dice.index(5) > 0 {
+        let response = (rng.index(12) > 0).then_some(PoolOutput::Done);
+        operations.push((PoolInput::put(value), response));
+        if rng.index(5) > 0 {
             let taken = PoolOutput::Taken(value.into());
             operations.push((PoolInput::take(), Some(taken)));
         }
     }
-    for _ in 0..dice.index(3) {
+    for _ in 0..rng.index(3) {
         operations.push((PoolInput::take(), Some(PoolOutput::Empty)));
     }
+
     // Half of the time puts come mostly before takes.
-    for _ in 0..dice.index(2) * 4 {
-        let (one, other) = (dice.index(operations.len()), dice.index(operations.len()));
+    for _ in 0..rng.index(2) * 4 {
+        let (one, other) = (rng.index(operations.len()), rng.index(operations.len()));
         operations.swap(one, other);
     }
-    if dice.index(2) == 0 {
-        shuffle(&mut operations, dice);
+    if rng.index(2) == 0 {
+        shuffle(&mut operations, rng);
     }
-    wild(operations, dice)
+    arbitrary(operations, rng)
 }
 
-fn wild_register(dice: &mut Random) -> History<RegisterInput, RegisterOutput> {
-    let values = 1 + dice.index(3);
+fn arbitrary_register(rng: &mut Random) -> History<RegisterInput, RegisterOutput> {
+    let values = 1 + rng.index(3);
     let mut operations = Vec::new();
     for value in 0..=values as i64 {
         let read = match value {
@@ -164,32 +173,33 @@ fn wild_register(dice: &mut Random) -> History<RegisterInput, RegisterOutput> {
             _ => value.into(),
         };
         if value > 0 {
-            let heard = (dice.index(8) > 0).then_some(RegisterOutput::Done);
-            operations.push((RegisterInput::write(value), heard));
+            let response = (rng.index(8) > 0).then_some(RegisterOutput::Done);
+            operations.push((RegisterInput::write(value), response));
         }
-        for _ in 0..dice.index(3) {
+        for _ in 0..rng.index(3) {
             let seen = RegisterOutput::Value(read.clone());
             operations.push((RegisterInput::read(), Some(seen)));
         }
     }
-    let swaps = dice.index(6);
+
+    let swaps = rng.index(6);
     for _ in 0..swaps {
-        let (one, other) = (dice.index(operations.len()), dice.index(operations.len()));
+        let (one, other) = (rng.index(operations.len()), rng.index(operations.len()));
         operations.swap(one, other);
     }
-    wild(operations, dice)
+    arbitrary(operations, rng)
 }
 
-fn wild_set(dice: &mut Random) -> History<SetInput, SetOutput> {
+fn arbitrary_set(rng: &mut Random) -> History<SetInput, SetOutput> {
     let mut operations = Vec::new();
-    for value in 1..=1 + dice.index(2) as i64 {
-        if dice.index(8) > 0 {
-            let heard = [Some(SetOutput::Done), Some(SetOutput::Truth(true)), None];
-            operations.push((SetInput::add(value), heard[dice.index(3)].clone()));
+    for value in 1..=1 + rng.index(2) as i64 {
+        if rng.index(8) > 0 {
+            let response = [Some(SetOutput::Done), Some(SetOutput::Truth(true)), None];
+            operations.push((SetInput::add(value), response[rng.index(3)].clone()));
         }
-        for _ in 0..dice.index(5) {
-            let truth = Some(SetOutput::Truth(dice.index(2) == 0));
-            operations.push(match dice.index(6) {
+        for _ in 0..rng.index(5) {
+            let truth = Some(SetOutput::Truth(rng.index(2) == 0));
+            operations.push(match rng.index(6) {
                 0 => (SetInput::remove(value), truth),
                 1 => (SetInput::remove(value), Some(SetOutput::Done)),
                 2 => (SetInput::remove(value), None),
@@ -198,44 +208,45 @@ fn wild_set(dice: &mut Random) -> History<SetInput, SetOutput> {
             });
         }
     }
-    if operations.is_empty() || dice.index(2) == 0 {
-        shuffle(&mut operations, dice);
+
+    if operations.is_empty() || rng.index(2) == 0 {
+        shuffle(&mut operations, rng);
     }
-    wild(operations, dice)
+    arbitrary(operations, rng)
 }
 
-fn settings(round: u64, dice: &mut Random) -> generate::Settings {
+fn settings(round: u64, rng: &mut Random) -> generate::Settings {
     generate::Settings {
         seed: round,
-        operations: 1 + dice.index(10),
-        clients: 1 + dice.index(4),
-        unknown_per_mille: [0, 0, 200][dice.index(3)],
-        repeated_per_mille: [0, 0, 0, 100][dice.index(4)],
-        faults: dice.index(3),
+        operations: 1 + rng.index(10),
+        clients: 1 + rng.index(4),
+        unknown_per_mille: [0, 0, 200][rng.index(3)],
+        repeated_per_mille: [0, 0, 0, 100][rng.index(4)],
+        faults: rng.index(3),
         faults_from: 0,
     }
 }
 
-/// Half generated, half wild.
+/// Alternates between generated and arbitrary histories.
 fn campaign<M>(
     model: &M,
     rounds: u64,
     generated: fn(&generate::Settings) -> History<M::Input, M::Output>,
-    wild: fn(&mut Random) -> History<M::Input, M::Output>,
+    arbitrary: fn(&mut Random) -> History<M::Input, M::Output>,
 ) -> Tally
 where
     M: Model<Key = Option<Value>>,
     M::Output: PartialEq,
 {
     let mut tally = Tally::default();
-    let mut dice = Random::new(7);
+    let mut rng = Random::new(7);
     for round in 0..rounds {
         let mut history = match round % 2 {
-            0 => generated(&settings(round, &mut dice)),
-            _ => wild(&mut dice),
+            0 => generated(&settings(round, &mut rng)),
+            _ => arbitrary(&mut rng),
         };
-        blur(&mut history, &mut dice);
-        judge(model, &history, &mut tally);
+        coarsen(&mut history, &mut rng);
+        compare_with_search(model, &history, &mut tally);
     }
     tally
 }
@@ -243,15 +254,16 @@ where
 fn all_campaigns(rounds: u64) {
     let register = Register::new(Value::Nil);
     let tallies = [
-        (Shape::Register, campaign(&register, rounds, generate::register, wild_register)),
-        (Shape::Set, campaign(&Set, rounds, generate::set, wild_set)),
-        (Shape::Queue, campaign(&FifoQueue, rounds, generate::queue, wild_pool)),
-        (Shape::Stack, campaign(&Stack, rounds, generate::stack, wild_pool)),
+        (Shape::Register, campaign(&register, rounds, generate::register, arbitrary_register)),
+        (Shape::Set, campaign(&Set, rounds, generate::set, arbitrary_set)),
+        (Shape::Queue, campaign(&FifoQueue, rounds, generate::queue, arbitrary_pool)),
+        (Shape::Stack, campaign(&Stack, rounds, generate::stack, arbitrary_pool)),
         (
             Shape::PriorityQueue,
-            campaign(&PriorityQueue, rounds, generate::priority_queue, wild_pool),
+            campaign(&PriorityQueue, rounds, generate::priority_queue, arbitrary_pool),
         ),
     ];
+
     for (shape, tally) in tallies {
         println!("{shape:?}: {tally:?}");
         let least = rounds / 5;
@@ -260,17 +272,17 @@ fn all_campaigns(rounds: u64) {
 }
 
 #[test]
-fn every_fast_check_agrees_with_the_search_on_thousands_of_histories() {
+fn random_histories_match_search() {
     all_campaigns(times(3_000));
 }
 
 #[test]
 #[ignore = "100,000 histories of each object: run in release"]
-fn every_fast_check_agrees_with_the_search_on_a_hundred_thousand_histories() {
+fn many_random_histories_match_search() {
     all_campaigns(250_000);
 }
 
-/// Every way in which so many operations can overlap: the orders of the events, calls in the order of the operations.
+/// All interleavings of the calls and returns of this many operations, with the calls in order.
 fn overlaps(operations: usize) -> Vec<Vec<(u64, u64)>> {
     let mut done = Vec::new();
     let mut partial = vec![Vec::<(u64, Option<u64>)>::new()];
@@ -282,16 +294,17 @@ fn overlaps(operations: usize) -> Vec<Vec<(u64, u64)>> {
                 called.push((position, None));
                 next.push(called);
             }
-            for place in 0..history.len() {
-                if history[place].1.is_none() {
+            for index in 0..history.len() {
+                if history[index].1.is_none() {
                     let mut returned = history.clone();
-                    returned[place].1 = Some(position);
+                    returned[index].1 = Some(position);
                     next.push(returned);
                 }
             }
         }
         partial = next;
     }
+
     for history in partial {
         done.push(history.into_iter().filter_map(|(call, end)| Some((call, end?))).collect());
     }
@@ -317,7 +330,7 @@ where
                 Operation { process: ProcessId(*call), call: at(*call), input, completion }
             });
             let history: Vec<_> = history.collect();
-            judge(model, &history, &mut tally);
+            compare_with_search(model, &history, &mut tally);
         }
     }
     tally
@@ -338,7 +351,7 @@ fn kinds(values: i64, is_with_unknown: bool) -> Vec<(PoolInput, Option<PoolOutpu
 }
 
 #[test]
-fn every_queue_stack_and_priority_queue_of_three_operations_agrees_with_the_search() {
+fn three_operation_collections_match_search() {
     assert_eq!(overlaps(3).len(), 15);
     let kinds = kinds(2, true);
     for tally in [
@@ -353,7 +366,7 @@ fn every_queue_stack_and_priority_queue_of_three_operations_agrees_with_the_sear
 
 #[test]
 #[ignore = "millions of histories: run in release"]
-fn every_queue_stack_and_priority_queue_of_four_operations_agrees_with_the_search() {
+fn four_operation_collections_match_search() {
     assert_eq!(overlaps(4).len(), 105);
     let kinds = kinds(2, true);
     println!("queue: {:?}", exhaustive(&FifoQueue, 4, &kinds));
@@ -364,7 +377,7 @@ fn every_queue_stack_and_priority_queue_of_four_operations_agrees_with_the_searc
 /// Two values put and taken, with an empty take, in every overlap of five operations.
 #[test]
 #[ignore = "millions of histories: run in release"]
-fn every_overlap_of_two_values_and_an_empty_take_agrees_with_the_search() {
+fn five_operation_collections_match_search() {
     assert_eq!(overlaps(5).len(), 945);
     let kinds = kinds(2, false);
     println!("queue: {:?}", exhaustive(&FifoQueue, 5, &kinds));

@@ -3,33 +3,34 @@
 
 use consistency::{Error, Format, Recorded, RecordedReader, parse_recorded};
 
-use super::pieces::{FIXTURES, in_pieces, shown};
+use super::chunks::{FIXTURES, parse_in_chunks, render};
 
 #[test]
-fn a_fixture_cut_at_every_byte_reads_the_same() {
+fn split_at_any_byte_parses_identically() {
     for (bytes, format) in FIXTURES {
-        let whole = shown(parse_recorded(bytes, format));
-        assert_eq!(in_pieces(bytes, format, &[0]), whole, "byte by byte");
+        let whole = render(parse_recorded(bytes, format));
+        assert_eq!(parse_in_chunks(bytes, format, &[0]), whole, "byte by byte");
         for cut in 0..bytes.len() {
-            assert_eq!(in_pieces(bytes, format, &[cut, usize::MAX - 1]), whole, "{cut}");
+            assert_eq!(parse_in_chunks(bytes, format, &[cut, usize::MAX - 1]), whole, "{cut}");
         }
     }
 }
 
-/// A truncated file is a complaint, or the part of the history that is there: in pieces the same one.
+/// A truncated file yields an error or a prefix of the history. Chunked parsing must yield the
+/// same.
 #[test]
-fn a_fixture_that_ends_at_any_byte_gives_the_same_answer_in_pieces() {
+fn truncated_fixture_parses_identically_in_chunks() {
     for (bytes, format) in FIXTURES {
         for end in 0..bytes.len() {
-            let whole = shown(parse_recorded(&bytes[..end], format));
-            assert_eq!(in_pieces(&bytes[..end], format, &[6]), whole, "{format:?} {end}");
+            let whole = render(parse_recorded(&bytes[..end], format));
+            assert_eq!(parse_in_chunks(&bytes[..end], format, &[6]), whole, "{format:?} {end}");
         }
     }
 }
 
-/// Half a file of brackets or of one long text must not be read again for every piece.
+/// An incomplete element must not be rescanned for every chunk.
 #[test]
-fn a_long_element_in_small_pieces_is_linear() {
+fn long_element_parses_in_linear_time() {
     let start = "{:process 0 :type :invoke :f :write :value [";
     for filling in ["[] ", "1 ", "\"x\" ", "#_ 1 ", "\n"] {
         let mut reader = RecordedReader::new(Format::JepsenEdn);
@@ -44,11 +45,11 @@ fn a_long_element_in_small_pieces_is_linear() {
 }
 
 #[test]
-fn an_element_of_more_than_64_mebibytes_is_refused() {
+fn element_over_64_mib_is_rejected() {
     let mut reader = RecordedReader::new(Format::JsonLines);
     reader.feed(b"\n{\"value\":\"").expect("no end yet");
-    let piece = vec![b'x'; 1 << 20];
-    let refused = (0..70).find_map(|_| reader.feed(&piece).err());
+    let chunk = vec![b'x'; 1 << 20];
+    let error = (0..70).find_map(|_| reader.feed(&chunk).err());
     let too_long = Error::ElementTooLong { line: 2, bytes_max: 64 << 20 };
-    assert_eq!(refused, Some(too_long));
+    assert_eq!(error, Some(too_long));
 }

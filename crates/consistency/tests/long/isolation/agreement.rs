@@ -1,4 +1,4 @@
-//! The checkers agree with the definition on random small histories.
+//! Comparison of the isolation checkers with brute force, on random small histories.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,8 @@ use consistency::{
 };
 
 use super::{
-    definition::{is_kept, is_witness, keep_only},
-    histories::{Shape, built, random},
+    definition::{is_witness, keep_only, satisfies},
+    histories::{Shape, build, random},
 };
 use testkit::Random;
 use transport::testing::times;
@@ -32,7 +32,7 @@ fn compare(seeds: std::ops::Range<u64>, shape: Shape) -> Counts {
     let mut counts = Counts::new();
     for seed in seeds {
         let plans = random(&mut Random::new(seed), shape);
-        let history = built(&plans);
+        let history = build(&plans);
         for level in LEVELS {
             let judgement = transactions::check(&history, level, &Limits::default(), &mut || true);
             let count = counts.entry(level).or_default();
@@ -53,8 +53,9 @@ fn compare(seeds: std::ops::Range<u64>, shape: Shape) -> Counts {
                 }
                 Judgement::Unknown(reason) => panic!("seed {seed}, {level}: {reason}"),
             };
+
             assert_eq!(
-                is_kept(&history, level),
+                satisfies(&history, level),
                 expected,
                 "seed {seed}, {level}: {judgement:?}\n{plans:#?}"
             );
@@ -67,12 +68,12 @@ fn compare(seeds: std::ops::Range<u64>, shape: Shape) -> Counts {
 fn assert_minimal(history: &Transactions, level: Consistency, anomaly: &Anomaly) {
     assert!(anomaly.is_minimal);
     let core = &anomaly.operations;
-    assert!(!is_kept(&keep_only(history, core), level), "{level}: {anomaly:?}");
+    assert!(!satisfies(&keep_only(history, core), level), "{level}: {anomaly:?}");
     for left_out in core {
         let mut rest = core.clone();
         rest.retain(|id| id != left_out);
         assert!(
-            is_kept(&keep_only(history, &rest), level),
+            satisfies(&keep_only(history, &rest), level),
             "{level}: without {left_out}: {anomaly:?}"
         );
     }
@@ -108,21 +109,22 @@ const ALL: [Consistency; 7] = [
     Consistency::StrictSerializable,
 ];
 
-/// What holds at a level holds at every weaker one; an anomaly is found exactly in what is not strictly serializable,
-/// and excludes the weakest broken level, where the order of writers is seen.
+/// A history that satisfies a level satisfies every weaker one, and no anomaly excludes a level
+/// that holds. With lists, which reveal the version order, every violation has a named anomaly.
 #[test]
-fn the_levels_form_a_lattice_and_every_violation_has_a_name() {
+fn levels_form_chain_and_violations_are_named() {
     let mut strongest = [0; 8];
     for is_list in [true, false] {
         for seed in 20_000..22_000 {
             let shape = Shape { is_list, wrong: 60, ..LISTS };
-            let history = built(&random(&mut Random::new(seed), shape));
+            let history = build(&random(&mut Random::new(seed), shape));
             let limits = Limits::default();
-            let judge = |level| transactions::check(&history, level, &limits, &mut || true);
-            let judgements = ALL.map(judge);
+            let check = |level| transactions::check(&history, level, &limits, &mut || true);
+            let judgements = ALL.map(check);
             if judgements.iter().any(|judgement| matches!(judgement, Judgement::NotCheckable(_))) {
                 continue;
             }
+
             let holds = judgements.map(|judgement| judgement.holds());
             let count = holds.iter().take_while(|holds| **holds).count();
             assert!(
@@ -130,6 +132,7 @@ fn the_levels_form_a_lattice_and_every_violation_has_a_name() {
                 "list {is_list}, seed {seed}: {holds:?}"
             );
             strongest[count] += 1;
+
             let found = transactions::anomalies(&history, &limits, &mut || true);
             let excluded = found.anomalies.iter().filter_map(|found| found.excludes);
             let weakest = excluded.filter_map(|level| ALL.iter().position(|it| *it == level));
@@ -141,8 +144,9 @@ fn the_levels_form_a_lattice_and_every_violation_has_a_name() {
             }
         }
     }
+
     println!("{strongest:?}");
-    // Violated at all levels, ..., strictly serializable.
+    // Every outcome must occur, from "violates all levels" to "strictly serializable".
     assert!(strongest.iter().all(|count| *count > 0), "{strongest:?}");
 }
 

@@ -10,18 +10,19 @@ use consistency::{
 type State = BTreeMap<Value, Vec<Value>>;
 
 /// Whether some commit order explains the history.
-pub(crate) fn is_kept(history: &Transactions, level: Consistency) -> bool {
+pub(crate) fn satisfies(history: &Transactions, level: Consistency) -> bool {
     let all: Vec<Transaction> = (0..history.len())
         .map(|number| history.get(OperationId(number)).expect("a transaction"))
         .collect();
     let indeterminate: Vec<usize> =
         (0..all.len()).filter(|number| all[*number].ending == Ending::Indeterminate).collect();
+
     (0..1_usize << indeterminate.len()).any(|choice| {
         let chosen: Vec<usize> = (0..all.len())
             .filter(|number| {
-                let place = indeterminate.iter().position(|other| other == number);
-                match place {
-                    Some(place) => choice >> place & 1 == 1,
+                let index = indeterminate.iter().position(|other| other == number);
+                match index {
+                    Some(index) => choice >> index & 1 == 1,
                     None => all[*number].ending == Ending::Committed,
                 }
             })
@@ -30,7 +31,7 @@ pub(crate) fn is_kept(history: &Transactions, level: Consistency) -> bool {
     })
 }
 
-/// Whether this very order explains the history.
+/// Whether `witness` explains the history.
 pub(crate) fn is_witness(
     history: &Transactions,
     level: Consistency,
@@ -41,6 +42,7 @@ pub(crate) fn is_witness(
         .collect();
     let chosen: Vec<usize> = witness.iter().map(|id| id.0).collect();
     let committed = (0..all.len()).filter(|number| all[*number].ending == Ending::Committed);
+
     let mut order = Vec::new();
     committed.into_iter().all(|number| chosen.contains(&number))
         && chosen.iter().all(|next| {
@@ -61,6 +63,7 @@ fn extends(
     if order.len() == chosen.len() {
         return true;
     }
+
     chosen.iter().any(|next| {
         if order.contains(next) || !may_follow(all, chosen, order, *next, level) {
             return false;
@@ -72,7 +75,8 @@ fn extends(
     })
 }
 
-/// Whether `next` may come right after `order`: those before it in session and time are there, and a snapshot fits.
+/// Whether `next` may directly follow `order`: its predecessors in session order and real time are
+/// placed, and some snapshot explains its reads.
 fn may_follow(
     all: &[Transaction],
     chosen: &[usize],
@@ -85,18 +89,19 @@ fn may_follow(
             || (level.keeps_real_time() && is_earlier(all, *other, next));
         is_before && *other != next && !order.contains(other)
     });
+
     !waits
         && (0..=order.len()).any(|snapshot| {
             let unseen = &order[snapshot..];
             let allowed = unseen.iter().all(|other| match level {
                 Consistency::StrongSessionPrefix => !is_session(all, *other, next),
                 Consistency::StrongSessionSnapshotIsolation => {
-                    !is_session(all, *other, next) && !write_one_key(&all[*other], &all[next])
+                    !is_session(all, *other, next) && !have_write_conflict(&all[*other], &all[next])
                 }
                 Consistency::StrongSnapshotIsolation => {
                     !is_session(all, *other, next)
                         && !is_earlier(all, *other, next)
-                        && !write_one_key(&all[*other], &all[next])
+                        && !have_write_conflict(&all[*other], &all[next])
                 }
                 _ => false,
             });
@@ -122,7 +127,7 @@ fn writes(transaction: &Transaction) -> impl Iterator<Item = &Value> {
     })
 }
 
-fn write_one_key(left: &Transaction, right: &Transaction) -> bool {
+fn have_write_conflict(left: &Transaction, right: &Transaction) -> bool {
     writes(left).any(|key| writes(right).any(|other| other == key))
 }
 
@@ -131,11 +136,11 @@ fn explains(all: &[Transaction], snapshot: &[usize], reader: usize) -> bool {
     for writer in snapshot {
         run(&mut state, &all[*writer], false);
     }
-    let heard = all[reader].ending == Ending::Committed;
-    run(&mut state, &all[reader], heard)
+    let is_committed = all[reader].ending == Ending::Committed;
+    run(&mut state, &all[reader], is_committed)
 }
 
-/// Carries the steps out; whether every read shows the state, if they are compared.
+/// Applies the steps to `state`. With `compare`, returns whether every read matches the state.
 pub(crate) fn run(state: &mut State, transaction: &Transaction, compare: bool) -> bool {
     transaction.steps.iter().all(|step| match step {
         MicroOperation::Append { key, value } => {
@@ -150,19 +155,20 @@ pub(crate) fn run(state: &mut State, transaction: &Transaction, compare: bool) -
             !compare || state.get(key).map_or(&[][..], Vec::as_slice) == values.as_slice()
         }
         MicroOperation::Read { key, value: Some(value) } => {
-            let held = state.get(key).and_then(|held| held.last());
-            !compare || held.unwrap_or(&Value::Nil) == value
+            let stored = state.get(key).and_then(|stored| stored.last());
+            !compare || stored.unwrap_or(&Value::Nil) == value
         }
         _ => true,
     })
 }
 
-/// The history of `core` alone: of the reads, what they saw of others is forgotten with those.
+/// The sub-history of `core`. Reads of values from removed transactions are dropped.
 pub(crate) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transactions {
     let all: Vec<Transaction> = (0..history.len())
         .map(|number| history.get(OperationId(number)).expect("a transaction"))
         .collect();
-    // Not aborted before aborted, and the kept before the forgotten.
+
+    // Among several writers of a value, prefer one that did not abort, and then one in the core.
     let is_gone = |key: &Value, value: &Value| {
         let wrote = |number: &usize| {
             all[*number].steps.iter().any(|step| match step {
@@ -178,6 +184,7 @@ pub(crate) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
         let writer = (0..all.len()).filter(wrote).min_by_key(rank);
         writer.is_some_and(|writer| !core.contains(&OperationId(writer)))
     };
+
     let mut builder = Builder::new();
     for id in core {
         let transaction = &all[id.0];
@@ -201,9 +208,10 @@ pub(crate) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
             other => Some(other.clone()),
         });
         let kept: Vec<MicroOperation> = kept.collect();
-        let place = builder.invoke(transaction.process, transaction.call);
+
+        let new_id = builder.invoke(transaction.process, transaction.call);
         let end = transaction.end;
-        builder.complete(place, transaction.ending, end, kept).expect("open");
+        builder.complete(new_id, transaction.ending, end, kept).expect("operation is open");
     }
     builder.finish()
 }

@@ -13,7 +13,8 @@ fn appends(count: u64) -> Transactions {
     const SESSIONS: u64 = 20;
     let mut random = Random::new(1);
     let at = |position| Moment { position, time_ns: None };
-    // Each takes effect at a hundred times its number; the interval around it stays clear of its session's others.
+
+    // Transactions commit 100 positions apart. The intervals of one session do not overlap.
     let mut free_from = [0; SESSIONS as usize];
     let mut times: Vec<(u64, u64, u64, u64)> = Vec::new();
     for number in 0..count {
@@ -24,18 +25,23 @@ fn appends(count: u64) -> Transactions {
         free_from[process as usize] = commit + 1;
         times.push((call, number, process, end));
     }
+
+    // End each transaction before the next call of its session.
     let mut next = [u64::MAX; SESSIONS as usize];
     for (call, _, process, end) in times.iter_mut().rev() {
         *end = (*end).min(next[*process as usize]);
         next[*process as usize] = call.saturating_sub(1);
     }
     times.sort_unstable();
+
     let mut builder = Builder::new();
     let mut ids = vec![Default::default(); count as usize];
     for (call, number, process, end) in &times {
         let id = builder.invoke(ProcessId(*process), at(*call));
         ids[*number as usize] = (Some(id), *end);
     }
+
+    // Execute the transactions in commit order.
     let mut lists: Vec<(i64, Vec<Value>)> = (0..50).map(|key| (key, Vec::new())).collect();
     let mut fresh_key = 50;
     for (id, end) in ids {
@@ -58,7 +64,7 @@ fn appends(count: u64) -> Transactions {
             })
             .collect();
         let id = id.expect("invoked");
-        builder.complete(id, Ending::Committed, Some(at(end)), steps).expect("open");
+        builder.complete(id, Ending::Committed, Some(at(end)), steps).expect("operation is open");
     }
     builder.finish()
 }
@@ -73,7 +79,7 @@ fn user_time() -> u64 {
 
 #[test]
 #[ignore = "a million transactions"]
-fn a_million_transactions_on_lists() {
+fn million_list_transactions_are_decided() {
     let history = appends(1_000_000);
     println!("generated: {} ms", user_time() * 10);
     for level in [
@@ -103,13 +109,15 @@ fn ring(count: u64) -> Transactions {
             MicroOperation::Append { key: name(number), value: 1.into() },
             MicroOperation::ReadList { key: name(number + 1), values: Some(vec![]) },
         ];
-        builder.complete(id, Ending::Committed, Some(at(2 * count)), steps).expect("open");
+        builder
+            .complete(id, Ending::Committed, Some(at(2 * count)), steps)
+            .expect("operation is open");
     }
     builder.finish()
 }
 
 #[test]
-fn a_component_of_a_hundred_thousand_gives_a_concrete_cycle() {
+fn huge_component_yields_concrete_cycle() {
     let history = ring(100_000);
     let judgement = transactions::check(
         &history,
@@ -125,7 +133,7 @@ fn a_component_of_a_hundred_thousand_gives_a_concrete_cycle() {
 }
 
 #[test]
-fn a_large_component_of_real_time_gives_a_short_cycle() {
+fn real_time_component_yields_short_cycle() {
     // One stale read of the first append at the very end, after all others.
     let at = |position| Moment { position, time_ns: None };
     let mut builder = Builder::new();
@@ -135,30 +143,35 @@ fn a_large_component_of_real_time_gives_a_short_cycle() {
         key: "x".into(),
         values: Some((0..count).map(Value::Int).collect()),
     };
+
     let count = 20_000;
     for number in 0..count {
         let id = builder.invoke(ProcessId(number), at(10 * number));
         let steps = [append(number)];
-        builder.complete(id, Ending::Committed, Some(at(10 * number + 5)), steps).expect("open");
+        builder
+            .complete(id, Ending::Committed, Some(at(10 * number + 5)), steps)
+            .expect("operation is open");
     }
     for (number, seen) in [(count, count as i64), (count + 1, 1)] {
         let id = builder.invoke(ProcessId(number), at(10 * number));
         builder
             .complete(id, Ending::Committed, Some(at(10 * number + 5)), [read(seen)])
-            .expect("open");
+            .expect("operation is open");
     }
     let history = builder.finish();
+
     let level = Consistency::StrictSerializable;
     let judgement = transactions::check(&history, level, &Limits::default(), &mut || true);
     let anomaly = judgement.anomaly().expect("a violation");
     assert_eq!(anomaly.rule.name, "G-single-realtime");
     assert_eq!((anomaly.operations.len(), anomaly.is_minimal), (3, true), "{anomaly:?}");
+
     let weaker = Consistency::StrongSessionSerializable;
     assert!(transactions::check(&history, weaker, &Limits::default(), &mut || true).holds());
 }
 
 #[test]
-fn a_deadline_and_a_memory_bound_end_in_unknown() {
+fn deadline_and_memory_limit_give_unknown() {
     let history = ring(1_000);
     for level in [Consistency::StrongSessionPrefix, Consistency::StrictSerializable] {
         let judgement = transactions::check(&history, level, &Limits::default(), &mut || false);

@@ -5,10 +5,10 @@ use std::fmt::Debug;
 
 use consistency::{Consistency, Judgement, ModelMap, Source, UnknownReason};
 
-/// What one check says: holds, is violated, or neither.
-pub(crate) type Answer = Option<bool>;
+/// The result of one check: holds, violated, or undecided.
+pub(crate) type Outcome = Option<bool>;
 
-pub(crate) fn answer<W>(judgement: &Judgement<W>) -> Answer {
+pub(crate) fn outcome<W>(judgement: &Judgement<W>) -> Outcome {
     match judgement {
         Judgement::Holds(_) => Some(true),
         Judgement::Violated(_) => Some(false),
@@ -18,10 +18,10 @@ pub(crate) fn answer<W>(judgement: &Judgement<W>) -> Answer {
     }
 }
 
-/// No model holds of which a weaker one is violated.
-pub(crate) fn check_lattice(answers: &[(Consistency, Answer)], history: &dyn Debug) {
-    for (stronger, held) in answers {
-        for (weaker, kept) in answers {
+/// Asserts that no model holds if a weaker one is violated.
+pub(crate) fn check_lattice(outcomes: &[(Consistency, Outcome)], history: &dyn Debug) {
+    for (stronger, held) in outcomes {
+        for (weaker, kept) in outcomes {
             assert!(
                 !(stronger.implies(*weaker) && *held == Some(true) && *kept == Some(false)),
                 "{stronger} holds and {weaker} does not: {history:#?}"
@@ -30,29 +30,32 @@ pub(crate) fn check_lattice(answers: &[(Consistency, Answer)], history: &dyn Deb
     }
 }
 
-/// The map says what each check says alone, wherever that says anything, and follows only arrows of the lattice.
-pub(crate) fn check_map(map: &ModelMap, answers: &[(Consistency, Answer)], history: &dyn Debug) {
-    assert_eq!(map.rows.len(), answers.len());
-    for (level, alone) in answers {
+/// Asserts that the map agrees with each individual check that has a result, and uses only valid
+/// implications.
+pub(crate) fn check_map(map: &ModelMap, outcomes: &[(Consistency, Outcome)], history: &dyn Debug) {
+    assert_eq!(map.rows.len(), outcomes.len());
+    for (level, individual) in outcomes {
         let row = map.row(*level).expect("a row");
-        let mapped = answer(&row.judgement);
-        assert!(alone.is_none() || mapped == *alone, "{level}: {row:?} {history:#?}");
+        let mapped = outcome(&row.judgement);
+        assert!(individual.is_none() || mapped == *individual, "{level}: {row:?} {history:#?}");
+
         if let Source::FollowsFrom(other) = row.source {
-            let is_arrow = match mapped {
+            let is_implied = match mapped {
                 Some(true) => other.implies(*level),
                 Some(false) => level.implies(other),
                 None => false,
             };
-            assert!(is_arrow && other != *level, "{row:?}");
+            assert!(is_implied && other != *level, "{row:?}");
         }
     }
+
     let strongest = map.strongest();
     for row in map.rows.iter().filter(|row| row.judgement.holds()) {
         assert!(strongest.iter().any(|it| it.implies(row.level)), "{row:?}");
     }
 }
 
-/// How many histories have which strongest models.
+/// The number of histories for each set of strongest models.
 #[derive(Debug, Default)]
 pub(crate) struct Counts(pub(crate) BTreeMap<Vec<&'static str>, u64>);
 

@@ -1,4 +1,4 @@
-//! The lattice on single operations: every small history, and random larger ones.
+//! Implications between the single-operation models, on all small and many random histories.
 
 use consistency::{
     Completion, Consistency, Judgement, Limits, Moment, Operation, ProcessId, Register,
@@ -7,7 +7,7 @@ use consistency::{
 };
 use quickcheck::Gen;
 
-use super::lattice::{Answer, Counts, answer, check_lattice, check_map};
+use super::lattice::{Counts, Outcome, check_lattice, check_map, outcome};
 use crate::common::below;
 use transport::testing::times;
 
@@ -15,37 +15,38 @@ type History = Vec<Operation<RegisterInput, RegisterOutput>>;
 
 const MODEL: Register = Register::new(Value::Int(0));
 
-/// Each model asked alone.
-fn alone(history: &History) -> Vec<(Consistency, Answer)> {
+/// Checks each model individually.
+fn check_individually(history: &History) -> Vec<(Consistency, Outcome)> {
     let limits = Limits::default();
     let flat = causal::of_operations(&MODEL, history).expect("reads and writes");
     let levels = Consistency::ALL.into_iter().filter(|it| !it.is_transactional());
-    let ask = |level| match level {
+    let check_level = |level| match level {
         Consistency::Linearizable => {
             Some(check_linearizable(&MODEL, history, &limits, &mut || true).holds())
         }
         Consistency::Sequential => {
-            answer(&check_sequential(&MODEL, history, &limits, &mut || true))
+            outcome(&check_sequential(&MODEL, history, &limits, &mut || true))
         }
-        _ => answer(&causal::check(&flat, level, &limits, &mut || true)),
+        _ => outcome(&causal::check(&flat, level, &limits, &mut || true)),
     };
-    levels.map(|level| (level, ask(level))).collect()
+    levels.map(|level| (level, check_level(level))).collect()
 }
 
 fn check(history: &History, counts: &mut Counts) {
-    let answers = alone(history);
-    check_lattice(&answers, history);
+    let outcomes = check_individually(history);
+    check_lattice(&outcomes, history);
     let map = check_all(&MODEL, history, &Limits::default(), &mut || true);
-    check_map(&map, &answers, history);
+    check_map(&map, &outcomes, history);
     counts.add(&map);
+
     // 1-atomic is linearizable.
     let Some(Judgement::Holds(keys)) = &map.staleness else {
         let violated = matches!(map.staleness, Some(Judgement::Violated(_)));
-        assert!(!violated || answers[0].1 == Some(false), "{history:#?}");
+        assert!(!violated || outcomes[0].1 == Some(false), "{history:#?}");
         return;
     };
     let is_atomic = keys.iter().all(|key| key.upper == 1);
-    assert_eq!(answers[0].1, Some(is_atomic), "{history:#?}");
+    assert_eq!(outcomes[0].1, Some(is_atomic), "{history:#?}");
     for key in keys {
         assert_eq!(key.lower, key.upper);
         let between = |it: &StaleEvidence| matches!(it, StaleEvidence::Between { .. });
@@ -53,10 +54,10 @@ fn check(history: &History, counts: &mut Counts) {
     }
 }
 
-/// Where the calls and returns of so many operations stand, in every way, calls ascending.
+/// All interleavings of the calls and returns of this many operations, with the calls in order.
 fn overlaps(operations: usize) -> Vec<Vec<(u64, u64)>> {
     let mut found = Vec::new();
-    // Each event is a call, or the return of one of those open.
+    // Each event is a new call, or the return of a pending operation.
     let mut open = vec![(Vec::new(), 0_u64)];
     while let Some((intervals, position)) = open.pop() {
         let intervals: Vec<(u64, Option<u64>)> = intervals;
@@ -65,10 +66,11 @@ fn overlaps(operations: usize) -> Vec<Vec<(u64, u64)>> {
             found.push(intervals.into_iter().map(whole).collect());
             continue;
         }
-        for place in 0..intervals.len() {
-            if intervals[place].1.is_none() {
+
+        for index in 0..intervals.len() {
+            if intervals[index].1.is_none() {
                 let mut next = intervals.clone();
-                next[place].1 = Some(position);
+                next[index].1 = Some(position);
                 open.push((next, position + 1));
             }
         }
@@ -81,20 +83,20 @@ fn overlaps(operations: usize) -> Vec<Vec<(u64, u64)>> {
     found
 }
 
-/// Every way to give these intervals to processes that do one thing at a time, up to the processes' names.
+/// All assignments of these intervals to sequential processes, up to renaming of processes.
 fn processes(intervals: &[(u64, u64)]) -> Vec<Vec<u64>> {
     let mut found = vec![vec![]];
-    for (place, (call, _)) in intervals.iter().enumerate() {
-        let extend = |given: Vec<u64>| {
-            let fresh = given.iter().max().map_or(0, |it| it + 1);
+    for (index, (call, _)) in intervals.iter().enumerate() {
+        let extend = |assigned: Vec<u64>| {
+            let fresh = assigned.iter().max().map_or(0, |it| it + 1);
             let is_free = |process: &u64| {
-                (0..place).all(|it| given[it] != *process || intervals[it].1 < *call)
+                (0..index).all(|it| assigned[it] != *process || intervals[it].1 < *call)
             };
             let free: Vec<u64> = (0..=fresh).filter(is_free).collect();
             free.into_iter().map(move |process| {
-                let mut given = given.clone();
-                given.push(process);
-                given
+                let mut assigned = assigned.clone();
+                assigned.push(process);
+                assigned
             })
         };
         found = found.into_iter().flat_map(extend).collect();
@@ -124,6 +126,7 @@ fn operation(
             (RegisterInput::read(), RegisterOutput::Value(value))
         }
     };
+
     Operation {
         process: ProcessId(process),
         call: at(call),
@@ -132,20 +135,21 @@ fn operation(
     }
 }
 
-/// Every history of so many operations over two keys and three values.
+/// Checks every history of this length over two keys and three values.
 fn every_history(operations: usize) -> Counts {
     let mut counts = Counts::default();
     for intervals in overlaps(operations) {
-        for given in processes(&intervals) {
+        for assigned in processes(&intervals) {
             for kinds in 0..8_usize.pow(operations as u32) {
-                // The first operation is of the first key: the keys' names do not matter.
+                // By symmetry, the first operation uses the first key.
                 if kinds % 2 == 1 {
                     continue;
                 }
+
                 let mut history = Vec::new();
-                for (place, interval) in intervals.iter().enumerate() {
-                    let kind = kinds / 8_usize.pow(place as u32) % 8;
-                    history.push(operation(kind, &history, *interval, given[place]));
+                for (index, interval) in intervals.iter().enumerate() {
+                    let kind = kinds / 8_usize.pow(index as u32) % 8;
+                    history.push(operation(kind, &history, *interval, assigned[index]));
                 }
                 check(&history, &mut counts);
             }
@@ -155,7 +159,7 @@ fn every_history(operations: usize) -> Counts {
 }
 
 #[test]
-fn every_history_of_up_to_three_operations_keeps_the_lattice() {
+fn three_operation_histories_respect_implications() {
     assert_eq!(overlaps(3).len(), 15);
     let counts: Vec<Counts> = (0..=3).map(every_history).collect();
     let all: u64 = counts.iter().map(Counts::all).sum();
@@ -166,33 +170,33 @@ fn every_history_of_up_to_three_operations_keeps_the_lattice() {
 
 #[test]
 #[ignore = "minutes: all of four operations"]
-fn every_history_of_four_operations_keeps_the_lattice() {
+fn four_operation_histories_respect_implications() {
     let counts = every_history(4);
     println!("{} histories: {:#?}", counts.all(), counts.0);
 }
 
-/// Replicas that hear of each other's writes late, each in its own order: what a store with first-in-first-out links
-/// and nothing else gives.
+/// Replicas that receive each other's writes over FIFO links, with no other ordering.
 struct Replicas {
-    /// For each process what it has heard of each process.
-    heard: [[usize; 3]; 3],
+    /// For each process, the number of writes delivered from each process.
+    delivered: [[usize; 3]; 3],
     /// The writes of each process: key and value.
     writes: [Vec<(usize, i64)>; 3],
-    /// What each process sees of each key.
+    /// The current value of each key at each process.
     seen: [[i64; 2]; 3],
 }
 
 impl Replicas {
-    fn hear(&mut self, process: usize, of: usize) {
-        if let Some((which, value)) = self.writes[of].get(self.heard[process][of]) {
-            self.seen[process][*which] = *value;
-            self.heard[process][of] += 1;
+    fn deliver(&mut self, process: usize, sender: usize) {
+        if let Some((key_index, value)) = self.writes[sender].get(self.delivered[process][sender]) {
+            self.seen[process][*key_index] = *value;
+            self.delivered[process][sender] += 1;
         }
     }
 }
 
-/// Processes in turn or at once, over two keys; reads of what was written, now and then of nothing or of the future;
-/// some writes are never heard of, some operations fail. With `is_lazy` reads see late replicas.
+/// Generates a history on two keys, with some timeouts and failures. Reads return a recent value,
+/// and occasionally an unwritten or future one. With `is_lazy`, they read from lagging replicas
+/// instead.
 fn random(g: &mut Gen, operations: u64, is_lazy: bool) -> History {
     let mut history: History = Vec::new();
     let clients = if is_lazy { 3 } else { 1 + below(g, 3) };
@@ -200,31 +204,35 @@ fn random(g: &mut Gen, operations: u64, is_lazy: bool) -> History {
     let mut position = 0;
     let mut written = [1_i64; 2];
     let mut replicas =
-        Replicas { heard: [[0; 3]; 3], writes: [vec![], vec![], vec![]], seen: [[0; 2]; 3] };
+        Replicas { delivered: [[0; 3]; 3], writes: [vec![], vec![], vec![]], seen: [[0; 2]; 3] };
+
     for _ in 0..operations {
         let client = below(g, clients) as usize;
         position = (position + 1).max(free_from[client]);
         let end = position + 1 + below(g, 6);
         free_from[client] = end + 1;
-        let which = below(g, 2) as usize;
+
+        let key_index = below(g, 2) as usize;
         for _ in 0..below(g, 3) {
-            replicas.hear(client, below(g, 3) as usize);
+            replicas.deliver(client, below(g, 3) as usize);
         }
+
         let (mut input, mut output) = (RegisterInput::read(), RegisterOutput::Done);
         if below(g, 2) == 0 {
-            input = RegisterInput::write(written[which]);
-            replicas.writes[client].push((which, written[which]));
-            while replicas.heard[client][client] < replicas.writes[client].len() {
-                replicas.hear(client, client);
+            input = RegisterInput::write(written[key_index]);
+            replicas.writes[client].push((key_index, written[key_index]));
+            while replicas.delivered[client][client] < replicas.writes[client].len() {
+                replicas.deliver(client, client);
             }
-            written[which] += 1;
+            written[key_index] += 1;
         } else if is_lazy {
-            output = RegisterOutput::Value(replicas.seen[client][which].into());
+            output = RegisterOutput::Value(replicas.seen[client][key_index].into());
         } else {
-            let latest = written[which];
+            let latest = written[key_index];
             let value = (latest - 1 - below(g, 3) as i64 + i64::from(below(g, 8) == 0)).max(0);
             output = RegisterOutput::Value(value.into());
         }
+
         let at = |position| Moment { position, time_ns: None };
         let completion = match below(g, 12) {
             0 => Completion::Info { at: None },
@@ -234,7 +242,7 @@ fn random(g: &mut Gen, operations: u64, is_lazy: bool) -> History {
         history.push(Operation {
             process: ProcessId(client as u64),
             call: at(position),
-            input: input.at(["x", "y"][which]),
+            input: input.at(["x", "y"][key_index]),
             completion,
         });
         position += below(g, 3);
@@ -254,7 +262,7 @@ fn campaign(seed: u64, rounds: u64) -> Counts {
 }
 
 #[test]
-fn random_histories_of_up_to_eight_operations_keep_the_lattice() {
+fn random_histories_respect_implications() {
     let counts = campaign(1, times(4_000));
     for names in [
         &["linearizable"][..],
@@ -268,6 +276,6 @@ fn random_histories_of_up_to_eight_operations_keep_the_lattice() {
 
 #[test]
 #[ignore = "minutes: 100,000 and more"]
-fn many_random_histories_of_up_to_eight_operations_keep_the_lattice() {
+fn many_random_histories_respect_implications() {
     println!("{:#?}", campaign(2, 300_000).0);
 }

@@ -1,4 +1,4 @@
-//! The chain of isolation levels on random small histories of transactions.
+//! Implications between the isolation levels, on random small histories.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,12 @@ use consistency::transactions::{self, Builder, Ending, MicroOperation, Transacti
 use consistency::{Consistency, Limits, Moment, ProcessId, Value, check_all_transactions};
 use quickcheck::Gen;
 
-use super::lattice::{Answer, Counts, answer, check_lattice, check_map};
+use super::lattice::{Counts, Outcome, check_lattice, check_map, outcome};
 use crate::common::below;
 use transport::testing::times;
 
-/// A store with several snapshots: a transaction reads a random one of the last few, or, when torn, another for each
-/// step, so every level occurs.
+/// Simulates a multi-version store. A transaction reads one of the last few snapshots, and may
+/// switch snapshots between steps, so that every level occurs.
 fn random(g: &mut Gen, is_list: bool) -> Transactions {
     let mut builder = Builder::new();
     let mut snapshots: Vec<BTreeMap<u64, Vec<i64>>> = vec![BTreeMap::new()];
@@ -20,6 +20,7 @@ fn random(g: &mut Gen, is_list: bool) -> Transactions {
     let mut position = 0;
     let mut next_value = 1;
     let torn = below(g, 4);
+
     for _ in 0..2 + below(g, 5) {
         let client = below(g, clients) as usize;
         position = (position + 1).max(free_from[client]);
@@ -27,6 +28,7 @@ fn random(g: &mut Gen, is_list: bool) -> Transactions {
         free_from[client] = end + 1;
         let at = |position| Moment { position, time_ns: None };
         let id = builder.invoke(ProcessId(client as u64), at(position));
+
         let pick = |g: &mut Gen, snapshots: &Vec<BTreeMap<u64, Vec<i64>>>| {
             let last = snapshots.len() - 1;
             snapshots[last - below(g, 3).min(last as u64) as usize].clone()
@@ -40,6 +42,7 @@ fn random(g: &mut Gen, is_list: bool) -> Transactions {
                 other.extend(if torn == 1 { view } else { BTreeMap::new() });
                 view = other;
             }
+
             let number = below(g, 2);
             let key = Value::from(["x", "y"][number as usize]);
             if below(g, 2) == 0 {
@@ -54,6 +57,7 @@ fn random(g: &mut Gen, is_list: bool) -> Transactions {
                 });
                 continue;
             }
+
             let seen = view.get(&number).cloned().unwrap_or_default();
             steps.push(if is_list {
                 let values = Some(seen.into_iter().map(Value::Int).collect());
@@ -63,13 +67,14 @@ fn random(g: &mut Gen, is_list: bool) -> Transactions {
                 MicroOperation::Read { key, value }
             });
         }
+
         let ending = match below(g, 16) {
             0 => Ending::Aborted,
             1 => Ending::Indeterminate,
             _ => Ending::Committed,
         };
         let done = builder.complete(id, ending, Some(at(end)), steps);
-        done.expect("open");
+        done.expect("operation is open");
         if ending != Ending::Aborted || below(g, 4) == 0 {
             snapshots.push(written);
         }
@@ -78,11 +83,11 @@ fn random(g: &mut Gen, is_list: bool) -> Transactions {
     builder.finish()
 }
 
-/// Each level asked alone.
-fn alone(history: &Transactions, limits: &Limits) -> Vec<(Consistency, Answer)> {
+/// Checks each level individually.
+fn check_individually(history: &Transactions, limits: &Limits) -> Vec<(Consistency, Outcome)> {
     let levels = Consistency::ALL.into_iter().filter(|it| it.is_transactional());
-    let ask = |level| answer(&transactions::check(history, level, limits, &mut || true));
-    levels.map(|level| (level, ask(level))).collect()
+    let check_level = |level| outcome(&transactions::check(history, level, limits, &mut || true));
+    levels.map(|level| (level, check_level(level))).collect()
 }
 
 fn campaign(seed: u64, rounds: u64) -> Counts {
@@ -90,23 +95,24 @@ fn campaign(seed: u64, rounds: u64) -> Counts {
     let mut counts = Counts::default();
     for round in 0..rounds {
         let history = random(&mut g, round % 2 == 0);
-        // Most of the time would go into smaller evidence, of which the answers are independent.
+        // Shrinking would take most of the time, and does not affect the verdict.
         let limits = Limits {
             shrink_steps_max: if round % 8 < 2 { 2_000_000 } else { 0 },
             ..Limits::default()
         };
-        let answers = alone(&history, &limits);
+
+        let outcomes = check_individually(&history, &limits);
         let text: Vec<_> =
             (0..history.len()).filter_map(|it| history.get(consistency::OperationId(it))).collect();
-        check_lattice(&answers, &text);
+        check_lattice(&outcomes, &text);
         let map = check_all_transactions(&history, &limits, &mut || true);
-        check_map(&map, &answers, &text);
+        check_map(&map, &outcomes, &text);
         counts.add(&map);
     }
     counts
 }
 
-/// The levels that are often the strongest ones kept by a store of several snapshots.
+/// The levels that are often the strongest that a generated history satisfies.
 const COMMON: [Consistency; 7] = [
     Consistency::StrictSerializable,
     Consistency::StrongSessionSerializable,
@@ -118,13 +124,14 @@ const COMMON: [Consistency; 7] = [
 ];
 
 #[test]
-fn random_histories_of_transactions_keep_the_chain() {
+fn random_transactions_respect_implications() {
     let counts = campaign(1, times(4_000));
     for level in Consistency::ALL.into_iter().filter(|it| it.is_transactional()) {
         let sets = counts.0.iter();
         let seen = sets.filter(|(strongest, _)| strongest.contains(&level.name()));
         let seen: u64 = seen.map(|(_, count)| count).sum();
-        // No history of reads and writes of keys tells these two from the next stronger level.
+
+        // No history of key reads and writes distinguishes these two from the next stronger level.
         if [Consistency::RepeatableRead, Consistency::ConsistentView].contains(&level) {
             assert_eq!(seen, 0, "{level}: {counts:#?}");
         }
@@ -137,6 +144,6 @@ fn random_histories_of_transactions_keep_the_chain() {
 
 #[test]
 #[ignore = "minutes: 100,000"]
-fn many_random_histories_of_transactions_keep_the_chain() {
+fn many_random_transactions_respect_implications() {
     println!("{:#?}", campaign(2, 100_000).0);
 }

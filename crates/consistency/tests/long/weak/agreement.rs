@@ -1,4 +1,5 @@
-//! The checkers agree with the definition on random and on all tiny histories.
+//! Comparison of the weak isolation checkers with brute force, on all tiny and many random
+//! histories.
 
 use consistency::transactions::{Ending, check, verify};
 use consistency::{Consistency, Judgement, Limits, UnknownReason};
@@ -7,19 +8,21 @@ use super::definition::{Op, Txn, WEAK, history, holds};
 use testkit::Random;
 use transport::testing::times;
 
-/// Up to five transactions; every value is written once. Reads see what a simulated store held now or a little earlier,
-/// or, sometimes, anything.
-pub(crate) fn random(random: &mut Random, of_lists: bool) -> Vec<Txn> {
+/// Generates up to five transactions with distinct values. Reads see a current or recent state of a
+/// simulated store, or occasionally an arbitrary value.
+pub(crate) fn random(random: &mut Random, is_list: bool) -> Vec<Txn> {
     let count = 2 + random.below(4);
     let (sessions, keys) = (1 + random.below(4), 1 + random.below(3));
-    let wildness = random.below(4);
+    let noise = random.below(4);
     let mut next = 1;
     let mut stores: Vec<Vec<Vec<i64>>> = vec![vec![Vec::new(); 3]];
     let mut txns = Vec::new();
+
     for _ in 0..count {
-        let behind = random.below(1 + wildness.min(2)) as usize;
+        let behind = random.below(1 + noise.min(2)) as usize;
         let mut store = stores[stores.len().saturating_sub(1 + behind)].clone();
         let mut latest = stores.last().unwrap().clone();
+
         let mut ops = Vec::new();
         for _ in 0..1 + random.below(4) {
             let key = random.below(keys) as usize;
@@ -27,25 +30,26 @@ pub(crate) fn random(random: &mut Random, of_lists: bool) -> Vec<Txn> {
             if random.below(5) < 2 {
                 store[key].push(next);
                 latest[key].push(next);
-                let write = if of_lists { Op::Append } else { Op::Write };
+                let write = if is_list { Op::Append } else { Op::Write };
                 ops.push(write(letter, next));
                 next += 1;
             } else {
                 let mut seen = store[key].clone();
-                if random.below(12) < wildness {
+                if random.below(12) < noise {
                     let from = random.below(stores.len() as u64) as usize;
                     seen.clone_from(&stores[from][key]);
                 }
                 if random.below(40) == 0 {
                     seen.push(1 + random.below(next as u64) as i64);
                 }
-                ops.push(if of_lists {
+                ops.push(if is_list {
                     Op::List(letter, seen)
                 } else {
                     Op::Read(letter, seen.last().copied().unwrap_or(0))
                 });
             }
         }
+
         let ending = match random.below(14) {
             0 => Ending::Aborted,
             1 | 2 => Ending::Indeterminate,
@@ -59,11 +63,11 @@ pub(crate) fn random(random: &mut Random, of_lists: bool) -> Vec<Txn> {
     txns
 }
 
-/// Judges at every level, and compares; counts those that hold.
+/// Compares the checker with the oracle at each level, and counts the levels that hold.
 fn compare(txns: &[Txn], counts: &mut [u32; 3]) {
     let checked = history(txns);
     let mut stronger_holds = false;
-    for (place, level) in WEAK.into_iter().enumerate().rev() {
+    for (index, level) in WEAK.into_iter().enumerate().rev() {
         let judgement = check(&checked, level, &Limits::default(), &mut || true);
         let expected = holds(txns, level);
         match &judgement {
@@ -74,13 +78,14 @@ fn compare(txns: &[Txn], counts: &mut [u32; 3]) {
             }
             other => panic!("{level}: {txns:?}: {other:?}"),
         }
-        assert!(!stronger_holds || expected, "the lattice: {level} {txns:?}");
+
+        assert!(!stronger_holds || expected, "a stronger level holds: {level} {txns:?}");
         stronger_holds = expected;
-        counts[place] += u32::from(expected);
+        counts[index] += u32::from(expected);
     }
 }
 
-/// The levels that are decided by another one, or have no axiom.
+/// The levels that reduce to another level, or have no visibility axiom.
 const OTHERS: [Consistency; 8] = [
     Consistency::StrongSessionReadCommitted,
     Consistency::ReadCommitted,
@@ -93,21 +98,22 @@ const OTHERS: [Consistency; 8] = [
 ];
 
 #[test]
-fn levels_without_sessions_and_adyas_agree_with_the_definition() {
+fn derived_levels_match_brute_force() {
     let mut source = Random::new(5);
     let mut counts = [[0; 3]; OTHERS.len()];
     for round in 0..times(6_000) {
         let txns = random(&mut source, round % 2 == 0);
         let checked = history(&txns);
-        // Most of the time would go into smaller evidence, of which the answers are independent.
+        // Shrinking would take most of the time, and does not affect the verdict.
         let limits = Limits {
             shrink_steps_max: if round % 8 < 2 { 2_000_000 } else { 0 },
             ..Limits::default()
         };
+
         for (counts, level) in counts.iter_mut().zip(OTHERS) {
             let expected = holds(&txns, level);
             let judgement = check(&checked, level, &limits, &mut || true);
-            let place = match &judgement {
+            let index = match &judgement {
                 Judgement::Holds(order) => {
                     assert!(expected, "{level} does not hold: {txns:?}");
                     assert_eq!(verify(&checked, level, order), Ok(()), "{level} {txns:?}");
@@ -120,9 +126,10 @@ fn levels_without_sessions_and_adyas_agree_with_the_definition() {
                 Judgement::Unknown(UnknownReason::NoOrderFound) => 2,
                 other => panic!("{level}: {txns:?}: {other:?}"),
             };
-            counts[place] += 1;
+            counts[index] += 1;
         }
     }
+
     println!("held, violated, open: {counts:?}");
     for [held, violated, open] in counts {
         assert!(held > 400 && violated > 400 && open < times(120), "{counts:?}");
@@ -131,17 +138,17 @@ fn levels_without_sessions_and_adyas_agree_with_the_definition() {
 
 fn campaign(seed: u64, histories: u32) -> [[u32; 3]; 2] {
     let mut source = Random::new(seed);
-    [false, true].map(|of_lists| {
+    [false, true].map(|is_list| {
         let mut counts = [0; 3];
         for _ in 0..histories {
-            compare(&random(&mut source, of_lists), &mut counts);
+            compare(&random(&mut source, is_list), &mut counts);
         }
         counts
     })
 }
 
 #[test]
-fn the_checkers_agree_with_the_definition_on_random_histories() {
+fn random_histories_match_brute_force() {
     let counts = campaign(1, times(6_000));
     println!("held, of registers and lists: {counts:?}");
     for count in counts.into_iter().flatten() {
@@ -151,25 +158,28 @@ fn the_checkers_agree_with_the_definition_on_random_histories() {
 
 #[test]
 #[ignore = "a longer campaign: 400,000 histories"]
-fn the_checkers_agree_with_the_definition_on_many_random_histories() {
+fn many_random_histories_match_brute_force() {
     let counts = campaign(2, 200_000);
     println!("held of 200000, registers and lists: {counts:?}");
 }
 
-/// Every history of `count` transactions of one or two steps over two keys, each `stride`-th of them: writes, and reads
-/// of nothing or of anything that somebody writes there; in sessions of their own, or the first two (or all) in one.
-fn every_tiny_history(count: usize, stride: usize, of_lists: bool) -> (usize, [u32; 3]) {
+/// Compares every `stride`-th history of `count` transactions with one or two steps on two keys. A
+/// read returns the initial value or any value written to its key. Sessions are all distinct,
+/// shared by the first two transactions, or shared by all.
+fn every_tiny_history(count: usize, stride: usize, is_list: bool) -> (usize, [u32; 3]) {
     let kinds: Vec<Vec<usize>> = (0..4)
         .flat_map(|one| {
             let two = (0..4).map(move |other| vec![one, other]);
             core::iter::once(vec![one]).chain(two)
         })
         .collect();
-    let (mut place, mut compared, mut counts) = (0, 0, [0; 3]);
+
+    let (mut index, mut compared, mut counts) = (0, 0, [0; 3]);
     for number in 0..kinds.len().pow(count as u32) {
         let shapes: Vec<&Vec<usize>> = (0..count as u32)
             .map(|at| &kinds[number / kinds.len().pow(at) % kinds.len()])
             .collect();
+
         // Kinds 0 and 1 write x and y, kinds 2 and 3 read them.
         let all: Vec<usize> = shapes.iter().flat_map(|shape| shape.iter().copied()).collect();
         let choices: Vec<Vec<i64>> = all
@@ -183,12 +193,14 @@ fn every_tiny_history(count: usize, stride: usize, of_lists: bool) -> (usize, [u
                 }
             })
             .collect();
+
         let combinations: usize = choices.iter().map(Vec::len).product();
         for combination in 0..combinations * 3 {
-            place += 1;
-            if place % stride != 0 {
+            index += 1;
+            if index % stride != 0 {
                 continue;
             }
+
             let (mut rest, sessions) = (combination / 3, combination % 3);
             let mut at = 0;
             let txns: Vec<Txn> = shapes
@@ -210,7 +222,7 @@ fn every_tiny_history(count: usize, stride: usize, of_lists: bool) -> (usize, [u
                             at += 1;
                             let key = b'x' + (kind % 2) as u8;
                             let list = || if value == 0 { vec![] } else { vec![value] };
-                            match (kind, of_lists) {
+                            match (kind, is_list) {
                                 (0 | 1, false) => Op::Write(key, at as i64),
                                 (0 | 1, true) => Op::Append(key, at as i64),
                                 (_, false) => Op::Read(key, value),
@@ -220,6 +232,7 @@ fn every_tiny_history(count: usize, stride: usize, of_lists: bool) -> (usize, [u
                         .collect(),
                 })
                 .collect();
+
             compare(&txns, &mut counts);
             compared += 1;
         }
@@ -228,12 +241,12 @@ fn every_tiny_history(count: usize, stride: usize, of_lists: bool) -> (usize, [u
 }
 
 #[test]
-fn the_checkers_agree_with_the_definition_on_every_history_of_two_transactions() {
-    for of_lists in [false, true] {
-        let (compared, counts) = every_tiny_history(2, 1, of_lists);
+fn two_transaction_histories_match_brute_force() {
+    for is_list in [false, true] {
+        let (compared, counts) = every_tiny_history(2, 1, is_list);
         println!("of {compared} held {counts:?}");
         assert!(compared > 1_000 && counts[0] > counts[1], "{compared} {counts:?}");
-        let (compared, counts) = every_tiny_history(3, 59, of_lists);
+        let (compared, counts) = every_tiny_history(3, 59, is_list);
         println!("of {compared} held {counts:?}");
         assert!(counts[1] > counts[2], "{compared} {counts:?}");
     }
@@ -241,9 +254,9 @@ fn the_checkers_agree_with_the_definition_on_every_history_of_two_transactions()
 
 #[test]
 #[ignore = "a longer campaign: every history of three transactions"]
-fn the_checkers_agree_with_the_definition_on_every_history_of_three_transactions() {
-    for of_lists in [false, true] {
-        let (compared, counts) = every_tiny_history(3, 1, of_lists);
+fn three_transaction_histories_match_brute_force() {
+    for is_list in [false, true] {
+        let (compared, counts) = every_tiny_history(3, 1, is_list);
         println!("of {compared} held {counts:?}");
     }
 }

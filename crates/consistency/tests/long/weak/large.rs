@@ -1,5 +1,5 @@
-//! Histories whose size lies in one place: one wide transaction, one long cycle, one long list. (Quadratic work would
-//! take minutes here.)
+//! Scalability tests with one wide transaction, one long cycle or one long list. A quadratic
+//! algorithm would take minutes on them.
 
 use consistency::transactions::{Builder, Ending, MicroOperation, Transactions, check, verify};
 use consistency::{Consistency, Judgement, Limits, Moment, ProcessId, Value};
@@ -36,7 +36,7 @@ fn names(history: &Transactions) -> [&'static str; 3] {
 }
 
 #[test]
-fn a_wide_fractured_read_is_explained() {
+fn wide_fractured_read_is_explained() {
     let count = 60_000;
     let reads = (0..count).map(|key| read(key, (key % 2 == 1).then_some(1)));
     let writes = (0..count).map(write);
@@ -45,14 +45,14 @@ fn a_wide_fractured_read_is_explained() {
 }
 
 #[test]
-fn a_long_cycle_is_explained() {
+fn long_cycle_is_explained() {
     let count = 30_000;
     let step = |key| vec![write(key), read((key + 1) % count, Some(1))];
     assert_eq!(names(&history((0..count).map(step).collect())), ["G1c"; 3]);
 }
 
 #[test]
-fn a_long_list_after_as_many_own_appends_is_explained() {
+fn long_internal_anomaly_is_explained() {
     let count = 60_000;
     let append = |value: i64| MicroOperation::Append { key: "x".into(), value: value.into() };
     let list = MicroOperation::ReadList {
@@ -65,7 +65,7 @@ fn a_long_list_after_as_many_own_appends_is_explained() {
 }
 
 #[test]
-fn a_transaction_of_many_reads_is_verified() {
+fn transaction_with_many_reads_is_verified() {
     let count = 100_000;
     let reads = (0..count).map(|_| read(0, Some(1)));
     let many = history(vec![vec![write(0)], reads.collect()]);

@@ -1,4 +1,4 @@
-//! The verifier of commit orders against the definition of all seven levels.
+//! Comparison of the commit order verifier with the definitions of seven isolation levels.
 
 use consistency::transactions::{Ending, check, verify};
 use consistency::{Consistency, Error, Judgement, Limits, OperationId};
@@ -19,13 +19,14 @@ const ALL: [Consistency; 7] = [
 ];
 
 #[test]
-fn the_verifier_accepts_exactly_the_orders_that_the_definition_accepts() {
+fn verifier_matches_definition() {
     let mut source = Random::new(11);
     let mut counts = [[0; 2]; 7];
     for round in 0..times(12_000) {
         let txns = random(&mut source, round % 2 == 0);
         let checked = history(&txns);
-        // Mostly the order of the history, sometimes mixed, sometimes with one too few or too many.
+
+        // Start from the history's order, and sometimes drop, add or swap transactions.
         let mut order: Vec<usize> = (0..txns.len())
             .filter(|at| match txns[*at].ending {
                 Ending::Committed => source.below(50) > 0,
@@ -39,23 +40,25 @@ fn the_verifier_accepts_exactly_the_orders_that_the_definition_accepts() {
                 order.swap(one as usize, other as usize);
             }
         }
+
         let ids: Vec<OperationId> = order.iter().map(|at| OperationId(*at)).collect();
         let mut weaker = true;
-        for (place, level) in ALL.into_iter().enumerate().rev() {
+        for (index, level) in ALL.into_iter().enumerate().rev() {
             let verdict = verify(&checked, level, &ids);
             let expected = explains(&txns, level, &order);
             assert_eq!(verdict.is_ok(), expected, "{level} {order:?} {txns:?} {verdict:?}");
-            assert!(weaker || !expected, "the lattice: {level} {order:?} {txns:?}");
+            assert!(weaker || !expected, "a weaker level rejects: {level} {order:?} {txns:?}");
             weaker = expected;
-            counts[place][usize::from(expected)] += 1;
+            counts[index][usize::from(expected)] += 1;
         }
     }
-    println!("refused and accepted, strongest level first: {counts:?}");
+
+    println!("rejected and accepted, strongest level first: {counts:?}");
     assert!(counts.iter().flatten().all(|count| *count > 1_500), "{counts:?}");
 }
 
 #[test]
-fn every_witness_of_the_checkers_verifies() {
+fn checker_witnesses_pass_verification() {
     let mut source = Random::new(12);
     let mut verified = 0;
     for round in 0..times(4_000) {
@@ -73,9 +76,9 @@ fn every_witness_of_the_checkers_verifies() {
 }
 
 #[test]
-fn what_is_no_order_of_the_history_is_refused_by_name() {
+fn invalid_orders_get_specific_errors() {
     let checked = history(&txns("0 wx1 | 1! wy1 | 0 rx1 | 2? wz1"));
-    let refused = |order: &[usize]| {
+    let verify_order = |order: &[usize]| {
         let order: Vec<OperationId> = order.iter().map(|at| OperationId(*at)).collect();
         verify(&checked, Consistency::StrongSessionMonotonicAtomicView, &order).map_err(|error| {
             match error {
@@ -88,13 +91,15 @@ fn what_is_no_order_of_the_history_is_refused_by_name() {
             }
         })
     };
-    assert_eq!(refused(&[0, 2]), Ok(()));
-    assert_eq!(refused(&[3, 0, 2]), Ok(()));
-    assert_eq!(refused(&[0, 2, 4]), Err(("stranger", 4)));
-    assert_eq!(refused(&[0, 2, 0]), Err(("repeats", 0)));
-    assert_eq!(refused(&[0, 1, 2]), Err(("failed", 1)));
-    assert_eq!(refused(&[0]), Err(("misses", 2)));
-    assert_eq!(refused(&[2, 0]), Err(("session", 2)));
+
+    assert_eq!(verify_order(&[0, 2]), Ok(()));
+    assert_eq!(verify_order(&[3, 0, 2]), Ok(()));
+    assert_eq!(verify_order(&[0, 2, 4]), Err(("stranger", 4)));
+    assert_eq!(verify_order(&[0, 2, 0]), Err(("repeats", 0)));
+    assert_eq!(verify_order(&[0, 1, 2]), Err(("failed", 1)));
+    assert_eq!(verify_order(&[0]), Err(("misses", 2)));
+    assert_eq!(verify_order(&[2, 0]), Err(("session", 2)));
+
     let single = verify(&checked, Consistency::Pram, &[OperationId(0)]);
     assert!(matches!(single, Err(Error::NotTransactional { .. })));
 }

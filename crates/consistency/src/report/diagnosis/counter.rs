@@ -3,26 +3,26 @@
 
 use alloc::{format, vec::Vec};
 
-use super::{Misread, capitalized};
+use super::{Diagnosis, capitalized};
 use crate::order::Arrange;
 use crate::report::object::View;
 use crate::{Completion, Function, Notation, OperationId, Value, Violation};
 
-/// An answered read: its call, its return, its answer and its number.
+/// A completed read: its call position, return position, value and ID.
 type Read = (u64, u64, i128, OperationId);
 
-/// Adds by the position of an event, each with the sums so far of the numbers below and above zero.
+/// Prefix sums of the negative and the positive adds, by event position.
 #[derive(Default)]
 struct Sums(Vec<(u64, [i128; 2])>);
 
 impl Sums {
     fn of(mut adds: Vec<(u64, i128)>) -> Self {
         adds.arrange_by_key(|(position, _)| *position);
-        let (mut below, mut above) = (0_i128, 0_i128);
+        let (mut negative, mut positive) = (0_i128, 0_i128);
         let sums = adds.into_iter().map(|(position, number)| {
-            below = below.saturating_add(number.min(0));
-            above = above.saturating_add(number.max(0));
-            (position, [below, above])
+            negative = negative.saturating_add(number.min(0));
+            positive = positive.saturating_add(number.max(0));
+            (position, [negative, positive])
         });
         Self(sums.collect())
     }
@@ -33,13 +33,14 @@ impl Sums {
     }
 }
 
-pub(super) fn found<M: Notation>(
+pub(super) fn diagnose<M: Notation>(
     view: &View<'_, M>,
     violation: &Violation<M::Key>,
     members: &[usize],
-) -> Option<Misread> {
+) -> Option<Diagnosis> {
     let initial = view.model.write_state(&view.model.initial(&violation.key));
     let initial: i128 = initial.parse().ok()?;
+
     let (mut called, mut returned, mut reads) = (Vec::new(), Vec::new(), Vec::<Read>::new());
     for id in members.iter().copied() {
         let operation = view.history.operation(id)?;
@@ -53,60 +54,66 @@ pub(super) fn found<M: Notation>(
                 }
             }
             ((Function::Read, ..), Completion::Ok { output, .. }) => {
-                let Value::Int(answer) = view.model.write_output(&operation.input, output).1 else {
+                let Value::Int(value) = view.model.write_output(&operation.input, output).1 else {
                     return None;
                 };
-                reads.push((call, end, answer.into(), OperationId(id)));
+                reads.push((call, end, value.into(), OperationId(id)));
             }
             _ => return None,
         }
     }
+
     let (called, returned) = (Sums::of(called), Sums::of(returned));
     reads.arrange_by_key(|(_, end, ..)| *end);
-    reads.iter().find_map(|read| beyond(view, initial, read, &called, &returned)).or_else(|| {
-        let [below, _] = called.before(u64::MAX);
-        if below == 0 { back(view, &reads) } else { None }
-    })
+    reads.iter().find_map(|read| out_of_range(view, initial, read, &called, &returned)).or_else(
+        || {
+            let [negative, _] = called.before(u64::MAX);
+            if negative == 0 { decreasing_read(view, &reads) } else { None }
+        },
+    )
 }
 
-/// A read below the adds that had returned, or above those that were called.
-fn beyond<M: Notation>(
+/// Diagnoses a read outside the range that the completed and pending adds allow.
+fn out_of_range<M: Notation>(
     view: &View<'_, M>,
     initial: i128,
-    (call, end, answer, id): &Read,
+    (call, end, value, id): &Read,
     called: &Sums,
     returned: &Sums,
-) -> Option<Misread> {
-    let [[open_below, open_above], [below, above]] = [called.before(*end), returned.before(*call)];
-    let low = initial.saturating_add(above).saturating_add(open_below);
-    let high = initial.saturating_add(below).saturating_add(open_above);
-    if (low..=high).contains(answer) {
+) -> Option<Diagnosis> {
+    let [[called_negative, called_positive], [negative, positive]] =
+        [called.before(*end), returned.before(*call)];
+    let low = initial.saturating_add(positive).saturating_add(called_negative);
+    let high = initial.saturating_add(negative).saturating_add(called_positive);
+    if (low..=high).contains(value) {
         return None;
     }
+
     let allowed = if low == high { format!("{low}") } else { format!("{low} to {high}") };
-    let read = view.place(*id);
-    let sentence = format!("{read} answered {answer}, and the adds until then allow {allowed}.");
-    Some(Misread { sentence: capitalized(&sentence), operations: [*id].into() })
+    let read = view.location(*id);
+    let sentence = format!("{read} answered {value}, and the adds until then allow {allowed}.");
+    Some(Diagnosis { sentence: capitalized(&sentence), operations: [*id].into() })
 }
 
-/// A read that answers less than one before it. `reads` are in the order of their returns.
-fn back<M: Notation>(view: &View<'_, M>, reads: &[Read]) -> Option<Misread> {
-    // In the order of the returns: the highest answer so far.
+/// Finds a read that returns less than an earlier one. `reads` must be in return order.
+fn decreasing_read<M: Notation>(view: &View<'_, M>, reads: &[Read]) -> Option<Diagnosis> {
+    // The running maximum, in return order.
     let mut highest: Vec<&Read> = Vec::with_capacity(reads.len());
     for read in reads {
-        let known = highest.last().copied().filter(|(_, _, answer, _)| *answer >= read.2);
+        let known = highest.last().copied().filter(|(_, _, value, _)| *value >= read.2);
         highest.push(known.unwrap_or(read));
     }
-    reads.iter().find_map(|(call, _, answer, id)| {
+
+    reads.iter().find_map(|(call, _, value, id)| {
         let before = reads.partition_point(|(_, end, ..)| end < call);
         let (_, _, known, earlier) = highest.get(before.checked_sub(1)?)?;
-        (known > answer).then(|| {
-            let [earlier_at, read] = [earlier, id].map(|id| view.place(*id));
+        (known > value).then(|| {
+            let [earlier_at, read] = [earlier, id].map(|id| view.location(*id));
             let sentence = format!(
-                "{earlier_at} answered {known}, and {read}, called after it, {answer}; no add takes anything away."
+                "{earlier_at} answered {known}, and {read}, called after it, {value}; no add is negative."
             );
             let operations = [*earlier, *id].into();
-            Misread { sentence: capitalized(&sentence), operations }
+            Diagnosis { sentence: capitalized(&sentence), operations }
         })
     })
 }

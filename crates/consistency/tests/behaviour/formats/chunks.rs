@@ -1,5 +1,5 @@
 //! Fixtures of all formats, and helpers that parse them in chunks.
-#![allow(dead_code, reason = "each test program uses its own part")]
+#![allow(dead_code, reason = "each test binary uses a different subset")]
 
 use consistency::{Error, Format, Recorded, RecordedReader};
 
@@ -16,11 +16,11 @@ pub(crate) const FIXTURES: [(&[u8], Format); 10] = [
     (include_bytes!("../../data/long-fork.sessions"), Format::Sessions),
 ];
 
-/// The fixtures of single operations stand first.
+/// The number of single-operation fixtures, which come first in [`FIXTURES`].
 pub(crate) const OPERATIONS_COUNT: usize = 5;
 
-/// What was read, in a form that can be compared.
-pub(crate) fn shown(recorded: Result<Recorded, Error>) -> String {
+/// Formats a parse result for comparison.
+pub(crate) fn render(recorded: Result<Recorded, Error>) -> String {
     match recorded {
         Ok(Recorded::Operations(history)) => format!("{history:?}"),
         Ok(Recorded::Transactions(history)) => format!("{history:?}"),
@@ -28,19 +28,19 @@ pub(crate) fn shown(recorded: Result<Recorded, Error>) -> String {
     }
 }
 
-pub(crate) fn in_pieces(bytes: &[u8], format: Format, sizes: &[usize]) -> String {
+pub(crate) fn parse_in_chunks(bytes: &[u8], format: Format, sizes: &[usize]) -> String {
     let mut reader = RecordedReader::new(format);
     let mut rest = bytes;
     for size in sizes.iter().cycle() {
-        let (piece, others) = rest.split_at(rest.len().min(1 + *size));
+        let (chunk, others) = rest.split_at(rest.len().min(1 + *size));
         rest = others;
-        if let Err(error) = reader.feed(piece) {
-            assert_eq!(reader.feed(b"{}").as_ref(), Err(&error), "once bad, always bad");
-            return shown(Err(error));
+        if let Err(error) = reader.feed(chunk) {
+            assert_eq!(reader.feed(b"{}").as_ref(), Err(&error), "the error must persist");
+            return render(Err(error));
         }
         if rest.is_empty() {
             break;
         }
     }
-    shown(reader.finish())
+    render(reader.finish())
 }

@@ -27,9 +27,9 @@ impl Version {
     }
 }
 
-/// One operation as this verifier reads it.
+/// The verifier's representation of one operation.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Line {
+pub(super) struct Record {
     pub(super) session: usize,
     pub(super) ending: Ending,
     /// `None` also for an operation that need not have happened.
@@ -41,7 +41,7 @@ pub(super) struct Line {
     pub(super) previous: Option<usize>,
 }
 
-impl Line {
+impl Record {
     /// Whether every complete order must contain it.
     pub(super) fn is_required(&self) -> bool {
         self.ending == Ending::Committed && (self.read.is_some() || self.written.is_some())
@@ -57,88 +57,88 @@ impl Line {
     fn new(operation: OperationId, header: &Header, steps: &[Micro]) -> Result<Self, Error> {
         let session = header.session as usize;
         let ending = header.ending;
-        let mut line =
+        let mut record =
             Self { session, ending, read: None, written: None, source: None, previous: None };
         if ending == Ending::Aborted {
-            return Ok(line);
+            return Ok(record);
         }
 
         for step in steps {
             let version = Version { key: step.key, value: step.value };
-            match (step.kind, line.read, line.written) {
+            match (step.kind, record.read, record.written) {
                 (MicroKind::ReadUnheard, ..) => {}
-                (MicroKind::Read, None, None) => line.read = Some(version),
-                (MicroKind::Write, _, None) => line.written = Some(version),
+                (MicroKind::Read, None, None) => record.read = Some(version),
+                (MicroKind::Write, _, None) => record.written = Some(version),
                 _ => return Err(Error::WitnessStranger { operation }),
             }
         }
-        Ok(line)
+        Ok(record)
     }
 }
 
 /// The history, operation by operation.
-pub(super) struct Lines {
-    pub(super) all: Vec<Line>,
+pub(super) struct Records {
+    pub(super) all: Vec<Record>,
     pub(super) keys_count: usize,
     pub(super) sessions_count: usize,
 }
 
-impl Lines {
+impl Records {
     pub(super) fn of(history: &Transactions) -> Result<Self, Error> {
         let mut all = Vec::with_capacity(history.len());
         let mut writers = BTreeMap::new();
         let mut last_of_session = vec![None; history.sessions_count()];
-        for (place, header) in history.headers().iter().enumerate() {
-            let mut line = Line::new(OperationId(place), header, history.micros_of(place))?;
-            let last = last_of_session.at_mut(line.session)?;
-            line.previous = *last;
-            if line.is_required() {
-                *last = Some(place);
+        for (index, header) in history.headers().iter().enumerate() {
+            let mut record = Record::new(OperationId(index), header, history.micros_of(index))?;
+            let last = last_of_session.at_mut(record.session)?;
+            record.previous = *last;
+            if record.is_required() {
+                *last = Some(index);
             }
-            if let Some(version) = line.written {
-                writers.entry(version).or_insert(place);
+            if let Some(version) = record.written {
+                writers.entry(version).or_insert(index);
             }
-            all.push(line);
+            all.push(record);
         }
 
-        for line in &mut all {
-            let version = line.read.filter(|version| !version.is_initial());
-            line.source = version.and_then(|version| writers.get(&version).copied());
+        for record in &mut all {
+            let version = record.read.filter(|version| !version.is_initial());
+            record.source = version.and_then(|version| writers.get(&version).copied());
         }
         forget_unobserved(&mut all)?;
         Ok(Self { all, keys_count: history.keys_count(), sessions_count: history.sessions_count() })
     }
 
-    /// The operation of this number, if it belongs in an order.
-    pub(super) fn placed(&self, operation: OperationId) -> Result<&Line, Error> {
-        let Some(line) = self.all.get(operation.0) else {
+    /// Looks up an operation, and fails if it may not appear in an order.
+    pub(super) fn placed(&self, operation: OperationId) -> Result<&Record, Error> {
+        let Some(record) = self.all.get(operation.0) else {
             return Err(Error::WitnessStranger { operation });
         };
-        match (line.ending, line.read, line.written) {
+        match (record.ending, record.read, record.written) {
             (Ending::Aborted, ..) => Err(Error::WitnessFailed { operation }),
             (_, None, None) => Err(Error::WitnessStranger { operation }),
-            _ => Ok(line),
+            _ => Ok(record),
         }
     }
 }
 
-/// Empties each indeterminate operation with a read, unless reads-from edges lead from it to a
+/// Clears each indeterminate operation with a read, unless reads-from edges lead from it to a
 /// committed operation.
-fn forget_unobserved(lines: &mut [Line]) -> Result<(), Error> {
-    let mut has_happened: Vec<bool> = lines.iter().map(Line::is_required).collect();
-    for line in lines.iter().filter(|line| line.is_required()) {
-        let mut next = line.source;
+fn forget_unobserved(records: &mut [Record]) -> Result<(), Error> {
+    let mut has_happened: Vec<bool> = records.iter().map(Record::is_required).collect();
+    for record in records.iter().filter(|record| record.is_required()) {
+        let mut next = record.source;
         while let Some(source) = next
             && !*has_happened.at(source)?
         {
             *has_happened.at_mut(source)? = true;
-            next = lines.at(source)?.source;
+            next = records.at(source)?.source;
         }
     }
 
-    for (line, has_happened) in lines.iter_mut().zip(has_happened) {
-        if line.read.is_some() && !has_happened {
-            *line = Line { read: None, written: None, source: None, ..*line };
+    for (record, has_happened) in records.iter_mut().zip(has_happened) {
+        if record.read.is_some() && !has_happened {
+            *record = Record { read: None, written: None, source: None, ..*record };
         }
     }
     Ok(())
@@ -150,8 +150,8 @@ pub(super) struct Placed {
 }
 
 impl Placed {
-    pub(super) fn new(lines: &Lines) -> Self {
-        Self { is_placed: vec![false; lines.all.len()] }
+    pub(super) fn new(records: &Records) -> Self {
+        Self { is_placed: vec![false; records.all.len()] }
     }
 
     /// Places the next operation. It must be new and must follow `previous` of its session.
@@ -171,12 +171,12 @@ impl Placed {
         Ok(())
     }
 
-    /// Checks that the write it read is another operation, and is placed.
-    pub(super) fn has_source(&self, operation: OperationId, line: &Line) -> Result<(), Error> {
-        if line.read.is_none_or(Version::is_initial) {
+    /// Checks that the operation read from another operation that is already placed.
+    pub(super) fn has_source(&self, operation: OperationId, record: &Record) -> Result<(), Error> {
+        if record.read.is_none_or(Version::is_initial) {
             return Ok(());
         }
-        match line.source {
+        match record.source {
             Some(source) if source != operation.0 && *self.is_placed.at(source)? => Ok(()),
             _ => Err(Error::WitnessBeforeSource { operation }),
         }
@@ -185,12 +185,12 @@ impl Placed {
     /// Checks that each committed operation that `is_wanted` is placed.
     pub(super) fn has_all(
         &self,
-        lines: &Lines,
-        is_wanted: impl Fn(usize, &Line) -> bool,
+        records: &Records,
+        is_wanted: impl Fn(usize, &Record) -> bool,
     ) -> Result<(), Error> {
-        for (place, line) in lines.all.iter().enumerate() {
-            if line.is_required() && is_wanted(place, line) && !*self.is_placed.at(place)? {
-                return Err(Error::WitnessMisses { operation: OperationId(place) });
+        for (index, record) in records.all.iter().enumerate() {
+            if record.is_required() && is_wanted(index, record) && !*self.is_placed.at(index)? {
+                return Err(Error::WitnessMisses { operation: OperationId(index) });
             }
         }
         Ok(())

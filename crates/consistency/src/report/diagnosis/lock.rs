@@ -1,20 +1,21 @@
 //! Diagnosis for locks: two successful acquires without a release between them, or two releases
 //! without an acquire.
 //!
-//! Two operations take effect within the span from the first call to the last return of both. If no operation of the other kind
-//! was open in that span, none lies between the two, in whatever order they happened.
+//! Two operations both take effect between the earlier call and the later return. If no operation
+//! of the opposite kind overlaps that interval, none can be linearized between them.
 
 use alloc::{format, vec::Vec};
 
-use super::{Misread, capitalized};
+use super::{Diagnosis, capitalized};
 use crate::order::Arrange;
 use crate::report::object::View;
 use crate::{Completion, Function, Notation, OperationId};
 
-/// Call, end (`u64::MAX` for an operation that may take effect at any later time) and number.
+/// The call position, end position and index of an operation. The end is `u64::MAX` if the
+/// operation may take effect at any later time.
 type Span = (u64, u64, usize);
 
-pub(super) fn found<M: Notation>(view: &View<'_, M>, members: &[usize]) -> Option<Misread> {
+pub(super) fn diagnose<M: Notation>(view: &View<'_, M>, members: &[usize]) -> Option<Diagnosis> {
     let (mut acquires, mut releases): (Vec<Span>, Vec<Span>) = (Vec::new(), Vec::new());
     for id in members.iter().copied() {
         let operation = view.history.operation(id)?;
@@ -29,22 +30,23 @@ pub(super) fn found<M: Notation>(view: &View<'_, M>, members: &[usize]) -> Optio
     }
     acquires.arrange_by_key(|(call, ..)| *call);
     releases.arrange_by_key(|(call, ..)| *call);
-    let said = |both: [usize; 2], what: &str| {
-        let [one, other] = both.map(|id| view.place(OperationId(id)));
+
+    let diagnosis = |both: [usize; 2], what: &str| {
+        let [one, other] = both.map(|id| view.location(OperationId(id)));
         let sentence = capitalized(&format!("{one} and {other} both {what} between them."));
-        Misread { sentence, operations: both.map(OperationId).into() }
+        Diagnosis { sentence, operations: both.map(OperationId).into() }
     };
     let twice = pair(&acquires, &releases);
-    let twice = twice.map(|both| said(both, "got the lock, and no release was open"));
+    let twice = twice.map(|both| diagnosis(both, "got the lock, and no release was open"));
     twice.or_else(|| {
         let both = pair(&releases, &acquires)?;
-        Some(said(both, "released the lock, and no acquire was open"))
+        Some(diagnosis(both, "released the lock, and no acquire was open"))
     })
 }
 
-/// Two operations that returned, without any of the others between them.
+/// Finds two completed operations between which none of `others` can take effect.
 fn pair(spans: &[Span], others: &[Span]) -> Option<[usize; 2]> {
-    // By call: the latest end so far.
+    // The running maximum of the end positions, in call order.
     let mut latest = 0;
     let ends: Vec<(u64, u64)> = others
         .iter()
@@ -53,6 +55,7 @@ fn pair(spans: &[Span], others: &[Span]) -> Option<[usize; 2]> {
             (*call, latest)
         })
         .collect();
+
     let returned: Vec<&Span> = spans.iter().filter(|(_, end, _)| *end != u64::MAX).collect();
     returned.windows(2).find_map(|both| {
         let [(start, one_end, one), (_, other_end, other)] = both else { return None };

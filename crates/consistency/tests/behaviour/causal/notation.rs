@@ -1,5 +1,5 @@
 //! A compact notation for small histories.
-#![allow(dead_code, reason = "each test program uses its own part")]
+#![allow(dead_code, reason = "each test binary uses a different subset")]
 
 use consistency::causal::{Certificate, check};
 use std::fmt;
@@ -7,7 +7,7 @@ use std::fmt;
 use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
 use consistency::{Anomaly, Consistency, Judgement, Limits, Moment, OperationId, ProcessId, Value};
 
-/// The models of this check.
+/// The models that `causal::check` supports.
 pub(crate) const LEVELS: [Consistency; 8] = [
     Consistency::CausalMemory,
     Consistency::CausalConvergence,
@@ -72,47 +72,49 @@ fn value(number: i64) -> Value {
 
 pub(crate) fn history(ops: &[Op]) -> Transactions {
     let mut builder = Builder::new();
-    for (place, op) in ops.iter().enumerate() {
-        let at = Moment { position: place as u64, time_ns: None };
+    for (index, op) in ops.iter().enumerate() {
+        let at = Moment { position: index as u64, time_ns: None };
         let id = builder.invoke(ProcessId(op.session), at);
+
         let key = || Value::from(op.key.to_string().as_str());
         // A compare-and-set names its expected value, whatever its outcome.
         let is_known = op.ending == Ending::Committed || op.written.is_some();
-        let read = op.read.map(|heard| MicroOperation::Read {
+        let read = op.read.map(|observed| MicroOperation::Read {
             key: key(),
-            value: is_known.then(|| value(heard)),
+            value: is_known.then(|| value(observed)),
         });
         let written =
             op.written.map(|written| MicroOperation::Write { key: key(), value: value(written) });
         let steps = read.into_iter().chain(written);
-        builder.complete(id, op.ending, Some(at), steps).expect("open");
+        builder.complete(id, op.ending, Some(at), steps).expect("operation is open");
     }
     builder.finish()
 }
 
-pub(crate) fn judge(ops: &[Op], level: Consistency) -> Judgement<Certificate> {
+pub(crate) fn check_ops(ops: &[Op], level: Consistency) -> Judgement<Certificate> {
     check(&history(ops), level, &Limits::default(), &mut || true)
 }
 
 /// The anomaly of a history that does not hold.
 pub(crate) fn anomaly(ops: &[Op], level: Consistency) -> Anomaly {
-    match judge(ops, level) {
+    match check_ops(ops, level) {
         Judgement::Violated(anomaly) => *anomaly,
         other => panic!("{level}: {other:?}"),
     }
 }
 
-/// The history in which only `kept` are known: what read the write of another is no longer heard.
+/// The sub-history of the `kept` operations. Reads from removed writes are dropped.
 pub(crate) fn keep_only(ops: &[Op], kept: &[OperationId]) -> Vec<Op> {
-    let is_kept = |place: usize| kept.contains(&OperationId(place));
+    let is_kept = |index: usize| kept.contains(&OperationId(index));
     let writer = |key: char, value: i64| {
         ops.iter().position(|op| {
             op.ending != Ending::Aborted && op.key == key && op.written == Some(value)
         })
     };
+
     let mut rest = Vec::new();
-    for (place, op) in ops.iter().enumerate() {
-        if !is_kept(place) {
+    for (index, op) in ops.iter().enumerate() {
+        if !is_kept(index) {
             continue;
         }
         let mut op = *op;

@@ -2,8 +2,8 @@
 
 use consistency::{Error, Format, parse, parse_recorded};
 
-/// Text, format, and the complaint about it.
-const COMPLAINTS: [(&str, Format, &str); 45] = [
+/// The input, its format, and the error as `line:column expected; found`.
+const CASES: [(&str, Format, &str); 45] = [
     ("{\"process\":0,\n", Format::JsonLines, "1:14 a field name; the end of the line"),
     ("{\"process\":01}", Format::JsonLines, "1:12 a JSON number; 01"),
     ("{\"proces\":0}", Format::JsonLines, "1:1 an event with a process; the fields proces"),
@@ -100,27 +100,24 @@ const COMPLAINTS: [(&str, Format, &str); 45] = [
 ];
 
 #[test]
-fn complaints_name_line_column_what_was_expected_and_what_was_found() {
-    for (text, format, complaint) in COMPLAINTS {
-        let refused = parse_recorded(text.as_bytes(), format);
-        let Err(Error::Parse { line, column, expected, found }) = refused else {
-            panic!("{text}: {refused:?}");
+fn parse_errors_report_location_and_cause() {
+    for (text, format, message) in CASES {
+        let result = parse_recorded(text.as_bytes(), format);
+        let Err(Error::Parse { line, column, expected, found }) = result else {
+            panic!("{text}: {result:?}");
         };
-        assert_eq!(format!("{line}:{column} {expected}; {found}"), complaint, "{text}");
+        assert_eq!(format!("{line}:{column} {expected}; {found}"), message, "{text}");
     }
 }
 
 #[test]
-fn bytes_that_are_not_utf8_are_refused_at_their_place() {
-    let refused = parse(b"{:process :nemesis}\n{\xff}", Format::JepsenEdn);
-    assert!(matches!(
-        refused,
-        Err(Error::Parse { line: 2, column: 2, expected: "UTF-8 text", .. })
-    ));
+fn invalid_utf8_is_rejected_with_location() {
+    let result = parse(b"{:process :nemesis}\n{\xff}", Format::JepsenEdn);
+    assert!(matches!(result, Err(Error::Parse { line: 2, column: 2, expected: "UTF-8 text", .. })));
 }
 
 #[test]
-fn values_nested_too_deep_are_refused_not_followed() {
+fn deep_nesting_is_rejected() {
     for (open, close) in [("[", "]"), ("{:a ", "}"), ("#{", "}"), ("#t ", ""), ("#_ ", "")] {
         let deep = open.repeat(100_000) + "1" + &close.repeat(100_000);
         let text = format!("{{:process 0 :type :ok :f :read :value {deep}}}");

@@ -8,15 +8,15 @@ use quickcheck::{Arbitrary, Gen, QuickCheck};
 
 use super::{
     FIXTURES,
-    pieces::{in_pieces, shown},
+    chunks::{parse_in_chunks, render},
 };
 
-fn checked(seed: u64, tests: u64) -> QuickCheck {
+fn seeded_quickcheck(seed: u64, tests: u64) -> QuickCheck {
     QuickCheck::new().rng(Gen::from_size_and_seed(100, seed)).tests(tests)
 }
 
 #[derive(Clone, Debug)]
-struct Written(History);
+struct RandomHistory(History);
 
 fn value(g: &mut Gen, depth: usize) -> Value {
     match u8::arbitrary(g) % 7 {
@@ -30,13 +30,13 @@ fn value(g: &mut Gen, depth: usize) -> Value {
     }
 }
 
-impl Arbitrary for Written {
+impl Arbitrary for RandomHistory {
     fn arbitrary(g: &mut Gen) -> Self {
         let mut events = Vec::new();
         for _ in 0..u8::arbitrary(g) % 6 {
             let process = ProcessId(u64::arbitrary(g));
             let names = ["read", "write", "cas", "get", "put", "append", "delete", "é \"x\""];
-            let function = Function::from_name(g.choose(&names).expect("one"));
+            let function = Function::from_name(g.choose(&names).expect("non-empty list"));
             let key = bool::arbitrary(g).then(|| value(g, 0));
             let event = |g: &mut Gen, kind| Event {
                 process,
@@ -47,9 +47,10 @@ impl Arbitrary for Written {
                 error: bool::arbitrary(g).then(|| value(g, 0)),
                 time_ns: bool::arbitrary(g).then(|| u64::arbitrary(g)),
             };
+
             events.push(event(g, EventKind::Invoke));
             let ends = [EventKind::Ok, EventKind::Fail, EventKind::Info];
-            let end = *g.choose(&ends).expect("one");
+            let end = *g.choose(&ends).expect("non-empty list");
             events.push(event(g, end));
         }
         Self(History::from_events(events).expect("paired"))
@@ -57,29 +58,32 @@ impl Arbitrary for Written {
 }
 
 #[test]
-fn whatever_is_recorded_is_read_back_the_same() {
-    fn property(written: Written) -> bool {
-        let text = write_json_lines(&written.0);
-        parse(text.as_bytes(), Format::JsonLines).as_ref() == Ok(&written.0)
+fn random_histories_round_trip() {
+    fn property(input: RandomHistory) -> bool {
+        let text = write_json_lines(&input.0);
+        parse(text.as_bytes(), Format::JsonLines).as_ref() == Ok(&input.0)
     }
-    checked(1, 2_000).quickcheck(property as fn(Written) -> bool);
+    seeded_quickcheck(1, 2_000).quickcheck(property as fn(RandomHistory) -> bool);
 }
 
-/// Reads these bytes in every format; what is read must also be writable and readable again.
+/// Parses these bytes in every format. Anything that parses must also round-trip.
 fn survives(bytes: &[u8]) -> bool {
     let _ = Format::detect(bytes);
     Format::ALL.into_iter().all(|format| {
-        let whole = shown(parse_recorded(bytes, format));
-        assert_eq!(in_pieces(bytes, format, &[0, 2, 40, 7]), whole, "{format:?}");
+        let whole = render(parse_recorded(bytes, format));
+        assert_eq!(parse_in_chunks(bytes, format, &[0, 2, 40, 7]), whole, "{format:?}");
+
         if let Ok(Recorded::Transactions(history)) = parse_recorded(bytes, format)
             && let Ok(text) = write_transactions(&history)
         {
-            let again = parse_recorded(text.as_bytes(), Format::JsonLines).expect("our own");
+            let again =
+                parse_recorded(text.as_bytes(), Format::JsonLines).expect("valid JSON lines");
             return match again {
                 Recorded::Transactions(again) => write_transactions(&again) == Ok(text),
                 _ => text.is_empty(),
             };
         }
+
         let Ok(history) = parse(bytes, format) else {
             return true;
         };
@@ -94,7 +98,7 @@ fn random_bytes_never_panic() {
     fn property(bytes: Vec<u8>) -> bool {
         survives(&bytes)
     }
-    checked(2, 2_000).quickcheck(property as fn(Vec<u8>) -> bool);
+    seeded_quickcheck(2, 2_000).quickcheck(property as fn(Vec<u8>) -> bool);
 }
 
 #[test]
@@ -149,11 +153,12 @@ fn random_tokens_never_panic() {
         ".",
         " ",
     ];
+
     fn property(picks: Vec<u8>) -> bool {
         let text: String = picks.iter().map(|pick| TOKENS[*pick as usize % TOKENS.len()]).collect();
         survives(text.as_bytes())
     }
-    checked(3, 2_000).quickcheck(property as fn(Vec<u8>) -> bool);
+    seeded_quickcheck(3, 2_000).quickcheck(property as fn(Vec<u8>) -> bool);
 }
 
 #[test]
@@ -161,15 +166,15 @@ fn mutated_files_never_panic() {
     fn property(which: u8, edits: Vec<(u16, u8, u8)>) -> bool {
         let (bytes, _) = FIXTURES[which as usize % FIXTURES.len()];
         let mut bytes = bytes.to_vec();
-        for (place, kind, byte) in edits.into_iter().take(6) {
-            let place = place as usize % bytes.len().max(1);
+        for (index, kind, byte) in edits.into_iter().take(6) {
+            let index = index as usize % bytes.len().max(1);
             match kind % 4 {
-                0 => bytes[place] = byte,
-                1 => bytes.insert(place, byte),
-                2 if bytes.len() > 1 => drop(bytes.remove(place)),
+                0 => bytes[index] = byte,
+                1 => bytes.insert(index, byte),
+                2 if bytes.len() > 1 => drop(bytes.remove(index)),
                 2 => {}
                 _ => {
-                    let tail = bytes.split_off(place);
+                    let tail = bytes.split_off(index);
                     bytes.extend_from_slice(&tail[tail.len() / 2..]);
                     bytes.extend_from_slice(&tail);
                 }
@@ -177,5 +182,5 @@ fn mutated_files_never_panic() {
         }
         survives(&bytes)
     }
-    checked(4, 1_000).quickcheck(property as fn(u8, Vec<(u16, u8, u8)>) -> bool);
+    seeded_quickcheck(4, 1_000).quickcheck(property as fn(u8, Vec<(u16, u8, u8)>) -> bool);
 }

@@ -7,28 +7,29 @@
 
 use alloc::{collections::BTreeSet, format, string::String, sync::Arc, vec, vec::Vec};
 
-use super::{Misread, SHORT_MAX, capitalized, only_a_failed_one};
+use super::{Diagnosis, SHORT_MAX, capitalized, failed_write_sentence};
 use crate::order::Arrange;
 use crate::report::object::{View, shortened};
 use crate::{
     Completion, Function, Notation, OperationId, Value, Violation, order::set_of, value::in_words,
 };
 
-/// The most pairs of a place in a text and a length of a piece.
+/// The maximum number of (offset, piece length) pairs that are tried for one string.
 const WORK_MAX: usize = 1 << 20;
-/// The most operations that are tried as the cause.
+/// The maximum number of operations that are tried as the cause.
 const FAILED_MAX: usize = 64;
 
-pub(super) fn found<M: Notation>(
+pub(super) fn diagnose<M: Notation>(
     view: &View<'_, M>,
     initial: &M::State,
     readers: &[(Value, OperationId)],
     members: &[usize],
-) -> Option<Misread> {
-    // A key that began with a text has pieces that no operation wrote.
+) -> Option<Diagnosis> {
+    // A non-empty initial string contains pieces that no operation wrote.
     if !matches!(view.model.write_state(initial).as_str(), "null" | "\"\"") {
         return None;
     }
+
     let (mut pieces, mut failed) = (BTreeSet::new(), Vec::new());
     for id in members.iter().copied() {
         let operation = view.history.operation(id)?;
@@ -44,20 +45,22 @@ pub(super) fn found<M: Notation>(
             pieces.insert(piece);
         }
     }
+
     let pieces: BTreeSet<&str> = set_of(pieces.iter().map(AsRef::as_ref));
     readers.iter().find_map(|(value, reader)| {
         let Value::Text(text) = value else { return None };
         if consists_of(text, &pieces)? {
             return None;
         }
+
         let candidates = failed.iter().filter(|(piece, _)| text.contains(piece.as_ref()));
         let blamed = candidates.take(FAILED_MAX).find_map(|(piece, id)| {
             let mut more = pieces.clone();
             more.insert(piece);
             let id = OperationId(*id);
-            consists_of(text, &more)?.then(|| Misread {
-                sentence: only_a_failed_one(
-                    &view.place(id),
+            consists_of(text, &more)?.then(|| Diagnosis {
+                sentence: failed_write_sentence(
+                    &view.location(id),
                     "wrote",
                     &in_words(&Value::Text(piece.clone())),
                 ),
@@ -66,12 +69,12 @@ pub(super) fn found<M: Notation>(
         });
         blamed.or_else(|| {
             let sentence = format!("No sequence of the written pieces gives {}.", quoted(text));
-            Some(Misread { sentence, operations: [*reader].into() })
+            Some(Diagnosis { sentence, operations: [*reader].into() })
         })
     })
 }
 
-/// An operation with a text: its piece, or what it read.
+/// An operation with the string that it appended or read.
 struct Timed {
     id: OperationId,
     call: u64,
@@ -84,7 +87,7 @@ pub(super) fn out_of_order<M: Notation>(
     view: &View<'_, M>,
     violation: &Violation<M::Key>,
     members: &[usize],
-) -> Option<Misread> {
+) -> Option<Diagnosis> {
     let (mut appends, mut reads, mut resets) = (Vec::new(), Vec::new(), Vec::new());
     for id in members.iter().copied().map(OperationId) {
         let operation = view.history.operation(id.0)?;
@@ -107,25 +110,26 @@ pub(super) fn out_of_order<M: Notation>(
         }
     }
 
-    // Whether the text can only have grown from the call of one operation to the return of another.
+    // Whether the string can only have grown from the call of one operation to the return of
+    // another.
     let has_only_grown = |one: &Timed, other: &Timed| {
         let (from, to) = (one.call.min(other.call), one.end.max(other.end));
         resets.iter().all(|(call, end)| *end < from || *call > to)
     };
-    let said = |sentence: String, operations: &[OperationId]| {
-        Some(Misread { sentence: capitalized(&sentence), operations: operations.into() })
+    let diagnosis = |sentence: String, operations: &[OperationId]| {
+        Some(Diagnosis { sentence: capitalized(&sentence), operations: operations.into() })
     };
 
     for read in &reads {
-        let place = view.place(read.id);
+        let location = view.location(read.id);
         let mut earlier = appends.iter().rev().filter(|it| it.end < read.call).take(FAILED_MAX);
         if let Some(lost) =
             earlier.find(|it| !read.text.contains(&*it.text) && has_only_grown(it, read))
         {
-            let (piece, append) = (quoted(&lost.text), view.place(lost.id));
+            let (piece, append) = (quoted(&lost.text), view.location(lost.id));
             let sentence =
-                format!("{place} lacks {piece}, although {append} had returned before it.");
-            return said(sentence, &[lost.id, read.id]);
+                format!("{location} lacks {piece}, although {append} had returned before it.");
+            return diagnosis(sentence, &[lost.id, read.id]);
         }
 
         for other in reads.iter().filter(|other| other.id != read.id && has_only_grown(read, other))
@@ -133,12 +137,12 @@ pub(super) fn out_of_order<M: Notation>(
             let is_extended = other.text.starts_with(&*read.text);
             if !is_extended && (read.end < other.call || !read.text.starts_with(&*other.text)) {
                 let sentence = format!(
-                    "{place} saw {}, and {} saw {}, which does not continue it.",
+                    "{location} saw {}, and {} saw {}, which does not continue it.",
                     quoted(&read.text),
-                    view.place(other.id),
+                    view.location(other.id),
                     quoted(&other.text)
                 );
-                return said(sentence, &[read.id, other.id]);
+                return diagnosis(sentence, &[read.id, other.id]);
             }
         }
 
@@ -151,14 +155,15 @@ pub(super) fn out_of_order<M: Notation>(
             && let Some((sentence, mut operations)) = misplaced(view, read, &appends)
         {
             operations.push(read.id);
-            return said(format!("{place} has {sentence}."), &operations);
+            return diagnosis(format!("{location} has {sentence}."), &operations);
         }
     }
     None
 }
 
-/// A piece of a text that stands twice, before its append, or against real time, and its appends.
-/// `None` unless the text can be cut in only one way, because no piece begins another.
+/// Finds a piece of a read that occurs twice, before its append, or out of real-time order, and
+/// returns the appends involved. Returns `None` if one piece is a prefix of another, because the
+/// decomposition may then be ambiguous.
 fn misplaced<M: Notation>(
     view: &View<'_, M>,
     read: &Timed,
@@ -176,24 +181,24 @@ fn misplaced<M: Notation>(
     while !rest.is_empty() {
         let append = *sorted[..sorted.partition_point(|it| *it.text <= *rest)].last()?;
         rest = rest.strip_prefix(&*append.text).filter(|_| !append.text.is_empty())?;
-        let (piece, place) = (quoted(&append.text), || view.place(append.id));
+        let (piece, location) = (quoted(&append.text), || view.location(append.id));
 
         if !seen.insert(append.id) {
             return Some((
-                format!("{piece} twice, which only {} wrote", place()),
+                format!("{piece} twice, which only {} wrote", location()),
                 [append.id].into(),
             ));
         }
         if read.end < append.call {
-            let sentence = format!("{piece}, and had returned before {} was called", place());
+            let sentence = format!("{piece}, and had returned before {} was called", location());
             return Some((sentence, [append.id].into()));
         }
         if let Some(earlier) = last_called.filter(|earlier| append.end < earlier.call) {
             let sentence = format!(
                 "{} before {piece}, although {} had returned before {} was called",
                 quoted(&earlier.text),
-                place(),
-                view.place(earlier.id)
+                location(),
+                view.location(earlier.id)
             );
             return Some((sentence, [append.id, earlier.id].into()));
         }
@@ -206,12 +211,13 @@ fn quoted(text: &str) -> String {
     shortened(in_words(&Value::from(text)))
 }
 
-/// Whether this text is a row of such pieces. `None` where that takes too long.
+/// Whether `text` is a concatenation of these pieces. `None` if deciding it would take too long.
 fn consists_of(text: &str, pieces: &BTreeSet<&str>) -> Option<bool> {
     let lengths = set_of(pieces.iter().map(|piece| piece.len()));
     if text.len().saturating_mul(lengths.len()) > WORK_MAX {
         return None;
     }
+
     let mut is_reached = vec![false; text.len().saturating_add(1)];
     if let Some(start) = is_reached.first_mut() {
         *start = true;
