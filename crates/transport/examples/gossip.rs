@@ -1,4 +1,4 @@
-//! A protocol of your own: three nodes spread the greatest number, across a partition and a crash.
+//! A custom protocol: three nodes gossip their maximum value, through a partition and a crash.
 //!
 //! Run it with `cargo run -p transport --example gossip`.
 
@@ -12,7 +12,7 @@ const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const INTERVAL: Duration = Duration::from_millis(100);
 
 struct Gossip {
-    greatest: u64,
+    maximum: u64,
     next_round: Time,
 }
 
@@ -25,14 +25,14 @@ impl Process for Gossip {
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
             Input::Request(value) | Input::Message { message: value, .. } => {
-                if value > self.greatest {
-                    self.greatest = value;
+                if value > self.maximum {
+                    self.maximum = value;
                     cx.persist(value);
                 }
             }
             Input::Start | Input::Wake => {
-                // Each message leaves once the records before it are durable.
-                NODES.into_iter().for_each(|node| cx.send(node, self.greatest));
+                // Each message is sent once the preceding records are durable.
+                NODES.into_iter().for_each(|node| cx.send(node, self.maximum));
                 self.next_round = cx.now() + INTERVAL;
             }
             Input::Durable(_) => {}
@@ -49,14 +49,14 @@ impl Recover for Gossip {
     type Error = Infallible;
 
     fn recover((): &(), records: Vec<Stored<u64>>) -> Result<Self, Infallible> {
-        let greatest = records.last().map_or(0, |stored| stored.record);
-        Ok(Self { greatest, next_round: Time::ZERO })
+        let maximum = records.last().map_or(0, |stored| stored.record);
+        Ok(Self { maximum, next_round: Time::ZERO })
     }
 }
 
-fn show(moment: &str, cluster: &Cluster<Gossip>) -> [u64; 3] {
-    let values = NODES.map(|node| cluster.process(node).map_or(0, |node| node.greatest));
-    println!("{moment}: {values:?}");
+fn show(label: &str, cluster: &Cluster<Gossip>) -> [u64; 3] {
+    let values = NODES.map(|node| cluster.process(node).map_or(0, |node| node.maximum));
+    println!("{label}: {values:?}");
     values
 }
 

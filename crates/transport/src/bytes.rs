@@ -25,7 +25,7 @@ use core::ops::Deref;
 pub struct Bytes(Arc<[u8]>);
 
 impl PartialEq for Bytes {
-    /// Clones are equal without a comparison of their contents.
+    /// Clones share a pointer, so their contents need not be compared.
     #[inline]
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0

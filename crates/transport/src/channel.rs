@@ -47,10 +47,11 @@ pub struct ChannelEndpoint<M> {
     to_self: VecDeque<Envelope<M>>,
     to_self_next: bool,
     capacity: NonZeroUsize,
-    /// Present from the first waker until the endpoint notices that the last one was dropped.
+    /// The wake-up channel. It is created with the first waker, and removed after the last is
+    /// dropped.
     wakes: Option<(Receiver<()>, Weak<Signal>)>,
     /// Every peer has disconnected, and the inbox is empty.
-    is_alone: bool,
+    peers_disconnected: bool,
 }
 
 /// The sender of wake-ups. Its channel has capacity 1, so wake-ups coalesce and none is lost.
@@ -58,7 +59,7 @@ struct Signal(Sender<()>);
 
 impl Wake for Signal {
     fn wake(self: Arc<Self>) {
-        // A wake-up is already pending, or the endpoint is gone.
+        // An error means that a wake-up is already pending, or that the endpoint was dropped.
         let _ = self.0.try_send(());
     }
 }
@@ -79,6 +80,7 @@ impl<M> ChannelEndpoint<M> {
                 ((node, sender), (node, inbox))
             })
             .unzip();
+
         let endpoint = |(node, inbox)| {
             let mut peers = senders.clone();
             peers.remove(&node);
@@ -90,7 +92,7 @@ impl<M> ChannelEndpoint<M> {
                 to_self_next: true,
                 capacity,
                 wakes: None,
-                is_alone: false,
+                peers_disconnected: false,
             }
         };
         inboxes.into_iter().map(endpoint).collect()
@@ -119,6 +121,8 @@ impl<M> ChannelEndpoint<M> {
         if let Some(signal) = self.wakes.as_ref().and_then(|(_, signal)| signal.upgrade()) {
             return signal.into();
         }
+
+        // No waker is left. Create a new channel, and carry over a pending wake-up.
         let (sender, receiver) = bounded(1);
         let signal = Arc::new(Signal(sender));
         let earlier = self.wakes.replace((receiver, Arc::downgrade(&signal)));
@@ -168,6 +172,7 @@ impl<M> Transport for ChannelEndpoint<M> {
         if envelope.target == self.node {
             return self.send_to_self(envelope);
         }
+
         let Some(peer) = self.peers.get(&envelope.target) else {
             return Err(SendError::UnknownTarget(envelope));
         };
@@ -185,6 +190,7 @@ impl<M> Transport for ChannelEndpoint<M> {
             self.to_self_next = false;
             return Ok(Some(envelope));
         }
+
         self.to_self_next = true;
         match self.inbox.try_recv() {
             Ok(envelope) => Ok(Some(envelope)),
@@ -192,7 +198,7 @@ impl<M> Transport for ChannelEndpoint<M> {
                 (Some(envelope), _) => Ok(Some(envelope)),
                 (None, TryRecvError::Empty) => Ok(None),
                 (None, TryRecvError::Disconnected) => {
-                    self.is_alone = true;
+                    self.peers_disconnected = true;
                     if self.can_be_woken() { Ok(None) } else { Err(ReceiveError::Disconnected) }
                 }
             },
@@ -203,6 +209,7 @@ impl<M> Transport for ChannelEndpoint<M> {
         if let Some(envelope) = self.try_receive()? {
             return Ok(Some(envelope));
         }
+
         let Some((wakes, _)) = &self.wakes else {
             return match self.inbox.recv_timeout(timeout) {
                 Ok(envelope) => Ok(Some(envelope)),
@@ -210,9 +217,9 @@ impl<M> Transport for ChannelEndpoint<M> {
                 Err(RecvTimeoutError::Disconnected) => Err(ReceiveError::Disconnected),
             };
         };
-        // A disconnected channel is always ready. It ends one wait, and is left out of the later
-        // ones.
-        let has_wakers = if self.is_alone {
+
+        // A disconnected channel is always ready. Exclude it from later waits to avoid a busy loop.
+        let has_wakers = if self.peers_disconnected {
             wakes.recv_timeout(timeout) != Err(RecvTimeoutError::Disconnected)
         } else {
             select! {

@@ -60,9 +60,9 @@ impl Choose for Scripted {
 ///
 /// ```
 /// use transport::environment::{Choose, Seeded};
-/// let mut dice = Seeded::new(7);
-/// let throws: Vec<u64> = (0..6).map(|_| 1 + dice.choose(6)).collect();
-/// assert_eq!(throws, [3, 1, 6, 4, 3, 2]);
+/// let mut rng = Seeded::new(7);
+/// let rolls: Vec<u64> = (0..6).map(|_| 1 + rng.choose(6)).collect();
+/// assert_eq!(rolls, [3, 1, 6, 4, 3, 2]);
 /// ```
 #[derive(Clone, Debug)]
 pub struct Seeded {
@@ -76,7 +76,7 @@ impl Seeded {
         Self { state: seed }
     }
 
-    const fn next_word(&mut self) -> u64 {
+    const fn next_u64(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let word = self.state;
         let word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -90,7 +90,7 @@ impl Choose for Seeded {
         if n < 2 {
             return 0;
         }
-        let product = u128::from(self.next_word()) * u128::from(n);
+        let product = u128::from(self.next_u64()) * u128::from(n);
         (product >> 64) as u64
     }
 }
@@ -100,11 +100,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_words_are_the_published_stream_of_splitmix64() {
+    fn output_matches_splitmix64_test_vector() {
         let mut choices = Seeded::new(1_234_567);
-        let words: [u64; 5] = core::array::from_fn(|_| choices.next_word());
+        let outputs: [u64; 5] = core::array::from_fn(|_| choices.next_u64());
         assert_eq!(
-            words,
+            outputs,
             [
                 6_457_827_717_110_365_317,
                 3_203_168_211_198_807_973,

@@ -41,8 +41,8 @@ pub use node::{Node, Nodes};
 /// ```
 /// # use core::convert::Infallible;
 /// # use transport::{Context, Input, Process, Recover, Stored, Time};
-/// # struct Greatest { peers: Vec<NodeId>, value: u64 }
-/// # impl Process for Greatest {
+/// # struct Maximum { peers: Vec<NodeId>, value: u64 }
+/// # impl Process for Maximum {
 /// #     type Message = u64; type Request = u64; type Event = u64; type Record = u64;
 /// #     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
 /// #         if let Input::Message { message: value, .. } | Input::Request(value) = input
@@ -56,7 +56,7 @@ pub use node::{Node, Nodes};
 /// #     }
 /// #     fn deadline(&self) -> Option<Time> { None }
 /// # }
-/// # impl Recover for Greatest {
+/// # impl Recover for Maximum {
 /// #     type Config = Vec<NodeId>; type Error = Infallible;
 /// #     fn recover(peers: &Vec<NodeId>, records: Vec<Stored<u64>>) -> Result<Self, Infallible> {
 /// #         let value = records.last().map_or(0, |stored| stored.record);
@@ -66,9 +66,9 @@ pub use node::{Node, Nodes};
 /// use transport::NodeId;
 /// use transport::cluster::Cluster;
 ///
-/// // `Greatest` sends its peers the largest number that it has received.
+/// // `Maximum` sends its peers the largest number that it has received.
 /// let [one, two, three] = [1, 2, 3].map(NodeId);
-/// let mut cluster = Cluster::<Greatest>::new([one, two, three], |_| vec![one, two, three]).start()?;
+/// let mut cluster = Cluster::<Maximum>::new([one, two, three], |_| vec![one, two, three]).start()?;
 ///
 /// cluster.partition(&[three]);
 /// cluster.request(one, 7)?;
@@ -261,19 +261,21 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     ///
     /// # Errors
     ///
-    /// Those of [`step`](Self::step).
+    /// The same as for [`step`](Self::step).
     pub fn hear(
         &mut self,
         node: NodeId,
         from: NodeId,
         message: P::Message,
     ) -> Result<Vec<P::Message>, ClusterError> {
+        // Set the messages in flight aside, so that only new replies are returned.
         let mut before = mem::take(&mut self.wire);
         let outcome = self.step(node, Input::Message { from, message });
-        let answers = self.take(node, from);
+        let replies = self.take(node, from);
+
         before.append(&mut self.wire);
         self.wire = before;
-        outcome.map(|()| answers)
+        outcome.map(|()| replies)
     }
 
     /// Steps a node with an arbitrary input, even one that the contract does not allow at this
@@ -286,8 +288,8 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         if self.node(node)?.process.is_none() {
             return Err(ClusterError::Down { node });
         }
-        self.begin();
-        self.take_input(node, input)
+        self.reset_budget();
+        self.handle_input(node, input)
     }
 
     /// Delivers the message at index `place` of [`wire`](Self::wire), where 0 is the oldest.
@@ -299,10 +301,10 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     ///
     /// [`ClusterError::NoMessage`], [`ClusterError::Contract`] or [`ClusterError::Endless`].
     pub fn deliver(&mut self, place: usize) -> Result<(), ClusterError> {
-        self.begin();
+        self.reset_budget();
         let under_way = self.wire.len();
         let envelope = self.wire.remove(place);
-        self.arrive(envelope.ok_or(ClusterError::NoMessage { place, under_way })?)
+        self.deliver_envelope(envelope.ok_or(ClusterError::NoMessage { place, under_way })?)
     }
 
     /// Delivers messages, including replies, until none is in flight. Wakes no node.
@@ -311,9 +313,9 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     ///
     /// [`ClusterError::Contract`] or [`ClusterError::Endless`].
     pub fn deliver_all(&mut self) -> Result<(), ClusterError> {
-        self.begin();
+        self.reset_budget();
         while let Some(envelope) = self.next_message()? {
-            self.arrive(envelope)?;
+            self.deliver_envelope(envelope)?;
         }
         Ok(())
     }
@@ -325,8 +327,8 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     ///
     /// [`ClusterError::Contract`] or [`ClusterError::Endless`].
     pub fn settle(&mut self) -> Result<(), ClusterError> {
-        self.begin();
-        while self.turn()? {}
+        self.reset_budget();
+        while self.step_next()? {}
         Ok(())
     }
 
@@ -337,7 +339,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     ///
     /// [`ClusterError::Contract`] or [`ClusterError::Endless`].
     pub fn flush(&mut self) -> Result<bool, ClusterError> {
-        self.begin();
+        self.reset_budget();
         self.wake_all(|node| node.wants_wake)
     }
 }
@@ -376,7 +378,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     ///
     /// [`ClusterError::Contract`] or [`ClusterError::Endless`].
     pub fn tick(&mut self) -> Result<bool, ClusterError> {
-        self.begin();
+        self.reset_budget();
         self.tick_until(Time::MAX)
     }
 
@@ -386,9 +388,9 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     ///
     /// [`ClusterError::Contract`] or [`ClusterError::Endless`].
     pub fn run(&mut self, duration: Duration) -> Result<(), ClusterError> {
-        self.begin();
+        self.reset_budget();
         let end = self.now + duration;
-        while self.turn()? || self.tick_until(end)? {}
+        while self.step_next()? || self.tick_until(end)? {}
         self.now = end;
         Ok(())
     }
@@ -401,9 +403,9 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     /// [`ClusterError::Idle`] if no message or timer remains; [`ClusterError::Contract`] or
     /// [`ClusterError::Endless`].
     pub fn run_until(&mut self, mut holds: impl FnMut(&Self) -> bool) -> Result<(), ClusterError> {
-        self.begin();
+        self.reset_budget();
         while !holds(self) {
-            if !self.turn()? && !self.tick_until(Time::MAX)? {
+            if !self.step_next()? && !self.tick_until(Time::MAX)? {
                 return Err(ClusterError::Idle);
             }
         }
@@ -434,10 +436,10 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     ///
     /// [`ClusterError::UnknownNode`], [`ClusterError::Contract`] or [`ClusterError::Endless`].
     pub fn sync_first(&mut self, node: NodeId, records: usize) -> Result<(), ClusterError> {
-        self.begin();
+        self.reset_budget();
         self.node(node)?;
         self.sync_records(node, records)?;
-        self.catch_up(node)
+        self.auto_sync(node)
     }
 
     /// Crashes a node. Its disk keeps every durable record and the first `kept` of the others.
@@ -451,12 +453,14 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         if state.process.is_none() {
             return Ok(());
         }
+
         for _ in 0..kept {
             let Some(stored) = state.disk.sync_next() else {
                 break;
             };
             self.monitor.synced(node, stored);
         }
+
         state.disk.crash(state.disk.unsynced());
         state.stop(state.disk.durable_to());
         self.monitor.crashed(node, &self.nodes);
@@ -486,6 +490,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         records: impl IntoIterator<Item = P::Record>,
     ) -> Result<(), ClusterError> {
         self.crash(node, 0)?;
+
         let mut disk = Disk::new();
         for record in records {
             let token = disk.durable_to().next();
@@ -493,6 +498,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
             written.map_err(|error| ClusterError::Contract { node, error })?;
             disk.sync_next();
         }
+
         if let Some(state) = self.nodes.get_mut(&node) {
             state.stop(disk.durable_to());
             state.disk = disk;
@@ -512,6 +518,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         if state.process.is_some() {
             return Ok(());
         }
+
         let recovered = P::recover(&state.config, state.disk.durable().to_vec());
         let process = recovered
             .map_err(|error| ClusterError::NotRecovered { node, reason: error.to_string() })?;
@@ -524,7 +531,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     ///
     /// # Errors
     ///
-    /// Those of [`restart`](Self::restart).
+    /// The same as for [`restart`](Self::restart).
     pub fn start(mut self) -> Result<Self, ClusterError> {
         let nodes: Vec<NodeId> = self.nodes.keys().copied().collect();
         for node in nodes {

@@ -7,14 +7,9 @@ use crate::NodeId;
 /// The cluster identity and membership known to one node.
 ///
 /// Operators edit member lists, restore old data directories and reuse addresses. A production
-/// environment, such as the `runtime` crate, compares these values between peers and keeps
-/// conflicting nodes apart. The default value is exempt from the comparison, and suits a process
-/// that has no membership.
-///
-/// ```
-/// use transport::environment::Standing;
-/// assert!(!Standing::default().is_founded);
-/// ```
+/// environment, such as the `runtime` crate, compares these values between peers and rejects
+/// connections between conflicting nodes. The default value is exempt from the comparison, and
+/// suits a process that has no membership.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Standing {
     /// The random cluster ID, or 0 if none is assigned yet.
@@ -22,7 +17,8 @@ pub struct Standing {
     /// The members according to the log, or to the configuration while the log is empty. An empty
     /// list means that this node is waiting to be added.
     pub members: Vec<NodeId>,
-    /// Whether this node's log has entries. Until it has, no replicated state depends on the node.
+    /// Whether this node's log has entries. While it is empty, no replicated state depends on the
+    /// node.
     pub is_founded: bool,
     /// The index of the last entry that `members` reflects: the higher index has the newer list. If
     /// `reign` is set, all entries up to this index are committed.
@@ -47,8 +43,8 @@ pub struct Standing {
 #[non_exhaustive]
 pub struct Founding {
     /// The members listed in the first log entry, in ascending order. Empty if the node does not
-    /// have that entry. The environment stores them, and keeps nodes with different initial members
-    /// apart.
+    /// have that entry. The environment stores them, and rejects peers with different initial
+    /// members.
     pub initial_members: Vec<NodeId>,
     /// The members in this node's configuration, which an operator may have edited since the
     /// bootstrap. Default: empty.

@@ -108,8 +108,10 @@ impl Bincode {
             _ => EncodingError::Unserializable,
         })?;
         let decoded: T = body::decode_with_margin(&bytes)?;
-        // With a skipped field, the bytes may happen to be those of another value. Lengths are
-        // compared because the order of a hash map differs between two equal values.
+
+        // With a skipped field, the bytes may happen to decode as a different value, so encode it
+        // again. Only lengths are compared, because equal hash maps may iterate in different
+        // orders.
         match write(&decoded, &mut bytes, 0) {
             Ok(again) if again == len => Ok(()),
             _ => Err(EncodingError::Mismatch),
@@ -144,6 +146,7 @@ impl Codec for Bincode {
             }
             Ok(_) => Ok(()),
         };
+
         if outcome.is_err() {
             out.truncate(start);
         }

@@ -42,12 +42,6 @@ impl Ends for () {
 }
 
 /// The outcome of a request, from the client's point of view.
-///
-/// ```
-/// use transport::Ended;
-/// let ended = Ended::Done("blue");
-/// assert_ne!(ended, Ended::NotExecuted);
-/// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Ended<R> {
     /// The request was executed and produced this response.

@@ -11,7 +11,7 @@ use crate::{
     Token, Warning,
 };
 
-/// Checks the encoding of a record inside the records of all wrappers around its process.
+/// Checks the encoding of a record as it would be stored by all enclosing wrappers.
 type VerifyWrapped<'a, R> = &'a dyn Fn(R) -> Result<(), EncodingError>;
 
 /// The environment as a process sees it during one step.
@@ -260,13 +260,13 @@ impl<'a, P: Process> Context<'a, P> {
         wrap: impl Fn(Q::Record) -> P::Record,
         step: impl FnOnce(&mut Context<'_, Q>),
     ) {
-        let verify = self.checks(verifier);
+        let verify = self.verifier_chain(verifier);
         inner.continue_from(self.effects);
         self.step_in(inner, self.owner, Some(&|record| verify(wrap(record))), step);
     }
 
-    /// The check of `verifier`, followed by those of the wrappers around this process.
-    pub(crate) fn checks(
+    /// Returns a function that applies `verifier`, and then the checks of the enclosing wrappers.
+    pub(crate) fn verifier_chain(
         &self,
         verifier: Verifier<P::Record>,
     ) -> impl Fn(P::Record) -> Result<(), EncodingError> + use<'a, P> {
@@ -280,7 +280,7 @@ impl<'a, P: Process> Context<'a, P> {
     /// Like [`nested`](Self::nested), for one of several processes that share this node's log but
     /// do not wait for each other's records. `newest` is the latest token of this process, and
     /// `group` is its ID.
-    pub(crate) fn nested_apart<Q: Process>(
+    pub(crate) fn nested_in_group<Q: Process>(
         &mut self,
         inner: &mut Effects<Q>,
         group: u64,
@@ -289,7 +289,7 @@ impl<'a, P: Process> Context<'a, P> {
         step: impl FnOnce(&mut Context<'_, Q>),
     ) {
         inner.share(newest, self.effects.taken_to());
-        // Groups inside groups get different owners too.
+        // Mix in the outer owner, so that nested groups also get distinct keepalive owners.
         let owner = self.owner.rotate_left(32) ^ group.wrapping_add(1);
         self.step_in(inner, owner, verify, step);
     }

@@ -97,7 +97,7 @@ impl<R> Disk<R> {
     pub fn finish_sync(&mut self) -> Token {
         if let Some(sync_to) = self.sync_to.take() {
             while self.buffered.front().is_some_and(|next| next.stored.token <= sync_to) {
-                self.harden();
+                self.make_next_durable();
             }
         }
         self.durable_to
@@ -109,7 +109,7 @@ impl<R> Disk<R> {
         if self.buffered.is_empty() {
             return None;
         }
-        self.harden();
+        self.make_next_durable();
         // A checkpoint is stored first, any other record last.
         let newest = self.durable.last();
         newest.filter(|stored| stored.token == self.durable_to).or(self.durable.first())
@@ -119,7 +119,7 @@ impl<R> Disk<R> {
     pub fn crash(&mut self, lost: usize) {
         self.sync_to = None;
         while self.buffered.len() > lost {
-            self.harden();
+            self.make_next_durable();
         }
         self.buffered.clear();
     }
@@ -152,7 +152,7 @@ impl<R> Disk<R> {
         &self.durable
     }
 
-    /// The first older record that the durable checkpoint needs.
+    /// The oldest record that the durable checkpoint retains.
     pub(crate) fn keep_from(&self) -> Token {
         self.checkpoint.unwrap_or_default()
     }
@@ -163,20 +163,23 @@ impl<R> Disk<R> {
         if first.token == token {
             return Some((&first.record, self.checkpoint));
         }
-        let place = rest.binary_search_by_key(&token, |stored| stored.token);
-        Some((&rest.get(place.ok()?)?.record, None))
+        let index = rest.binary_search_by_key(&token, |stored| stored.token);
+        Some((&rest.get(index.ok()?)?.record, None))
     }
 
     /// Makes the first buffered record durable.
-    fn harden(&mut self) {
+    fn make_next_durable(&mut self) {
         let Some(Buffered { stored, keep_from }) = self.buffered.pop_front() else {
             return;
         };
+
         self.durable_to = stored.token;
         let Some(keep_from) = keep_from else {
             self.durable.push(stored);
             return;
         };
+
+        // A checkpoint replaces the previous one, and all records before `keep_from`.
         if self.checkpoint.is_some() {
             self.durable.remove(0);
         }
@@ -197,7 +200,7 @@ mod tests {
     use super::*;
     use quickcheck::quickcheck;
 
-    /// Every record ever kept, and how many of them are durable.
+    /// The reference model: a log that is never compacted, and the length of its durable prefix.
     #[derive(Default)]
     struct Model {
         log: Vec<(Token, Option<Token>)>,
@@ -211,7 +214,7 @@ mod tests {
             let newest = durable.iter().rev().find_map(|&(token, keep)| Some((token, keep?)));
             let plain = durable.iter().filter(|(_, keep)| keep.is_none()).map(|&(token, _)| token);
             match newest {
-                // A record written after the checkpoint stays, wherever `keep_from` points.
+                // A record written after the checkpoint is retained, regardless of `keep_from`.
                 Some((checkpoint, keep)) => core::iter::once(checkpoint)
                     .chain(plain.filter(|&token| token >= keep || token > checkpoint))
                     .collect(),
@@ -221,7 +224,7 @@ mod tests {
     }
 
     quickcheck! {
-        fn a_log_is_its_newest_checkpoint_and_what_follows(steps: Vec<(u8, u8)>) -> bool {
+        fn random_operations_match_reference_model(steps: Vec<(u8, u8)>) -> bool {
             let (mut disk, mut model) = (Disk::new(), Model::default());
             let mut next = Token::NONE;
             for (step, amount) in steps {
@@ -235,7 +238,7 @@ mod tests {
                     }
                     2 => {
                         next = next.next();
-                        // A checkpoint never keeps less than an older one did.
+                        // `keep_from` never decreases.
                         let least = model.log.iter().filter_map(|&(_, keep)| keep).max();
                         let keep = Token(next.0.saturating_sub(u64::from(amount % 8)));
                         let keep = keep.max(least.unwrap_or_default());
@@ -267,6 +270,7 @@ mod tests {
                         next = model.log.last().map_or(Token::NONE, |&(token, _)| token);
                     }
                 }
+
                 let tokens: Vec<Token> = disk.durable().iter().map(|stored| stored.token).collect();
                 let last = model.log[..model.durable].last();
                 if tokens != model.tokens()
@@ -281,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sync_covers_only_what_was_there_when_it_started() {
+    fn sync_excludes_later_records() {
         let mut disk = Disk::new();
         assert_eq!(disk.append(Token(1), 'a', None), Ok(()));
         assert!(disk.start_sync());
@@ -294,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_grow_and_may_skip() {
+    fn tokens_must_increase_but_may_skip() {
         let mut disk = Disk::new();
         assert_eq!(disk.append(Token(3), 'a', None), Ok(()));
         assert_eq!(disk.append(Token(9), 'b', None), Ok(()));
@@ -307,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn a_single_record_is_returned_as_it_becomes_durable() {
+    fn sync_next_returns_each_record() {
         let mut disk = Disk::new();
         for (token, keep_from) in [(1, None), (2, None), (3, Some(Token(2))), (4, None)] {
             assert_eq!(disk.append(Token(token), (), keep_from), Ok(()));

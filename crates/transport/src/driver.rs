@@ -25,7 +25,7 @@
 //! - The monotonic time that the process sees never decreases.
 //! - Effects that wait for the disk or for the caller are bounded, apart from those of wake-ups and
 //!   acknowledgements. So are warnings.
-//! - A process never runs over a transport whose size limit it does not know.
+//! - A process never runs over a transport whose size limit was not passed to it.
 //! - [`pump`](Driver::pump) blocks only while the caller has nothing to do.
 //!
 //! # The loop
@@ -134,12 +134,13 @@ pub struct Driver<P: Process> {
     written_to: Token,
     sync_to: Token,
     is_started: bool,
-    /// Whether the caller may have held requests back since the last `pump`.
+    /// Whether the caller may have deferred requests since the last `pump`, because the driver was
+    /// full.
     was_full: bool,
     dropped: u64,
-    /// The size limit that the process was fitted to.
+    /// The size limit that was passed to `Process::fit`.
     bytes_max: Option<usize>,
-    /// Oldest first.
+    /// The pending warnings, oldest first.
     warnings: Vec<Warning>,
     /// The peers to which the latest send failed with an I/O error.
     unreachable: BTreeSet<NodeId>,
@@ -152,7 +153,7 @@ impl<P: Recover> Driver<P> {
     ///
     /// # Errors
     ///
-    /// Those of [`Recover::recover`].
+    /// The same as for [`Recover::recover`].
     pub fn recover(
         node: NodeId,
         config: &P::Config,
@@ -210,7 +211,7 @@ impl<P: Process> Driver<P> {
     ///
     /// # Errors
     ///
-    /// [`DriverError::Limit`] if the process cannot keep the limit; the driver then stops
+    /// [`DriverError::Limit`] if the process cannot meet the limit; the driver then stops
     /// permanently. [`DriverError::LateLimit`] if the process has started, or was fitted before.
     pub fn fit(&mut self, limits: Limits<P::Record>) -> Result<(), DriverError> {
         self.check()?;
@@ -345,7 +346,7 @@ impl<P: Process> Driver<P> {
         &self.process
     }
 
-    /// The number of dropped messages: incoming ones that found no room or were addressed to
+    /// The number of dropped messages: incoming ones that arrived while it was full or were addressed to
     /// another node, and outgoing ones that the transport rejected.
     #[must_use]
     pub const fn dropped(&self) -> u64 {
@@ -370,8 +371,8 @@ impl<P: Process> Driver<P> {
         self.now = Now { monotonic: self.now.monotonic.max(now.monotonic), wall: now.wall };
     }
 
-    fn wake_if_due(&mut self, is_more: bool) {
-        if is_wake_due(self.deadline(), self.now.monotonic, self.stepped, is_more) {
+    fn wake_if_due(&mut self, has_pending_input: bool) {
+        if is_wake_due(self.deadline(), self.now.monotonic, self.stepped, has_pending_input) {
             self.stepped = 0;
             self.step(Input::Wake);
         }
@@ -381,6 +382,7 @@ impl<P: Process> Driver<P> {
         if self.failure.is_some() {
             return;
         }
+
         self.call(|process, cx| process.step(input, cx));
         let passed = self.effects.drain().try_for_each(|effect| {
             self.ready.extend(self.gate.pass(effect)?);

@@ -120,7 +120,7 @@ impl<M, E, R> Effect<M, E, R> {
 pub struct Effects<P: Process> {
     list: Vec<EffectOf<P>>,
     last_token: Token,
-    /// Tokens up to here are taken, some of them by other processes that share the log.
+    /// The highest token used by any process that shares the log.
     taken_to: Token,
     marks: Option<Box<Marks>>,
 }
@@ -164,9 +164,9 @@ impl<P: Process> Effects<P> {
     /// Appends an effect, and leaves the latest token unchanged.
     #[inline(always)]
     pub(crate) fn append(&mut self, effect: EffectOf<P>) {
-        // `Vec::push` must be able to drop its argument if it cannot grow. So the compiler would
-        // build the effect on the stack and copy it with wide loads, which wait for the narrow
-        // stores before them. With the space ensured, it writes the fields into the list.
+        // `Vec::push` must drop its argument if growing panics. The compiler would therefore build
+        // the effect on the stack and copy it, causing a store-forwarding stall. With the capacity
+        // reserved first, it writes the fields directly into the vector.
         let effect = ManuallyDrop::new(effect);
         while self.list.len() == self.list.capacity() {
             self.grow();
@@ -199,14 +199,14 @@ impl<P: Process> Effects<P> {
         self.last_token.max(self.taken_to).next()
     }
 
-    /// Tokens up to here are taken, also by other processes.
+    /// The highest token used by this process, or by another that shares the log.
     #[inline]
     pub(crate) fn taken_to(&self) -> Token {
         self.last_token.max(self.taken_to)
     }
 
-    /// Makes this the outbox of a process whose newest record is `last_token`, in a log in which
-    /// others have taken the tokens up to `taken_to`.
+    /// Prepares the outbox for a process whose latest record is `last_token`, in a shared log whose
+    /// latest record is `taken_to`.
     pub(crate) const fn share(&mut self, last_token: Token, taken_to: Token) {
         (self.last_token, self.taken_to) = (last_token, taken_to);
     }
@@ -230,7 +230,7 @@ impl<P: Process> Effects<P> {
         self.marks.get_or_insert_default().withdraw(owner);
     }
 
-    /// Takes over the marks of a nested process after its step.
+    /// Takes over the keepalive marks of a nested process after its step.
     #[inline]
     pub(crate) fn adopt_marks<Q: Process>(&mut self, inner: &mut Effects<Q>) {
         if self.marks.is_some() || inner.marks.is_some() {
@@ -239,7 +239,7 @@ impl<P: Process> Effects<P> {
         }
     }
 
-    /// Appends an effect of a nested process, with its mark.
+    /// Appends an effect of a nested process, and preserves its keepalive mark.
     #[inline]
     pub(crate) fn forward(&mut self, effect: EffectOf<P>) {
         if let Some(marks) = &mut self.marks

@@ -8,13 +8,6 @@ use crate::NodeId;
 use crate::network::IoError;
 
 /// A message with its sender and receiver.
-///
-/// ```
-/// use transport::network::Envelope;
-/// use transport::NodeId;
-/// let envelope = Envelope { source: NodeId(1), target: NodeId(2), message: "hello" };
-/// assert_eq!(envelope.target, NodeId(2));
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Envelope<M> {
@@ -49,15 +42,15 @@ pub struct Envelope<M> {
 /// use transport::network::{Envelope, SendError};
 /// use transport::Transport;
 ///
-/// /// Sends the answer to the asker, or gives it back.
-/// fn answer<T: Transport<Message = u64>>(
+/// /// Replies to the sender of a request.
+/// fn reply<T: Transport<Message = u64>>(
 ///     transport: &mut T,
-///     question: Envelope<u64>,
+///     request: Envelope<u64>,
 /// ) -> Result<(), SendError<Envelope<u64>>> {
 ///     transport.send(Envelope {
-///         source: question.target,
-///         target: question.source,
-///         message: question.message + 1,
+///         source: request.target,
+///         target: request.source,
+///         message: request.message + 1,
 ///     })
 /// }
 /// ```
@@ -140,12 +133,12 @@ impl<T> SendError<T> {
     /// Returns the rejected envelope.
     pub fn into_inner(self) -> T {
         match self {
-            Self::Full(refused)
-            | Self::UnknownTarget(refused)
-            | Self::Disconnected(refused)
-            | Self::ForeignSource(refused)
-            | Self::TooLarge(refused)
-            | Self::Io(refused, _) => refused,
+            Self::Full(rejected)
+            | Self::UnknownTarget(rejected)
+            | Self::Disconnected(rejected)
+            | Self::ForeignSource(rejected)
+            | Self::TooLarge(rejected)
+            | Self::Io(rejected, _) => rejected,
         }
     }
 }

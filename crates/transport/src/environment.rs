@@ -10,7 +10,7 @@
 //! | randomness | [`Choose`], implemented by [`Seeded`] and [`Scripted`] |
 //! | timers | [`is_wake_due`] |
 //! | long steps | [`StepMonitor`], [`Keepalives`] |
-//! | what a process reports of its cluster | [`Rules`], [`Standing`], [`Founding`], [`Peers`] |
+//! | cluster version, identity and membership | [`Rules`], [`Standing`], [`Founding`], [`Peers`] |
 //! | admitting a node | [`Change`] |
 
 pub use crate::choice::{Choose, Scripted, Seeded};

@@ -18,7 +18,7 @@ pub enum FrameError {
     /// The input ends before the frame does. On a stream, wait for more bytes.
     #[error("the frame is truncated: {have} bytes of at least {needed}")]
     Truncated {
-        /// The length of the frame, as far as it is known yet.
+        /// The minimum length of the frame, given the bytes read so far.
         needed: usize,
         /// The length of the input.
         have: usize,

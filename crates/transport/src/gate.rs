@@ -50,10 +50,10 @@ pub struct Gate<P: Process> {
     /// The newest token seen, in a record or an acknowledgement.
     newest: Token,
     waiting: VecDeque<EffectOf<P>>,
-    /// Whether a later effect may wait for an earlier record.
-    is_disordered: bool,
-    /// The newest record that is not durable, with its size, and those before it. A single one, the
-    /// usual case, needs no memory of its own.
+    /// Whether `waiting` may be out of token order.
+    is_unsorted: bool,
+    /// The token and size of the latest non-durable record. Earlier ones are in `unwritten`, so the
+    /// common case of a single record needs no allocation.
     last_unwritten: Option<(Token, usize)>,
     unwritten: VecDeque<(Token, usize)>,
     waiting_max: usize,
@@ -96,7 +96,7 @@ impl<P: Process> Gate<P> {
             durable_to,
             newest: durable_to,
             waiting: VecDeque::new(),
-            is_disordered: false,
+            is_unsorted: false,
             last_unwritten: None,
             unwritten: VecDeque::new(),
             waiting_max: Self::WAITING_MAX,
@@ -168,7 +168,7 @@ impl<P: Process> Gate<P> {
             Effect::Send { after, .. } | Effect::Emit { after, .. } if after > self.durable_to => {
                 self.bytes = self.bytes.saturating_add((self.weigh)(&effect));
                 let last = self.waiting.back();
-                self.is_disordered |= last.is_some_and(|last| after < last.after());
+                self.is_unsorted |= last.is_some_and(|last| after < last.after());
                 self.waiting.push_back(effect);
                 return Ok(None);
             }
@@ -203,6 +203,7 @@ impl<P: Process> Gate<P> {
     /// acknowledgement, together with those passed in the meantime.
     pub fn durable(&mut self, token: Token) -> impl Iterator<Item = EffectOf<P>> {
         self.newest = self.newest.max(token);
+
         while let Some(&(written, bytes)) = self.unwritten.front()
             && written <= token
         {
@@ -212,6 +213,7 @@ impl<P: Process> Gate<P> {
         if let Some((_, bytes)) = self.last_unwritten.take_if(|&mut (last, _)| last <= token) {
             self.bytes = self.bytes.saturating_sub(bytes);
         }
+
         Released { token: token.max(self.durable_to), unseen: self.waiting.len(), gate: self }
     }
 
@@ -250,9 +252,9 @@ impl<P: Process> Gate<P> {
 
     /// Restores the queue order when `unseen` effects were not examined. Returns whether `token`
     /// releases any effect.
-    fn put_back(&mut self, unseen: usize, token: Token) -> bool {
+    fn restore_order(&mut self, unseen: usize, token: Token) -> bool {
         let is_released = |effect: &EffectOf<P>| effect.after() <= token;
-        if self.is_disordered {
+        if self.is_unsorted {
             self.waiting.rotate_left(unseen);
             self.waiting.iter().any(is_released)
         } else {
@@ -265,8 +267,8 @@ impl<P: Process> Gate<P> {
 struct Released<'a, P: Process> {
     gate: &'a mut Gate<P>,
     token: Token,
-    /// How many effects at the front of the queue were not looked at yet. Those that have to wait
-    /// longer move to its back.
+    /// The number of effects at the front of the queue that have not been examined. Effects that
+    /// remain blocked are rotated to the back.
     unseen: usize,
 }
 
@@ -284,8 +286,9 @@ impl<P: Process> Iterator for Released<'_, P> {
                 gate.bytes = gate.bytes.saturating_sub((gate.weigh)(&effect));
                 return Some(effect);
             }
-            if !gate.is_disordered {
-                // The others wait at least as long.
+
+            if !gate.is_unsorted {
+                // The queue is in token order, so all later effects are blocked too.
                 self.unseen = 0;
                 break;
             }
@@ -299,11 +302,11 @@ impl<P: Process> Iterator for Released<'_, P> {
 impl<P: Process> Drop for Released<'_, P> {
     #[inline]
     fn drop(&mut self) {
-        if self.unseen > 0 && self.gate.put_back(self.unseen, self.token) {
+        if self.unseen > 0 && self.gate.restore_order(self.unseen, self.token) {
             return;
         }
         self.gate.durable_to = self.token;
-        self.gate.is_disordered &= !self.gate.waiting.is_empty();
+        self.gate.is_unsorted &= !self.gate.waiting.is_empty();
     }
 }
 
@@ -322,8 +325,8 @@ where
     }
 }
 
-// Two gates are equal if they treat every later effect alike. Their limits belong to the
-// environment.
+// Two gates are equal if they would release the same effects. The limits are configuration, and are
+// not compared.
 impl<P> PartialEq for Gate<P>
 where
     P: Process<Message: PartialEq, Event: PartialEq, Record: PartialEq>,

@@ -17,14 +17,15 @@
 //!    node has discarded the group's durable state, such as its votes. A tombstone of a few bytes
 //!    remains for each closed group.
 //!
-//! Each group has its own members, so the node as a whole has no
-//! [cluster identity](Process::standing), and admits no nodes. The program decides whom to dial.
+//! Each group has its own members, so the node as a whole has no [cluster
+//! identity](Process::standing), and does not handle join requests. The application decides which
+//! peers to connect to.
 //!
 //! ```
 //! # use core::convert::Infallible;
 //! # use transport::{Context, Input, Process, Recover, Stored, Time};
-//! # struct Greatest { peers: Vec<NodeId>, value: u64 }
-//! # impl Process for Greatest {
+//! # struct Maximum { peers: Vec<NodeId>, value: u64 }
+//! # impl Process for Maximum {
 //! #     type Message = u64; type Request = u64; type Event = u64; type Record = u64;
 //! #     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
 //! #         if let Input::Message { message: value, .. } | Input::Request(value) = input
@@ -38,7 +39,7 @@
 //! #     }
 //! #     fn deadline(&self) -> Option<Time> { None }
 //! # }
-//! # impl Recover for Greatest {
+//! # impl Recover for Maximum {
 //! #     type Config = Vec<NodeId>; type Error = Infallible;
 //! #     fn recover(peers: &Vec<NodeId>, records: Vec<Stored<u64>>) -> Result<Self, Infallible> {
 //! #         let value = records.last().map_or(0, |stored| stored.record);
@@ -49,11 +50,11 @@
 //! use transport::cluster::Cluster;
 //! use transport::groups::{Config, GroupId, Groups, Request};
 //!
-//! // Two groups of `Greatest`, a maximum register, on each of three nodes.
+//! // Two groups of `Maximum`, a maximum register, on each of three nodes.
 //! let nodes = [1, 2, 3].map(NodeId);
 //! let (old, new) = (GroupId(1), GroupId(2));
 //! let config = |_| Config::new([old, new].map(|group| (group, nodes.to_vec())));
-//! let mut cluster = Cluster::<Groups<Greatest>>::new(nodes, config).start()?;
+//! let mut cluster = Cluster::<Groups<Maximum>>::new(nodes, config).start()?;
 //!
 //! cluster.request(nodes[0], Request::Ask { group: new, request: 7 })?;
 //! cluster.settle()?;
@@ -76,7 +77,7 @@ mod config;
 pub use config::Config;
 
 mod log;
-use log::{Kind, Places, Slot};
+use log::{Compactor, Kind, Slot};
 
 mod parts;
 pub use parts::{Event, GroupId, Message, Record, Refusal, Request};
@@ -91,7 +92,7 @@ const RECORD_BYTES: usize = 32;
 pub struct Groups<P: Recover> {
     members: BTreeMap<GroupId, Member<P>>,
     closed: BTreeSet<GroupId>,
-    slots: Places,
+    slots: Compactor,
     weigh: fn(&P::Record) -> usize,
     verify: Verify<P::Record>,
     verifier: Verifier<Record<P::Record>>,
@@ -100,29 +101,29 @@ pub struct Groups<P: Recover> {
     unsynced: VecDeque<(Token, GroupId)>,
     durable_to: Token,
     /// The wake-up queue, earliest first. A deadline in the past counts from the step that set it,
-    /// and a sequence number breaks ties, so that groups take turns.
+    /// and a sequence number breaks ties, so that groups are woken round-robin.
     due: BTreeMap<(Time, u64), GroupId>,
-    /// How many deadlines were set.
+    /// The number of deadlines set so far, used as that sequence number.
     deadlines: u64,
-    /// Since the last wake-up a group has set a deadline that was past: it has a batch to write.
-    is_hasty: bool,
+    /// Whether a group has set a deadline in the past since the last wake-up, to flush a batch.
+    wants_flush: bool,
     /// The outbox of the process that is stepped, empty between steps.
     effects: Effects<P>,
-    /// For groups that are opened later.
+    /// The size limits, kept for groups that are opened later.
     limits: Option<Limits<P::Record>>,
     message_limits: Option<Limits<P::Message>>,
-    /// The newest of all groups.
+    /// The highest cluster versions of any group.
     rules: Rules,
     ignored: u64,
 }
 
-/// The process of one group, with the log that it would have alone.
+/// The process of one group, with its private view of the log.
 struct Member<P: Recover> {
     process: P,
     disk: Disk<P::Record>,
     /// The newest record, durable or not.
     newest: Token,
-    /// Of the checkpoints so far, the highest `keep_from`.
+    /// The highest `keep_from` of any checkpoint so far.
     keep_from: Token,
     deadline: Option<Time>,
     /// Its key in [`Groups::due`].
@@ -184,12 +185,13 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
             Input::Durable(token) => self.on_durable(token, cx),
             Input::Wake => self.on_wake(cx),
         }
-        self.free(cx);
+
+        self.compact(cx);
     }
 
     fn deadline(&self) -> Option<Time> {
         let first = self.due.keys().next().map(|&(due, _)| due);
-        first.map(|due| if self.is_hasty { Time::ZERO } else { due })
+        first.map(|due| if self.wants_flush { Time::ZERO } else { due })
     }
 
     fn fit(&mut self, limits: Limits<Self::Record>) -> Result<(), LimitError> {
@@ -206,11 +208,11 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
     }
 
     fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
-        let mut asked: BTreeMap<GroupId, Vec<P::Request>> = BTreeMap::new();
+        let mut by_group: BTreeMap<GroupId, Vec<P::Request>> = BTreeMap::new();
         for request in queued {
             match request {
                 Request::Ask { group, request } if self.members.contains_key(&group) => {
-                    asked.entry(group).or_default().push(request);
+                    by_group.entry(group).or_default().push(request);
                 }
                 Request::Ask { group, request } => cx.emit_early(Event::Absent { group, request }),
                 Request::Open { group, .. } | Request::Close { group } => {
@@ -218,10 +220,11 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
                 }
             }
         }
+
         for (&group, member) in &mut self.members {
-            let queued = asked.remove(&group).unwrap_or_default();
+            let queued = by_group.remove(&group).unwrap_or_default();
             let shut_down = |cx: &mut Context<'_, P>| member.process.shut_down(queued, cx);
-            cx.nested_apart(&mut self.effects, group.0, member.newest, None, shut_down);
+            cx.nested_in_group(&mut self.effects, group.0, member.newest, None, shut_down);
             for effect in self.effects.drain() {
                 if let Effect::Emit { event, after } = effect {
                     cx.emit_after(Event::Told { group, event }, after);
@@ -277,6 +280,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         if self.members.contains_key(&group) {
             return Ok(false);
         }
+
         let mut process = P::recover(config, Vec::new())
             .map_err(|error| Refusal::Config { reason: error.to_string() })?;
         if let Some(limits) = self.limits {
@@ -285,6 +289,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         if let Some(limits) = self.message_limits {
             process.fit_messages(limits);
         }
+
         self.members.insert(group, Member::recovered(process, Disk::new()));
         Ok(true)
     }
@@ -294,9 +299,11 @@ impl<P: Recover<Record: Clone>> Groups<P> {
             if let Some(due) = member.due {
                 self.due.remove(&due);
             }
-            cx.nested_apart(&mut self.effects, group.0, member.newest, None, |cx| {
+            cx.nested_in_group(&mut self.effects, group.0, member.newest, None, |cx| {
                 cx.withdraw_keepalives()
             });
+
+            // The tombstone prevents the group from being reopened after a restart.
             self.closed.insert(group);
             let at = cx.persist(Record::Closed { group });
             let kind = Kind::Closed;
@@ -308,10 +315,11 @@ impl<P: Recover<Record: Clone>> Groups<P> {
     fn on_durable(&mut self, token: Token, cx: &mut Context<'_, Self>) {
         self.durable_to = self.durable_to.max(token);
         while let Some(&(written, group)) = self.unsynced.front() {
-            let is_whole = written <= token;
-            if is_whole {
+            let is_step_durable = written <= token;
+            if is_step_durable {
                 self.unsynced.pop_front();
             }
+
             if let Some(member) = self.members.get_mut(&group)
                 && member.disk.has_unsynced_up_to(token)
             {
@@ -320,16 +328,17 @@ impl<P: Recover<Record: Clone>> Groups<P> {
                 }
                 self.step_member(group, Input::Durable(token), cx);
             }
-            if !is_whole {
+
+            if !is_step_durable {
                 // A sync may end within the records of one step.
                 break;
             }
         }
     }
 
-    /// Wakes the groups that are due, at most as many as an environment may step inputs at once.
+    /// Wakes up to `INPUTS_PER_WAKE` groups whose deadlines have passed.
     fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
-        self.is_hasty = false;
+        self.wants_flush = false;
         let due = self.due.range(..=(cx.now(), u64::MAX));
         let due: Vec<GroupId> = due.take(INPUTS_PER_WAKE).map(|(_, &group)| group).collect();
         for group in due {
@@ -344,13 +353,15 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         let Some(member) = self.members.get_mut(&group) else {
             return;
         };
+
         let (before, is_wake) = (member.newest, matches!(input, Input::Wake));
         let mut effects = mem::take(&mut self.effects);
-        let checks = cx.checks(self.verifier);
+        let checks = cx.verifier_chain(self.verifier);
         let verify = |record| checks(Record::Log { group, record });
         let step = |cx: &mut Context<'_, P>| member.process.step(input, cx);
-        cx.nested_apart(&mut effects, group.0, before, Some(&verify), step);
+        cx.nested_in_group(&mut effects, group.0, before, Some(&verify), step);
         self.rules = self.rules.max(member.process.rules());
+
         for effect in effects.drain() {
             let (token, record, keep_from) = match effect {
                 Effect::Send { to, message, after } => {
@@ -365,16 +376,19 @@ impl<P: Recover<Record: Clone>> Groups<P> {
                 }
                 Effect::Persist { token, record } => (token, record, None),
                 Effect::Checkpoint { token, record, keep_from } => {
+                    // A checkpoint can neither drop later records nor restore dropped ones.
                     (token, record, Some(keep_from.min(token).max(member.keep_from)))
                 }
             };
+
             member.keep_from = keep_from.unwrap_or(member.keep_from);
             member.newest = token;
             let bytes = (self.weigh)(&record);
-            let (at, kind) = (token, Kind::Named(token));
+            let (at, kind) = (token, Kind::Data(token));
             self.slots.wrote(Slot { at, group, kind, bytes });
-            // Tokens of one outbox grow, so the disk takes the record.
+            // This cannot fail, because the tokens of an outbox increase.
             let _ = member.disk.append(token, record.clone(), keep_from);
+
             let record = match keep_from {
                 None => Record::Log { group, record },
                 Some(keep_from) => Record::Checkpoint { group, keep_from, record },
@@ -382,6 +396,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
             cx.forward(Effect::Persist { token, record });
         }
         self.effects = effects;
+
         if member.newest > before {
             self.unsynced.push_back((member.newest, group));
         }
@@ -393,12 +408,14 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         let Some(member) = self.members.get_mut(&group) else {
             return;
         };
+
         let deadline = member.process.deadline().filter(|&due| due < Time::MAX);
         // A group that is due keeps its position, even if it sets another deadline in the past.
         let is_past = |deadline: Option<Time>| deadline.is_some_and(|deadline| deadline <= now);
-        let keeps_turn = is_past(member.due.map(|(due, _)| due)) && is_past(deadline);
-        let is_hasty = is_past(deadline) && (is_wake || deadline != member.deadline);
-        if is_wake || (deadline != member.deadline && !keeps_turn) {
+        let keeps_position = is_past(member.due.map(|(due, _)| due)) && is_past(deadline);
+        let wants_flush = is_past(deadline) && (is_wake || deadline != member.deadline);
+
+        if is_wake || (deadline != member.deadline && !keeps_position) {
             if let Some(due) = member.due.take() {
                 self.due.remove(&due);
             }
@@ -409,15 +426,16 @@ impl<P: Recover<Record: Clone>> Groups<P> {
                 self.due.insert(due, group);
             }
         }
+
         member.deadline = deadline;
-        self.is_hasty |= is_hasty;
+        self.wants_flush |= wants_flush;
     }
 }
 
 /// The shared log.
 impl<P: Recover<Record: Clone>> Groups<P> {
     /// Moves live records from the start of the log to its end, and truncates the log.
-    fn free(&mut self, cx: &mut Context<'_, Self>) {
+    fn compact(&mut self, cx: &mut Context<'_, Self>) {
         self.slots.begin();
         while let Some(slot) = self.slots.next(self.durable_to) {
             if let Some(record) = self.live(&slot) {
@@ -434,7 +452,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
     fn live(&self, slot: &Slot) -> Option<Record<P::Record>> {
         let group = slot.group;
         let token = match slot.kind {
-            Kind::Named(token) => token,
+            Kind::Data(token) => token,
             Kind::Closed => return Some(Record::Closed { group }),
             Kind::Dead => return None,
         };
@@ -444,7 +462,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
 }
 
 impl<P: Recover> Member<P> {
-    /// A process with the log from which it recovered.
+    /// Creates a member from a process and the log from which it recovered.
     fn recovered(process: P, disk: Disk<P::Record>) -> Self {
         Self {
             process,

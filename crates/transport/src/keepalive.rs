@@ -1,14 +1,15 @@
 //! Keepalives: messages that the environment retransmits while their sender is in a long step.
 //!
-//! | a message | when | then |
-//! |---|---|---|
-//! | is marked | [`Context::keep_alive`](crate::Context::keep_alive) | it is sent once, and replaces the mark for the same peer |
-//! | keeps its mark | a wrapper [forwards](crate::Context::forward) it | the wrapped message is marked |
-//! | is repeated | the node is busy, within the limit, and the message's records are durable | twice in each of its intervals |
-//! | loses its mark | [`Context::withdraw_keepalives`](crate::Context::withdraw_keepalives), or a crash | |
+//! - [`Context::keep_alive`](crate::Context::keep_alive) sends a message and *marks* it as a
+//!   keepalive, replacing the previous one for the same peer.
+//! - If a wrapper [forwards](crate::Context::forward) the message, the wrapped message is marked.
+//! - While the node is busy, up to the step limit, the message is retransmitted twice per interval,
+//!   provided that its records are durable.
+//! - [`Context::withdraw_keepalives`](crate::Context::withdraw_keepalives) or a crash removes the
+//!   mark.
 //!
-//! Only a message that was sent is ever repeated, and the contract allows duplicates. So safety
-//! never depends on the marks.
+//! Only a message that was sent is ever retransmitted, and the contract allows duplicates. So
+//! safety never depends on the marks.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -16,21 +17,21 @@ use core::time::Duration;
 
 use crate::{Effect, Effects, NodeId, Process, Time, Token};
 
-/// The shortest pause between two repeats of a message.
+/// The minimum time between two retransmissions of a message.
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 
-/// The process that owns a mark, where several share a node: 0, or derived from the number of a
-/// group.
+/// Identifies the process that owns a mark, when several share a node. It is derived from the group
+/// ID, and is 0 without groups.
 pub(crate) type Owner = u64;
 
 /// The marks of one outbox. Most steps have none.
 #[derive(Debug, Default)]
 pub(crate) struct Marks {
-    /// Owners whose marks of earlier steps end.
+    /// The owners whose marks from earlier steps are cancelled.
     withdrawn: Vec<Owner>,
-    /// In the order of their messages.
+    /// The marks of this outbox, in message order.
     own: VecDeque<Mark>,
-    /// Those of a nested process, until its messages are forwarded.
+    /// The marks of a nested process whose messages have not been forwarded yet.
     nested: VecDeque<Mark>,
     /// How many messages of the nested process were forwarded.
     forwarded: usize,
@@ -57,7 +58,7 @@ impl Marks {
         }
     }
 
-    /// Takes over what a nested process has marked and withdrawn in its step.
+    /// Takes over the marks and withdrawals from the step of a nested process.
     pub(crate) fn adopt(&mut self, inner: Self) {
         inner.withdrawn.into_iter().for_each(|owner| self.withdraw(owner));
         (self.nested, self.forwarded) = (inner.own, 0);
@@ -105,7 +106,7 @@ impl Marks {
 #[derive(Clone, Debug)]
 pub struct Keepalives<T> {
     marked: BTreeMap<(Owner, NodeId), Keepalive<T>>,
-    /// The shortest pause of all marks so far.
+    /// The shortest retransmission interval of any mark so far.
     pause: Duration,
 }
 
@@ -128,12 +129,15 @@ impl<T> Keepalives<T> {
         let Some(mut marks) = effects.take_marks() else {
             return;
         };
+
+        // Apply withdrawals first, so that a mark made later in the same step survives.
         for &owner in &marks.withdrawn {
             let owned = (owner, NodeId(0))..=(owner, NodeId(u32::MAX));
             while let Some((&key, _)) = self.marked.range(owned.clone()).next() {
                 self.marked.remove(&key);
             }
         }
+
         let sends = effects.as_slice().iter().filter_map(|effect| match effect {
             Effect::Send { message, after, .. } => Some((message, *after)),
             _ => None,

@@ -1,4 +1,4 @@
-//! Membership as an environment needs it: the peers to dial, and the steps that admit a new node.
+//! Cluster membership: the peers to connect to, and the changes that add a new node.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -23,7 +23,7 @@ pub struct Peers {
     pub members: Vec<Peer>,
     /// The leader, if one is known.
     pub leader: Option<NodeId>,
-    /// Whether the addresses are current. They are not while the node replays its log.
+    /// Whether the addresses are current. This is `false` while the node replays its log.
     pub has_caught_up: bool,
 }
 
@@ -37,7 +37,8 @@ pub struct Peer {
     pub is_voter: bool,
     /// The `host:port` of its peer listener, if the log has it.
     pub address: Option<String>,
-    /// Its entry in a list of members by name, if that differs from `address`. Default: `None`.
+    /// The name under which a member list refers to it, if that differs from `address`. Default:
+    /// `None`.
     pub name: Option<String>,
 }
 
@@ -51,7 +52,7 @@ pub enum Change {
     Learn(NodeId, String),
     /// Removes a member and adds a learner at its address, in one configuration.
     Replace {
-        /// The member that is gone.
+        /// The member to remove.
         old: NodeId,
         /// Its successor.
         new: NodeId,

@@ -189,16 +189,16 @@ pub trait Process: Sized {
         Founding::default()
     }
 
-    /// The members and their addresses. An environment with real links dials them.
+    /// The members and their addresses, which an environment with a real network connects to.
     ///
     /// The environment calls this together with [`standing`](Self::standing). With `None`, the
-    /// program decides whom to dial. A wrapper forwards the call.
+    /// application decides which peers to connect to. A wrapper forwards the call.
     fn peers(&self) -> Option<Peers> {
         None
     }
 
     /// The request that commits a membership change, for an environment that admits new nodes.
-    /// `None`: the process has no such request.
+    /// Returns `None` if the process does not support membership changes.
     ///
     /// The environment steps the request at the leader, and makes no other until
     /// [`change_outcome`](Self::change_outcome) has recognized its final event. So one fixed
@@ -209,7 +209,7 @@ pub trait Process: Sized {
     }
 
     /// The outcome in the final event of a [`change_request`](Self::change_request), or `None` for
-    /// any other event. The environment keeps that event from the client.
+    /// any other event. The environment does not deliver that event to the client.
     ///
     /// The outcome is the new ID for [`Change::Reserve`] and any ID otherwise, or the reason why
     /// the change is not known to be committed.
@@ -312,7 +312,7 @@ pub trait Recover: Process {
     /// Like [`recover`](Self::recover), for an environment that reads the log as a stream. The
     /// latest checkpoint must come first: log order is not accepted here.
     ///
-    /// The default collects them. Override it if the process can discard records as it reads them,
+    /// The default collects the records. Override it if the process can discard records as it reads them,
     /// so that it never holds the whole log. A wrapper forwards the call.
     ///
     /// If a record cannot be read, the stream ends early, and the environment discards the result.
@@ -320,7 +320,7 @@ pub trait Recover: Process {
     ///
     /// # Errors
     ///
-    /// Those of [`recover`](Self::recover).
+    /// The same as for [`recover`](Self::recover).
     fn recover_from(
         config: &Self::Config,
         records: &mut dyn Iterator<Item = Stored<Self::Record>>,
@@ -335,7 +335,7 @@ pub trait Recover: Process {
     ///
     /// # Errors
     ///
-    /// Those of [`recover`](Self::recover).
+    /// The same as for [`recover`](Self::recover).
     ///
     /// ```
     /// # use core::convert::Infallible;
@@ -380,9 +380,9 @@ pub trait Recover: Process {
 /// use transport::environment::{INPUTS_PER_WAKE, is_wake_due};
 /// use transport::Time;
 /// let (now, past) = (Time::from_millis(5), Some(Time::ZERO));
-/// assert!(!is_wake_due(past, now, 1, true), "it gathers a batch");
+/// assert!(!is_wake_due(past, now, 1, true), "pending inputs are batched first");
 /// assert!(is_wake_due(past, now, 1, false));
-/// assert!(is_wake_due(past, now, INPUTS_PER_WAKE, true), "a full queue does not starve it");
+/// assert!(is_wake_due(past, now, INPUTS_PER_WAKE, true), "timers are not starved");
 /// assert!(!is_wake_due(Some(Time::from_millis(6)), now, 1, false));
 /// ```
 #[must_use]

@@ -302,7 +302,7 @@ mod tests {
     use super::*;
     use crate::{Choose, Seeded};
 
-    /// Keeps the calls apart, because a trace hash may depend on their boundaries.
+    /// Records each `write` call separately, because a trace hash may depend on their boundaries.
     #[derive(Debug, Default, PartialEq)]
     struct Writes(Vec<Vec<u8>>);
 
@@ -317,7 +317,10 @@ mod tests {
     }
 
     #[track_caller]
-    fn assert_alike(ours: &(impl fmt::Debug + Hash), standard: &(impl fmt::Debug + Hash)) {
+    fn assert_same_debug_and_hash(
+        ours: &(impl fmt::Debug + Hash),
+        standard: &(impl fmt::Debug + Hash),
+    ) {
         assert_eq!(format!("{ours:?}"), format!("{standard:?}"));
 
         let [mut our_writes, mut standard_writes] = <[Writes; 2]>::default();
@@ -327,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn a_map_and_a_set_behave_hash_and_print_as_b_trees() {
+    fn map_and_set_match_std_btrees() {
         let mut random = Seeded::new(1);
         let mut maps = (SortedMap::new(), BTreeMap::new());
         let mut sets = (SortedSet::new(), BTreeSet::new());
@@ -357,8 +360,8 @@ mod tests {
             let probe = random.choose(12);
             assert_eq!(maps.0.get(&probe), maps.1.get(&probe));
             assert_eq!(sets.0.contains(&probe), sets.1.contains(&probe));
-            assert_alike(&maps.0, &maps.1);
-            assert_alike(&sets.0, &sets.1);
+            assert_same_debug_and_hash(&maps.0, &maps.1);
+            assert_same_debug_and_hash(&sets.0, &sets.1);
         }
     }
 }

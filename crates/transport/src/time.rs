@@ -4,10 +4,10 @@ use core::fmt;
 use core::ops::Add;
 use core::time::Duration;
 
-/// A point on one node's clock, in nanoseconds from an origin that only this node knows.
+/// A point on one node's clock, in nanoseconds from an arbitrary, node-local origin.
 ///
 /// Times of two nodes are not comparable unless a bound on their drift is assumed and stated.
-/// Arithmetic saturates: a deadline that would overflow is [`Time::MAX`], which never comes.
+/// Arithmetic saturates: a deadline that would overflow is [`Time::MAX`], which is never reached.
 ///
 /// ```
 /// use core::time::Duration;

@@ -7,7 +7,7 @@ use core::cell::Cell;
 #[cfg(feature = "weaken")]
 std::thread_local! {
     /// The bug injected on this thread, and whether a process has queried it.
-    static PRESENT: Cell<(Option<&'static str>, bool)> = const { Cell::new((None, false)) };
+    static INJECTED: Cell<(Option<&'static str>, bool)> = const { Cell::new((None, false)) };
 }
 
 /// Whether the bug `name` is injected. It is `false` except inside `with_weakness` on the same
@@ -27,10 +27,10 @@ std::thread_local! {
 #[inline]
 pub fn weakness(name: &'static str) -> bool {
     #[cfg(feature = "weaken")]
-    if let (Some(present), _) = PRESENT.get()
-        && present == name
+    if let (Some(injected), _) = INJECTED.get()
+        && injected == name
     {
-        PRESENT.set((Some(present), true));
+        INJECTED.set((Some(injected), true));
         return true;
     }
     let _ = name;
@@ -47,21 +47,22 @@ pub fn weakness(name: &'static str) -> bool {
 ///
 /// ```
 /// use transport::{weakness, with_weakness};
-/// let (is_weak, was_asked) =
+/// let (is_injected, was_queried) =
 ///     with_weakness("votes-twice-in-a-term", || weakness("votes-twice-in-a-term"));
-/// assert!(is_weak && was_asked);
+/// assert!(is_injected && was_queried);
 /// assert!(!weakness("votes-twice-in-a-term"));
 /// ```
 #[cfg(feature = "weaken")]
 pub fn with_weakness<T>(name: &'static str, run: impl FnOnce() -> T) -> (T, bool) {
     /// Restores the previous state, also after a panic.
-    struct Back((Option<&'static str>, bool));
-    impl Drop for Back {
+    struct RestoreGuard((Option<&'static str>, bool));
+    impl Drop for RestoreGuard {
         fn drop(&mut self) {
-            PRESENT.set(self.0);
+            INJECTED.set(self.0);
         }
     }
-    let _back = Back(PRESENT.replace((Some(name), false)));
+
+    let _guard = RestoreGuard(INJECTED.replace((Some(name), false)));
     let result = run();
-    (result, PRESENT.get().1)
+    (result, INJECTED.get().1)
 }

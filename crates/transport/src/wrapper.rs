@@ -1,4 +1,4 @@
-//! Parts for a *wrapper*: a process that contains another.
+//! Helpers for writing a *wrapper*: a process that contains another.
 //!
 //! The provided items of [`Process`] have defaults that are wrong for a wrapper. With the default
 //! of [`standing`](Process::standing), for example, a wrapped replica would be exempt from the
@@ -194,14 +194,14 @@ pub fn shut_down<P: Process, W: Process>(
 /// The environment's encoding check, which a wrapper with its own record type keeps from
 /// [`Process::fit`] for [`Context::nested_wrapping`].
 ///
-/// It is no part of the process's state, so all verifiers are equal.
+/// It is not part of the process's state, so all verifiers compare equal.
 pub struct Verifier<R>(pub(crate) Option<Verify<R>>);
 
 impl<R> Verifier<R> {
-    /// Accepts every record, for a wrapper that was not fitted.
+    /// Accepts every record. Use it until [`Process::fit`] is called.
     pub const NONE: Self = Self(None);
 
-    /// The check of these limits.
+    /// Takes the encoding check from `limits`.
     #[must_use]
     pub const fn new(limits: &Limits<R>) -> Self {
         Self(limits.verify)

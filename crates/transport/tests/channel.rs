@@ -17,21 +17,22 @@ const fn envelope(source: u32, target: u32, message: u64) -> Envelope<u64> {
 }
 
 #[test]
-fn a_full_queue_gives_the_envelope_back_and_takes_it_later() {
+fn full_queue_returns_envelope_for_retry() {
     let mut nodes = network(2, 2);
     assert_eq!(nodes[0].send(envelope(1, 2, 10)), Ok(()));
     assert_eq!(nodes[0].send(envelope(1, 2, 11)), Ok(()));
-    let refused = nodes[0].send(envelope(1, 2, 12)).expect_err("no room");
-    assert_eq!(refused, SendError::Full(envelope(1, 2, 12)));
+    let rejected = nodes[0].send(envelope(1, 2, 12)).expect_err("queue is full");
+    assert_eq!(rejected, SendError::Full(envelope(1, 2, 12)));
+
     assert_eq!(nodes[1].try_receive(), Ok(Some(envelope(1, 2, 10))));
-    assert_eq!(nodes[0].send(refused.into_inner()), Ok(()));
+    assert_eq!(nodes[0].send(rejected.into_inner()), Ok(()));
     assert_eq!(nodes[1].try_receive(), Ok(Some(envelope(1, 2, 11))));
     assert_eq!(nodes[1].try_receive(), Ok(Some(envelope(1, 2, 12))));
     assert_eq!(nodes[1].try_receive(), Ok(None));
 }
 
 #[test]
-fn an_unknown_target_and_a_foreign_source_give_the_envelope_back() {
+fn invalid_target_or_source_returns_envelope() {
     let mut nodes = network(2, 1);
     let unknown = envelope(1, 3, 0);
     assert_eq!(nodes[0].send(unknown.clone()), Err(SendError::UnknownTarget(unknown)));
@@ -40,83 +41,87 @@ fn an_unknown_target_and_a_foreign_source_give_the_envelope_back() {
 }
 
 #[test]
-fn who_has_left_takes_nothing_and_what_it_sent_is_still_received() {
+fn messages_sent_before_disconnect_are_delivered() {
     let mut nodes = network(3, 4);
     let mut third = nodes.remove(2);
-    third.send(envelope(3, 1, 7)).expect("room");
+    third.send(envelope(3, 1, 7)).expect("queue has capacity");
     drop(third);
+
     let (first, second) = nodes.split_at_mut(1);
-    let gone = envelope(1, 3, 8);
-    assert_eq!(first[0].send(gone.clone()), Err(SendError::Disconnected(gone)));
+    let undeliverable = envelope(1, 3, 8);
+    assert_eq!(first[0].send(undeliverable.clone()), Err(SendError::Disconnected(undeliverable)));
     assert_eq!(first[0].try_receive(), Ok(Some(envelope(3, 1, 7))));
-    assert_eq!(first[0].try_receive(), Ok(None), "the second is still there");
+    assert_eq!(first[0].try_receive(), Ok(None), "node 2 is still connected");
     assert_eq!(second[0].try_receive(), Ok(None));
 }
 
 #[test]
-fn the_last_one_hears_everything_before_it_hears_that_it_is_alone() {
+fn inbox_drains_before_disconnect_is_reported() {
     let mut nodes = network(3, 4);
     let mut last = nodes.remove(0);
     for (node, source) in nodes.iter_mut().zip(2..) {
-        node.send(envelope(source, 1, source.into())).expect("room");
+        node.send(envelope(source, 1, source.into())).expect("queue has capacity");
     }
-    last.send(envelope(1, 1, 1)).expect("room");
+    last.send(envelope(1, 1, 1)).expect("queue has capacity");
     drop(nodes);
-    let mut heard = Vec::new();
+
+    let mut messages = Vec::new();
     let end = loop {
         match last.try_receive() {
-            Ok(Some(envelope)) => heard.push(envelope.message),
+            Ok(Some(envelope)) => messages.push(envelope.message),
             end => break end,
         }
     };
-    heard.sort_unstable();
-    assert_eq!((heard, end), (vec![1, 2, 3], Err(ReceiveError::Disconnected)));
+    messages.sort_unstable();
+    assert_eq!((messages, end), (vec![1, 2, 3], Err(ReceiveError::Disconnected)));
     assert_eq!(last.receive_timeout(Duration::MAX), Err(ReceiveError::Disconnected));
 }
 
 #[test]
-fn a_node_that_talks_to_itself_is_bounded_and_still_hears_its_peers() {
+fn messages_to_self_are_bounded_and_fair() {
     let mut nodes = network(2, 3);
     for message in 0..3 {
-        nodes[0].send(envelope(1, 1, message)).expect("room");
-        nodes[1].send(envelope(2, 1, 10 + message)).expect("room");
+        nodes[0].send(envelope(1, 1, message)).expect("queue has capacity");
+        nodes[1].send(envelope(2, 1, 10 + message)).expect("queue has capacity");
     }
-    let refused = nodes[0].send(envelope(1, 1, 9));
-    assert_eq!(refused, Err(SendError::Full(envelope(1, 1, 9))));
-    let mut heard = Vec::new();
+
+    let rejected = nodes[0].send(envelope(1, 1, 9));
+    assert_eq!(rejected, Err(SendError::Full(envelope(1, 1, 9))));
+    let mut messages = Vec::new();
     while let Ok(Some(envelope)) = nodes[0].try_receive() {
-        heard.push(envelope.message);
+        messages.push(envelope.message);
     }
-    assert_eq!(heard, [0, 10, 1, 11, 2, 12]);
+    assert_eq!(messages, [0, 10, 1, 11, 2, 12]);
 }
 
 #[test]
-fn each_node_is_there_once_and_knows_its_peers() {
+fn network_deduplicates_and_sorts_nodes() {
     let ids = [NodeId(9), NodeId(1), NodeId(9)];
     let nodes = ChannelEndpoint::<()>::network(ids, NonZeroUsize::MIN);
-    let names: Vec<NodeId> = nodes.iter().map(ChannelEndpoint::node).collect();
-    assert_eq!(names, [NodeId(1), NodeId(9)]);
+    let node_ids: Vec<NodeId> = nodes.iter().map(ChannelEndpoint::node).collect();
+    assert_eq!(node_ids, [NodeId(1), NodeId(9)]);
     assert!(nodes[0].peers().eq([NodeId(9)]));
 }
 
 #[test]
-fn a_waiting_receiver_wakes_for_an_envelope_and_for_the_last_disconnection() {
+fn receive_unblocks_on_message_and_disconnect() {
     let mut nodes = network(2, 1);
     let mut sender = nodes.remove(0);
     let mut receiver = nodes.remove(0);
     assert_eq!(receiver.receive_timeout(Duration::from_millis(1)), Ok(None));
+
     let waiting = thread::spawn(move || {
         let first = receiver.receive_timeout(Duration::from_secs(20));
         (first, receiver.receive_timeout(Duration::from_secs(20)))
     });
-    sender.send(envelope(1, 2, 5)).expect("room");
+    sender.send(envelope(1, 2, 5)).expect("queue has capacity");
     drop(sender);
     let expected = (Ok(Some(envelope(1, 2, 5))), Err(ReceiveError::Disconnected));
     assert_eq!(waiting.join().expect("no panic"), expected);
 }
 
 #[test]
-fn threads_exchange_everything_once_and_in_order_through_small_queues() {
+fn concurrent_senders_deliver_once_in_order() {
     const COUNT: u64 = 10_000;
     let mut nodes = network(3, 2);
     let mut receiver = nodes.pop().expect("three nodes");
@@ -127,15 +132,16 @@ fn threads_exchange_everything_once_and_in_order_through_small_queues() {
                 let source = node.node().0;
                 for message in 0..COUNT {
                     let mut envelope = envelope(source, 3, message);
-                    while let Err(refused) = node.send(envelope) {
-                        assert!(matches!(refused, SendError::Full(_)));
-                        envelope = refused.into_inner();
+                    while let Err(rejected) = node.send(envelope) {
+                        assert!(matches!(rejected, SendError::Full(_)));
+                        envelope = rejected.into_inner();
                         thread::yield_now();
                     }
                 }
             })
         })
         .collect();
+
     let mut next = [0, 0];
     while let Ok(received) = receiver.receive_timeout(Duration::from_secs(20)) {
         let envelope = received.expect("within 20 seconds");
@@ -144,20 +150,22 @@ fn threads_exchange_everything_once_and_in_order_through_small_queues() {
         *next += 1;
     }
     assert_eq!(next, [COUNT, COUNT]);
+
     for sender in senders {
         sender.join().expect("no panic");
     }
 }
 
 #[test]
-fn a_waker_ends_one_wait_whether_it_comes_before_or_during_it() {
+fn waker_interrupts_current_or_next_wait() {
     for size in [1, 2] {
         let mut nodes = network(size, 1);
         let waker = nodes[0].waker();
         waker.wake_by_ref();
         nodes[0].waker().wake();
         assert_eq!(nodes[0].receive_timeout(Duration::MAX), Ok(None));
-        assert!(waits(&mut nodes[0]), "two wake-ups coalesce");
+        assert!(blocks(&mut nodes[0]), "two wake-ups coalesce");
+
         thread::scope(|scope| {
             scope.spawn(|| {
                 thread::sleep(Duration::from_millis(10));
@@ -169,7 +177,7 @@ fn a_waker_ends_one_wait_whether_it_comes_before_or_during_it() {
 }
 
 #[test]
-fn a_message_ends_the_wait_of_an_endpoint_with_a_waker() {
+fn message_unblocks_endpoint_with_waker() {
     let mut nodes = network(2, 1);
     let (mut two, mut one) = (nodes.remove(1), nodes.remove(0));
     let _waker = one.waker();
@@ -179,11 +187,11 @@ fn a_message_ends_the_wait_of_an_endpoint_with_a_waker() {
     });
     assert_eq!(one.receive_timeout(Duration::MAX), Ok(Some(envelope(2, 1, 7))));
     assert_eq!(sender.join().expect("no panic"), Ok(()));
-    assert!(waits(&mut one), "the waker keeps it connected");
+    assert!(blocks(&mut one), "the waker keeps it connected");
 }
 
 #[test]
-fn the_last_wake_up_is_received_before_the_disconnection() {
+fn pending_wake_up_precedes_disconnect() {
     let mut alone = network(1, 1).remove(0);
     alone.waker().wake();
     drop(alone.waker());
@@ -192,15 +200,15 @@ fn the_last_wake_up_is_received_before_the_disconnection() {
 }
 
 #[test]
-fn a_dropped_waker_causes_no_busy_loop() {
+fn dropped_waker_causes_no_busy_loop() {
     let mut nodes = network(2, 1);
     drop(nodes[0].waker());
     assert_eq!(nodes[0].receive_timeout(Duration::MAX), Ok(None));
-    assert!(waits(&mut nodes[0]));
+    assert!(blocks(&mut nodes[0]));
 }
 
-/// Whether a wait lasts for its whole timeout.
-fn waits(endpoint: &mut ChannelEndpoint<u64>) -> bool {
+/// Whether `receive_timeout` blocks for its full timeout.
+fn blocks(endpoint: &mut ChannelEndpoint<u64>) -> bool {
     let (start, timeout) = (std::time::Instant::now(), Duration::from_millis(20));
     endpoint.receive_timeout(timeout) == Ok(None) && start.elapsed() >= timeout
 }

@@ -14,18 +14,18 @@ const TWO: NodeId = NodeId(2);
 const THREE: NodeId = NodeId(3);
 const MS: Duration = Duration::from_millis(1);
 
-/// Does what it is asked. A message above zero is answered with the next lower number.
-struct Puppet {
+/// A process scripted by its requests. It replies to a message `n > 0` with `n - 1`.
+struct TestNode {
     records: Vec<u64>,
     deadline: Option<Time>,
-    /// Never puts its deadline off.
-    is_stubborn: bool,
-    /// Writes again whenever something is durable.
-    is_scribbling: bool,
+    /// Whether the deadline stays in the past after a wake-up.
+    wakes_forever: bool,
+    /// Whether every `Durable` input causes another write.
+    writes_forever: bool,
 }
 
 #[derive(Clone, Debug)]
-enum Act {
+enum Action {
     Send(NodeId, u64),
     /// Writes a record, and reports it once it is durable.
     Write(u64),
@@ -33,41 +33,41 @@ enum Act {
     /// Persists a record with a token that is already in use.
     RepeatToken,
     Draw,
-    BeStubborn,
-    Scribble,
-    SendMuch(NodeId),
+    WakeForever,
+    WriteForever,
+    FillGate(NodeId),
 }
 
 #[derive(Clone, Debug, PartialEq)]
 enum Event {
-    Heard(NodeId, u64),
+    Received(NodeId, u64),
     Written(u64),
     Woke,
     Drawn(u64),
 }
 
-impl Process for Puppet {
+impl Process for TestNode {
     type Message = u64;
-    type Request = Act;
+    type Request = Action;
     type Event = Event;
     type Record = u64;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
             Input::Message { from, message } => {
-                cx.emit_early(Event::Heard(from, message));
+                cx.emit_early(Event::Received(from, message));
                 if let Some(next) = message.checked_sub(1) {
                     cx.send_early(from, next);
                 }
             }
-            Input::Request(act) => self.act(act, cx),
+            Input::Request(action) => self.execute(action, cx),
             Input::Wake => {
                 cx.emit_early(Event::Woke);
-                if !self.is_stubborn {
+                if !self.wakes_forever {
                     self.deadline = None;
                 }
             }
-            Input::Durable(_) if self.is_scribbling => drop(cx.persist(0)),
+            Input::Durable(_) if self.writes_forever => drop(cx.persist(0)),
             Input::Start | Input::Durable(_) => {}
         }
     }
@@ -77,32 +77,32 @@ impl Process for Puppet {
     }
 }
 
-impl Puppet {
-    fn act(&mut self, act: Act, cx: &mut Context<'_, Self>) {
-        match act {
-            Act::Send(to, message) => cx.send(to, message),
-            Act::Write(value) => {
+impl TestNode {
+    fn execute(&mut self, action: Action, cx: &mut Context<'_, Self>) {
+        match action {
+            Action::Send(to, message) => cx.send(to, message),
+            Action::Write(value) => {
                 self.records.push(value);
                 cx.persist(value);
                 cx.emit(Event::Written(value));
             }
-            Act::WakeAt(time) => self.deadline = Some(time),
-            Act::RepeatToken => {
+            Action::WakeAt(time) => self.deadline = Some(time),
+            Action::RepeatToken => {
                 let (token, record) = (cx.last_token(), 0);
                 cx.forward(Effect::Persist { token, record });
             }
-            Act::Draw => {
+            Action::Draw => {
                 let drawn = cx.choose(1_000_000);
                 cx.emit(Event::Drawn(drawn));
             }
-            Act::BeStubborn => {
-                (self.is_stubborn, self.deadline) = (true, Some(Time::ZERO));
+            Action::WakeForever => {
+                (self.wakes_forever, self.deadline) = (true, Some(Time::ZERO));
             }
-            Act::Scribble => {
-                self.is_scribbling = true;
+            Action::WriteForever => {
+                self.writes_forever = true;
                 cx.persist(0);
             }
-            Act::SendMuch(to) => {
+            Action::FillGate(to) => {
                 cx.persist(0);
                 (0..Gate::<Self>::WAITING_MAX).for_each(|_| cx.send(to, 0));
             }
@@ -110,7 +110,7 @@ impl Puppet {
     }
 }
 
-impl Recover for Puppet {
+impl Recover for TestNode {
     type Config = ();
     type Error = Infallible;
 
@@ -118,34 +118,36 @@ impl Recover for Puppet {
         Ok(Self {
             records: records.into_iter().map(|stored| stored.record).collect(),
             deadline: None,
-            is_stubborn: false,
-            is_scribbling: false,
+            wakes_forever: false,
+            writes_forever: false,
         })
     }
 }
 
-fn three() -> Cluster<Puppet> {
+fn three_nodes() -> Cluster<TestNode> {
     let cluster = Cluster::new([ONE, TWO, THREE], |_| ());
-    cluster.start().expect("puppets start")
+    cluster.start().expect("cluster starts")
 }
 
-fn heard(cluster: &Cluster<Puppet>, node: NodeId) -> Vec<u64> {
+fn received(cluster: &Cluster<TestNode>, node: NodeId) -> Vec<u64> {
     let numbers = cluster.events(node).iter().filter_map(|event| match event {
-        Event::Heard(_, number) => Some(*number),
+        Event::Received(_, number) => Some(*number),
         _ => None,
     });
     numbers.collect()
 }
 
-type Done = Result<(), ClusterError>;
+type TestResult = Result<(), ClusterError>;
 
 #[test]
-fn messages_lie_on_the_wire_until_they_are_delivered() -> Done {
-    let mut cluster = three();
+fn in_flight_messages_can_be_edited() -> TestResult {
+    let mut cluster = three_nodes();
     for message in [10, 20, 30, 40] {
-        cluster.request(ONE, Act::Send(TWO, message))?;
+        cluster.request(ONE, Action::Send(TWO, message))?;
     }
-    assert_eq!((heard(&cluster, TWO).len(), cluster.wire.len()), (0, 4));
+    assert_eq!((received(&cluster, TWO).len(), cluster.wire.len()), (0, 4));
+
+    // Drop the first message, duplicate the second, and swap the other two.
     let lost = cluster.wire.remove(0).map(|envelope| envelope.message);
     assert_eq!(lost, Some(10));
     let copy = cluster.wire[0].clone();
@@ -154,62 +156,65 @@ fn messages_lie_on_the_wire_until_they_are_delivered() -> Done {
     for _ in 0..4 {
         cluster.deliver(0)?;
     }
-    assert_eq!(heard(&cluster, TWO), [20, 40, 30, 20]);
+    assert_eq!(received(&cluster, TWO), [20, 40, 30, 20]);
     assert_eq!(cluster.take(TWO, ONE), [19, 39, 29, 19]);
-    let nothing = ClusterError::NoMessage { place: 0, under_way: 0 };
-    assert_eq!(cluster.deliver(0), Err(nothing));
+
+    let no_message = ClusterError::NoMessage { place: 0, under_way: 0 };
+    assert_eq!(cluster.deliver(0), Err(no_message));
     Ok(())
 }
 
 #[test]
-fn a_conversation_is_delivered_to_its_end() -> Done {
-    let mut cluster = three();
-    cluster.request(ONE, Act::Send(TWO, 5))?;
+fn deliver_all_includes_replies() -> TestResult {
+    let mut cluster = three_nodes();
+    cluster.request(ONE, Action::Send(TWO, 5))?;
     cluster.deliver_all()?;
-    assert_eq!(heard(&cluster, TWO), [5, 3, 1]);
-    assert_eq!(heard(&cluster, ONE), [4, 2, 0]);
+    assert_eq!(received(&cluster, TWO), [5, 3, 1]);
+    assert_eq!(received(&cluster, ONE), [4, 2, 0]);
     Ok(())
 }
 
 #[test]
-fn a_test_can_speak_for_a_peer() -> Done {
-    let mut cluster = three();
-    cluster.request(TWO, Act::Send(ONE, 0))?;
+fn injected_message_returns_only_new_replies() -> TestResult {
+    let mut cluster = three_nodes();
+    cluster.request(TWO, Action::Send(ONE, 0))?;
     assert_eq!(cluster.hear(TWO, ONE, 9)?, [8]);
     assert_eq!((cluster.wire.len(), cluster.wire[0].message), (1, 0));
     Ok(())
 }
 
 #[test]
-fn a_cut_link_loses_what_would_arrive_over_it() -> Done {
-    let mut cluster = three();
+fn cut_link_drops_messages_at_delivery() -> TestResult {
+    let mut cluster = three_nodes();
     cluster.cut_one_way(ONE, TWO);
-    cluster.request(ONE, Act::Send(TWO, 0))?;
-    cluster.request(TWO, Act::Send(ONE, 1))?;
+    cluster.request(ONE, Action::Send(TWO, 0))?;
+    cluster.request(TWO, Action::Send(ONE, 1))?;
     cluster.deliver_all()?;
-    assert_eq!((heard(&cluster, ONE), heard(&cluster, TWO)), (vec![1], vec![]));
+    assert_eq!((received(&cluster, ONE), received(&cluster, TWO)), (vec![1], vec![]));
 
     cluster.heal();
     cluster.partition(&[ONE, TWO]);
-    cluster.request(ONE, Act::Send(TWO, 7))?;
-    // The link is restored before this arrives.
-    cluster.request(THREE, Act::Send(ONE, 0))?;
+    cluster.request(ONE, Action::Send(TWO, 7))?;
+    // This message crosses the partition, and is dropped.
+    cluster.request(THREE, Action::Send(ONE, 0))?;
     cluster.deliver(0)?;
     cluster.deliver(0)?;
-    assert_eq!((heard(&cluster, ONE), heard(&cluster, TWO)), (vec![1], vec![7]));
-    cluster.request(THREE, Act::Send(ONE, 8))?;
+    assert_eq!((received(&cluster, ONE), received(&cluster, TWO)), (vec![1], vec![7]));
+
+    // The link is restored before this message is delivered.
+    cluster.request(THREE, Action::Send(ONE, 8))?;
     cluster.heal();
     cluster.deliver_all()?;
-    assert_eq!(heard(&cluster, ONE)[..3], [1, 6, 8]);
+    assert_eq!(received(&cluster, ONE)[..3], [1, 6, 8]);
     Ok(())
 }
 
 #[test]
-fn an_answer_waits_for_a_disk_that_syncs_when_told() -> Done {
-    let mut cluster = three();
+fn event_waits_for_manual_sync() -> TestResult {
+    let mut cluster = three_nodes();
     cluster.sync_at_once(false);
-    cluster.request(ONE, Act::Write(1))?;
-    cluster.request(ONE, Act::Write(2))?;
+    cluster.request(ONE, Action::Write(1))?;
+    cluster.request(ONE, Action::Write(2))?;
     assert_eq!(cluster.events(ONE), []);
     cluster.sync_first(ONE, 1)?;
     assert_eq!(cluster.events(ONE), [Event::Written(1)]);
@@ -219,20 +224,21 @@ fn an_answer_waits_for_a_disk_that_syncs_when_told() -> Done {
 }
 
 #[test]
-fn a_crash_keeps_what_is_durable_and_a_first_part_of_the_rest() -> Done {
-    let mut cluster = three();
-    cluster.request(ONE, Act::Write(1))?;
+fn crash_keeps_durable_records_and_buffered_prefix() -> TestResult {
+    let mut cluster = three_nodes();
+    cluster.request(ONE, Action::Write(1))?;
     cluster.sync_at_once(false);
     for value in 2..=4 {
-        cluster.request(ONE, Act::Write(value))?;
+        cluster.request(ONE, Action::Write(value))?;
     }
+
     cluster.crash(ONE, 1)?;
     assert!(cluster.process(ONE).is_none());
     cluster.restart(ONE)?;
-    assert_eq!(cluster.process(ONE).map(|puppet| &puppet.records[..]), Some(&[1, 2][..]));
-    // The token of a lost record is used again, and its gate is closed until the new one is
-    // durable.
-    cluster.request(ONE, Act::Write(5))?;
+    assert_eq!(cluster.process(ONE).map(|node| &node.records[..]), Some(&[1, 2][..]));
+
+    // The token of a lost record is reused. The event waits until the new record is durable.
+    cluster.request(ONE, Action::Write(5))?;
     assert_eq!(cluster.take_events(ONE), [Event::Written(1)]);
     cluster.sync(ONE)?;
     assert_eq!(cluster.events(ONE), [Event::Written(5)]);
@@ -242,14 +248,15 @@ fn a_crash_keeps_what_is_durable_and_a_first_part_of_the_rest() -> Done {
 }
 
 #[test]
-fn a_disk_can_be_replaced() -> Done {
-    let mut cluster = three();
-    cluster.request(ONE, Act::Write(1))?;
+fn restart_recovers_from_replaced_disk() -> TestResult {
+    let mut cluster = three_nodes();
+    cluster.request(ONE, Action::Write(1))?;
     cluster.replace_disk(ONE, [7, 8])?;
     cluster.restart(ONE)?;
-    cluster.request(ONE, Act::Write(9))?;
-    let records = |cluster: &Cluster<Puppet>| cluster.process(ONE).map(|it| it.records.clone());
+    cluster.request(ONE, Action::Write(9))?;
+    let records = |cluster: &Cluster<TestNode>| cluster.process(ONE).map(|it| it.records.clone());
     assert_eq!(records(&cluster), Some(vec![7, 8, 9]));
+
     cluster.replace_disk(ONE, [])?;
     cluster.restart(ONE)?;
     assert_eq!(records(&cluster), Some(vec![]));
@@ -257,10 +264,10 @@ fn a_disk_can_be_replaced() -> Done {
 }
 
 #[test]
-fn what_reaches_a_node_that_is_down_is_lost() -> Done {
-    let mut cluster = three();
+fn message_to_crashed_node_is_dropped() -> TestResult {
+    let mut cluster = three_nodes();
     cluster.crash(TWO, 0)?;
-    cluster.request(ONE, Act::Send(TWO, 1))?;
+    cluster.request(ONE, Action::Send(TWO, 1))?;
     cluster.deliver_all()?;
     cluster.restart(TWO)?;
     cluster.settle()?;
@@ -269,45 +276,49 @@ fn what_reaches_a_node_that_is_down_is_lost() -> Done {
 }
 
 #[test]
-fn a_deadline_set_in_the_past_wakes_once_the_messages_are_delivered() -> Done {
-    let mut cluster = three();
+fn past_deadline_fires_after_pending_messages() -> TestResult {
+    let mut cluster = three_nodes();
     cluster.advance(5 * MS);
-    cluster.request(ONE, Act::WakeAt(Time::ZERO))?;
-    cluster.request(TWO, Act::Send(ONE, 0))?;
+    cluster.request(ONE, Action::WakeAt(Time::ZERO))?;
+    cluster.request(TWO, Action::Send(ONE, 0))?;
     cluster.settle()?;
-    assert_eq!(cluster.events(ONE), [Event::Heard(TWO, 0), Event::Woke]);
+    assert_eq!(cluster.events(ONE), [Event::Received(TWO, 0), Event::Woke]);
     assert_eq!(cluster.flush(), Ok(false));
     Ok(())
 }
 
 #[test]
-fn a_node_wakes_although_messages_never_cease() -> Done {
-    let mut cluster = three();
-    cluster.request(ONE, Act::WakeAt(Time::ZERO))?;
+fn continuous_messages_do_not_starve_wake_up() -> TestResult {
+    let mut cluster = three_nodes();
+    cluster.request(ONE, Action::WakeAt(Time::ZERO))?;
     let many = 2 * INPUTS_PER_WAKE as u64;
-    cluster.request(ONE, Act::Send(TWO, many))?;
+    cluster.request(ONE, Action::Send(TWO, many))?;
     cluster.settle()?;
     let woke = cluster.events(ONE).iter().position(|it| *it == Event::Woke);
-    // Every second message goes to it.
+    // Node 1 receives every second message.
     assert_eq!(woke, Some(INPUTS_PER_WAKE / 2));
     Ok(())
 }
 
 #[test]
-fn a_timer_that_the_clock_has_passed_waits_to_be_woken() -> Done {
-    let mut cluster = three();
-    let at = |millis| Act::WakeAt(Time::from_millis(millis));
+fn expired_timer_fires_only_on_request() -> TestResult {
+    let mut cluster = three_nodes();
+    let at = |millis| Action::WakeAt(Time::from_millis(millis));
     cluster.request(ONE, at(10))?;
     cluster.request(TWO, at(20))?;
     cluster.request(THREE, at(30))?;
+
     cluster.wake(TWO)?;
     assert_eq!(cluster.now(), Time::from_millis(20));
     cluster.settle()?;
     assert_eq!((cluster.events(ONE), cluster.events(TWO)), (&[][..], &[Event::Woke][..]));
+
     assert_eq!(cluster.tick(), Ok(true));
     assert_eq!(cluster.events(ONE), [Event::Woke]);
+
     cluster.run(9 * MS)?;
     assert_eq!((cluster.now(), cluster.events(THREE)), (Time::from_millis(29), &[][..]));
+
     cluster.run_until(|cluster| !cluster.events(THREE).is_empty())?;
     assert_eq!((cluster.now(), cluster.tick()), (Time::from_millis(30), Ok(false)));
     assert_eq!(cluster.run_until(|_| false), Err(ClusterError::Idle));
@@ -315,73 +326,78 @@ fn a_timer_that_the_clock_has_passed_waits_to_be_woken() -> Done {
 }
 
 #[test]
-fn what_does_not_end_is_an_error() {
+fn infinite_loops_hit_step_limit() {
     let endless = Err(ClusterError::Endless { steps_max: 1_000 });
-    let cluster = || three().with_steps_max(1_000);
+    let cluster = || three_nodes().with_steps_max(1_000);
 
-    let mut chat = cluster();
-    assert_eq!(chat.request(ONE, Act::Send(TWO, u64::MAX)), Ok(()));
-    assert_eq!(chat.deliver_all(), endless);
-    assert_eq!(chat.settle(), endless);
-    assert_eq!(chat.run(MS), endless);
-    assert_eq!(chat.run_until(|_| false), endless);
+    let mut message_loop = cluster();
+    assert_eq!(message_loop.request(ONE, Action::Send(TWO, u64::MAX)), Ok(()));
+    assert_eq!(message_loop.deliver_all(), endless);
+    assert_eq!(message_loop.settle(), endless);
+    assert_eq!(message_loop.run(MS), endless);
+    assert_eq!(message_loop.run_until(|_| false), endless);
 
-    let mut stubborn = cluster();
-    assert_eq!(stubborn.request(ONE, Act::BeStubborn), Ok(()));
-    assert_eq!(stubborn.settle(), endless);
+    let mut timer_loop = cluster();
+    assert_eq!(timer_loop.request(ONE, Action::WakeForever), Ok(()));
+    assert_eq!(timer_loop.settle(), endless);
 
-    let mut scribbling = cluster();
-    assert_eq!(scribbling.request(ONE, Act::Scribble), endless);
+    let mut write_loop = cluster();
+    assert_eq!(write_loop.request(ONE, Action::WriteForever), endless);
 }
 
 #[test]
-fn a_node_whose_disk_hangs_takes_no_messages_and_no_requests() -> Done {
-    let mut cluster = three();
+fn hung_disk_blocks_messages_and_requests() -> TestResult {
+    let mut cluster = three_nodes();
     cluster.sync_at_once(false);
-    cluster.request(ONE, Act::SendMuch(TWO))?;
+    cluster.request(ONE, Action::FillGate(TWO))?;
+
     let busy = Err(ClusterError::Busy { node: ONE });
-    assert_eq!(cluster.request(ONE, Act::Draw), busy);
-    cluster.request(TWO, Act::Send(ONE, 0))?;
+    assert_eq!(cluster.request(ONE, Action::Draw), busy);
+    cluster.request(TWO, Action::Send(ONE, 0))?;
     cluster.deliver_all()?;
     assert_eq!(cluster.events(ONE), []);
+
     cluster.sync(ONE)?;
-    assert_eq!(cluster.wire.len(), Gate::<Puppet>::WAITING_MAX);
-    cluster.request(ONE, Act::Draw)
+    assert_eq!(cluster.wire.len(), Gate::<TestNode>::WAITING_MAX);
+    cluster.request(ONE, Action::Draw)
 }
 
 #[test]
-fn misuse_and_broken_rules_are_errors() {
-    let mut cluster = three();
+fn misuse_and_contract_violations_return_errors() {
+    let mut cluster = three_nodes();
     let unknown = Err(ClusterError::UnknownNode { node: NodeId(9) });
-    assert_eq!(cluster.request(NodeId(9), Act::Draw), unknown);
+    assert_eq!(cluster.request(NodeId(9), Action::Draw), unknown);
     assert_eq!(cluster.wake(NodeId(9)), unknown);
     assert_eq!(cluster.crash(NodeId(9), 0), unknown);
     assert_eq!(cluster.restart(NodeId(9)), unknown);
     assert_eq!(cluster.sync(NodeId(9)), unknown);
+
     assert_eq!(cluster.crash(ONE, 0), Ok(()));
     let down = Err(ClusterError::Down { node: ONE });
-    assert_eq!(cluster.request(ONE, Act::Draw), down);
-    assert_eq!(cluster.request(TWO, Act::Write(1)), Ok(()));
+    assert_eq!(cluster.request(ONE, Action::Draw), down);
+
+    assert_eq!(cluster.request(TWO, Action::Write(1)), Ok(()));
     let (token, newest) = (Token(1), Token(1));
     let error = GateError::TokenTaken { token, newest };
-    let broken = ClusterError::Contract { node: TWO, error };
+    let violation = ClusterError::Contract { node: TWO, error };
     assert_eq!(
-        broken.to_string(),
+        violation.to_string(),
         "n2 violated the contract: a record has token t1, which does not exceed the latest token t1"
     );
-    assert_eq!(cluster.request(TWO, Act::RepeatToken), Err(broken));
+    assert_eq!(cluster.request(TWO, Action::RepeatToken), Err(violation));
 }
 
 #[test]
-fn a_seed_decides_every_choice() -> Done {
+fn seed_determines_random_choices() -> TestResult {
     let draws = |seed| -> Result<Vec<Event>, ClusterError> {
-        let cluster = Cluster::<Puppet>::new([ONE, TWO], |_| ()).with_seed(seed);
+        let cluster = Cluster::<TestNode>::new([ONE, TWO], |_| ()).with_seed(seed);
         let mut cluster = cluster.start()?;
         for node in [ONE, TWO, ONE] {
-            cluster.request(node, Act::Draw)?;
+            cluster.request(node, Action::Draw)?;
         }
         Ok([cluster.events(ONE), cluster.events(TWO)].concat())
     };
+
     let first = draws(1)?;
     assert_eq!(first, draws(1)?);
     assert_ne!(first, draws(2)?);
@@ -391,20 +407,20 @@ fn a_seed_decides_every_choice() -> Done {
 
 /// Records every callback.
 #[derive(Default)]
-struct Diary(Vec<String>);
+struct Recorder(Vec<String>);
 
-impl Monitor<Puppet> for Diary {
-    fn stepped(&mut self, node: NodeId, nodes: &Nodes<Puppet>) {
+impl Monitor<TestNode> for Recorder {
+    fn stepped(&mut self, node: NodeId, nodes: &Nodes<TestNode>) {
         let buffered = nodes[&node].disk().unsynced();
         self.0.push(format!("{node} stepped, {buffered} buffered"));
     }
 
-    fn sent(&mut self, envelope: &Envelope<u64>, _: &Nodes<Puppet>) {
+    fn sent(&mut self, envelope: &Envelope<u64>, _: &Nodes<TestNode>) {
         let Envelope { source, target, .. } = envelope;
         self.0.push(format!("{source} sent to {target}"));
     }
 
-    fn emitted(&mut self, node: NodeId, event: &Event, _: &Nodes<Puppet>) {
+    fn emitted(&mut self, node: NodeId, event: &Event, _: &Nodes<TestNode>) {
         self.0.push(format!("{node} emitted {event:?}"));
     }
 
@@ -412,28 +428,29 @@ impl Monitor<Puppet> for Diary {
         self.0.push(format!("{node} synced {}", stored.token));
     }
 
-    fn crashed(&mut self, node: NodeId, nodes: &Nodes<Puppet>) {
+    fn crashed(&mut self, node: NodeId, nodes: &Nodes<TestNode>) {
         let durable = nodes[&node].disk().durable().len();
         self.0.push(format!("{node} crashed, {durable} durable"));
     }
 
-    fn recovered(&mut self, node: NodeId, nodes: &Nodes<Puppet>) {
+    fn recovered(&mut self, node: NodeId, nodes: &Nodes<TestNode>) {
         let is_up = nodes[&node].process().is_some();
         self.0.push(format!("{node} recovered: {is_up}"));
     }
 }
 
 #[test]
-fn a_monitor_hears_of_everything_when_it_happens() -> Done {
-    let cluster = Cluster::<Puppet>::new([ONE], |_| ());
-    let mut cluster = cluster.with_monitor(Diary::default()).start()?;
-    cluster.request(ONE, Act::Write(1))?;
+fn monitor_receives_callbacks_in_order() -> TestResult {
+    let cluster = Cluster::<TestNode>::new([ONE], |_| ());
+    let mut cluster = cluster.with_monitor(Recorder::default()).start()?;
+    cluster.request(ONE, Action::Write(1))?;
     cluster.sync_at_once(false);
-    cluster.request(ONE, Act::Write(2))?;
-    cluster.request(ONE, Act::Send(TWO, 3))?;
+    cluster.request(ONE, Action::Write(2))?;
+    cluster.request(ONE, Action::Send(TWO, 3))?;
     cluster.crash(ONE, 1)?;
     cluster.restart(ONE)?;
-    cluster.request(ONE, Act::Send(TWO, 3))?;
+    cluster.request(ONE, Action::Send(TWO, 3))?;
+
     let lines = [
         "n1 recovered: true",
         "n1 stepped, 0 buffered",

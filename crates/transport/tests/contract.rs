@@ -1,4 +1,4 @@
-//! The types of the contract: effects, tokens, nesting, random choices and time.
+//! Core types of the process contract: effects, tokens, nesting, random choices and time.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,11 +9,11 @@ use transport::{
     Time, Token,
 };
 
-/// Does what the request says, in order.
-struct Puppet;
+/// A process that executes the actions in each request, in order.
+struct TestNode;
 
 #[derive(Clone, Copy, Debug)]
-enum Act {
+enum Action {
     Persist,
     Checkpoint,
     Send,
@@ -22,22 +22,22 @@ enum Act {
     EmitEarly,
 }
 
-impl Process for Puppet {
+impl Process for TestNode {
     type Message = u8;
-    type Request = Vec<Act>;
+    type Request = Vec<Action>;
     type Event = u8;
     type Record = u8;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let Input::Request(acts) = input else { return };
-        for act in acts {
-            match act {
-                Act::Persist => drop(cx.persist(1)),
-                Act::Checkpoint => drop(cx.checkpoint(2, Token(1))),
-                Act::Send => cx.send(NodeId(2), 3),
-                Act::SendEarly => cx.send_early(NodeId(2), 4),
-                Act::Emit => cx.emit(5),
-                Act::EmitEarly => cx.emit_early(6),
+        let Input::Request(actions) = input else { return };
+        for action in actions {
+            match action {
+                Action::Persist => drop(cx.persist(1)),
+                Action::Checkpoint => drop(cx.checkpoint(2, Token(1))),
+                Action::Send => cx.send(NodeId(2), 3),
+                Action::SendEarly => cx.send_early(NodeId(2), 4),
+                Action::Emit => cx.emit(5),
+                Action::EmitEarly => cx.emit_early(6),
             }
         }
     }
@@ -47,38 +47,41 @@ impl Process for Puppet {
     }
 }
 
-fn acts(effects: &mut Effects<Puppet>, acts: &[Act]) -> Vec<EffectOf<Puppet>> {
+fn run(effects: &mut Effects<TestNode>, actions: &[Action]) -> Vec<EffectOf<TestNode>> {
     let mut choices = Scripted::default();
     let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, effects);
-    Puppet.step(Input::Request(acts.to_vec()), &mut cx);
+    TestNode.step(Input::Request(actions.to_vec()), &mut cx);
     effects.drain().collect()
 }
 
-const fn gate(effect: &EffectOf<Puppet>) -> Option<Token> {
+const fn dependency(effect: &EffectOf<TestNode>) -> Option<Token> {
     match effect {
         Effect::Send { after, .. } | Effect::Emit { after, .. } => Some(*after),
         Effect::Persist { .. } | Effect::Checkpoint { .. } => None,
     }
 }
 
-fn gates(effects: &[EffectOf<Puppet>]) -> Vec<Token> {
-    effects.iter().filter_map(gate).collect()
+fn dependencies(effects: &[EffectOf<TestNode>]) -> Vec<Token> {
+    effects.iter().filter_map(dependency).collect()
 }
 
 #[test]
-fn what_is_sent_or_emitted_waits_for_the_newest_record() {
+fn send_and_emit_wait_for_latest_record() {
     let mut effects = Effects::new();
-    let first = acts(&mut effects, &[Act::Send, Act::Persist, Act::Send, Act::Persist, Act::Emit]);
-    assert_eq!(gates(&first), [Token::NONE, Token(1), Token(2)]);
-    let later = acts(&mut effects, &[Act::Send, Act::Emit]);
-    assert_eq!(gates(&later), [Token(2), Token(2)], "records of earlier steps count too");
+    let first = run(
+        &mut effects,
+        &[Action::Send, Action::Persist, Action::Send, Action::Persist, Action::Emit],
+    );
+    assert_eq!(dependencies(&first), [Token::NONE, Token(1), Token(2)]);
+    let later = run(&mut effects, &[Action::Send, Action::Emit]);
+    assert_eq!(dependencies(&later), [Token(2), Token(2)], "records of earlier steps count too");
 }
 
 #[test]
-fn a_checkpoint_is_a_record_to_wait_for() {
+fn send_waits_for_checkpoint() {
     let mut effects = Effects::resume(Token(6));
-    let list = acts(&mut effects, &[Act::Checkpoint, Act::Send]);
-    assert_eq!(gates(&list), [Token(7)]);
+    let list = run(&mut effects, &[Action::Checkpoint, Action::Send]);
+    assert_eq!(dependencies(&list), [Token(7)]);
     assert!(matches!(
         list.first(),
         Some(Effect::Checkpoint { token: Token(7), keep_from: Token(1), .. })
@@ -86,23 +89,23 @@ fn a_checkpoint_is_a_record_to_wait_for() {
 }
 
 #[test]
-fn the_early_doors_wait_for_nothing() {
+fn send_early_does_not_wait_for_fsync() {
     let mut effects = Effects::new();
-    let list = acts(&mut effects, &[Act::Persist, Act::SendEarly, Act::EmitEarly]);
-    assert_eq!(gates(&list), [Token::NONE, Token::NONE]);
+    let list = run(&mut effects, &[Action::Persist, Action::SendEarly, Action::EmitEarly]);
+    assert_eq!(dependencies(&list), [Token::NONE, Token::NONE]);
 }
 
 #[test]
-fn tokens_go_on_after_a_restart() {
+fn tokens_continue_after_restart() {
     let mut effects = Effects::resume(Token(41));
-    let list = acts(&mut effects, &[Act::Send, Act::Persist]);
-    assert_eq!(gates(&list), [Token(41)], "what the process recovered from is what it stands on");
+    let list = run(&mut effects, &[Action::Send, Action::Persist]);
+    assert_eq!(dependencies(&list), [Token(41)], "a send depends on the recovered records");
     assert!(matches!(list.last(), Some(Effect::Persist { token: Token(42), .. })));
 }
 
 #[test]
-fn the_newest_token_only_grows() {
-    let mut effects = Effects::<Puppet>::resume(Token(5));
+fn last_token_never_decreases() {
+    let mut effects = Effects::<TestNode>::resume(Token(5));
     effects.advance(Token(3));
     assert_eq!(effects.last_token(), Token(5));
     effects.advance(Token(9));
@@ -112,31 +115,34 @@ fn the_newest_token_only_grows() {
     effects.push(Effect::Checkpoint { token: Token(12), record: 0, keep_from: Token(1) });
     assert_eq!(effects.last_token(), Token(12));
     effects.push(Effect::Send { to: NodeId(1), message: 0, after: Token(99) });
-    assert_eq!(effects.last_token(), Token(12), "a gate is not a record");
+    assert_eq!(effects.last_token(), Token(12), "a send must not advance the token");
 }
 
 #[test]
 fn tokens_saturate() {
     assert_eq!(Token(u64::MAX).next(), Token(u64::MAX));
     let mut effects = Effects::resume(Token(u64::MAX));
-    assert_eq!(gates(&acts(&mut effects, &[Act::Persist, Act::Send])), [Token(u64::MAX)]);
+    assert_eq!(
+        dependencies(&run(&mut effects, &[Action::Persist, Action::Send])),
+        [Token(u64::MAX)]
+    );
 }
 
-/// Persists a record of its own before and after the process inside it takes a step.
+/// A wrapper that persists its own record before and after each inner step.
 struct Wrapper {
-    inner: Effects<Puppet>,
+    inner: Effects<TestNode>,
 }
 
 impl Process for Wrapper {
     type Message = u8;
-    type Request = Vec<Act>;
+    type Request = Vec<Action>;
     type Event = u8;
     type Record = u8;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let Input::Request(acts) = input else { return };
+        let Input::Request(actions) = input else { return };
         cx.persist(100);
-        cx.nested(&mut self.inner, |cx| Puppet.step(Input::Request(acts), cx));
+        cx.nested(&mut self.inner, |cx| TestNode.step(Input::Request(actions), cx));
         for effect in self.inner.drain() {
             cx.forward(effect);
         }
@@ -149,14 +155,16 @@ impl Process for Wrapper {
 }
 
 #[test]
-fn nested_tokens_continue_the_wrappers_and_the_wrappers_continue_them() {
+fn wrapper_and_inner_process_share_token_sequence() {
     let mut wrapper = Wrapper { inner: Effects::new() };
     let mut effects = Effects::<Wrapper>::resume(Token(10));
     let mut choices = Scripted::default();
     for _ in 0..2 {
-        let input = Input::Request(vec![Act::Send, Act::Persist, Act::Persist, Act::Send]);
+        let input =
+            Input::Request(vec![Action::Send, Action::Persist, Action::Persist, Action::Send]);
         wrapper.step(input, &mut Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects));
     }
+
     let tokens: Vec<Token> = effects
         .as_slice()
         .iter()
@@ -166,7 +174,8 @@ fn nested_tokens_continue_the_wrappers_and_the_wrappers_continue_them() {
         })
         .collect();
     assert_eq!(tokens, (11..=18).map(Token).collect::<Vec<_>>());
-    let gates: Vec<Token> = effects
+
+    let dependencies: Vec<Token> = effects
         .as_slice()
         .iter()
         .filter_map(|effect| match effect {
@@ -174,12 +183,12 @@ fn nested_tokens_continue_the_wrappers_and_the_wrappers_continue_them() {
             _ => None,
         })
         .collect();
-    // The inner process's first send waits for the wrapper's record before it.
-    assert_eq!(gates, [Token(11), Token(13), Token(15), Token(17)]);
+    // The first inner send waits for the record that the wrapper persisted before it.
+    assert_eq!(dependencies, [Token(11), Token(13), Token(15), Token(17)]);
 }
 
 #[test]
-fn a_nested_step_sees_the_same_clocks_and_choices() {
+fn nested_step_shares_clocks_and_choices() {
     struct Probe;
     impl Process for Probe {
         type Message = ();
@@ -194,11 +203,13 @@ fn a_nested_step_sees_the_same_clocks_and_choices() {
             None
         }
     }
-    let mut outer = Effects::<Puppet>::new();
+
+    let mut outer = Effects::<TestNode>::new();
     let mut inner = Effects::<Probe>::new();
     let mut choices = Scripted::new([42, 43]);
     let (now, wall) = (Time::from_nanos(1), Time::from_nanos(2));
     let mut cx = Context::new(now, wall, &mut choices, &mut outer);
+
     cx.nested(&mut inner, |cx| Probe.step(Input::Wake, cx));
     assert_eq!(cx.choose(100), 43);
     let effect = inner.drain().next();
@@ -206,19 +217,19 @@ fn a_nested_step_sees_the_same_clocks_and_choices() {
 }
 
 #[test]
-fn an_outbox_keeps_its_memory_and_two_are_told_apart_by_their_tokens() {
-    let mut effects = Effects::<Puppet>::resume(Token(3));
+fn outboxes_compare_by_last_token() {
+    let mut effects = Effects::<TestNode>::resume(Token(3));
     let other = effects.clone();
-    acts(&mut effects, &[Act::Send]);
+    run(&mut effects, &[Action::Send]);
     assert!(effects.is_empty());
     assert_eq!(effects, other);
-    acts(&mut effects, &[Act::Persist]);
+    run(&mut effects, &[Action::Persist]);
     assert_ne!(effects, other);
     assert_eq!(format!("{other:?}"), "Effects { list: [], last_token: Token(3) }");
 }
 
 #[test]
-fn a_script_answers_within_bounds_then_zero() {
+fn scripted_choices_wrap_then_return_zero() {
     let mut choices = Scripted::new([7, 7, 7, u64::MAX]);
     assert_eq!(choices.choose(0), 0, "nothing to choose");
     assert_eq!(choices.choose(1), 0);
@@ -227,9 +238,9 @@ fn a_script_answers_within_bounds_then_zero() {
     assert_eq!(choices.choose(10), 0, "the script has ended");
 }
 
-/// Tests with fixed numbers rest on these.
+/// Tests with fixed seeds depend on this sequence.
 #[test]
-fn the_choices_of_a_seed_never_change() {
+fn seeded_sequence_is_stable() {
     let mut choices = Seeded::new(42);
     let drawn: [u64; 8] = std::array::from_fn(|_| choices.choose(1_000));
     assert_eq!(drawn, [741, 159, 278, 344, 38, 868, 218, 800]);
@@ -237,14 +248,16 @@ fn the_choices_of_a_seed_never_change() {
 }
 
 #[test]
-fn seeded_choices_favour_no_number() {
+fn seeded_choices_are_uniform() {
     let mut choices = Seeded::new(7);
     let mut counts = [0_u32; 6];
     for _ in 0..60_000 {
         counts[choices.choose(6) as usize] += 1;
     }
     assert!(counts.iter().all(|count| count.abs_diff(10_000) < 500), "{counts:?}");
-    // Two thirds of all words: a remainder would give the lower half of them twice as often.
+
+    // With `n` at two thirds of the `u64` range, modulo bias would make the lower half twice as
+    // likely.
     let n = u64::MAX / 3 * 2;
     let low = (0..30_000).filter(|_| choices.choose(n) < n / 2).count();
     assert!(low.abs_diff(15_000) < 500, "{low}");
@@ -252,18 +265,18 @@ fn seeded_choices_favour_no_number() {
 }
 
 #[test]
-fn inputs_show_what_they_are() {
-    let message = Input::<Puppet>::Message { from: NodeId(1), message: 9 };
+fn input_debug_shows_variant_and_payload() {
+    let message = Input::<TestNode>::Message { from: NodeId(1), message: 9 };
     assert_eq!(format!("{:?}", message.clone()), "Message(n1, 9)");
-    assert_eq!(format!("{:?}", Input::<Puppet>::Durable(Token(4))), "Durable(t4)");
-    let (start, wake) = (Input::<Puppet>::Start, Input::<Puppet>::Wake);
+    assert_eq!(format!("{:?}", Input::<TestNode>::Durable(Token(4))), "Durable(t4)");
+    let (start, wake) = (Input::<TestNode>::Start, Input::<TestNode>::Wake);
     assert_eq!(format!("{:?} {:?}", start.clone(), wake.clone()), "Start Wake");
-    let request = Input::<Puppet>::Request(vec![Act::Emit]);
+    let request = Input::<TestNode>::Request(vec![Action::Emit]);
     assert_eq!(format!("{:?}", request.clone()), "Request([Emit])");
 }
 
 #[test]
-fn a_far_deadline_is_never_not_early() {
+fn time_arithmetic_saturates() {
     assert_eq!(Time::from_millis(u64::MAX), Time::MAX);
     assert_eq!(Time::MAX.plus_nanos(1), Time::MAX);
     assert_eq!(Time::ZERO + Duration::MAX, Time::MAX);
@@ -272,7 +285,7 @@ fn a_far_deadline_is_never_not_early() {
 }
 
 #[test]
-fn byte_strings_compare_by_content_and_show_text() {
+fn bytes_compare_by_content_and_print_as_text() {
     let list: BTreeSet<Bytes> =
         [Bytes::from("b"), Bytes::from(b"a"), Bytes::from(vec![b'b'])].into();
     assert_eq!(format!("{list:?}"), r#"{b"a", b"b"}"#);
@@ -290,34 +303,35 @@ fn effect_of(kind: u8, token: u64, value: u8) -> Effect<u8, u8, u8> {
 }
 
 quickcheck! {
-    fn a_map_changes_what_is_carried_and_nothing_else(kind: u8, token: u64, value: u8) -> bool {
+    fn map_changes_only_payload(kind: u8, token: u64, value: u8) -> bool {
         let effect = effect_of(kind, token, value);
-        let there = effect.clone().map(u16::from, u32::from, u64::from);
-        let same = |v: u64| u8::try_from(v).expect("a byte");
-        there.map(|m| same(m.into()), |e| same(e.into()), same) == effect
+        let widened = effect.clone().map(u16::from, u32::from, u64::from);
+        let narrow = |v: u64| u8::try_from(v).expect("a byte");
+        widened.map(|m| narrow(m.into()), |e| narrow(e.into()), narrow) == effect
     }
 
-    fn a_choice_is_below_its_bound(script: Vec<u64>, n: u64) -> bool {
+    fn scripted_choice_is_in_range(script: Vec<u64>, n: u64) -> bool {
         let mut choices = Scripted::new(script.clone());
         (0..=script.len()).all(|_| choices.choose(n) < n.max(1))
     }
 
-    fn a_seeded_choice_is_below_its_bound(seed: u64, n: u64) -> bool {
+    fn seeded_choice_is_in_range(seed: u64, n: u64) -> bool {
         Seeded::new(seed).choose(n) < n.max(1)
     }
 
-    fn no_gate_names_a_record_to_come(kinds: Vec<u8>) -> bool {
+    fn effects_never_depend_on_future_records(kinds: Vec<u8>) -> bool {
         let mut effects = Effects::new();
-        let list: Vec<Act> = kinds.iter().map(|kind| match kind % 6 {
-            0 => Act::Persist,
-            1 => Act::Checkpoint,
-            2 => Act::Send,
-            3 => Act::SendEarly,
-            4 => Act::Emit,
-            _ => Act::EmitEarly,
+        let list: Vec<Action> = kinds.iter().map(|kind| match kind % 6 {
+            0 => Action::Persist,
+            1 => Action::Checkpoint,
+            2 => Action::Send,
+            3 => Action::SendEarly,
+            4 => Action::Emit,
+            _ => Action::EmitEarly,
         }).collect();
+
         let mut newest = Token::NONE;
-        acts(&mut effects, &list).iter().all(|effect| match effect {
+        run(&mut effects, &list).iter().all(|effect| match effect {
             Effect::Persist { token, .. } | Effect::Checkpoint { token, .. } => {
                 let next = newest.next();
                 newest = *token;

@@ -17,16 +17,16 @@ const ZERO: Time = Time::ZERO;
 
 #[derive(Debug, PartialEq)]
 enum Request {
-    /// Persist, send to the peer, and report.
+    /// Persists the value, sends it to the peer, and emits it.
     Store(u64),
     Checkpoint(u64),
-    Report(u64),
+    Emit(u64),
     Alarm(Time),
     ReuseToken,
     Warn(u64),
 }
 
-/// Reports messages, and records every input.
+/// A process that emits each received message as an event, and records every input.
 #[derive(Default)]
 struct Probe {
     inputs: Vec<String>,
@@ -43,6 +43,7 @@ impl Process for Probe {
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         self.inputs.push(format!("{input:?}"));
         self.clocks = (cx.now(), cx.wall());
+
         match input {
             Input::Request(Request::Store(value)) => {
                 cx.persist(value);
@@ -52,7 +53,7 @@ impl Process for Probe {
             Input::Request(Request::Checkpoint(value)) => {
                 cx.checkpoint(value, cx.last_token());
             }
-            Input::Request(Request::Report(message)) | Input::Message { message, .. } => {
+            Input::Request(Request::Emit(message)) | Input::Message { message, .. } => {
                 cx.emit_early(message);
             }
             Input::Request(Request::Alarm(time)) => self.alarm = Some(time),
@@ -79,7 +80,7 @@ impl Process for Probe {
         self.inputs.push(format!("fit_messages({})", limits.bytes_max()));
     }
 
-    /// Reports the number of queued requests, and tries what an environment must discard.
+    /// Emits the number of queued requests, then produces effects that the driver must discard.
     fn shut_down(&mut self, queued: Vec<Request>, cx: &mut Context<'_, Self>) {
         cx.emit_early(queued.len() as u64);
         cx.warn(Warning::new("probe", "stopping"));
@@ -99,20 +100,20 @@ impl Recover for Probe {
 
 /// A transport that records its waits instead of blocking.
 #[derive(Default)]
-struct Wire {
+struct MockTransport {
     inbox: VecDeque<Envelope<u64>>,
     sent: Vec<u64>,
     waits: Vec<Duration>,
     rejection: Option<Rejection>,
     is_closed: bool,
     bytes_max: Option<usize>,
-    /// Occurs once, when the inbox is empty.
+    /// An error that is returned once, when the inbox is empty.
     failure: Option<IoError>,
 }
 
 type Rejection = fn(Envelope<u64>) -> SendError<Envelope<u64>>;
 
-impl Transport for Wire {
+impl Transport for MockTransport {
     type Message = u64;
 
     fn bytes_max(&self) -> Option<usize> {
@@ -141,11 +142,11 @@ impl Transport for Wire {
     }
 }
 
-fn node() -> (Driver<Probe>, Wire) {
-    (Driver::recover(NODE, &(), vec![], 1).unwrap(), Wire::default())
+fn node() -> (Driver<Probe>, MockTransport) {
+    (Driver::recover(NODE, &(), vec![], 1).unwrap(), MockTransport::default())
 }
 
-fn outputs(driver: &mut Driver<Probe>, wire: &mut Wire) -> Vec<Output<u64, u64>> {
+fn outputs(driver: &mut Driver<Probe>, wire: &mut MockTransport) -> Vec<Output<u64, u64>> {
     std::iter::from_fn(|| driver.next_output(wire).unwrap()).collect()
 }
 
@@ -158,13 +159,15 @@ const fn from_peer(message: u64) -> Envelope<u64> {
 }
 
 #[test]
-fn nothing_leaves_before_its_record_is_durable_and_one_sync_covers_a_batch() {
+fn effects_wait_for_batched_fsync() {
     let (mut driver, mut wire) = node();
     driver.request(Request::Store(10), ZERO).unwrap();
     driver.request(Request::Store(20), ZERO).unwrap();
     let expected = [write(1, 10), write(2, 20), Output::Sync(Token(2))];
     assert_eq!(outputs(&mut driver, &mut wire), expected);
     assert!(wire.sent.is_empty());
+
+    // Repeated and outdated acknowledgements have no effect.
     for token in [1, 1, 0] {
         driver.durable(Token(token), ZERO).unwrap();
     }
@@ -175,7 +178,7 @@ fn nothing_leaves_before_its_record_is_durable_and_one_sync_covers_a_batch() {
 }
 
 #[test]
-fn a_record_that_was_not_handed_out_cannot_be_durable() {
+fn durable_rejects_unwritten_token() {
     let (mut driver, mut wire) = node();
     driver.request(Request::Store(10), ZERO).unwrap();
     assert_eq!(driver.durable(Token(1), ZERO), Err(DriverError::NotWritten { token: Token(1) }));
@@ -183,10 +186,10 @@ fn a_record_that_was_not_handed_out_cannot_be_durable() {
 }
 
 #[test]
-fn tokens_continue_after_a_recovery() {
+fn tokens_continue_after_recovery() {
     let records = vec![Stored { token: Token(9), record: 0 }];
     let mut driver = Driver::<Probe>::recover(NODE, &(), records, 1).unwrap();
-    let mut wire = Wire::default();
+    let mut wire = MockTransport::default();
     assert_eq!(outputs(&mut driver, &mut wire), []);
     driver.request(Request::Checkpoint(5), ZERO).unwrap();
     let checkpoint = Output::Write { token: Token(10), record: 5, keep_from: Some(Token(9)) };
@@ -194,17 +197,17 @@ fn tokens_continue_after_a_recovery() {
 }
 
 #[test]
-fn a_reused_token_stops_the_driver() {
+fn reused_token_stops_driver() {
     let (mut driver, mut wire) = node();
     driver.request(Request::Store(10), ZERO).unwrap();
     driver.request(Request::ReuseToken, ZERO).unwrap();
-    assert!(driver.request(Request::Report(1), ZERO).is_err());
+    assert!(driver.request(Request::Emit(1), ZERO).is_err());
     assert!(matches!(driver.next_output(&mut wire), Err(DriverError::Contract(_))));
     assert!(matches!(driver.pump(&mut wire, || ZERO), Err(DriverError::Contract(_))));
 }
 
 #[test]
-fn a_stream_of_inputs_does_not_starve_a_deadline() {
+fn continuous_inputs_do_not_starve_deadline() {
     let (mut driver, _) = node();
     driver.request(Request::Alarm(ZERO), ZERO).unwrap();
     (0..2 * INPUTS_PER_WAKE).for_each(|_| driver.receive(PEER, 0, ZERO));
@@ -213,7 +216,7 @@ fn a_stream_of_inputs_does_not_starve_a_deadline() {
 }
 
 #[test]
-fn monotonic_time_never_decreases_and_wall_time_may() {
+fn only_wall_time_can_decrease() {
     let (mut driver, _) = node();
     let [early, late] = [1, 5].map(Time::from_millis);
     driver.receive(PEER, 0, late);
@@ -222,16 +225,19 @@ fn monotonic_time_never_decreases_and_wall_time_may() {
 }
 
 #[test]
-fn pump_waits_exactly_until_the_deadline_and_never_wakes_early() {
+fn pump_waits_exactly_until_deadline() {
     let (mut driver, mut wire) = node();
     driver.pump(&mut wire, || ZERO).unwrap();
     assert_eq!((&driver.process().inputs[..], wire.waits.len()), (&["Start".to_owned()][..], 0));
+
     driver.request(Request::Alarm(Time::from_millis(30)), ZERO).unwrap();
     driver.pump(&mut wire, || Time::from_millis(10)).unwrap();
     assert_eq!(driver.deadline(), Some(Time::from_millis(30)));
+
     let mut readings = [25, 30].map(Time::from_millis).into_iter();
     driver.pump(&mut wire, || readings.next().unwrap()).unwrap();
     assert_eq!(driver.deadline(), None);
+
     driver.pump(&mut wire, || Time::from_millis(30)).unwrap();
     assert_eq!(wire.waits, [20, 5, 86_400_000].map(Duration::from_millis));
 }
@@ -247,7 +253,7 @@ fn pump_does_not_wait_while_outputs_remain() {
 }
 
 #[test]
-fn a_slow_disk_rejects_inputs_and_new_room_ends_the_wait() {
+fn pump_skips_wait_when_backpressure_ends() {
     let (driver, mut wire) = node();
     let mut driver = driver.with_gate(|gate| gate.with_waiting_max(1));
     driver.request(Request::Store(10), ZERO).unwrap();
@@ -257,7 +263,8 @@ fn a_slow_disk_rejects_inputs_and_new_room_ends_the_wait() {
     driver.pump(&mut wire, || ZERO).unwrap();
     assert_eq!((driver.dropped(), wire.waits.len()), (1, 1));
 
-    // The rejected request is still in the caller's queue, and nobody will call the waker again.
+    // The rejected request is still in the caller's queue, and no further wake-up will come, so the
+    // next `pump` must not block.
     driver.durable(Token(1), ZERO).unwrap();
     assert_eq!(outputs(&mut driver, &mut wire), [Output::Event(10)]);
     driver.pump(&mut wire, || ZERO).unwrap();
@@ -267,35 +274,37 @@ fn a_slow_disk_rejects_inputs_and_new_room_ends_the_wait() {
 }
 
 #[test]
-fn outputs_that_nobody_takes_are_bounded_and_no_message_is_lost() {
+fn undrained_outputs_are_bounded_without_loss() {
     let (mut driver, mut wire) = node();
     wire.inbox.extend((0..5_000).map(from_peer));
     driver.pump(&mut wire, || ZERO).unwrap();
     assert_eq!(wire.inbox.len(), 5_000 - INPUTS_PER_WAKE);
     (0..100).for_each(|_| driver.pump(&mut wire, || ZERO).unwrap());
-    assert!(driver.request(Request::Report(0), ZERO).is_err());
+    assert!(driver.request(Request::Emit(0), ZERO).is_err());
     assert_eq!((outputs(&mut driver, &mut wire).len(), wire.inbox.len()), (4_096, 904));
     assert_eq!(driver.dropped(), 0);
 }
 
 #[test]
-fn undeliverable_messages_are_counted_and_a_foreign_transport_is_an_error() {
+fn undeliverable_messages_are_counted_or_reported() {
     let (mut driver, mut wire) = node();
     wire.inbox.push_back(Envelope { target: PEER, ..from_peer(7) });
     driver.pump(&mut wire, || ZERO).unwrap();
     driver.request(Request::Store(10), ZERO).unwrap();
     driver.request(Request::Store(20), ZERO).unwrap();
     assert_eq!(outputs(&mut driver, &mut wire).len(), 3);
+
     wire.rejection = Some(SendError::Full);
     driver.durable(Token(1), ZERO).unwrap();
     assert_eq!((outputs(&mut driver, &mut wire), driver.dropped()), (vec![Output::Event(10)], 2));
+
     wire.rejection = Some(SendError::ForeignSource);
     driver.durable(Token(2), ZERO).unwrap();
     assert_eq!(driver.next_output(&mut wire), Err(DriverError::ForeignTransport { node: NODE }));
 }
 
 #[test]
-fn the_last_messages_are_handled_before_a_disconnection_is_reported() {
+fn messages_are_handled_before_disconnect_error() {
     let (mut driver, mut wire) = node();
     (wire.inbox, wire.is_closed) = ([from_peer(7)].into(), true);
     driver.pump(&mut wire, || ZERO).unwrap();
@@ -310,16 +319,16 @@ fn warnings(driver: &mut Driver<Probe>) -> Vec<Warning> {
 /// Makes the process send one message, and returns the first output after that.
 fn send_one(
     driver: &mut Driver<Probe>,
-    wire: &mut Wire,
+    wire: &mut MockTransport,
 ) -> Result<Option<Output<u64, u64>>, DriverError> {
     driver.request(Request::Store(10), ZERO).unwrap();
-    let Some(Output::Sync(token)) = outputs(driver, wire).pop() else { panic!("a record") };
+    let Some(Output::Sync(token)) = outputs(driver, wire).pop() else { panic!("expected a sync") };
     driver.durable(token, ZERO).unwrap();
     driver.next_output(wire)
 }
 
 #[test]
-fn the_limit_of_the_transport_reaches_the_process_once_and_before_its_start() {
+fn transport_limit_is_applied_once_before_start() {
     let (mut driver, mut wire) = node();
     wire.bytes_max = Some(1_200);
     for _ in 0..2 {
@@ -330,7 +339,7 @@ fn the_limit_of_the_transport_reaches_the_process_once_and_before_its_start() {
 }
 
 #[test]
-fn an_explicit_limit_may_be_lower_than_that_of_the_transport_but_not_higher() {
+fn explicit_limit_cannot_exceed_transport_limit() {
     let (mut driver, mut wire) = node();
     driver.fit(Limits::new(500)).unwrap();
     wire.bytes_max = Some(500);
@@ -341,7 +350,7 @@ fn an_explicit_limit_may_be_lower_than_that_of_the_transport_but_not_higher() {
 }
 
 #[test]
-fn a_process_that_started_without_the_limit_does_not_use_the_transport() {
+fn limit_after_start_is_rejected() {
     let (mut driver, mut wire) = node();
     wire.bytes_max = Some(1_200);
     driver.request(Request::Store(10), ZERO).unwrap();
@@ -351,7 +360,7 @@ fn a_process_that_started_without_the_limit_does_not_use_the_transport() {
 }
 
 #[test]
-fn a_process_that_cannot_keep_the_limit_never_starts() {
+fn unsatisfiable_limit_prevents_start() {
     let (mut driver, mut wire) = node();
     wire.bytes_max = Some(7);
     let error = DriverError::Limit(LimitError { limit: "value", bytes: 8, bytes_max: 7 });
@@ -363,7 +372,7 @@ fn a_process_that_cannot_keep_the_limit_never_starts() {
 }
 
 #[test]
-fn a_message_that_is_too_large_is_an_error_and_no_output_is_lost() {
+fn oversized_message_fails_without_losing_outputs() {
     let (mut driver, mut wire) = node();
     wire.rejection = Some(SendError::TooLarge);
     assert_eq!(send_one(&mut driver, &mut wire), Err(DriverError::TooLarge { target: PEER }));
@@ -372,7 +381,7 @@ fn a_message_that_is_too_large_is_an_error_and_no_output_is_lost() {
 }
 
 #[test]
-fn failing_sends_cause_one_warning_until_a_send_succeeds() {
+fn send_failure_warns_once_until_success() {
     let (mut driver, mut wire) = node();
     let failing: Rejection = |envelope| SendError::Io(envelope, IoError::from_code(101));
     let message = format!("cannot send to n2: {}", IoError::from_code(101));
@@ -387,7 +396,7 @@ fn failing_sends_cause_one_warning_until_a_send_succeeds() {
 }
 
 #[test]
-fn an_io_error_behind_a_message_is_reported() {
+fn io_error_after_message_is_reported() {
     let (mut driver, mut wire) = node();
     let error = IoError::from_code(5);
     wire.inbox.push_back(from_peer(7));
@@ -398,7 +407,7 @@ fn an_io_error_behind_a_message_is_reported() {
 }
 
 #[test]
-fn the_latest_warnings_reach_the_caller_in_order() {
+fn latest_warnings_are_kept_in_order() {
     let (mut driver, _) = node();
     (0..1_000).for_each(|number| driver.request(Request::Warn(number), ZERO).unwrap());
     let latest: Vec<_> = (744..1_000).map(|number| Warning::new("probe", number)).collect();
@@ -406,7 +415,7 @@ fn the_latest_warnings_reach_the_caller_in_order() {
 }
 
 #[test]
-fn a_shutdown_delivers_only_events_whose_records_are_durable() {
+fn shutdown_delivers_only_durable_events() {
     let (mut driver, mut wire) = node();
     driver.request(Request::Store(10), ZERO).unwrap();
     driver.request(Request::Store(20), ZERO).unwrap();
@@ -420,7 +429,7 @@ fn a_shutdown_delivers_only_events_whose_records_are_durable() {
 
 #[cfg(feature = "std")]
 #[test]
-fn the_system_clock_gives_a_process_the_wall_time_and_not_the_uptime() {
+fn system_clock_separates_wall_time_from_uptime() {
     let wall = || ZERO + std::time::UNIX_EPOCH.elapsed().unwrap();
     let hour = Duration::from_secs(3_600);
     let (mut driver, _) = node();

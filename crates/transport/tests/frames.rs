@@ -36,17 +36,16 @@ fn frame_of<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     bytes
 }
 
-// The oldest fixture of the format: it stays as long as version 1 is read. Its checksum was taken
-// with zlib.
+// Keep this fixture for as long as version 1 is supported. Its checksum was computed with zlib.
 #[test]
-fn the_bytes_of_version_1_never_change() {
+fn version_1_encoding_is_stable() {
     let bytes = [3, 0, 0, 0, 1, 0xD2, 0x53, 0xDF, 0xC9, 2, b'h', b'i'];
     assert_eq!(frame_of("hi"), bytes);
     assert_eq!(FRAMING.decode::<String>(&bytes).as_deref(), Ok("hi"));
 }
 
 #[test]
-fn a_frame_cut_off_at_any_byte_says_what_is_missing() {
+fn truncated_frame_reports_needed_length() {
     let frame = frame_of(&Message::Pair(-7, "cut me off".into()));
     for have in 0..frame.len() {
         let needed = if have < 4 { 9 } else { frame.len() };
@@ -56,12 +55,13 @@ fn a_frame_cut_off_at_any_byte_says_what_is_missing() {
 }
 
 #[test]
-fn every_single_flipped_bit_is_noticed() {
+fn every_single_bit_flip_is_detected() {
     for len in [0, 1, 7, 64, 300] {
         let frame = frame_of(&vec![0x5A_u8; len]);
         for bit in 0..frame.len() * 8 {
             let mut flipped = frame.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
+
             let error = FRAMING.decode::<Vec<u8>>(&flipped).expect_err("a bit was flipped");
             match (bit / 8, error) {
                 (0..4, FrameError::Oversized { .. } | FrameError::Truncated { .. }) => {}
@@ -75,7 +75,7 @@ fn every_single_flipped_bit_is_noticed() {
 }
 
 #[test]
-fn a_body_above_the_limit_is_refused_by_its_header_alone() {
+fn oversized_frame_is_rejected_from_header() {
     let (len, max) = (u64::from(BODY_BYTES_MAX) + 1, u64::from(BODY_BYTES_MAX));
     let header = (BODY_BYTES_MAX + 1).to_le_bytes();
     let error = FRAMING.decode::<Message>(&header);
@@ -83,12 +83,13 @@ fn a_body_above_the_limit_is_refused_by_its_header_alone() {
 }
 
 #[test]
-fn a_value_above_the_limit_is_not_written() {
+fn oversized_value_is_not_written() {
     let body_bytes_max = usize::try_from(BODY_BYTES_MAX).unwrap();
     let mut out = vec![1, 2, 3];
     // Three bytes of length prefix.
     let fits = Bytes::from(vec![7; body_bytes_max - 3]);
     assert_eq!(FRAMING.encode(&fits, &mut out), Ok(9 + body_bytes_max));
+
     out.truncate(3);
     let too_long = Bytes::from(vec![7; body_bytes_max - 2]);
     let (len, max) = (body_bytes_max as u64 + 1, body_bytes_max as u64);
@@ -98,7 +99,7 @@ fn a_value_above_the_limit_is_not_written() {
 }
 
 #[test]
-fn a_small_tail_does_not_slip_in_after_a_part_that_was_too_long() {
+fn oversized_field_fails_despite_small_later_fields() {
     let mut out = Vec::new();
     let error = Bincode.encode(&("0123456789", 1_u8, 2_u8), &mut out, 4);
     assert_eq!(error, Err(FrameError::Oversized { len: 13, max: 4 }));
@@ -106,7 +107,7 @@ fn a_small_tail_does_not_slip_in_after_a_part_that_was_too_long() {
 }
 
 #[test]
-fn another_version_is_refused_whatever_else_the_frame_says() {
+fn unknown_version_is_rejected_first() {
     let mut frame = frame_of(&Message::Ping);
     for found in (0..=255).filter(|&version| version != 1) {
         frame[4] = found;
@@ -119,7 +120,7 @@ fn another_version_is_refused_whatever_else_the_frame_says() {
 }
 
 #[test]
-fn erased_storage_is_no_frame() {
+fn erased_storage_is_rejected() {
     for fill in [0x00, 0xFF] {
         let error = FRAMING.decode::<()>(&[fill; 64]);
         assert!(matches!(error, Err(FrameError::Version { .. })), "{error:?}");
@@ -127,7 +128,7 @@ fn erased_storage_is_no_frame() {
 }
 
 #[test]
-fn bytes_after_the_frame_or_after_the_value_are_refused() {
+fn trailing_bytes_are_rejected() {
     let mut frame = frame_of(&Message::Ping);
     frame.extend_from_slice(b"xyz");
     let error = FRAMING.decode::<Message>(&frame);
@@ -137,7 +138,7 @@ fn bytes_after_the_frame_or_after_the_value_are_refused() {
 }
 
 #[test]
-fn a_value_of_another_type_is_malformed_and_says_where() {
+fn wrong_type_reports_malformed_offset() {
     let error = FRAMING.decode::<(u8, bool)>(&frame_of(&(1_u8, 7_u8)));
     assert!(matches!(error, Err(FrameError::Malformed { offset: 2, .. })), "{error:?}");
     let error = FRAMING.decode::<Message>(&frame_of(&9_u8));
@@ -147,15 +148,16 @@ fn a_value_of_another_type_is_malformed_and_says_where() {
 }
 
 #[test]
-fn a_value_without_an_encoding_is_refused_and_leaves_the_buffer() {
-    struct Endless;
-    impl Serialize for Endless {
+fn unencodable_value_leaves_buffer_unchanged() {
+    struct UnknownLength;
+    impl Serialize for UnknownLength {
         fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
             serializer.collect_seq((0..u8::MAX).filter(|n| n % 2 == 0))
         }
     }
+
     let mut out = vec![1];
-    let error = FRAMING.encode(&("begun", Endless), &mut out);
+    let error = FRAMING.encode(&("begun", UnknownLength), &mut out);
     assert!(matches!(error, Err(FrameError::Unencodable { .. })), "{error:?}");
     assert_eq!(out, [1]);
 }
@@ -170,8 +172,8 @@ fn nested(levels: usize) -> Vec<u8> {
 }
 
 #[test]
-fn a_deeply_nested_body_is_refused_before_the_stack_ends() {
-    // A level is a newtype and an option.
+fn deep_nesting_is_rejected_without_stack_overflow() {
+    // Each level adds a depth of two: a newtype and an option.
     assert!(Bincode.decode::<Nested>(&nested(60)).is_ok());
     for levels in [65, 1_000_000] {
         let error = Bincode.decode::<Nested>(&nested(levels));
@@ -180,20 +182,21 @@ fn a_deeply_nested_body_is_refused_before_the_stack_ends() {
 }
 
 #[test]
-fn elements_without_bytes_are_counted_so_that_no_claim_loops_for_ever() {
+fn zero_sized_elements_are_limited() {
     let mut bytes = Vec::new();
     Bincode.encode(&vec![(); 65_536], &mut bytes, 10).expect("fits");
     assert_eq!(Bincode.decode::<Vec<()>>(&bytes), Ok(vec![(); 65_536]));
-    for claim in [65_537, 1_u64 << 60] {
+
+    for declared_len in [65_537, 1_u64 << 60] {
         let mut bytes = Vec::new();
-        Bincode.encode(&claim, &mut bytes, 10).expect("fits");
+        Bincode.encode(&declared_len, &mut bytes, 10).expect("fits");
         let error = Bincode.decode::<Vec<()>>(&bytes);
-        assert!(matches!(error, Err(FrameError::Malformed { .. })), "{claim}");
+        assert!(matches!(error, Err(FrameError::Malformed { .. })), "{declared_len}");
     }
 }
 
 #[test]
-fn fields_without_bytes_are_no_claim() {
+fn zero_sized_fields_are_not_limited() {
     let list = vec![((), 1_u8); 70_000];
     let mut bytes = Vec::new();
     Bincode.encode(&list, &mut bytes, 100_000).expect("fits");
@@ -201,17 +204,18 @@ fn fields_without_bytes_are_no_claim() {
 }
 
 quickcheck! {
-    fn a_frame_gives_back_what_was_put_in(numbers: Vec<u64>, text: String, small: i32) -> bool {
+    fn frame_round_trips(numbers: Vec<u64>, text: String, small: i32) -> bool {
         let value = message(numbers, text, small);
         let frame = frame_of(&value);
         FRAMING.decode::<Message>(&frame).as_ref() == Ok(&value)
     }
 
-    fn frames_in_a_row_come_apart_again(numbers: Vec<u64>) -> bool {
+    fn concatenated_frames_decode_in_order(numbers: Vec<u64>) -> bool {
         let mut bytes = Vec::new();
         for number in &numbers {
             FRAMING.encode(number, &mut bytes).expect("fits");
         }
+
         let mut rest = &bytes[..];
         let mut found = Vec::new();
         while !rest.is_empty() {
@@ -223,7 +227,7 @@ quickcheck! {
     }
 
     // The strict decoder and bincode's own must agree wherever both accept.
-    fn the_bytes_are_those_of_bincode(numbers: Vec<u64>, text: String, small: i32) -> bool {
+    fn encoding_matches_bincode(numbers: Vec<u64>, text: String, small: i32) -> bool {
         let value = message(numbers, text, small);
         let config = bincode::config::standard();
         let theirs = bincode::serde::encode_to_vec(&value, config).expect("encodes");
@@ -232,7 +236,7 @@ quickcheck! {
         ours == theirs && Bincode.decode::<Message>(&theirs).as_ref() == Ok(&value)
     }
 
-    fn every_primitive_survives(
+    fn primitives_round_trip(
         unsigned: (u8, u16, u32, u64, u128),
         signed: (i8, i16, i32, i64, i128),
         others: (bool, char, String, Option<()>)
@@ -241,13 +245,13 @@ quickcheck! {
         FRAMING.decode(&frame_of(&value)).as_ref() == Ok(&value)
     }
 
-    fn floats_survive_bit_by_bit(single: f32, double: f64) -> bool {
+    fn floats_round_trip_exactly(single: f32, double: f64) -> bool {
         let (a, b): (f32, f64) = FRAMING.decode(&frame_of(&(single, double))).expect("a frame");
         a.to_bits() == single.to_bits() && b.to_bits() == double.to_bits()
     }
 
-    fn random_bytes_are_refused_without_panic(bytes: Vec<u8>) -> bool {
-        // Two random checksums agree once in 2^32.
+    fn random_bytes_are_rejected_without_panic(bytes: Vec<u8>) -> bool {
+        // A random checksum is valid with probability 2^-32.
         FRAMING.decode::<Message>(&bytes).is_err()
     }
 

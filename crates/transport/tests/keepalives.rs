@@ -1,4 +1,4 @@
-//! Keepalives keep their marks through wrappers and groups, and are repeated by their rules.
+//! Keepalive retransmission, including through wrappers and process groups.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -21,9 +21,9 @@ impl StepMonitor for Limit {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Act {
+enum Action {
     Send(u8),
-    Mark(u8),
+    KeepAlive(u8),
     Persist,
     Withdraw,
 }
@@ -32,18 +32,20 @@ struct Actor;
 
 impl Process for Actor {
     type Message = u8;
-    type Request = Vec<Act>;
+    type Request = Vec<Action>;
     type Event = ();
     type Record = ();
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let Input::Request(acts) = input else { return };
-        for act in acts {
-            match act {
-                Act::Send(message) => cx.send(PEER, message),
-                Act::Mark(message) => cx.keep_alive(PEER, message, cx.last_token(), INTERVAL),
-                Act::Persist => drop(cx.persist(())),
-                Act::Withdraw => cx.withdraw_keepalives(),
+        let Input::Request(actions) = input else { return };
+        for action in actions {
+            match action {
+                Action::Send(message) => cx.send(PEER, message),
+                Action::KeepAlive(message) => {
+                    cx.keep_alive(PEER, message, cx.last_token(), INTERVAL)
+                }
+                Action::Persist => drop(cx.persist(())),
+                Action::Withdraw => cx.withdraw_keepalives(),
             }
         }
     }
@@ -62,20 +64,20 @@ impl Recover for Actor {
     }
 }
 
-/// Knows nothing of keepalives. It steps its process once for each list, and sends a message of its
-/// own before each effect.
+/// A wrapper with no keepalive handling. It steps the inner process once per list of actions, and
+/// sends its own message before each effect.
 struct Wrapper(Effects<Actor>);
 
 impl Process for Wrapper {
     type Message = Option<u8>;
-    type Request = Vec<Vec<Act>>;
+    type Request = Vec<Vec<Action>>;
     type Event = ();
     type Record = ();
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let Input::Request(steps) = input else { return };
-        for acts in steps {
-            cx.nested(&mut self.0, |cx| Actor.step(Input::Request(acts), cx));
+        for actions in steps {
+            cx.nested(&mut self.0, |cx| Actor.step(Input::Request(actions), cx));
             for effect in self.0.drain() {
                 cx.send_early(PEER, None);
                 cx.forward(effect.map(Some, drop, drop));
@@ -105,13 +107,14 @@ impl<P: Process<Message: Clone>> Node<P> {
         }
     }
 
-    /// The messages that a long step after this request would repeat.
-    fn repeats_after(&mut self, request: P::Request, durable_to: Token) -> Vec<P::Message> {
+    /// Steps a request, and returns the messages that a subsequent long step would retransmit.
+    fn retransmits_after(&mut self, request: P::Request, durable_to: Token) -> Vec<P::Message> {
         let mut choices = Scripted::default();
         let cx = Context::new(self.now, self.now, &mut choices, &mut self.effects);
         self.process.step(Input::Request(request), &mut cx.with_monitor(&Limit));
         self.keepalives.update(&mut self.effects, |message| Some(message.clone()));
         self.effects.drain();
+
         let began = self.now;
         self.now = began + INTERVAL;
         self.keepalives.take_due(began, self.now, durable_to).map(|it| it.1.clone()).collect()
@@ -119,43 +122,48 @@ impl<P: Process<Message: Clone>> Node<P> {
 }
 
 #[test]
-fn a_wrapper_that_forwards_effects_keeps_the_marks() {
-    use Act::{Mark, Send, Withdraw};
+fn wrapper_preserves_keepalives() {
+    use Action::{KeepAlive, Send, Withdraw};
     let mut node = Node::new(Wrapper(Effects::new()));
-    let mut repeats = |steps| node.repeats_after(steps, Token::NONE);
-    assert_eq!(repeats(vec![vec![Send(1), Mark(2), Send(3)], vec![Send(4)]]), [Some(2)]);
-    assert_eq!(repeats(vec![vec![Send(5)]]), [Some(2)]);
-    assert_eq!(repeats(vec![vec![Send(6)], vec![Mark(7), Mark(8)]]), [Some(8)]);
-    assert_eq!(repeats(vec![vec![Withdraw, Mark(9)]]), [Some(9)]);
-    assert_eq!(repeats(vec![vec![Mark(10)], vec![Withdraw]]), []);
+    let mut retransmits = |steps| node.retransmits_after(steps, Token::NONE);
+    assert_eq!(retransmits(vec![vec![Send(1), KeepAlive(2), Send(3)], vec![Send(4)]]), [Some(2)]);
+    assert_eq!(retransmits(vec![vec![Send(5)]]), [Some(2)]);
+    assert_eq!(retransmits(vec![vec![Send(6)], vec![KeepAlive(7), KeepAlive(8)]]), [Some(8)]);
+    assert_eq!(retransmits(vec![vec![Withdraw, KeepAlive(9)]]), [Some(9)]);
+    assert_eq!(retransmits(vec![vec![KeepAlive(10)], vec![Withdraw]]), []);
 }
 
 #[test]
-fn a_keepalive_is_not_repeated_before_its_record_is_durable() {
+fn retransmission_waits_for_durable_record() {
     let mut node = Node::new(Actor);
-    assert_eq!(node.repeats_after(vec![Act::Persist, Act::Mark(1)], Token::NONE), [0; 0]);
-    assert_eq!(node.repeats_after(vec![], Token(1)), [1]);
+    assert_eq!(
+        node.retransmits_after(vec![Action::Persist, Action::KeepAlive(1)], Token::NONE),
+        [0; 0]
+    );
+    assert_eq!(node.retransmits_after(vec![], Token(1)), [1]);
 }
 
 #[test]
-fn each_group_has_marks_of_its_own_until_it_is_closed() {
+fn keepalives_are_per_group_until_close() {
     let config = groups::Config::new([0, 1, 2].map(|group| (GroupId(group), ())));
     let mut node = Node::new(Groups::<Actor>::recover(&config, Vec::new()).unwrap());
-    let mut repeats = |request| -> Vec<u8> {
-        node.repeats_after(request, Token::NONE).into_iter().map(|it| it.message).collect()
+    let mut retransmits = |request| -> Vec<u8> {
+        node.retransmits_after(request, Token::NONE).into_iter().map(|it| it.message).collect()
     };
-    let ask = |group, act| groups::Request::Ask { group: GroupId(group), request: vec![act] };
-    (0..2).for_each(|group| drop(repeats(ask(group, Act::Mark(group as u8)))));
-    assert_eq!(repeats(ask(2, Act::Mark(2))), [0, 1, 2]);
-    assert_eq!(repeats(ask(1, Act::Withdraw)), [0, 2]);
-    assert_eq!(repeats(groups::Request::Close { group: GroupId(0) }), [2]);
+    let to_group =
+        |group, action| groups::Request::Ask { group: GroupId(group), request: vec![action] };
+
+    (0..2).for_each(|group| drop(retransmits(to_group(group, Action::KeepAlive(group as u8)))));
+    assert_eq!(retransmits(to_group(2, Action::KeepAlive(2))), [0, 1, 2]);
+    assert_eq!(retransmits(to_group(1, Action::Withdraw)), [0, 2]);
+    assert_eq!(retransmits(groups::Request::Close { group: GroupId(0) }), [2]);
 }
 
 #[test]
-fn without_a_monitor_a_keepalive_is_a_plain_message() {
+fn keepalive_without_monitor_is_plain_message() {
     let (mut effects, mut choices) = (Effects::new(), Scripted::default());
     let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
-    Actor.step(Input::Request(vec![Act::Withdraw, Act::Mark(1)]), &mut cx);
+    Actor.step(Input::Request(vec![Action::Withdraw, Action::KeepAlive(1)]), &mut cx);
     assert!(!effects.has_marks());
     assert_eq!(effects.as_slice(), [Effect::Send { to: PEER, message: 1, after: Token::NONE }]);
 }

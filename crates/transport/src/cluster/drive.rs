@@ -8,7 +8,7 @@ use crate::{Context, Effect, EffectOf, Envelope, INPUTS_PER_WAKE, Input, NodeId,
 
 impl<P: Recover, M> Cluster<P, M> {
     /// Resets the step budget at the start of a public method.
-    pub(super) const fn begin(&mut self) {
+    pub(super) const fn reset_budget(&mut self) {
         self.steps_left = self.steps_max;
     }
 
@@ -29,19 +29,20 @@ impl<P: Recover, M> Cluster<P, M> {
 
 impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     /// Performs the next action that needs no clock advance. Returns `false` if there is none.
-    pub(super) fn turn(&mut self) -> Result<bool, ClusterError> {
+    pub(super) fn step_next(&mut self) -> Result<bool, ClusterError> {
         if self.delivered < INPUTS_PER_WAKE
             && let Some(envelope) = self.next_message()?
         {
             self.delivered += 1;
-            self.arrive(envelope)?;
+            self.deliver_envelope(envelope)?;
             return Ok(true);
         }
+
         self.delivered = 0;
         Ok(self.wake_all(|node| node.wants_wake)? || !self.wire.is_empty())
     }
 
-    /// Takes the oldest message off the wire.
+    /// Dequeues the oldest message in flight.
     pub(super) fn next_message(&mut self) -> Result<Option<Envelope<P::Message>>, ClusterError> {
         if !self.wire.is_empty() {
             self.check_steps()?;
@@ -69,27 +70,31 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         let due: Vec<NodeId> = due.map(|(&id, _)| id).collect();
         for &id in &due {
             self.check_steps()?;
-            self.take_input(id, Input::Wake)?;
+            self.handle_input(id, Input::Wake)?;
         }
         Ok(!due.is_empty())
     }
 
-    pub(super) fn arrive(&mut self, envelope: Envelope<P::Message>) -> Result<(), ClusterError> {
+    pub(super) fn deliver_envelope(
+        &mut self,
+        envelope: Envelope<P::Message>,
+    ) -> Result<(), ClusterError> {
         let Envelope { source: from, target, message } = envelope;
-        let takes = |node: &Node<P>| node.process.is_some() && node.gate.has_room();
-        if self.cuts.contains(&(from, target)) || !self.nodes.get(&target).is_some_and(takes) {
+        let can_receive = |node: &Node<P>| node.process.is_some() && node.gate.has_room();
+        if self.cuts.contains(&(from, target)) || !self.nodes.get(&target).is_some_and(can_receive)
+        {
             return Ok(());
         }
-        self.take_input(target, Input::Message { from, message })
+        self.handle_input(target, Input::Message { from, message })
     }
 
     /// Steps one input, followed by any `Durable` inputs from a disk that syncs immediately.
-    pub(super) fn take_input(&mut self, id: NodeId, input: Input<P>) -> Result<(), ClusterError> {
+    pub(super) fn handle_input(&mut self, id: NodeId, input: Input<P>) -> Result<(), ClusterError> {
         self.step_once(id, input)?;
-        self.catch_up(id)
+        self.auto_sync(id)
     }
 
-    pub(super) fn catch_up(&mut self, id: NodeId) -> Result<(), ClusterError> {
+    pub(super) fn auto_sync(&mut self, id: NodeId) -> Result<(), ClusterError> {
         while self.syncs_at_once && self.sync_records(id, usize::MAX)? {}
         Ok(())
     }
@@ -102,14 +107,20 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         let Some(process) = &mut node.process else {
             return Ok(());
         };
+
         let before = process.deadline();
-        let sets_anew = matches!(input, Input::Start | Input::Wake);
+        let resets_timer = matches!(input, Input::Start | Input::Wake);
         let (now, choices) = (self.now, &mut node.choices);
         let wall = node.wall.1 + now.since(node.wall.0);
         process.step(input, &mut Context::new(now, wall, choices, &mut node.effects));
+
+        // Only a deadline that was set in the past requests an immediate wake-up. A timer that has
+        // merely expired does not.
         let deadline = process.deadline();
         let is_past = deadline.is_some_and(|deadline| deadline <= now);
-        node.wants_wake = is_past && (node.wants_wake || sets_anew || deadline != before);
+        node.wants_wake = is_past && (node.wants_wake || resets_timer || deadline != before);
+
+        // Move the outbox out of the node, because executing effects borrows the whole cluster.
         let mut effects = mem::take(&mut node.effects);
         let mut drained = effects.drain();
         let outcome = drained.try_for_each(|effect| self.pass(id, effect));
@@ -117,6 +128,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         if let Some(node) = self.nodes.get_mut(&id) {
             node.effects = effects;
         }
+
         outcome?;
         self.monitor.stepped(id, &self.nodes);
         Ok(())
@@ -126,13 +138,14 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(());
         };
+
         let written = match node.gate.pass(effect) {
             Ok(Some(Effect::Persist { token, record })) => node.disk.append(token, record, None),
             Ok(Some(Effect::Checkpoint { token, record, keep_from })) => {
                 node.disk.append(token, record, Some(keep_from))
             }
             Ok(Some(effect)) => {
-                self.carry_out(id, effect);
+                self.execute(id, effect);
                 Ok(())
             }
             Ok(None) => Ok(()),
@@ -142,7 +155,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     }
 
     /// Executes a send or an event whose records are durable.
-    fn carry_out(&mut self, source: NodeId, effect: EffectOf<P>) {
+    fn execute(&mut self, source: NodeId, effect: EffectOf<P>) {
         match effect {
             Effect::Send { to: target, message, .. } => {
                 let envelope = Envelope { source, target, message };
@@ -162,11 +175,12 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     /// Makes at most `count` records durable and notifies the node. Returns `false` if there were
     /// none.
     pub(super) fn sync_records(&mut self, id: NodeId, count: usize) -> Result<bool, ClusterError> {
-        let has_some = |node: &Node<P>| node.process.is_some() && node.disk.unsynced() > 0;
-        if count == 0 || !self.nodes.get(&id).is_some_and(has_some) {
+        let has_unsynced = |node: &Node<P>| node.process.is_some() && node.disk.unsynced() > 0;
+        if count == 0 || !self.nodes.get(&id).is_some_and(has_unsynced) {
             return Ok(false);
         }
         self.check_steps()?;
+
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(false);
         };
@@ -176,14 +190,17 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
             };
             self.monitor.synced(id, stored);
         }
+
+        // Release the held effects before notifying the process.
         let token = node.disk.durable_to();
         let mut gate = mem::take(&mut node.gate);
         for effect in gate.durable(token) {
-            self.carry_out(id, effect);
+            self.execute(id, effect);
         }
         if let Some(node) = self.nodes.get_mut(&id) {
             node.gate = gate;
         }
+
         self.step_once(id, Input::Durable(token))?;
         Ok(true)
     }

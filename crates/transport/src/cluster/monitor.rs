@@ -23,10 +23,10 @@ use crate::{Envelope, NodeId, Recover, Stored};
 /// # }
 /// use transport::cluster::{Cluster, Monitor, Nodes};
 ///
-/// /// No counter runs away from the others.
-/// struct Together;
+/// /// Checks that the counters differ by at most one.
+/// struct BoundedSkew;
 ///
-/// impl Monitor<Counter> for Together {
+/// impl Monitor<Counter> for BoundedSkew {
 ///     fn stepped(&mut self, _: NodeId, nodes: &Nodes<Counter>) {
 ///         let counts = || nodes.values().filter_map(|node| node.process()).map(|it| it.count);
 ///         assert!(counts().max() <= counts().min().map(|least| least + 1));
@@ -34,7 +34,7 @@ use crate::{Envelope, NodeId, Recover, Stored};
 /// }
 ///
 /// let cluster = Cluster::<Counter>::new([1, 2].map(NodeId), |_| ());
-/// let mut cluster = cluster.with_monitor(Together).start()?;
+/// let mut cluster = cluster.with_monitor(BoundedSkew).start()?;
 /// cluster.request(NodeId(2), ())?;
 /// # Ok::<(), transport::cluster::ClusterError>(())
 /// ```

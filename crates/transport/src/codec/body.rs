@@ -31,21 +31,21 @@ const DEPTH_MAX: u32 = 128;
 /// The maximum number of zero-sized elements in one body, over all its sequences and maps.
 const EMPTY_ELEMENTS_MAX: u32 = 1 << 16;
 
-/// The levels that messages and records may add around a value that was verified.
+/// The nesting depth reserved for the messages and records that wrap a verified value.
 const DEPTH_MARGIN: u32 = 16;
 
 const TOO_DEEP: &str = "values nest too deep";
-const NO_TYPES: &str = "the format is not self-describing";
+const NOT_SELF_DESCRIBING: &str = "the format is not self-describing";
 
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameError> {
     decode_to_depth(bytes, DEPTH_MAX)
 }
 
-/// Decodes a value that must also decode as a part of another one.
+/// Decodes with a reduced depth limit, so that the value also decodes inside a message or record.
 pub(super) fn decode_with_margin<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
     decode_to_depth(bytes, DEPTH_MAX - DEPTH_MARGIN).map_err(|error| match error {
         FrameError::Malformed { reason, .. } if reason == TOO_DEEP => EncodingError::TooDeep,
-        FrameError::Malformed { reason, .. } if reason == NO_TYPES => {
+        FrameError::Malformed { reason, .. } if reason == NOT_SELF_DESCRIBING => {
             EncodingError::NotSelfDescribing
         }
         _ => EncodingError::Mismatch,
@@ -58,6 +58,7 @@ fn decode_to_depth<T: DeserializeOwned>(bytes: &[u8], depth_left: u32) -> Result
         empty_elements_left: EMPTY_ELEMENTS_MAX,
     };
     let outcome = T::deserialize(Value { input: &mut input, depth_left });
+
     let left = input.left();
     match outcome {
         Ok(_) if left > 0 => Err(FrameError::TrailingBytes { count: left }),
@@ -132,34 +133,34 @@ impl<'de> Input<'de> {
     }
 }
 
-/// One value of the input, and how much deeper the values inside it may nest.
+/// The deserializer for one value, with the remaining nesting depth.
 struct Value<'a, 'de> {
     input: &'a mut Input<'de>,
     depth_left: u32,
 }
 
 impl<'a, 'de> Value<'a, 'de> {
-    fn deeper(self) -> Result<Self, DecodeError> {
+    fn descend(self) -> Result<Self, DecodeError> {
         match self.depth_left.checked_sub(1) {
             Some(depth_left) => Ok(Self { depth_left, ..self }),
             None => Err(DecodeError::Other(TOO_DEEP)),
         }
     }
 
-    /// The fields of a type: their number is known, not read.
+    /// Reads the fields of a struct or tuple. Their number comes from the type, not the input.
     fn fields(self, count: usize) -> Result<Elements<'a, 'de>, DecodeError> {
-        Ok(Elements { value: self.deeper()?, count, hint: count, claimed: false })
+        Ok(Elements { value: self.descend()?, count, hint: count, has_length_prefix: false })
     }
 
-    /// As many elements as the input claims.
+    /// Reads a sequence or map with an untrusted length prefix.
     fn elements(self) -> Result<Elements<'a, 'de>, DecodeError> {
         let count = self.input.number()?;
         let hint = self.input.left().min(count);
-        Ok(Elements { value: self.deeper()?, count, hint, claimed: true })
+        Ok(Elements { value: self.descend()?, count, hint, has_length_prefix: true })
     }
 }
 
-macro_rules! by_bincode {
+macro_rules! decode_primitives {
     ($($method:ident => $visit:ident),* $(,)?) => {
         $(fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
             visitor.$visit(self.input.number()?)
@@ -167,7 +168,7 @@ macro_rules! by_bincode {
     };
 }
 
-macro_rules! as_another {
+macro_rules! delegate {
     ($($method:ident => $other:ident),* $(,)?) => {
         $(fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
             self.$other(visitor)
@@ -178,7 +179,7 @@ macro_rules! as_another {
 impl<'de> Deserializer<'de> for Value<'_, 'de> {
     type Error = DecodeError;
 
-    by_bincode! {
+    decode_primitives! {
         deserialize_bool => visit_bool,
         deserialize_i8 => visit_i8,
         deserialize_i16 => visit_i16,
@@ -195,7 +196,7 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
         deserialize_char => visit_char,
     }
 
-    as_another! {
+    delegate! {
         deserialize_string => deserialize_str,
         deserialize_byte_buf => deserialize_bytes,
     }
@@ -211,7 +212,7 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
         match self.input.number::<u8>()? {
             0 => visitor.visit_none(),
-            1 => visitor.visit_some(self.deeper()?),
+            1 => visitor.visit_some(self.descend()?),
             _ => Err(DecodeError::Other("an option is neither 0 nor 1")),
         }
     }
@@ -233,7 +234,7 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
         _name: &'static str,
         visitor: V,
     ) -> Result<V::Value, DecodeError> {
-        visitor.visit_newtype_struct(self.deeper()?)
+        visitor.visit_newtype_struct(self.descend()?)
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
@@ -276,14 +277,14 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
         _variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, DecodeError> {
-        visitor.visit_enum(self.deeper()?)
+        visitor.visit_enum(self.descend()?)
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, _visitor: V) -> Result<V::Value, DecodeError> {
-        Err(DecodeError::Other(NO_TYPES))
+        Err(DecodeError::Other(NOT_SELF_DESCRIBING))
     }
 
-    as_another! {
+    delegate! {
         deserialize_identifier => deserialize_any,
         deserialize_ignored_any => deserialize_any,
     }
@@ -298,7 +299,7 @@ struct Elements<'a, 'de> {
     value: Value<'a, 'de>,
     count: usize,
     hint: usize,
-    claimed: bool,
+    has_length_prefix: bool,
 }
 
 impl<'de> Elements<'_, 'de> {
@@ -311,10 +312,13 @@ impl<'de> Elements<'_, 'de> {
             return Ok(None);
         };
         self.count = count;
+
         let left = self.value.input.left();
         let value = self.element(seed)?;
+
+        // The input size does not bound elements that consume no bytes, so count them.
         let input = &mut *self.value.input;
-        if self.claimed && input.left() == left {
+        if self.has_length_prefix && input.left() == left {
             let Some(empty_elements_left) = input.empty_elements_left.checked_sub(1) else {
                 return Err(DecodeError::Other("too many zero-sized elements"));
             };

@@ -14,7 +14,7 @@ use crate::Time;
 /// Reads the monotonic clock and the wall clock of the operating system, for a
 /// [`Driver`](super::Driver).
 ///
-/// Use one clock, or copies of it, for the whole life of a driver.
+/// Use one clock, or copies of it, for the lifetime of a driver.
 ///
 /// ```
 /// use transport::driver::SystemClock;

@@ -6,14 +6,14 @@ use thiserror::Error;
 
 use crate::{GateError, LimitError, NodeId, Process, ReceiveError, Time, Token, Warning};
 
-/// A reading of both clocks of a node. With the feature `std`, `SystemClock` takes one.
+/// A reading of both clocks of a node. With the feature `std`, `SystemClock::now` returns one.
 ///
 /// A single [`Time`] converts into both, which suits a virtual clock in a test. **Do not pass a
 /// node's uptime that way.** A last-writer-wins store orders writes by the wall clock, so the node
 /// that has run longest would overwrite newer writes.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Now {
-    /// The clock of deadlines, from any origin.
+    /// The monotonic time, which is used for deadlines. Its origin is arbitrary.
     pub monotonic: Time,
     /// The time since the Unix epoch. It may jump.
     pub wall: Time,
@@ -49,7 +49,7 @@ pub enum Output<E, R> {
 /// The outputs of the process `P`.
 pub type OutputOf<P> = Output<<P as Process>::Event, <P as Process>::Record>;
 
-/// What remains after [`Driver::shut_down`](super::Driver::shut_down).
+/// The final events and warnings, as returned by [`Driver::shut_down`](super::Driver::shut_down).
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[must_use = "clients wait for these events"]
 #[non_exhaustive]
@@ -87,7 +87,7 @@ pub enum DriverError {
         /// The reported token.
         token: Token,
     },
-    /// The process cannot keep the size limit.
+    /// The process cannot meet the size limit.
     #[error(transparent)]
     Limit(#[from] LimitError),
     /// The size limit came too late to reach the process. Call

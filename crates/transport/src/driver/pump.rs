@@ -8,7 +8,7 @@ use crate::{
     Transport, Warning,
 };
 
-/// The longest wait, so that no transport overflows its clock.
+/// The maximum timeout, which prevents overflow when a transport computes its deadline.
 const WAIT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 impl<P: Process> Driver<P> {
@@ -31,14 +31,18 @@ impl<P: Process> Driver<P> {
     ) -> Result<(), DriverError> {
         self.check()?;
         self.fit_to(transport.bytes_max())?;
+
         let timeout = self.timeout(clock().into().monotonic);
         self.was_full = !self.has_room();
+
         let mut outcome = Ok(());
         for taken in 0..INPUTS_PER_WAKE {
-            // The caller is behind, not the disk: messages can wait in the transport.
+            // The caller has not drained the outputs. Leave messages in the transport instead of
+            // dropping them.
             if self.ready.len() >= READY_MAX {
                 break;
             }
+
             let received = if taken == 0 && !timeout.is_zero() {
                 transport.receive_timeout(timeout)
             } else {
@@ -50,8 +54,8 @@ impl<P: Process> Driver<P> {
                 }
                 Ok(Some(_)) => self.count_dropped(),
                 Ok(None) => break,
-                // The caller first handles what the last messages caused; the next call reports the
-                // disconnection.
+                // Let the caller handle the effects of the last messages first. The next call
+                // reports the disconnection.
                 Err(ReceiveError::Disconnected) if taken > 0 => break,
                 Err(error) => {
                     outcome = Err(error.into());
@@ -59,6 +63,7 @@ impl<P: Process> Driver<P> {
                 }
             }
         }
+
         self.wake(clock());
         outcome
     }
@@ -81,11 +86,12 @@ impl<P: Process> Driver<P> {
         transport: &mut impl Transport<Message = P::Message>,
     ) -> Result<Option<OutputOf<P>>, DriverError> {
         self.fit_to(transport.bytes_max())?;
+
         while let Some(effect) = self.next_effect()? {
             let output = match effect {
                 Effect::Send { to, message, .. } => {
                     let sent = transport.send(Envelope { source: self.node, target: to, message });
-                    self.note_send(to, sent)?;
+                    self.handle_send_result(to, sent)?;
                     continue;
                 }
                 Effect::Emit { event, .. } => Output::Event(event),
@@ -98,12 +104,14 @@ impl<P: Process> Driver<P> {
             };
             return Ok(Some(output));
         }
+
+        // All effects are drained, so one fsync can cover the whole batch.
         let is_unsynced = self.sync_to < self.written_to;
         self.sync_to = self.written_to;
         Ok(is_unsynced.then_some(Output::Sync(self.written_to)))
     }
 
-    /// Ensures that the process keeps the size limit of a transport.
+    /// Applies the size limit of a transport to the process.
     fn fit_to(&mut self, bytes_max: Option<usize>) -> Result<(), DriverError> {
         match (bytes_max, self.bytes_max) {
             (None, _) => Ok(()),
@@ -112,7 +120,7 @@ impl<P: Process> Driver<P> {
         }
     }
 
-    fn note_send<T>(
+    fn handle_send_result<T>(
         &mut self,
         target: NodeId,
         sent: Result<(), SendError<T>>,
@@ -128,7 +136,7 @@ impl<P: Process> Driver<P> {
                 self.count_dropped();
                 return Err(DriverError::TooLarge { target });
             }
-            // A route or an interface may come back, so the node continues as in a partition.
+            // The route or interface may recover, so treat the error as a network partition.
             Err(SendError::Io(_, error)) => {
                 self.count_dropped();
                 if self.unreachable.insert(target) {

@@ -8,12 +8,13 @@ pub(super) const HEADER_BYTES: usize = 9;
 /// The only version. 0 and 255 stay unused, so that erased storage is never a valid frame.
 pub(super) const VERSION: u8 = 1;
 
-/// Fills the header of a frame whose body is written.
+/// Writes the header of a frame whose body is already in place.
 pub(super) fn seal(frame: &mut [u8], body_bytes_max: u32) -> Result<usize, FrameError> {
     let frame_len = frame.len();
     let Some((header, body)) = frame.split_first_chunk_mut::<HEADER_BYTES>() else {
         return Err(FrameError::Truncated { needed: HEADER_BYTES, have: frame_len });
     };
+
     // A codec that ignores its limit must not produce a frame that the reader rejects.
     let length = u32::try_from(body.len()).ok();
     let Some(length) = length.filter(|&length| length <= body_bytes_max) else {
@@ -22,6 +23,7 @@ pub(super) fn seal(frame: &mut [u8], body_bytes_max: u32) -> Result<usize, Frame
             max: u64::from(body_bytes_max),
         });
     };
+
     let length = length.to_le_bytes();
     let checksum = checksum_of(length, VERSION, body).to_le_bytes();
     let [l0, l1, l2, l3] = length;
@@ -42,6 +44,7 @@ pub(super) fn split(bytes: &[u8], body_bytes_max: u32) -> Result<(&[u8], &[u8]),
     let Some((&[l0, l1, l2, l3, version, c0, c1, c2, c3], body, rest)) = parts else {
         return Err(FrameError::Truncated { needed: frame_len, have });
     };
+
     let found = u32::from_le_bytes([c0, c1, c2, c3]);
     let expected = checksum_of([l0, l1, l2, l3], version, body);
     if found == expected { Ok((body, rest)) } else { Err(FrameError::Checksum { found, expected }) }
@@ -55,6 +58,7 @@ fn length(bytes: &[u8], body_bytes_max: u32) -> Result<usize, FrameError> {
     {
         return Err(FrameError::Version { found, expected: VERSION });
     }
+
     let Some(length) = bytes.first_chunk::<4>() else {
         return Ok(HEADER_BYTES);
     };
@@ -64,6 +68,7 @@ fn length(bytes: &[u8], body_bytes_max: u32) -> Result<usize, FrameError> {
     if length > body_bytes_max {
         return Err(oversized);
     }
+
     let body_len = usize::try_from(length).ok();
     body_len.and_then(|body_len| body_len.checked_add(HEADER_BYTES)).ok_or(oversized)
 }
@@ -82,7 +87,7 @@ mod tests {
 
     // The check value of CRC-32/ISO-HDLC in the catalogue of parametrised CRC algorithms.
     #[test]
-    fn the_checksum_is_the_crc_of_ieee_802_3() {
+    fn checksum_matches_crc32_check_value() {
         assert_eq!(checksum_of(*b"1234", b'5', b"6789"), 0xCBF4_3926);
     }
 }

@@ -69,23 +69,26 @@ impl FrameReader {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
+
         let frame_bytes_max =
             usize::try_from(self.body_bytes_max).unwrap_or(usize::MAX).saturating_add(HEADER_BYTES);
         let room = frame_bytes_max.saturating_sub(self.unread().len());
         let (taken, _) = chunk.split_at_checked(room).unwrap_or((chunk, &[]));
+
         // At most one frame is moved, and only after one was read, so copying is O(1) per byte.
         let end = self.buffer.len().saturating_add(taken.len());
         if self.start == self.buffer.len() || end > frame_bytes_max.saturating_mul(2) {
             self.buffer.drain(..self.start);
             self.start = 0;
         }
-        self.make_room(taken.len(), frame_bytes_max);
+
+        self.reserve(taken.len(), frame_bytes_max);
         self.buffer.extend_from_slice(taken);
         Ok(taken.len())
     }
 
-    /// Doubles the memory where it must grow, as a `Vec` does, but not beyond two frames.
-    fn make_room(&mut self, additional: usize, frame_bytes_max: usize) {
+    /// Grows the buffer by doubling, up to the size of two maximum-size frames.
+    fn reserve(&mut self, additional: usize, frame_bytes_max: usize) {
         let end = self.buffer.len().saturating_add(additional);
         if end > self.buffer.capacity() {
             let doubled = self.buffer.capacity().saturating_mul(2);
@@ -105,6 +108,7 @@ impl FrameReader {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
+
         let unread = self.buffer.get(self.start..).unwrap_or_default();
         match split(unread, self.body_bytes_max) {
             Ok((body, rest)) => {

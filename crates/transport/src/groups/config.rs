@@ -12,7 +12,7 @@ use crate::{EncodingError, Recover};
 /// | field | default | change it when |
 /// |---|---|---|
 /// | `weigh` | each record counts as 32 bytes | records are larger, which is nearly always |
-/// | `verify` | only the environment checks records | it does not, and records contain your own serde types: pass `Bincode::verify` |
+/// | `verify` | only the environment checks records | the environment has no check, and records contain your own serde types: pass `Bincode::verify` |
 /// | `log_bytes` | 64 MiB | the log uses too much disk space (lower it), or compaction costs too much (raise it) |
 ///
 /// The log grows to at most about three times the peak size of the live records, or 1.6 ×

@@ -28,15 +28,15 @@
 //!   otherwise the slots stay within 4*T*/3 + *U*.
 //! - Less than *M*/4 is scanned but not yet freed.
 //!
-//! So after each step the log has at most 4*T*/3 + 4*U* + *M*/4 bytes, and one checkpoint. Only
-//! writes pay for scanning, so a log that has grown during a slow fsync shrinks with later writes.
+//! So after each step the log has at most 4*T*/3 + 4*U* + *M*/4 bytes, and one checkpoint. Scanning
+//! is driven by writes, so a log that has grown during a slow fsync shrinks with later writes.
 
 use alloc::collections::VecDeque;
 
 use super::GroupId;
 use crate::Token;
 
-/// A pass ends before the log has grown by half.
+/// The bytes scanned per byte written. At this rate, a pass ends before the log has grown by half.
 const PACE: usize = 4;
 
 /// The minimum size of a slot, so that empty and obsolete records count too.
@@ -45,7 +45,7 @@ const SLOT_BYTES: usize = 32;
 /// The slot of a record in the shared log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Slot {
-    /// The record of the shared log.
+    /// The token of the record in the shared log.
     pub(super) at: Token,
     pub(super) group: GroupId,
     pub(super) kind: Kind,
@@ -56,15 +56,16 @@ pub(super) struct Slot {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Kind {
     /// The group's record with this token. It is live while the group needs it.
-    Named(Token),
+    Data(Token),
     /// The tombstone of a closed group, which is always live.
     Closed,
-    /// No group needs it.
+    /// An obsolete record.
     Dead,
 }
 
+/// The slots of the shared log, and the progress of compaction.
 #[derive(Clone, Debug)]
-pub(super) struct Places {
+pub(super) struct Compactor {
     queue: VecDeque<Slot>,
     bytes: usize,
     /// The size at which the next pass begins.
@@ -72,9 +73,9 @@ pub(super) struct Places {
     bytes_min: usize,
     pass: Option<Pass>,
     /// The remaining compaction budget of this step.
-    credit: usize,
-    /// The bytes that have left the beginning of the log since it was last freed.
-    passed_bytes: usize,
+    budget: usize,
+    /// The bytes scanned since the log was last truncated.
+    scanned_bytes: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -84,7 +85,7 @@ struct Pass {
     live: usize,
 }
 
-impl Places {
+impl Compactor {
     pub(super) const fn new(bytes_min: usize) -> Self {
         Self {
             queue: VecDeque::new(),
@@ -92,30 +93,31 @@ impl Places {
             bytes_max: bytes_min,
             bytes_min,
             pass: None,
-            credit: 0,
-            passed_bytes: 0,
+            budget: 0,
+            scanned_bytes: 0,
         }
     }
 
     /// Registers a new record, which adds to the compaction budget.
     pub(super) fn wrote(&mut self, slot: Slot) {
-        self.credit = self.credit.saturating_add(cost(&slot).saturating_mul(PACE));
+        self.budget = self.budget.saturating_add(cost(&slot).saturating_mul(PACE));
         self.push(slot);
     }
 
-    /// Notes a record that was moved or recovered.
+    /// Registers a moved or recovered record, without adding to the budget.
     pub(super) fn push(&mut self, slot: Slot) {
         self.bytes = self.bytes.saturating_add(cost(&slot));
         self.queue.push_back(slot);
     }
 
-    /// Grants the budget that the recovered log had earned by outgrowing its live records.
+    /// Sets the budget after recovery, in proportion to how far the log exceeds the compaction
+    /// threshold.
     ///
     /// A restart begins the pass again. Without this budget, a node that writes little between two
     /// restarts would never scan enough to free anything.
     pub(super) fn resume(&mut self, live_bytes: usize) {
         let due_bytes = self.bytes_min.max(live_bytes.saturating_mul(2));
-        self.credit = self.bytes.saturating_sub(due_bytes).saturating_mul(PACE);
+        self.budget = self.bytes.saturating_sub(due_bytes).saturating_mul(PACE);
     }
 
     /// The total size of the slots that satisfy `is_counted`.
@@ -145,13 +147,15 @@ impl Places {
             self.bytes_max = self.bytes_min.max(pass.live.saturating_mul(2));
             return None;
         };
-        if self.credit == 0 || slot.at > durable_to {
+
+        if self.budget == 0 || slot.at > durable_to {
             return None;
         }
+
         self.queue.pop_front();
         self.bytes = self.bytes.saturating_sub(cost(&slot));
-        self.passed_bytes = self.passed_bytes.saturating_add(cost(&slot));
-        self.credit = self.credit.saturating_sub(cost(&slot));
+        self.scanned_bytes = self.scanned_bytes.saturating_add(cost(&slot));
+        self.budget = self.budget.saturating_sub(cost(&slot));
         Some(slot)
     }
 
@@ -164,15 +168,15 @@ impl Places {
         self.push(Slot { at, ..slot });
     }
 
-    /// Ends the work of a step. Returns the first record that is still needed if it is time to free
-    /// those before it; `next` is the token of the next record.
+    /// Ends the compaction work of a step. If the log should be truncated, returns the oldest token
+    /// to keep. `next` is the token of the next record.
     pub(super) fn end(&mut self, next: Token) -> Option<Token> {
-        self.credit = 0;
-        let is_enough = self.pass.is_none() || self.passed_bytes >= self.bytes_min / 4;
-        if self.passed_bytes == 0 || !is_enough {
+        self.budget = 0;
+        let should_truncate = self.pass.is_none() || self.scanned_bytes >= self.bytes_min / 4;
+        if self.scanned_bytes == 0 || !should_truncate {
             return None;
         }
-        self.passed_bytes = 0;
+        self.scanned_bytes = 0;
         Some(self.queue.front().map_or(next, |first| first.at))
     }
 }

@@ -4,7 +4,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::error::Error;
 
-use super::log::{Kind, Places, Slot};
+use super::log::{Compactor, Kind, Slot};
 use super::{Config, GroupId, Groups, Member, Record};
 use crate::wrapper::Verifier;
 use crate::{Disk, Effects, Recover, Rules, Stored, Token};
@@ -49,6 +49,7 @@ where
         config: &Config<P>,
         records: Vec<Stored<Record<P::Record>>>,
     ) -> Result<Self, Self::Error> {
+        // Find the latest copy of each record and tombstone.
         let mut slots: Vec<Slot> = Vec::new();
         let mut closed = BTreeMap::new();
         let mut found = BTreeMap::new();
@@ -66,31 +67,34 @@ where
                 Record::Closed { group } => {
                     let (kind, bytes) = (Kind::Closed, 0);
                     let older = closed.insert(group, slots.len());
-                    bury(&mut slots, older);
+                    mark_obsolete(&mut slots, older);
                     slots.push(Slot { at, group, kind, bytes });
                     continue;
                 }
                 Record::Freed => continue,
             };
-            let (kind, bytes) = (Kind::Named(token), (config.weigh)(&record));
+
+            let (kind, bytes) = (Kind::Data(token), (config.weigh)(&record));
             let slot = slots.len();
             slots.push(Slot { at, group, kind, bytes });
             let newer = Found { slot, keep_from, record };
             // A moved record may still exist at its old position.
             let older = found.insert((group, token), newer);
-            bury(&mut slots, older.map(|found| found.slot));
+            mark_obsolete(&mut slots, older.map(|found| found.slot));
         }
 
+        // Rebuild the private log of each open group.
         let mut disks: BTreeMap<GroupId, Disk<P::Record>> = BTreeMap::new();
         for ((group, token), Found { keep_from, record, .. }) in found {
             if closed.contains_key(&group) {
                 continue;
             }
             let disk = disks.entry(group).or_default();
-            // The map is in order.
+            // This cannot fail, because the map is in token order.
             let _ = disk.append(token, record, keep_from);
             disk.sync_next();
         }
+
         let mut members = BTreeMap::new();
         // A closed group stays closed, even if it is still configured.
         let open = config.groups.iter();
@@ -104,7 +108,8 @@ where
         if let Some(&group) = disks.keys().next() {
             return Err(RecoverError::NoConfig { group });
         }
-        let mut log = Places::new(config.log_bytes);
+
+        let mut log = Compactor::new(config.log_bytes);
         slots.into_iter().for_each(|slot| log.push(slot));
         let mut groups = Self {
             members,
@@ -117,7 +122,7 @@ where
             durable_to,
             due: BTreeMap::new(),
             deadlines: 0,
-            is_hasty: false,
+            wants_flush: false,
             effects: Effects::resume(durable_to),
             limits: None,
             message_limits: None,
@@ -132,7 +137,7 @@ where
 }
 
 /// Marks a slot as obsolete because its record also exists at a later position.
-fn bury(slots: &mut [Slot], slot: Option<usize>) {
+fn mark_obsolete(slots: &mut [Slot], slot: Option<usize>) {
     if let Some(slot) = slot.and_then(|slot| slots.get_mut(slot)) {
         slot.kind = Kind::Dead;
     }

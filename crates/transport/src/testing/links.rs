@@ -12,7 +12,7 @@ pub struct Links {
 }
 
 impl Links {
-    fn place(nodes: u32, from: u32, to: u32) -> u32 {
+    fn bit_index(nodes: u32, from: u32, to: u32) -> u32 {
         let skips_itself = u32::from(to > from);
         (from - 1) * (nodes - 1) + (to - 1) - skips_itself
     }
@@ -25,7 +25,7 @@ impl Links {
 
     /// Whether the link from `from` to `to` works.
     pub fn has(self, from: u32, to: u32) -> bool {
-        self.bits >> Self::place(self.nodes, from, to) & 1 == 1
+        self.bits >> Self::bit_index(self.nodes, from, to) & 1 == 1
     }
 
     /// The links that failed.
@@ -55,44 +55,47 @@ impl Links {
         reached.count_ones() == self.nodes
     }
 
-    /// The graph with its nodes permuted by `names`.
-    fn renamed(self, names: &[u32]) -> Self {
+    /// The graph with its nodes permuted by `permutation`.
+    fn permuted(self, permutation: &[u32]) -> Self {
         let mut bits = 0;
         for (from, to) in Self::all(self.nodes).filter(|&(from, to)| self.has(from, to)) {
-            let (from, to) = (names[from as usize - 1], names[to as usize - 1]);
-            bits |= 1 << Self::place(self.nodes, from, to);
+            let (from, to) = (permutation[from as usize - 1], permutation[to as usize - 1]);
+            bits |= 1 << Self::bit_index(self.nodes, from, to);
         }
         Self { bits, ..self }
     }
 }
 
-fn orders(nodes: u32) -> Vec<Vec<u32>> {
-    let mut orders = vec![Vec::new()];
+fn permutations(nodes: u32) -> Vec<Vec<u32>> {
+    let mut permutations = vec![Vec::new()];
     for node in 1..=nodes {
         let longer = |order: Vec<u32>| {
-            (0..=order.len()).map(move |place| {
+            (0..=order.len()).map(move |index| {
                 let mut order = order.clone();
-                order.insert(place, node);
+                order.insert(index, node);
                 order
             })
         };
-        orders = orders.into_iter().flat_map(longer).collect();
+        permutations = permutations.into_iter().flat_map(longer).collect();
     }
-    orders
+    permutations
 }
 
 /// All connected graphs, up to isomorphism, in which some node has two-way links to a majority.
 pub fn graphs_with_a_hub(nodes: u32) -> Vec<Links> {
-    let orders = orders(nodes);
+    let permutations = permutations(nodes);
     let mut is_known = vec![false; 1 << (nodes * (nodes - 1))];
     let mut graphs = Vec::new();
+
     for bits in 0..is_known.len() {
         let graph = Links { nodes, bits: bits as u32 };
         if is_known[bits] || !graph.has_hub(None) || !graph.is_connected() {
             continue;
         }
-        for names in &orders {
-            is_known[graph.renamed(names).bits as usize] = true;
+
+        // Skip all isomorphic graphs from now on.
+        for permutation in &permutations {
+            is_known[graph.permuted(permutation).bits as usize] = true;
         }
         graphs.push(graph);
     }
