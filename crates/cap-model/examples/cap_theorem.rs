@@ -1,4 +1,4 @@
-//! Can a store be both consistent and available in a partition? Two stores try.
+//! The CAP theorem on two sample stores: prints a witness and the PACELC classes of each.
 //!
 //! Run it with `cargo run -p cap-model --example cap_theorem`.
 

@@ -64,8 +64,8 @@ pub fn refute<S: Subject>(
     Adversary::new(subject, settings)?.refute(side)
 }
 
-/// Runs the CAP construction against a [`Subject`]. It holds the steady cluster from which all runs
-/// start.
+/// Runs the CAP construction against a [`Subject`]. All runs start from the same steady-state
+/// cluster.
 ///
 /// ```
 /// use cap_model::{Adversary, Settings, sample::SampleStore, splits};
@@ -121,14 +121,6 @@ pub struct Case<M: Model> {
 }
 
 /// The verdict on an update and a subsequent observation.
-///
-/// ```
-/// use cap_model::evidence::Finding;
-/// use cap_model::CapError;
-/// use cap_model::objects::Register;
-/// let finding: Finding<Register> = Finding::Inconclusive(CapError::NoNodes);
-/// assert!(finding.witness().is_none() && !finding.is_clear());
-/// ```
 #[derive(Clone, Debug)]
 pub enum Finding<M: Model> {
     /// One operation got no response, or the history is not linearizable.
@@ -211,6 +203,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
         let nodes = self.base.shape().nodes();
         let mut cut = self.base.clone();
         cut.cut(&Shape::split(nodes, side)?)?;
+
         let mut cases = Vec::new();
         for update_side in [side, side.complement(nodes)] {
             for update_at in update_side.nodes() {
@@ -220,7 +213,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
         Ok(Refutation { side, cases })
     }
 
-    /// The cases of one client of the update.
+    /// Adds one case per observer on the other side, for the updating client at `home`.
     fn refute_from(
         &self,
         cut: &Laboratory<'s, S>,
@@ -231,14 +224,16 @@ impl<'s, S: Subject> Adversary<'s, S> {
         let client = Client { home, reach };
         let mut alone = cut.clone();
         alone.keep_only(reach);
+
         // The update is the same for every observer.
-        let update = client.ask(&mut alone, Operation::Update);
+        let update = client.execute(&mut alone, Operation::Update);
+
         let observe_side = reach.complement(cut.shape().nodes());
         for observe_at in observe_side.nodes() {
             let observer = Client { home: observe_at, reach: observe_side };
             let finding = match &update {
                 Err(error) => Finding::Inconclusive(error.clone()),
-                Ok(Err(silence)) => Finding::Witness(Witness::Unavailable(silence.clone())),
+                Ok(Err(unanswered)) => Finding::Witness(Witness::Unavailable(unanswered.clone())),
                 Ok(Ok(update)) => {
                     self.splice(cut, client, update, observer).unwrap_or_else(Finding::Inconclusive)
                 }
@@ -247,6 +242,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
         }
     }
 
+    /// Runs steps 3 to 5 of the construction, for an update that completed on its side alone.
     pub(crate) fn splice(
         &self,
         cut: &Laboratory<'s, S>,
@@ -255,36 +251,41 @@ impl<'s, S: Subject> Adversary<'s, S> {
         observer: Client,
     ) -> Result<Finding<S::Model>, CapError> {
         let observe_from = self.settled(update.at);
-        // First without a trace: if there is no response, no comparison is needed.
+
+        // Run the observer's side without tracing first. If it is unavailable, nothing is compared.
         let mut alone = cut.clone();
         alone.keep_only(observer.reach);
         alone.run_until(observe_from)?;
-        if let Err(silence) = observer.ask(&mut alone, Operation::Observe)? {
-            return Ok(Finding::Witness(Witness::Unavailable(silence)));
+        if let Err(unanswered) = observer.execute(&mut alone, Operation::Observe)? {
+            return Ok(Finding::Witness(Witness::Unavailable(unanswered)));
         }
-        let mut watched = cut.clone();
-        watched.watch();
-        let mut both = watched.clone();
 
-        let mut updating = watched.clone();
+        let mut traced = cut.clone();
+        traced.enable_tracing();
+        let mut both = traced.clone();
+
+        // The updating side must take the same steps alone and in the combined run.
+        let mut updating = traced.clone();
         updating.keep_only(client.reach);
-        let repeated = client.ask(&mut updating, Operation::Update)?;
-        let spliced = client.ask(&mut both, Operation::Update)?;
-        repeats(&updating, &both, client.reach)?;
+        let repeated = client.execute(&mut updating, Operation::Update)?;
+        let spliced = client.execute(&mut both, Operation::Update)?;
+        compare_traces(&updating, &both, client.reach)?;
         let (Ok(_), Ok(update)) = (repeated, spliced) else {
             return Err(not_repeated(client.home));
         };
 
-        watched.keep_only(observer.reach);
-        watched.run_until(observe_from)?;
+        // So must the observing side.
+        traced.keep_only(observer.reach);
+        traced.run_until(observe_from)?;
         both.run_until(observe_from)?;
-        let repeated = observer.ask(&mut watched, Operation::Observe)?;
-        let spliced = observer.ask(&mut both, Operation::Observe)?;
-        let steps_repeated = repeats(&watched, &both, observer.reach)?;
+        let repeated = observer.execute(&mut traced, Operation::Observe)?;
+        let spliced = observer.execute(&mut both, Operation::Observe)?;
+        let steps_repeated = compare_traces(&traced, &both, observer.reach)?;
         let (Ok(_), Ok(observe)) = (repeated, spliced) else {
             return Err(not_repeated(observer.home));
         };
-        self.judge(update, observe, steps_repeated)
+
+        self.check_history(update, observe, steps_repeated)
     }
 
     /// Runs all controls that apply: a single node; no partition, with clients at all nodes; and
@@ -298,14 +299,15 @@ impl<'s, S: Subject> Adversary<'s, S> {
         let all = Side::all(nodes)?;
         let kind = if nodes == 1 { ControlKind::OneNode } else { ControlKind::NoPartition };
         let settle_ns = self.base.settings().settle_ns;
-        let mut controls = self.pairs(&self.base, kind, all, settle_ns);
+        let mut controls = self.run_controls(&self.base, kind, all, settle_ns);
+
         for side in splits(nodes)? {
             for served in [side, side.complement(nodes)] {
                 if self.base.subject().serves(served) {
                     let mut cut = self.base.clone();
                     cut.cut(&Shape::split(nodes, side)?)?;
                     let kind = ControlKind::ServedSide(served);
-                    controls.extend(self.pairs(&cut, kind, served, settle_ns));
+                    controls.extend(self.run_controls(&cut, kind, served, settle_ns));
                 }
             }
         }
@@ -327,16 +329,17 @@ impl<'s, S: Subject> Adversary<'s, S> {
         extra_ns: u64,
     ) -> Result<Vec<Control<S::Model>>, CapError> {
         let nodes = self.base.shape().nodes();
-        // Checks the side.
+        // Validate `side`.
         Shape::split(nodes, side)?;
+
         let mut slow = self.base.clone();
         slow.delay_across(side, extra_ns);
         let kind = ControlKind::BoundedDelay(side);
-        Ok(self.pairs(&slow, kind, Side::all(nodes)?, 0))
+        Ok(self.run_controls(&slow, kind, Side::all(nodes)?, 0))
     }
 
-    /// Every pair of clients on one side, with the whole cluster running.
-    fn pairs(
+    /// Runs a control for every pair of clients in `reach`, with no node frozen.
+    fn run_controls(
         &self,
         start: &Laboratory<'s, S>,
         kind: ControlKind,
@@ -347,11 +350,12 @@ impl<'s, S: Subject> Adversary<'s, S> {
         for update_at in reach.nodes() {
             let client = Client { home: update_at, reach };
             let mut updated = start.clone();
-            let update = client.ask(&mut updated, Operation::Update);
+            let update = client.execute(&mut updated, Operation::Update);
+
             for observe_at in reach.nodes() {
                 let observer = Client { home: observe_at, reach };
                 let finding = self
-                    .pair(&updated, &update, observer, settle_ns)
+                    .run_control(&updated, &update, observer, settle_ns)
                     .unwrap_or_else(Finding::Inconclusive);
                 controls.push(Control { kind, update_at, observe_at, finding });
             }
@@ -359,8 +363,8 @@ impl<'s, S: Subject> Adversary<'s, S> {
         controls
     }
 
-    /// An observation after an update, in one cluster.
-    fn pair(
+    /// Runs an observation in the cluster that executed the update, and checks the pair.
+    fn run_control(
         &self,
         updated: &Laboratory<'s, S>,
         update: &Result<Reply<S>, CapError>,
@@ -369,21 +373,22 @@ impl<'s, S: Subject> Adversary<'s, S> {
     ) -> Result<Finding<S::Model>, CapError> {
         let update = match update {
             Err(error) => return Err(error.clone()),
-            Ok(Err(silence)) => {
-                return Ok(Finding::Witness(Witness::Unavailable(silence.clone())));
+            Ok(Err(unanswered)) => {
+                return Ok(Finding::Witness(Witness::Unavailable(unanswered.clone())));
             }
             Ok(Ok(update)) => update.clone(),
         };
+
         let mut after = updated.clone();
         after.run_until(update.at.plus_nanos(settle_ns.max(1)))?;
-        match observer.ask(&mut after, Operation::Observe)? {
-            Err(silence) => Ok(Finding::Witness(Witness::Unavailable(silence))),
-            Ok(observe) => self.judge(update, observe, 0),
+        match observer.execute(&mut after, Operation::Observe)? {
+            Err(unanswered) => Ok(Finding::Witness(Witness::Unavailable(unanswered))),
+            Ok(observe) => self.check_history(update, observe, 0),
         }
     }
 
-    /// Runs the checker on both operations.
-    pub(crate) fn judge(
+    /// Checks the history of the two operations for linearizability.
+    pub(crate) fn check_history(
         &self,
         update: Answered<OutputOf<S>>,
         observe: Answered<OutputOf<S>>,
@@ -391,6 +396,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
     ) -> Result<Finding<S::Model>, CapError> {
         let subject = self.base.subject();
         let history = vec![recorded(subject, 0, &update), recorded(subject, 1, &observe)];
+
         let model = subject.model();
         match check_every_order(&model, &history) {
             Verdict::Holds(_) => Ok(Finding::Clear { update, observe }),
@@ -413,26 +419,26 @@ impl<'s, S: Subject> Adversary<'s, S> {
     }
 }
 
-/// An operation as the checker reads it: the first is over before the second is called.
+/// Converts an operation to a history entry. Entry 0 returns before entry 1 is invoked.
 fn recorded<S: Subject>(
     subject: &S,
-    place: u64,
+    index: u64,
     answered: &Answered<OutputOf<S>>,
 ) -> Recorded<InputOf<S>, OutputOf<S>> {
     let moment = |position, at: Time| Moment { position, time_ns: Some(at.as_nanos()) };
     Recorded {
-        process: ProcessId(place),
-        call: moment(2 * place, answered.from),
+        process: ProcessId(index),
+        call: moment(2 * index, answered.from),
         input: subject.input(answered.operation),
         completion: Completion::Ok {
-            at: moment(2 * place + 1, answered.at),
+            at: moment(2 * index + 1, answered.at),
             output: answered.output.clone(),
         },
     }
 }
 
-/// Checks that the nodes of `side` did the same in both, and returns the number of steps.
-fn repeats<S: Subject>(
+/// Checks that the nodes of `side` took the same steps in both runs. Returns the number of steps.
+fn compare_traces<S: Subject>(
     alone: &Laboratory<'_, S>,
     both: &Laboratory<'_, S>,
     side: Side,

@@ -41,15 +41,16 @@ pub enum Availability {
 }
 
 impl Availability {
-    /// Classifies one side from its responding nodes. Pairs of clients decide between sticky and
-    /// total: see [`Measurement`](crate::Measurement).
+    /// Classifies one side from its responding nodes. `is_sticky` is whether a client that switches
+    /// nodes may miss its own updates: see [`Measurement`](crate::Measurement).
     pub(crate) fn of_side(side: Side, answering: Side, shape: &Shape, is_sticky: bool) -> Self {
         Self::of_answering(side, answering, shape.nodes(), is_sticky, |node| {
             has_equal(node, side, shape)
         })
     }
 
-    /// The same. `has_equal` returns whether another node of the side has every link of this one.
+    /// Like `of_side`, without a shape. `has_equal` returns whether another node of the side has
+    /// every link of the given node.
     pub(crate) fn of_answering(
         side: Side,
         answering: Side,
@@ -57,20 +58,22 @@ impl Availability {
         is_sticky: bool,
         has_equal: impl FnOnce(NodeId) -> bool,
     ) -> Self {
-        let here = Side::from_bits(side.bits() & answering.bits());
-        if here.is_empty() {
+        let responders = Side::from_bits(side.bits() & answering.bits());
+        if responders.is_empty() {
             return Self::None;
         }
-        if here == side {
+        if responders == side {
             return match (answering.len() == nodes, is_sticky) {
                 (false, _) => Self::Side(side),
                 (true, true) => Self::Sticky,
                 (true, false) => Self::Total,
             };
         }
-        match (here.len(), here.nodes().next()) {
+
+        // A single responder is leader-bound only if its links do not explain why it responds.
+        match (responders.len(), responders.nodes().next()) {
             (1, Some(node)) if has_equal(node) => Self::LeaderBound(node),
-            _ => Self::Partly(here),
+            _ => Self::Partly(responders),
         }
     }
 }
@@ -78,9 +81,9 @@ impl Availability {
 /// Whether another node of the side has every link that `node` has.
 fn has_equal(node: NodeId, side: Side, shape: &Shape) -> bool {
     let has_its_links = |other: NodeId| {
-        let third = |&any: &NodeId| any != node && any != other;
-        let mut thirds = (0..shape.nodes()).map(NodeId).filter(third);
-        thirds.all(|any| {
+        let is_third_node = |&any: &NodeId| any != node && any != other;
+        let mut third_nodes = (0..shape.nodes()).map(NodeId).filter(is_third_node);
+        third_nodes.all(|any| {
             (shape.works(other, any) || !shape.works(node, any))
                 && (shape.works(any, other) || !shape.works(any, node))
         })
@@ -145,7 +148,7 @@ impl fmt::Display for Latency {
     }
 }
 
-/// The consistency of observations with updates that had returned before.
+/// Whether observations see the updates that completed before them.
 ///
 /// ```
 /// use cap_model::measure::Consistency;
@@ -156,7 +159,7 @@ impl fmt::Display for Latency {
 pub enum Consistency {
     /// Every pair of update and observation was linearizable.
     Linearizable,
-    /// Some observation made at once was not linearizable, but all were after the settling time.
+    /// Some immediate observation was not linearizable, but all were after the settling time.
     Lagging,
     /// Some observation was not linearizable, even after the settling time.
     Stale,

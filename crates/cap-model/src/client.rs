@@ -27,7 +27,7 @@ use crate::{
     Subject, Unanswered,
 };
 
-/// The node of a client, and the nodes that it can ask.
+/// A client: its own node, and the nodes that it can reach.
 #[derive(Clone, Copy)]
 pub(crate) struct Client {
     pub(crate) home: NodeId,
@@ -37,21 +37,22 @@ pub(crate) struct Client {
 /// The result of an operation for its client.
 pub(crate) type Reply<S> = Result<Answered<OutputOf<S>>, Unanswered>;
 
-/// A node on the client's list.
-struct Place {
+/// The client's state for one reachable node.
+struct Target {
     asked: Asked,
-    /// Its request that has no final response yet.
-    open: Option<RequestId>,
+    /// The outstanding request at this node.
+    pending: Option<RequestId>,
 }
 
-enum End<O> {
+/// The final result of an operation, after all retries.
+enum Completion<O> {
     Answered(Answered<O>),
     Prepared,
     Unanswered(Unanswered),
 }
 
-/// The meaning of a response for a client.
-enum Heeded<O> {
+/// A response, classified from the point of view of one client.
+enum Response<O> {
     NotMine,
     Answered(O),
     Prepared,
@@ -59,13 +60,14 @@ enum Heeded<O> {
     Unknown,
 }
 
-/// Prepares the clients of a connected laboratory.
+/// Runs the preparation operation on a fully connected cluster.
 pub(crate) fn prepare<S: Subject>(laboratory: &mut Laboratory<'_, S>) -> Result<(), CapError> {
     let client = Client { home: NodeId(0), reach: Side::all(laboratory.shape().nodes())? };
     client.prepare(laboratory)
 }
 
-/// Prepares a client once more while a node is cut off, if the subject knows preparations.
+/// Repeats the preparation while `node` is isolated, so that the node falls behind. Does nothing if
+/// the subject needs no preparation.
 pub(crate) fn prepare_without<S: Subject>(
     laboratory: &mut Laboratory<'_, S>,
     node: NodeId,
@@ -73,13 +75,15 @@ pub(crate) fn prepare_without<S: Subject>(
     if !laboratory.subject().needs_preparation() {
         return Ok(());
     }
+
     let nodes = laboratory.shape().nodes();
     let mut alone = Side::EMPTY;
     alone.insert(node);
     laboratory.cut(&Shape::split(nodes, alone)?)?;
+
     let reach = alone.complement(nodes);
     let home = reach.nodes().next().unwrap_or(node);
-    // If the node led, the others elect another leader first.
+    // If the isolated node was the leader, the others first elect a new one.
     Client { home, reach }.prepare(laboratory)
 }
 
@@ -89,166 +93,178 @@ fn not_prepared(detail: alloc::string::String) -> CapError {
 
 impl Client {
     /// A sticky client, which uses only its own node.
-    pub(crate) fn staying(home: NodeId) -> Self {
+    pub(crate) fn sticky(home: NodeId) -> Self {
         let mut reach = Side::EMPTY;
         reach.insert(home);
         Self { home, reach }
     }
 
     fn prepare<S: Subject>(self, laboratory: &mut Laboratory<'_, S>) -> Result<(), CapError> {
-        match self.pursue(laboratory, Operation::Prepare)? {
-            End::Prepared => Ok(()),
-            End::Answered(_) => {
+        match self.run(laboratory, Operation::Prepare)? {
+            Completion::Prepared => Ok(()),
+            Completion::Answered(_) => {
                 Err(not_prepared("a response that does not complete the preparation".to_string()))
             }
-            End::Unanswered(silence) => Err(not_prepared(silence.to_string())),
+            Completion::Unanswered(unanswered) => Err(not_prepared(unanswered.to_string())),
         }
     }
 
-    /// Asks until there is a response, or further requests are useless.
-    pub(crate) fn ask<S: Subject>(
+    /// Issues an operation, and retries until it completes or the client gives up.
+    pub(crate) fn execute<S: Subject>(
         self,
         laboratory: &mut Laboratory<'_, S>,
         operation: Operation,
     ) -> Result<Reply<S>, CapError> {
-        match self.pursue(laboratory, operation)? {
-            End::Answered(answered) => Ok(Ok(answered)),
-            End::Unanswered(silence) => Ok(Err(silence)),
-            End::Prepared => {
+        match self.run(laboratory, operation)? {
+            Completion::Answered(answered) => Ok(Ok(answered)),
+            Completion::Unanswered(unanswered) => Ok(Err(unanswered)),
+            Completion::Prepared => {
                 Err(not_prepared("a preparation result for an ordinary operation".to_string()))
             }
         }
     }
 
-    fn pursue<S: Subject>(
+    fn run<S: Subject>(
         self,
         laboratory: &mut Laboratory<'_, S>,
         operation: Operation,
-    ) -> Result<End<OutputOf<S>>, CapError> {
+    ) -> Result<Completion<OutputOf<S>>, CapError> {
         let settings = *laboratory.settings();
         let is_repeatable = laboratory.subject().is_repeatable(operation);
         let from = laboratory.now();
         let end = from.plus_nanos(settings.horizon_ns);
         let pause_ns = settings.pause_ns.max(1);
-        let mut places = self.places();
+
+        let mut targets = self.targets();
         let mut turn = 0;
-        let mut next_ask = Some(from);
-        let mut read = laboratory.answers().len();
+        let mut next_send = Some(from);
+        let mut cursor = laboratory.answers().len();
+
         loop {
-            if next_ask.is_some_and(|at| at <= laboratory.now()) {
-                let is_asked = ask_next(&mut places, &mut turn, laboratory, operation)?;
-                let patience = laboratory.now().plus_nanos(settings.patience_ns);
-                next_ask = (is_asked && is_repeatable).then_some(patience);
+            if next_send.is_some_and(|at| at <= laboratory.now()) {
+                let is_sent = send_to_next(&mut targets, &mut turn, laboratory, operation)?;
+                let retry_at = laboratory.now().plus_nanos(settings.patience_ns);
+                next_send = (is_sent && is_repeatable).then_some(retry_at);
             }
-            while let Some(answer) = laboratory.answers().get(read) {
-                read += 1;
-                match Self::hear(&mut places, answer) {
-                    Heeded::NotMine => {}
-                    Heeded::Answered(output) => {
-                        return Ok(End::Answered(Answered {
+
+            while let Some(answer) = laboratory.answers().get(cursor) {
+                cursor += 1;
+                match Self::record_response(&mut targets, answer) {
+                    Response::NotMine => {}
+                    Response::Answered(output) => {
+                        return Ok(Completion::Answered(Answered {
                             operation,
                             client: self.home,
                             node: answer.node,
                             from,
                             at: answer.at,
                             output,
-                            requests: places.iter().map(|place| place.asked.times).sum(),
+                            requests: targets.iter().map(|target| target.asked.times).sum(),
                         }));
                     }
-                    Heeded::Prepared => return Ok(End::Prepared),
-                    Heeded::Refused => next_ask = Some(answer.at.plus_nanos(pause_ns)),
-                    Heeded::Unknown if is_repeatable => {
-                        next_ask = Some(answer.at.plus_nanos(pause_ns));
+                    Response::Prepared => return Ok(Completion::Prepared),
+                    Response::Refused => next_send = Some(answer.at.plus_nanos(pause_ns)),
+                    Response::Unknown if is_repeatable => {
+                        next_send = Some(answer.at.plus_nanos(pause_ns));
                     }
-                    Heeded::Unknown => {}
+                    Response::Unknown => {}
                 }
             }
-            let is_quiescent = laboratory.is_quiescent() && is_left_open(&places, is_repeatable);
+
+            // Give up at the horizon, or as soon as it is certain that no response can arrive.
+            let is_quiescent = laboratory.is_quiescent() && is_blocked(&targets, is_repeatable);
             if laboratory.now() >= end || is_quiescent {
                 if is_quiescent {
-                    tell_silent(&mut places);
+                    mark_silent(&mut targets);
                 }
                 let waited_ns = nanos_between(from, laboratory.now());
-                return Ok(End::Unanswered(Unanswered {
+                return Ok(Completion::Unanswered(Unanswered {
                     operation,
                     client: self.home,
                     reach: self.reach,
-                    asked: places.into_iter().map(|place| place.asked).collect(),
+                    asked: targets.into_iter().map(|target| target.asked).collect(),
                     from,
                     waited_ns,
                     is_quiescent,
                 }));
             }
-            laboratory.step(next_ask.unwrap_or(end).min(end))?;
+
+            laboratory.step(next_send.unwrap_or(end).min(end))?;
         }
     }
 
     /// Records a response, if it belongs to one of this client's requests.
-    fn hear<O: Clone>(places: &mut [Place], answer: &Answer<O>) -> Heeded<O> {
-        let mut places = places.iter_mut();
-        let Some(place) = places.find(|place| place.open == Some(answer.id)) else {
-            return Heeded::NotMine;
+    fn record_response<O: Clone>(targets: &mut [Target], answer: &Answer<O>) -> Response<O> {
+        let mut targets = targets.iter_mut();
+        let Some(target) = targets.find(|target| target.pending == Some(answer.id)) else {
+            return Response::NotMine;
         };
-        place.open = None;
+
+        target.pending = None;
         match &answer.heard {
-            Heard::Answered(output) => Heeded::Answered(output.clone()),
-            Heard::Prepared => Heeded::Prepared,
+            Heard::Answered(output) => Response::Answered(output.clone()),
+            Heard::Prepared => Response::Prepared,
             Heard::Refused(reason) => {
-                place.asked.outcome = Outcome::Refused(reason.clone());
-                Heeded::Refused
+                target.asked.outcome = Outcome::Refused(reason.clone());
+                Response::Refused
             }
             Heard::Unknown(reason) => {
-                place.asked.outcome = Outcome::Unknown(reason.clone());
-                Heeded::Unknown
+                target.asked.outcome = Outcome::Unknown(reason.clone());
+                Response::Unknown
             }
         }
     }
 
-    /// The nodes it can ask, its own first.
-    fn places(self) -> Vec<Place> {
+    /// The reachable nodes in round-robin order, starting with the client's own.
+    fn targets(self) -> Vec<Target> {
         let after = self.reach.nodes().filter(|&node| node > self.home);
         let before = self.reach.nodes().filter(|&node| node < self.home);
-        let place =
-            |node| Place { asked: Asked { node, times: 0, outcome: Outcome::Silent }, open: None };
+        let target = |node| Target {
+            asked: Asked { node, times: 0, outcome: Outcome::Silent },
+            pending: None,
+        };
         let nodes = core::iter::once(self.home).chain(after).chain(before);
-        nodes.map(place).collect()
+        nodes.map(target).collect()
     }
 }
 
-/// Asks the next node in turn that holds no request. Returns `false` if each holds one.
-fn ask_next<S: Subject>(
-    places: &mut [Place],
+/// Sends the request to the next node that has none outstanding. Returns `false` if there is no
+/// such node.
+fn send_to_next<S: Subject>(
+    targets: &mut [Target],
     turn: &mut usize,
     laboratory: &mut Laboratory<'_, S>,
     operation: Operation,
 ) -> Result<bool, CapError> {
-    for _ in 0..places.len() {
-        let count = places.len().max(1);
-        let Some(place) = places.get_mut(*turn % count) else {
+    for _ in 0..targets.len() {
+        let count = targets.len().max(1);
+        let Some(target) = targets.get_mut(*turn % count) else {
             break;
         };
         *turn = (*turn + 1) % count;
-        if place.open.is_none() {
-            place.asked.times = place.asked.times.saturating_add(1);
-            place.open = Some(laboratory.ask(operation, place.asked.node)?);
+
+        if target.pending.is_none() {
+            target.asked.times = target.asked.times.saturating_add(1);
+            target.pending = Some(laboratory.ask(operation, target.asked.node)?);
             return Ok(true);
         }
     }
     Ok(false)
 }
 
-/// Whether each node that was asked holds a request without a response; and, if the operation may
-/// be repeated, no other node is left to ask.
-fn is_left_open(places: &[Place], is_repeatable: bool) -> bool {
-    let is_open = |place: &Place| place.open.is_some();
-    places.iter().any(is_open)
-        && places.iter().all(|place| is_open(place) || (!is_repeatable && place.asked.times == 0))
+/// Whether every contacted node has an outstanding request, and the client may try no other node.
+fn is_blocked(targets: &[Target], is_repeatable: bool) -> bool {
+    let is_pending = |target: &Target| target.pending.is_some();
+    targets.iter().any(is_pending)
+        && targets
+            .iter()
+            .all(|target| is_pending(target) || (!is_repeatable && target.asked.times == 0))
 }
 
-/// Sets the outcome of silent nodes, whatever they rejected before.
-fn tell_silent(places: &mut [Place]) {
-    for place in places.iter_mut().filter(|place| place.open.is_some()) {
-        place.asked.outcome = Outcome::Silent;
+/// Marks nodes with an outstanding request as silent, even if they rejected an earlier one.
+fn mark_silent(targets: &mut [Target]) {
+    for target in targets.iter_mut().filter(|target| target.pending.is_some()) {
+        target.asked.outcome = Outcome::Silent;
     }
 }
 

@@ -20,7 +20,7 @@ use crate::Side;
 #[non_exhaustive]
 pub enum CapError {
     /// A cluster without nodes.
-    #[error("a cluster has at least one node")]
+    #[error("a cluster needs at least one node")]
     NoNodes,
     /// There are more nodes than a side can hold.
     #[error("{nodes} nodes; there can be at most 64")]
@@ -37,7 +37,7 @@ pub enum CapError {
         nodes: u32,
     },
     /// A shape for a cluster of another size.
-    #[error("a shape of {given} nodes does not fit {nodes}")]
+    #[error("the shape has {given} nodes, but the cluster has {nodes}")]
     NotTheNodes {
         /// The number of nodes in the shape.
         given: u32,
@@ -45,7 +45,7 @@ pub enum CapError {
         nodes: u32,
     },
     /// The side is empty or contains all nodes.
-    #[error("{side} is not one of two sides of {nodes} nodes")]
+    #[error("{side} is not a non-empty proper subset of the {nodes} nodes")]
     NotASide {
         /// The given side.
         side: Side,
@@ -53,13 +53,13 @@ pub enum CapError {
         nodes: u32,
     },
     /// There are too many link states to enumerate for this number of nodes.
-    #[error("the link states of {nodes} nodes cannot be enumerated; at most 5 can")]
+    #[error("cannot enumerate the link states of {nodes} nodes; the maximum is 5")]
     TooManyLinks {
         /// The requested number.
         nodes: u32,
     },
     /// There are too many splits to enumerate for this number of nodes.
-    #[error("the splits of {nodes} nodes cannot be enumerated; at most 16 can")]
+    #[error("cannot enumerate the splits of {nodes} nodes; the maximum is 16")]
     TooManySplits {
         /// The requested number.
         nodes: u32,
@@ -78,9 +78,9 @@ pub enum CapError {
         in_flight_max: usize,
     },
     /// The connected cluster did not reach a steady state in time.
-    #[error("not steady after {waited_ns} ns connected: {detail}")]
+    #[error("the connected cluster reached no steady state within {waited_ns} ns: {detail}")]
     NotSteady {
-        /// The time for which it was watched.
+        /// The time waited, in nanoseconds.
         waited_ns: u64,
         /// The missing condition.
         detail: String,
@@ -88,15 +88,15 @@ pub enum CapError {
     /// A request got a second final event, which the contract forbids.
     #[error("{node} answered {request} twice")]
     AnsweredTwice {
-        /// The node that answered.
+        /// The node that responded.
         node: NodeId,
         /// The request.
         request: RequestId,
     },
     /// A node responded to a request that it never received.
-    #[error("{node} answered {request}, which it was not asked")]
+    #[error("{node} responded to {request}, which it never received")]
     AnsweredUnasked {
-        /// The node that answered.
+        /// The node that responded.
         node: NodeId,
         /// The request.
         request: RequestId,
@@ -107,7 +107,7 @@ pub enum CapError {
     NotRepeated {
         /// The node.
         node: NodeId,
-        /// The first step that differs, counted from the cut.
+        /// The first step that differs, counted from the start of the partition.
         step: usize,
     },
     /// The number of zones in a delay injection differs from the number of nodes.

@@ -17,7 +17,7 @@
 //! complete.
 
 mod node;
-mod tape;
+mod rng;
 mod trace;
 
 use alloc::collections::BTreeMap;
@@ -52,8 +52,8 @@ pub struct Laboratory<'s, S: Subject> {
     subject: &'s S,
     settings: Settings,
     nodes: Vec<Node<S::Process>>,
-    agenda: BTreeMap<(Time, u64), Scheduled<S::Process>>,
-    /// The number of events scheduled so far: the order within one moment.
+    queue: BTreeMap<(Time, u64), Scheduled<S::Process>>,
+    /// The number of events scheduled so far, which orders simultaneous events.
     scheduled: u64,
     now: Time,
     shape: Shape,
@@ -62,7 +62,7 @@ pub struct Laboratory<'s, S: Subject> {
     /// Extra delay of each directed link, a row for each sender; empty if there is none.
     extra_ns: Vec<u64>,
     events: u64,
-    asked: BTreeMap<RequestId, Request>,
+    requests: BTreeMap<RequestId, Request>,
     answers: Vec<Answer<OutputOf<S>>>,
     prepared: Option<EventOf<S>>,
 }
@@ -80,7 +80,7 @@ pub struct Laboratory<'s, S: Subject> {
 pub struct Answer<O> {
     /// The request.
     pub id: RequestId,
-    /// The node that answered.
+    /// The node that responded.
     pub node: NodeId,
     /// The time of the response.
     pub at: Time,
@@ -101,8 +101,8 @@ struct Request {
     is_answered: bool,
 }
 
-/// Requests of one operation are numbered from here, so that a client's requests have the same ids,
-/// whatever other clients ask.
+/// The first request ID of an operation. Each operation has its own range, so that a client's IDs
+/// do not depend on the requests of the other client.
 const fn first_id(operation: Operation) -> u64 {
     (operation as u64) << 32
 }
@@ -122,17 +122,18 @@ impl<'s, S: Subject> Laboratory<'s, S> {
             subject,
             settings: *settings,
             nodes,
-            agenda: BTreeMap::new(),
+            queue: BTreeMap::new(),
             scheduled: 0,
             now: Time::ZERO,
             shape,
             slow: None,
             extra_ns: Vec::new(),
             events: 0,
-            asked: BTreeMap::new(),
+            requests: BTreeMap::new(),
             answers: Vec::new(),
             prepared: None,
         };
+
         for id in 0..subject.nodes() {
             laboratory.input(NodeId(id), Input::Start)?;
         }
@@ -151,6 +152,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         if subject.needs_preparation() {
             crate::client::prepare(&mut laboratory)?;
         }
+
         let settled = laboratory.now.plus_nanos(settings.settle_ns);
         laboratory.run_until(settled)?;
         laboratory.wait_until_steady()?;
@@ -180,14 +182,15 @@ impl<'s, S: Subject> Laboratory<'s, S> {
     ///
     /// # Errors
     ///
-    /// The shape has another number of nodes.
+    /// The shape has a different number of nodes.
     pub fn cut(&mut self, shape: &Shape) -> Result<(), CapError> {
         if shape.nodes() != self.shape.nodes() {
             let (given, nodes) = (shape.nodes(), self.shape.nodes());
             return Err(CapError::NotTheNodes { given, nodes });
         }
+
         self.shape = shape.clone();
-        self.agenda.retain(|_, happening| match happening {
+        self.queue.retain(|_, entry| match entry {
             Scheduled::Arrival { from, to, .. } => shape.works(*from, *to),
             Scheduled::Durable { .. } => true,
         });
@@ -196,7 +199,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
     }
 
     /// Records the steps of each node from now on.
-    pub(crate) fn watch(&mut self) {
+    pub(crate) fn enable_tracing(&mut self) {
         for node in &mut self.nodes {
             node.trace = Some(Vec::new());
         }
@@ -207,7 +210,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         for (id, node) in (0..).map(NodeId).zip(&mut self.nodes) {
             node.is_frozen |= !side.contains(id);
         }
-        self.agenda.retain(|_, happening| match happening {
+        self.queue.retain(|_, entry| match entry {
             Scheduled::Arrival { to: node, .. } | Scheduled::Durable { node, .. } => {
                 side.contains(*node)
             }
@@ -247,6 +250,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         if from == to {
             return 0;
         }
+
         let row = index(from).saturating_mul(self.nodes.len());
         let link = self.extra_ns.get(row.saturating_add(index(to)));
         let mut delay_ns = self.settings.link_delay_ns.max(1);
@@ -269,12 +273,14 @@ impl<'s, S: Subject> Laboratory<'s, S> {
             let nodes = self.shape.nodes();
             return Err(CapError::UnknownNode { node, nodes });
         }
+
         let first = RequestId(first_id(operation));
         let last = RequestId(first_id(operation) | u64::from(u32::MAX));
-        let newest = self.asked.range(first..=last).next_back();
+        let newest = self.requests.range(first..=last).next_back();
         let id = newest.map_or(first, |(id, _)| RequestId(id.0.saturating_add(1)));
         let request = Request { node, operation, is_answered: false };
-        self.asked.insert(id, request);
+        self.requests.insert(id, request);
+
         let request: RequestOf<S> =
             self.subject.request(&Ask { operation, id, node, prepared: self.prepared.as_ref() });
         self.input(node, Input::Request(request))?;
@@ -288,25 +294,26 @@ impl<'s, S: Subject> Laboratory<'s, S> {
     ///
     /// A limit is exceeded, or the process violates the contract.
     pub fn step(&mut self, until: Time) -> Result<bool, CapError> {
-        let happening = self.agenda.first_key_value().map(|((at, _), _)| *at);
+        let entry = self.queue.first_key_value().map(|((at, _), _)| *at);
         let timer = self.next_timer();
-        let is_timer_first = match (happening, timer) {
+        let is_timer_first = match (entry, timer) {
             (_, None) => false,
             (None, Some(_)) => true,
-            // Arrived input is processed before a timer of the same moment.
+            // Messages and disk completions are processed before a timer with the same time.
             (Some(at), Some((due, _))) => due < at,
         };
+
         if let (true, Some((due, node))) = (is_timer_first, timer) {
             if due <= until {
                 self.now = self.now.max(due);
                 self.input(node, Input::Wake)?;
                 return Ok(true);
             }
-        } else if happening.is_some_and(|at| at <= until)
-            && let Some(((at, _), happening)) = self.agenda.pop_first()
+        } else if entry.is_some_and(|at| at <= until)
+            && let Some(((at, _), entry)) = self.queue.pop_first()
         {
             self.now = self.now.max(at);
-            match happening {
+            match entry {
                 Scheduled::Arrival { from, to, message } => {
                     self.input(to, Input::Message { from, message })?;
                 }
@@ -316,6 +323,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
             }
             return Ok(true);
         }
+
         self.now = self.now.max(until);
         Ok(false)
     }
@@ -333,7 +341,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
     /// Whether nothing can happen until the next client request.
     #[must_use]
     pub fn is_quiescent(&self) -> bool {
-        self.agenda.is_empty() && self.next_timer().is_none()
+        self.queue.is_empty() && self.next_timer().is_none()
     }
 
     /// Virtual time.
@@ -381,28 +389,31 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         armed.min()
     }
 
-    /// One step of one node, and everything it releases.
+    /// Steps one node, and executes the effects that it releases.
     fn input(&mut self, id: NodeId, input: Input<S::Process>) -> Result<(), CapError> {
         self.events = self.events.saturating_add(1);
         if self.events > self.settings.events_max {
             let events_max = self.settings.events_max;
             return Err(CapError::EventsExhausted { events_max });
         }
+
         let Some(node) = self.nodes.get_mut(index(id)) else {
             return Ok(());
         };
         if node.is_frozen {
             return Ok(());
         }
+
         let released = node.step(input, self.now);
         if let Some(token) = node.new_records() {
             let at = self.now.plus_nanos(self.settings.durable_delay_ns);
             self.schedule(at, Scheduled::Durable { node: id, token })?;
         }
+
         for release in released {
             match release {
                 Release::Send { to, message } => self.send(id, to, message)?,
-                Release::Emit(event) => self.hear(id, event)?,
+                Release::Emit(event) => self.record_event(id, event)?,
             }
         }
         Ok(())
@@ -418,41 +429,46 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         if !is_reached || !self.shape.works(from, to) {
             return Ok(());
         }
+
         let delay_ns = self.delay_ns(from, to);
         let at = self.now.plus_nanos(delay_ns);
         self.schedule(at, Scheduled::Arrival { from, to, message })
     }
 
-    fn schedule(&mut self, at: Time, happening: Scheduled<S::Process>) -> Result<(), CapError> {
-        if self.agenda.len() >= self.settings.in_flight_max {
+    fn schedule(&mut self, at: Time, entry: Scheduled<S::Process>) -> Result<(), CapError> {
+        if self.queue.len() >= self.settings.in_flight_max {
             let in_flight_max = self.settings.in_flight_max;
             return Err(CapError::Flooded { in_flight_max });
         }
-        self.agenda.insert((at, self.scheduled), happening);
+        self.queue.insert((at, self.scheduled), entry);
         self.scheduled = self.scheduled.saturating_add(1);
         Ok(())
     }
 
-    fn hear(&mut self, node: NodeId, event: EventOf<S>) -> Result<(), CapError> {
+    fn record_event(&mut self, node: NodeId, event: EventOf<S>) -> Result<(), CapError> {
         let Some((id, heard)) = self.subject.hear(&event) else {
             return Ok(());
         };
-        let request = self.asked.get_mut(&id).filter(|asked| asked.node == node);
-        let Some(asked) = request else {
+
+        // The contract allows exactly one final event, from the node that received the request.
+        let request = self.requests.get_mut(&id).filter(|state| state.node == node);
+        let Some(state) = request else {
             return Err(CapError::AnsweredUnasked { node, request: id });
         };
-        if asked.is_answered {
+        if state.is_answered {
             return Err(CapError::AnsweredTwice { node, request: id });
         }
-        asked.is_answered = true;
-        // An ordinary operation prepares by taking effect.
+        state.is_answered = true;
+
+        // An ordinary successful response also completes a preparation.
         let heard = match heard {
-            Heard::Answered(_) if asked.operation == Operation::Prepare => Heard::Prepared,
+            Heard::Answered(_) if state.operation == Operation::Prepare => Heard::Prepared,
             heard => heard,
         };
         if matches!(heard, Heard::Prepared) {
             self.prepared = Some(event);
         }
+
         let at = self.now;
         self.answers.push(Answer { id, node, at, heard });
         Ok(())
@@ -479,14 +495,14 @@ impl<S: Subject> Clone for Laboratory<'_, S> {
             subject: self.subject,
             settings: self.settings,
             nodes: self.nodes.clone(),
-            agenda: self.agenda.clone(),
+            queue: self.queue.clone(),
             scheduled: self.scheduled,
             now: self.now,
             shape: self.shape.clone(),
             slow: self.slow,
             extra_ns: self.extra_ns.clone(),
             events: self.events,
-            asked: self.asked.clone(),
+            requests: self.requests.clone(),
             answers: self.answers.clone(),
             prepared: self.prepared.clone(),
         }
@@ -498,7 +514,7 @@ impl<S: Subject> core::fmt::Debug for Laboratory<'_, S> {
         f.debug_struct("Laboratory")
             .field("now", &self.now)
             .field("shape", &self.shape)
-            .field("under_way", &self.agenda.len())
+            .field("scheduled", &self.queue.len())
             .field("events", &self.events)
             .finish_non_exhaustive()
     }

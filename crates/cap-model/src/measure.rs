@@ -41,11 +41,11 @@ const LATE_DELAYS: u64 = 10;
 /// use transport::NodeId;
 /// let subject = SampleStore::majority(3)?;
 /// let adversary = Adversary::new(&subject, &Settings::default())?;
-/// let lonely = Side::of([NodeId(0)])?;
-/// let measured = adversary.measure(&Shape::split(3, lonely)?)?;
+/// let isolated = Side::of([NodeId(0)])?;
+/// let measured = adversary.measure(&Shape::split(3, isolated)?)?;
 /// let availability = |side| measured.cell(Operation::Update, side).unwrap().availability;
-/// assert_eq!(availability(lonely), Availability::None);
-/// assert_eq!(availability(lonely.complement(3)), Availability::Side(lonely.complement(3)));
+/// assert_eq!(availability(isolated), Availability::None);
+/// assert_eq!(availability(isolated.complement(3)), Availability::Side(isolated.complement(3)));
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ pub struct Measurement<M: Model> {
     pub shape: Shape,
     /// Each operation at each node.
     pub trials: Vec<Trial<M::Output>>,
-    /// Each update and observation that were both answered.
+    /// Each pair of an update and an observation that both completed.
     pub pairs: Vec<Pair<M>>,
     /// The summary: each operation on each side.
     pub cells: Vec<Cell>,
@@ -75,7 +75,7 @@ pub struct Measurement<M: Model> {
 pub struct Trial<O> {
     /// The operation.
     pub operation: Operation,
-    /// The node. The client asks only this one.
+    /// The only node that the client contacted.
     pub node: NodeId,
     /// The response, or the reason why there is none.
     pub result: Result<Answered<O>, Unanswered>,
@@ -87,7 +87,7 @@ pub struct Trial<O> {
 /// # use cap_model::{Adversary, Consistency, Settings, Shape, sample::SampleStore};
 /// # let subject = SampleStore::local(2)?;
 /// # let adversary = Adversary::new(&subject, &Settings::default())?;
-/// // A store that answers at once and spreads updates later: other nodes see them late.
+/// // This store replicates asynchronously, so other nodes see updates late.
 /// let measured = adversary.measure(&Shape::whole(2)?)?;
 /// let elsewhere = measured.pairs.iter().filter(|pair| pair.update_at != pair.observe_at);
 /// assert!(elsewhere.into_iter().all(|pair| pair.consistency == Consistency::Lagging));
@@ -95,9 +95,9 @@ pub struct Trial<O> {
 /// ```
 #[derive(Clone, Debug)]
 pub struct Pair<M: Model> {
-    /// The node that got the update.
+    /// The node that received the update.
     pub update_at: NodeId,
-    /// The node that got the observation.
+    /// The node that received the observation.
     pub observe_at: NodeId,
     /// The result.
     pub consistency: Consistency,
@@ -127,7 +127,7 @@ pub struct Cell {
     pub availability: Availability,
     /// The fastest and the slowest response.
     pub latency: Option<(Latency, Latency)>,
-    /// The worst result of a pair with this operation on this side; `None` without answers.
+    /// The worst result of a pair with this operation on this side, or `None` if no pair completed.
     pub consistency: Option<Consistency>,
 }
 
@@ -136,13 +136,14 @@ impl<S: Subject> Adversary<'_, S> {
     ///
     /// # Errors
     ///
-    /// The shape has another number of nodes; a limit is exceeded; or the process violates the
+    /// The shape has a different number of nodes; a limit is exceeded; or the process violates the
     /// contract.
     pub fn measure(&self, shape: &Shape) -> Result<Measurement<S::Model>, CapError> {
         self.measure_with(shape, LATE_DELAYS)
     }
 
-    /// The same, where messages to observers are so many link delays late.
+    /// Like `measure`, with an extra delay of `late_delays` link delays in step 4. Zero skips that
+    /// step.
     pub(crate) fn measure_with(
         &self,
         shape: &Shape,
@@ -153,40 +154,46 @@ impl<S: Subject> Adversary<'_, S> {
             crate::client::prepare_without(&mut cut, node)?;
         }
         cut.cut(shape)?;
+
         let all = Side::all(shape.nodes())?;
         let mut trials = Vec::new();
         let mut pairs = Vec::new();
         let mut observers = Side::EMPTY;
+
+        // Observations run first, because updates are paired only with the nodes that serve them.
         for node in all.nodes() {
-            let result = Client::staying(node).ask(&mut cut.clone(), Operation::Observe)?;
+            let result = Client::sticky(node).execute(&mut cut.clone(), Operation::Observe)?;
             if result.is_ok() {
                 observers.insert(node);
             }
             trials.push(Trial { operation: Operation::Observe, node, result });
         }
+
         for node in all.nodes() {
             let mut updated = cut.clone();
-            let result = Client::staying(node).ask(&mut updated, Operation::Update)?;
+            let result = Client::sticky(node).execute(&mut updated, Operation::Update)?;
             if let Ok(update) = &result {
                 for observer in observers.nodes() {
                     let pair = self.pair_of(&updated, update, observer)?;
-                    let is_true = |pair: &Pair<_>| pair.consistency == Consistency::Linearizable;
-                    let late = if late_delays > 0 && pair.as_ref().is_some_and(is_true) {
+                    let is_linearizable =
+                        |pair: &Pair<_>| pair.consistency == Consistency::Linearizable;
+                    let late = if late_delays > 0 && pair.as_ref().is_some_and(is_linearizable) {
                         self.late_pair(&cut, node, observer, late_delays)?
                     } else {
                         None
                     };
-                    pairs.extend(late.filter(|late| !is_true(late)).or(pair));
+                    pairs.extend(late.filter(|late| !is_linearizable(late)).or(pair));
                 }
             }
             trials.push(Trial { operation: Operation::Update, node, result });
         }
+
         trials.sort_by_key(|trial| (trial.operation, trial.node));
-        let cells = fold(shape, &trials, &pairs, self.base().settings());
+        let cells = summarize(shape, &trials, &pairs, self.base().settings());
         Ok(Measurement { shape: shape.clone(), trials, pairs, cells })
     }
 
-    /// The pair while messages to the observer are late.
+    /// Repeats a pair with the messages to the observer delayed.
     fn late_pair(
         &self,
         cut: &Laboratory<'_, S>,
@@ -197,12 +204,13 @@ impl<S: Subject> Adversary<'_, S> {
         let late_ns = late_delays.saturating_mul(cut.settings().link_delay_ns);
         let mut late = cut.clone();
         late.delay_links(|_, to| if to == observer { late_ns } else { 0 });
-        match Client::staying(node).ask(&mut late, Operation::Update)? {
+        match Client::sticky(node).execute(&mut late, Operation::Update)? {
             Ok(update) => self.pair_of(&late, &update, observer),
             Err(_) => Ok(None),
         }
     }
 
+    /// Classifies a pair by observing immediately and, if necessary, after the settling time.
     fn pair_of(
         &self,
         updated: &Laboratory<'_, S>,
@@ -211,32 +219,34 @@ impl<S: Subject> Adversary<'_, S> {
     ) -> Result<Option<Pair<S::Model>>, CapError> {
         let mut evidence = None;
         let delays_ns = [1, self.base().settings().settle_ns.max(1)];
-        for (delay_ns, word) in
+        for (delay_ns, level) in
             delays_ns.into_iter().zip([Consistency::Linearizable, Consistency::Lagging])
         {
             let mut after = updated.clone();
             after.run_until(update.at.plus_nanos(delay_ns))?;
-            let observe = Client::staying(observer).ask(&mut after, Operation::Observe)?;
+            let observe = Client::sticky(observer).execute(&mut after, Operation::Observe)?;
             let Ok(observe) = observe else {
-                // If the observation at once had no response, there is no evidence. If only the
-                // later one had none, the first counts.
+                // If the immediate observation got no response, the pair has no result. If only the
+                // later one got none, the first violation counts.
                 if evidence.is_none() {
                     return Ok(None);
                 }
                 break;
             };
-            match self.judge(update.clone(), observe, 0)? {
+
+            match self.check_history(update.clone(), observe, 0)? {
                 Finding::Witness(Witness::NotLinearizable(splice)) => evidence = Some(splice),
                 _ => {
                     return Ok(Some(Pair {
                         update_at: update.client,
                         observe_at: observer,
-                        consistency: word,
+                        consistency: level,
                         evidence,
                     }));
                 }
             }
         }
+
         Ok(Some(Pair {
             update_at: update.client,
             observe_at: observer,
@@ -246,16 +256,18 @@ impl<S: Subject> Adversary<'_, S> {
     }
 }
 
-fn fold<M: Model>(
+/// Summarizes the trials and pairs as one cell per operation and side.
+fn summarize<M: Model>(
     shape: &Shape,
     trials: &[Trial<M::Output>],
     pairs: &[Pair<M>],
     settings: &Settings,
 ) -> Vec<Cell> {
-    // A client that keeps to a node sees its own updates there. One that moves may miss them.
-    let is_worse = |pair: &Pair<M>| pair.consistency > Consistency::Linearizable;
-    let is_sticky = pairs.iter().any(is_worse)
-        && !pairs.iter().any(|pair| pair.update_at == pair.observe_at && is_worse(pair));
+    // Availability is sticky if updates are missed, but never at the node that executed them.
+    let is_violation = |pair: &Pair<M>| pair.consistency > Consistency::Linearizable;
+    let is_sticky = pairs.iter().any(is_violation)
+        && !pairs.iter().any(|pair| pair.update_at == pair.observe_at && is_violation(pair));
+
     let mut cells = Vec::new();
     for operation in Operation::BOTH {
         let of_operation = trials.iter().filter(|trial| trial.operation == operation);
@@ -267,10 +279,11 @@ fn fold<M: Model>(
             .collect();
         let mut answering = Side::EMPTY;
         answered.iter().for_each(|(node, _)| answering.insert(*node));
+
         for side in shape.sides() {
-            let here = answered.iter().filter(|(node, _)| side.contains(*node));
-            let fastest = here.clone().map(|(_, latency)| *latency).min();
-            let slowest = here.map(|(_, latency)| *latency).max();
+            let on_side = answered.iter().filter(|(node, _)| side.contains(*node));
+            let fastest = on_side.clone().map(|(_, latency)| *latency).min();
+            let slowest = on_side.map(|(_, latency)| *latency).max();
             let touches = |pair: &&Pair<M>| {
                 side.contains(match operation {
                     Operation::Update => pair.update_at,

@@ -88,16 +88,16 @@ use crate::{Adversary, CapError, Operation, Settings, Subject};
 /// ```
 /// use cap_model::pacelc::{Injection, derive};
 /// use cap_model::{Adversary, Operation, Settings, sample::SampleStore};
-/// // Every write to all three nodes, and reads where the client is.
+/// // Writes go to all three nodes, and reads are local.
 /// let subject = SampleStore::write_all(3)?;
 /// let adversary = Adversary::new(&subject, &Settings::default())?;
 /// let derivation = derive(&adversary, &Injection::uniform(3)?)?;
 /// let [write, read] = &derivation.claims;
 /// assert_eq!((write.words().as_str(), read.words().as_str()), ("PC/EC", "PA/EL"));
 /// assert!(write.is_confirmed() && read.is_confirmed());
-/// // No cut makes the reads wrong, because no write is answered then …
+/// // Reads stay linearizable in a partition, because no write completes.
 /// assert!(read.partition.broken.is_none());
-/// // … but without a cut they are: one read sees a write under way, and a later one does not.
+/// // Without one, a read may see a write in progress that a later read misses.
 /// assert!(read.otherwise.early.is_some());
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
@@ -115,7 +115,7 @@ pub struct Derivation<M: Model> {
 ///
 /// # Errors
 ///
-/// Those of [`Adversary::new`] and [`derive()`].
+/// The same as for [`Adversary::new`] and [`derive()`].
 ///
 /// ```
 /// use cap_model::{pacelc::classify, sample::SampleStore};
@@ -130,9 +130,9 @@ pub fn classify<S: Subject>(subject: &S) -> Result<Derivation<S::Model>, CapErro
 
 /// Classifies each operation of the adversary's subject.
 ///
-/// Cost: the controls; for each split two runs for each node, and four more for each pair of
-/// clients that were both answered, until there is a witness; in the whole cluster two runs for
-/// each node and injected delay, and two for each pair of nodes.
+/// Cost: the control experiments, plus the following runs. Each split takes two per node, and four
+/// per pair of served clients until a witness is found. The connected cluster takes two per node
+/// and injected delay, and two per pair of nodes.
 ///
 /// # Errors
 ///
@@ -146,33 +146,37 @@ pub fn derive<S: Subject>(
     let is_refuted = |finding: &crate::Finding<S::Model>| !finding.is_clear();
     let refuted = controls.iter().filter(|control| is_refuted(&control.finding));
     let controls_refuted = refuted.count();
+
     let split = partition::measure(adversary)?;
-    let whole = delay::measure(adversary, injection)?;
+    let connected = delay::measure(adversary, injection)?;
     let claim = |operation, partition, otherwise| Claim {
         operation,
         partition,
         otherwise,
         doubts: Vec::new(),
     };
-    let ([update_cut, observe_cut], [update, observe]) = (split.halves, whole.halves());
+    let ([update_cut, observe_cut], [update, observe]) = (split.halves, connected.halves());
     let mut claims = [
         claim(Operation::Update, update_cut, update),
         claim(Operation::Observe, observe_cut, observe),
     ];
-    let keeps_bound = claim::keeps_bound(&claims);
+
+    // A failed control or a violated lower bound invalidates the classes of both operations.
+    let satisfies_bound = claim::satisfies_bound(&claims);
     for claim in &mut claims {
         let mut doubts = Vec::new();
         if controls_refuted > 0 {
             let count = controls_refuted;
             doubts.push(Doubt::ControlsRefuted { count });
         }
-        if !keeps_bound {
+        if !satisfies_bound {
             doubts.push(Doubt::BelowBound);
         }
         doubts.extend(split.doubts.iter().cloned());
         doubts.extend(confirm::doubts(adversary, claim)?);
         claim.doubts = doubts;
     }
+
     Ok(Derivation { claims, controls: controls.len(), controls_refuted })
 }
 

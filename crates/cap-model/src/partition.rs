@@ -34,7 +34,8 @@
 //! starts from a stable leader `L` and equal logs.
 //!
 //! 1. *`L` stays leader while it reaches a write quorum.* A candidate needs pre-votes from a read
-//!    quorum. That intersects the write quorum that hears `L`, whose members deny the pre-vote.
+//!    quorum. That intersects `L`'s write quorum, whose members receive heartbeats and therefore
+//!    deny the pre-vote.
 //! 2. *Otherwise `L` steps down*, at the latest at its second quorum check. A node can then be
 //!    elected if it reaches a read quorum, and can stay leader if it reaches a write quorum. Any
 //!    such node may win, after which rule 1 applies to it.

@@ -11,8 +11,8 @@ use crate::{Ask, Heard, Operation, Side, Subject};
 /// The value of the update. The register starts at 0.
 const WRITTEN: i64 = 1;
 
-/// A [`Subject`] from four functions, for a store that is checked as one register with the initial
-/// value 0.
+/// A [`Subject`] built from four functions, for a store that is checked as one register with the
+/// initial value 0.
 ///
 /// Implement `Subject` itself for another model, or if clients must open a session first.
 ///
@@ -83,7 +83,7 @@ impl<P: Process> RegisterSubject<P> {
     }
 
     /// Sets when the cluster is ready, for example once it has a leader: see
-    /// [`Subject::is_steady`]. Default: at once.
+    /// [`Subject::is_steady`]. Default: immediately.
     #[must_use]
     pub fn steady_when(self, is_steady: fn(&[&P]) -> bool) -> Self {
         Self { is_steady, ..self }
@@ -125,7 +125,7 @@ where
 
     fn hear(&self, event: &P::Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
         let (id, reply) = (self.reply)(event)?;
-        let heard = match reply {
+        let result = match reply {
             RegisterReply::Written => Heard::Answered(RegisterOutput::Done),
             RegisterReply::Value(value) => {
                 Heard::Answered(RegisterOutput::Value(Value::Int(value)))
@@ -133,7 +133,7 @@ where
             RegisterReply::Rejected => Heard::Refused("rejected".into()),
             RegisterReply::Unknown => Heard::Unknown("outcome unknown".into()),
         };
-        Some((id, heard))
+        Some((id, result))
     }
 
     fn serves(&self, side: Side) -> bool {

@@ -17,7 +17,7 @@ use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
 use crate::{Ask, CapError, Heard, Operation, Side, Subject};
 
-/// The maximum number of requests that a node holds.
+/// The maximum number of pending requests at a node.
 const REQUESTS_MAX: usize = 1_024;
 
 /// The quorum sizes and timeouts of a [`SampleStore`].
@@ -59,17 +59,17 @@ impl SampleStore {
     ///
     /// # Errors
     ///
-    /// No node, or more than 64.
+    /// The number of nodes is not in `1..=64`.
     pub fn new(nodes: u32, rules: SampleRules) -> Result<Self, CapError> {
         Side::all(nodes)?;
         Ok(Self { nodes, rules })
     }
 
-    /// A store that answers at once, and sends updates to the others afterwards.
+    /// A store that responds immediately, and replicates updates asynchronously.
     ///
     /// # Errors
     ///
-    /// No node, or more than 64.
+    /// The number of nodes is not in `1..=64`.
     pub fn local(nodes: u32) -> Result<Self, CapError> {
         Self::new(nodes, SampleRules::default())
     }
@@ -78,7 +78,7 @@ impl SampleStore {
     ///
     /// # Errors
     ///
-    /// No node, or more than 64.
+    /// The number of nodes is not in `1..=64`.
     pub fn majority(nodes: u32) -> Result<Self, CapError> {
         let rules =
             SampleRules { write_peers: nodes / 2, read_peers: nodes / 2, ..SampleRules::default() };
@@ -89,13 +89,13 @@ impl SampleStore {
     ///
     /// # Errors
     ///
-    /// No node, or more than 64.
+    /// The number of nodes is not in `1..=64`.
     pub fn write_all(nodes: u32) -> Result<Self, CapError> {
         let rules = SampleRules { write_peers: nodes.saturating_sub(1), ..SampleRules::default() };
         Self::new(nodes, rules)
     }
 
-    /// The rules of its nodes.
+    /// The quorum sizes and timeouts.
     #[must_use]
     pub const fn rules(&self) -> SampleRules {
         self.rules
@@ -116,8 +116,8 @@ impl Subject for SampleStore {
             id,
             peers: peers.collect(),
             rules: self.rules,
-            kept: Kept::default(),
-            open: SortedMap::new(),
+            stored: Versioned::default(),
+            pending: SortedMap::new(),
         }
     }
 
@@ -151,7 +151,7 @@ impl Subject for SampleStore {
         })
     }
 
-    /// True for a side with the peers that both operations wait for.
+    /// A side is served if it contains both a read quorum and a write quorum.
     fn serves(&self, side: Side) -> bool {
         side.len() > self.rules.write_peers.max(self.rules.read_peers)
     }
@@ -170,23 +170,23 @@ pub struct SampleNode {
     id: NodeId,
     peers: Vec<NodeId>,
     rules: SampleRules,
-    kept: Kept,
-    open: SortedMap<RequestId, Open>,
+    stored: Versioned,
+    pending: SortedMap<RequestId, Pending>,
 }
 
 /// A value with its version: a number, and the node that assigned it.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
-struct Kept {
+struct Versioned {
     version: (u64, NodeId),
     value: i64,
 }
 
 /// A request that waits for peers.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-struct Open {
+struct Pending {
     is_write: bool,
-    heard: Side,
-    newest: Kept,
+    replied: Side,
+    newest: Versioned,
     expires: Option<Time>,
 }
 
@@ -206,7 +206,7 @@ pub enum SampleRequest {
         /// The value.
         value: i64,
     },
-    /// Read it.
+    /// Read the value.
     Read {
         /// The request ID.
         id: RequestId,
@@ -214,12 +214,6 @@ pub enum SampleRequest {
 }
 
 /// A response to a client. Each is final.
-///
-/// ```
-/// use cap_model::sample::SampleEvent;
-/// use transport::RequestId;
-/// assert_ne!(SampleEvent::Written { id: RequestId(1) }, SampleEvent::Overloaded { id: RequestId(1) });
-/// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum SampleEvent {
     /// The value was written.
@@ -234,7 +228,7 @@ pub enum SampleEvent {
         /// The value.
         value: i64,
     },
-    /// Rejected: the node holds too many requests.
+    /// The request was rejected, because the node has too many pending requests.
     Overloaded {
         /// The request.
         id: RequestId,
@@ -243,13 +237,13 @@ pub enum SampleEvent {
 
 /// A message between nodes.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub struct SampleMessage(Say);
+pub struct SampleMessage(Payload);
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-enum Say {
-    Keep { id: RequestId, kept: Kept },
-    Ask { id: RequestId },
-    Have { id: RequestId, kept: Kept },
+enum Payload {
+    Store { id: RequestId, stored: Versioned },
+    Query { id: RequestId },
+    Reply { id: RequestId, stored: Versioned },
 }
 
 impl SampleRequest {
@@ -272,97 +266,101 @@ impl Process for SampleNode {
         match input {
             Input::Start | Input::Durable(_) => {}
             Input::Request(request) => self.begin(request, cx),
-            Input::Message { from, message } => self.hear(from, message.0, cx),
+            Input::Message { from, message } => self.receive(from, message.0, cx),
             Input::Wake => self.expire(cx),
         }
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.open.values().filter_map(|open| open.expires).min()
+        self.pending.values().filter_map(|pending| pending.expires).min()
     }
 }
 
 impl SampleNode {
     fn begin(&mut self, request: SampleRequest, cx: &mut Context<'_, Self>) {
         let id = request.id();
-        if self.open.len() >= REQUESTS_MAX || self.open.contains_key(&id) {
+        if self.pending.len() >= REQUESTS_MAX || self.pending.contains_key(&id) {
             return cx.emit(SampleEvent::Overloaded { id });
         }
-        let say = match request {
+
+        let payload = match request {
             SampleRequest::Write { value, .. } => {
-                let version = (self.kept.version.0.saturating_add(1), self.id);
-                self.kept = Kept { version, value };
-                let kept = self.kept;
-                Say::Keep { id, kept }
+                let version = (self.stored.version.0.saturating_add(1), self.id);
+                self.stored = Versioned { version, value };
+                let stored = self.stored;
+                Payload::Store { id, stored }
             }
-            SampleRequest::Read { .. } => Say::Ask { id },
+            SampleRequest::Read { .. } => Payload::Query { id },
         };
+
         let is_write = matches!(request, SampleRequest::Write { .. });
         let falls_back =
             if is_write { self.rules.write_falls_back } else { self.rules.read_falls_back };
         let patience_ns = self.rules.patience_ns.filter(|_| falls_back);
-        let open = Open {
+        let pending = Pending {
             is_write,
-            heard: Side::EMPTY,
-            newest: self.kept,
+            replied: Side::EMPTY,
+            newest: self.stored,
             expires: patience_ns.map(|patience_ns| cx.now().plus_nanos(patience_ns)),
         };
-        self.open.insert(id, open);
-        // A local read asks no peer.
+        self.pending.insert(id, pending);
+
+        // A local read sends no messages.
         if is_write || self.rules.read_peers > 0 {
             for &peer in &self.peers {
-                cx.send(peer, SampleMessage(say));
+                cx.send(peer, SampleMessage(payload));
             }
         }
-        self.end_if_heard(id, cx);
+        self.complete_if_quorum(id, cx);
     }
 
-    fn hear(&mut self, from: NodeId, say: Say, cx: &mut Context<'_, Self>) {
-        match say {
-            Say::Keep { id, kept } => {
-                self.kept = self.kept.max(kept);
-                cx.send(from, SampleMessage(Say::Have { id, kept }));
+    fn receive(&mut self, from: NodeId, payload: Payload, cx: &mut Context<'_, Self>) {
+        match payload {
+            Payload::Store { id, stored } => {
+                self.stored = self.stored.max(stored);
+                cx.send(from, SampleMessage(Payload::Reply { id, stored }));
             }
-            Say::Ask { id } => {
-                let kept = self.kept;
-                cx.send(from, SampleMessage(Say::Have { id, kept }));
+            Payload::Query { id } => {
+                let stored = self.stored;
+                cx.send(from, SampleMessage(Payload::Reply { id, stored }));
             }
-            Say::Have { id, kept } => {
-                if let Some(open) = self.open.get_mut(&id) {
-                    open.heard.insert(from);
-                    open.newest = open.newest.max(kept);
-                    self.end_if_heard(id, cx);
+            Payload::Reply { id, stored } => {
+                if let Some(pending) = self.pending.get_mut(&id) {
+                    pending.replied.insert(from);
+                    pending.newest = pending.newest.max(stored);
+                    self.complete_if_quorum(id, cx);
                 }
             }
         }
     }
 
-    fn end_if_heard(&mut self, id: RequestId, cx: &mut Context<'_, Self>) {
-        let Some(open) = self.open.get(&id) else {
+    fn complete_if_quorum(&mut self, id: RequestId, cx: &mut Context<'_, Self>) {
+        let Some(pending) = self.pending.get(&id) else {
             return;
         };
-        let wanted = if open.is_write { self.rules.write_peers } else { self.rules.read_peers };
-        if open.heard.len() >= wanted {
-            self.end(id, cx);
+        let required =
+            if pending.is_write { self.rules.write_peers } else { self.rules.read_peers };
+        if pending.replied.len() >= required {
+            self.complete(id, cx);
         }
     }
 
     fn expire(&mut self, cx: &mut Context<'_, Self>) {
         let now = cx.now();
-        let is_over = |open: &Open| open.expires.is_some_and(|expires| expires <= now);
-        let over = self.open.iter().filter(|(_, open)| is_over(open));
-        let over: Vec<RequestId> = over.map(|(id, _)| *id).collect();
-        over.into_iter().for_each(|id| self.end(id, cx));
+        let is_expired = |pending: &Pending| pending.expires.is_some_and(|expires| expires <= now);
+        let expired = self.pending.iter().filter(|(_, pending)| is_expired(pending));
+        let expired: Vec<RequestId> = expired.map(|(id, _)| *id).collect();
+        expired.into_iter().for_each(|id| self.complete(id, cx));
     }
 
-    fn end(&mut self, id: RequestId, cx: &mut Context<'_, Self>) {
-        let Some(open) = self.open.remove(&id) else {
+    fn complete(&mut self, id: RequestId, cx: &mut Context<'_, Self>) {
+        let Some(pending) = self.pending.remove(&id) else {
             return;
         };
-        cx.emit(if open.is_write {
+        cx.emit(if pending.is_write {
             SampleEvent::Written { id }
         } else {
-            let value = open.newest.value;
+            let value = pending.newest.value;
             SampleEvent::Value { id, value }
         });
     }

@@ -13,7 +13,7 @@
 /// | `pause_ns` | 20 ms | clients that wait longer after a rejection |
 /// | `events_max` | 1,000,000 | runs that take more steps |
 /// | `in_flight_max` | 100,000 | more messages in flight at a time |
-/// | `seed` | 1 | other choices of the nodes |
+/// | `seed` | 1 | to vary the nodes' random choices |
 ///
 /// ```
 /// use cap_model::Settings;
@@ -33,7 +33,7 @@ pub struct Settings {
     pub settle_ns: u64,
     /// The longest time that the connected cluster may take to reach a steady state.
     pub warm_up_max_ns: u64,
-    /// The time that a client waits for a node before it asks the next one too.
+    /// The time that a client waits for a node before it also tries the next one.
     pub patience_ns: u64,
     /// The pause of a client after a rejection. Zero counts as one.
     pub pause_ns: u64,
@@ -41,7 +41,7 @@ pub struct Settings {
     pub events_max: u64,
     /// The maximum number of messages and records in flight at a time.
     pub in_flight_max: usize,
-    /// The seed of the nodes' choices.
+    /// The seed for the nodes' random choices.
     pub seed: u64,
 }
 

@@ -45,7 +45,7 @@ pub struct Shape {
     kind: ShapeKind,
     /// For each node, the nodes that its messages reach, itself included.
     reach: Vec<Side>,
-    /// A node that was cut off before.
+    /// A node that was isolated before this partition began.
     lagging: Option<NodeId>,
 }
 
@@ -62,7 +62,7 @@ pub struct Shape {
 pub enum ShapeKind {
     /// All links work.
     Whole,
-    /// Two sides, and nothing between them.
+    /// Two sides with no link between them.
     Split,
     /// One side can send to the others, but receives nothing from them.
     OneWay,
@@ -109,22 +109,22 @@ impl Shape {
     ///
     /// # Errors
     ///
-    /// No node, or more than 64.
+    /// The number of nodes is not in `1..=64`.
     pub fn whole(nodes: u32) -> Result<Self, CapError> {
         let name = "whole".to_string();
-        Self::made(nodes, (ShapeKind::Whole, name), |_, _| true)
+        Self::from_fn(nodes, (ShapeKind::Whole, name), |_, _| true)
     }
 
     /// The shape with two sides, and no link between them.
     ///
     /// # Errors
     ///
-    /// No node or too many; a side that is empty, everything, or has an unknown node.
+    /// The number of nodes is not in `1..=64`, or `side` is not a non-empty proper subset of them.
     pub fn split(nodes: u32, side: Side) -> Result<Self, CapError> {
         let other = other_side(nodes, side)?;
         let (first, second) = if side.contains(NodeId(0)) { (side, other) } else { (other, side) };
         let name = alloc::format!("split {first} | {second}");
-        Self::made(nodes, (ShapeKind::Split, name), |from, to| {
+        Self::from_fn(nodes, (ShapeKind::Split, name), |from, to| {
             side.contains(from) == side.contains(to)
         })
     }
@@ -134,36 +134,35 @@ impl Shape {
     ///
     /// # Errors
     ///
-    /// Those of [`split`](Self::split).
+    /// The same as for [`split`](Self::split).
     pub fn one_way(nodes: u32, deaf: Side) -> Result<Self, CapError> {
         let other = other_side(nodes, deaf)?;
         let name = alloc::format!("one-way {deaf} > {other}");
-        Self::made(nodes, (ShapeKind::OneWay, name), |from, to| {
+        Self::from_fn(nodes, (ShapeKind::OneWay, name), |from, to| {
             deaf.contains(from) || !deaf.contains(to)
         })
     }
 
-    /// Two halves with only one node in common, which reaches all nodes: the nodes before `middle`
-    /// and those after it.
+    /// A bridge: `middle` is linked to all nodes, but the nodes with lower IDs have no links to
+    /// those with higher IDs.
     ///
     /// # Errors
     ///
-    /// No node or too many, or `middle` is not one of them.
+    /// The number of nodes is not in `1..=64`, or `middle` is unknown.
     pub fn bridge(nodes: u32, middle: NodeId) -> Result<Self, CapError> {
         check_node(nodes, middle)?;
         let name = alloc::format!("bridge over {middle}");
-        Self::made(nodes, (ShapeKind::Bridge, name), |from, to| {
+        Self::from_fn(nodes, (ShapeKind::Bridge, name), |from, to| {
             from == middle || to == middle || (from < middle) == (to < middle)
         })
     }
 
-    /// Two sides with only one node in common, which reaches all nodes: `side`, and the nodes that
-    /// are neither in it nor `middle`.
+    /// A bridge: `middle` is linked to all nodes, but `side` has no links to the remaining nodes.
     ///
     /// # Errors
     ///
-    /// No node or too many; `middle` is not one of them; a side that contains it or an unknown
-    /// node, is empty, or leaves no node for the other.
+    /// The number of nodes is not in `1..=64`, `middle` is unknown, or `side` is not a non-empty
+    /// proper subset of the other nodes.
     ///
     /// ```
     /// use cap_model::{Shape, Side};
@@ -181,32 +180,34 @@ impl Shape {
         if side.is_empty() || side.contains(middle) {
             return Err(CapError::NotASide { side, nodes });
         }
+
         let is_first = side.nodes().next() < other.nodes().next();
         let (first, second) = if is_first { (side, other) } else { (other, side) };
         let name = alloc::format!("bridge over {middle}: {first} | {second}");
-        Self::made(nodes, (ShapeKind::Bridge, name), |from, to| {
+        Self::from_fn(nodes, (ShapeKind::Bridge, name), |from, to| {
             from == middle || to == middle || side.contains(from) == side.contains(to)
         })
     }
 
-    /// Only the links of `centre` work. In a cluster of four or more nodes no other node has a
-    /// majority, and the centre may still hear the former leader: *quorum loss*.
+    /// The *quorum loss* scenario: only the links of `centre` work. With four or more nodes, no
+    /// other node reaches a majority, and the centre may still receive the old leader's heartbeats.
     ///
     /// # Errors
     ///
-    /// No node or too many, or `centre` is not one of them.
+    /// The number of nodes is not in `1..=64`, or `centre` is unknown.
     pub fn star(nodes: u32, centre: NodeId) -> Result<Self, CapError> {
         check_node(nodes, centre)?;
         let name = alloc::format!("star around {centre}");
-        Self::made(nodes, (ShapeKind::Star, name), |from, to| from == centre || to == centre)
+        Self::from_fn(nodes, (ShapeKind::Star, name), |from, to| from == centre || to == centre)
     }
 
-    /// Only the links of `centre` work, and `lost` has none: if `lost` led, only `centre` can be
-    /// elected, though its log may be behind. *Constrained election.*
+    /// The *constrained election* scenario: only the links of `centre` work, and `lost` is
+    /// isolated. If `lost` was the leader, only `centre` can be elected, although its log may be
+    /// behind.
     ///
     /// # Errors
     ///
-    /// No node or too many; one of the two is not among them, or they are the same.
+    /// The number of nodes is not in `1..=64`, or `centre` and `lost` are unknown or equal.
     pub fn constrained_election(
         nodes: u32,
         centre: NodeId,
@@ -218,9 +219,10 @@ impl Shape {
             let side = Side::of([lost])?;
             return Err(CapError::NotASide { side, nodes });
         }
+
         let name = alloc::format!("star around {centre} without {lost}");
         let name = (ShapeKind::ConstrainedElection, name);
-        Self::made(nodes, name, |from, to| {
+        Self::from_fn(nodes, name, |from, to| {
             (from == centre || to == centre) && from != lost && to != lost
         })
     }
@@ -230,7 +232,7 @@ impl Shape {
     ///
     /// # Errors
     ///
-    /// Those of [`constrained_election`](Self::constrained_election).
+    /// The same as for [`constrained_election`](Self::constrained_election).
     ///
     /// ```
     /// use cap_model::Shape;
@@ -250,19 +252,18 @@ impl Shape {
     ///
     /// # Errors
     ///
-    /// No node, or more than 64.
+    /// The number of nodes is not in `1..=64`.
     pub fn chain(nodes: u32) -> Result<Self, CapError> {
         let name = (ShapeKind::Chain, "chain".to_string());
-        Self::made(nodes, name, |from, to| from.0.abs_diff(to.0) == 1)
+        Self::from_fn(nodes, name, |from, to| from.0.abs_diff(to.0) == 1)
     }
 
-    /// The nodes form a circle, and each reaches enough of its nearest neighbours for a majority
-    /// with itself, equally many on either side. Every node sees a majority, and with four or more
-    /// nodes no two see the same one.
+    /// A ring of majorities: each node is linked to enough of its nearest neighbours, equally many
+    /// in each direction, to form a majority. With four or more nodes, all these majorities differ.
     ///
     /// # Errors
     ///
-    /// No node, or more than 64.
+    /// The number of nodes is not in `1..=64`.
     ///
     /// ```
     /// use cap_model::Shape;
@@ -276,9 +277,9 @@ impl Shape {
         let steps = (nodes / 2).div_ceil(2);
         let seen = steps.saturating_mul(2).saturating_add(1).min(nodes);
         let name = (ShapeKind::Ring, alloc::format!("ring of {seen}"));
-        Self::made(nodes, name, |from, to| {
-            let apart = from.0.abs_diff(to.0);
-            apart.min(nodes.saturating_sub(apart)) <= steps
+        Self::from_fn(nodes, name, |from, to| {
+            let distance = from.0.abs_diff(to.0);
+            distance.min(nodes.saturating_sub(distance)) <= steps
         })
     }
 
@@ -286,13 +287,13 @@ impl Shape {
     ///
     /// # Errors
     ///
-    /// No node or too many; a link of an unknown node.
+    /// The number of nodes is not in `1..=64`, or a link has an unknown node.
     pub fn from_links(
         nodes: u32,
         links: impl IntoIterator<Item = (NodeId, NodeId)>,
     ) -> Result<Self, CapError> {
         let name = (ShapeKind::Links, "links".to_string());
-        let mut shape = Self::made(nodes, name, |_, _| false)?;
+        let mut shape = Self::from_fn(nodes, name, |_, _| false)?;
         for (from, to) in links {
             check_node(nodes, from)?;
             check_node(nodes, to)?;
@@ -303,7 +304,7 @@ impl Shape {
         Ok(shape)
     }
 
-    fn made(
+    fn from_fn(
         nodes: u32,
         (kind, name): (ShapeKind, String),
         works: impl Fn(NodeId, NodeId) -> bool,
@@ -319,19 +320,20 @@ impl Shape {
         Ok(Self { name, kind, reach, lagging: None })
     }
 
-    /// The same links with the nodes in this order, which has every position once.
+    /// Applies a permutation: node `i` becomes node `order[i]`.
     pub(crate) fn reordered(&self, order: &[usize]) -> Self {
-        let node = |place: usize| order.get(place).and_then(|&node| u32::try_from(node).ok());
+        let node = |position: usize| order.get(position).and_then(|&node| u32::try_from(node).ok());
         let mut name = alloc::format!("{}:", self.name);
         let mut reach = vec![Side::EMPTY; self.reach.len()];
-        for (place, reached) in self.reach.iter().enumerate() {
-            let Some(from) = node(place) else { continue };
+        for (position, reached) in self.reach.iter().enumerate() {
+            let Some(from) = node(position) else { continue };
             name.push_str(&alloc::format!(" {}", NodeId(from)));
             if let Some(reach) = reach.get_mut(from as usize) {
                 let renamed = reached.nodes().filter_map(|to| node(index(to)));
                 renamed.for_each(|to| reach.insert(NodeId(to)));
             }
         }
+
         let kind = self.kind;
         let renamed =
             |node: NodeId| Some(NodeId(order.get(index(node)).copied()?.try_into().ok()?));
@@ -344,7 +346,7 @@ impl Shape {
         self.kind
     }
 
-    /// The node that was cut off before the links failed, if one was.
+    /// The node that was isolated before this partition began, if any.
     #[must_use]
     pub const fn lagging(&self) -> Option<NodeId> {
         self.lagging
@@ -370,7 +372,7 @@ impl Shape {
         self.works(one, other) && self.works(other, one)
     }
 
-    /// Whether the same links work, whatever the names.
+    /// Whether the same links work in both shapes, regardless of their names.
     #[must_use]
     pub fn has_links_of(&self, other: &Self) -> bool {
         self.reach == other.reach
@@ -388,7 +390,7 @@ impl Shape {
     /// ```
     /// use cap_model::Shape;
     /// use transport::NodeId;
-    /// // The middle of a bridge joins all nodes to one side; a node that hears no other is alone.
+    /// // A bridge is a single side. A node that receives no messages is a side of its own.
     /// assert_eq!(Shape::bridge(5, NodeId(2))?.sides().len(), 1);
     /// let deaf = cap_model::Side::of([NodeId(0)])?;
     /// assert_eq!(Shape::one_way(3, deaf)?.sides().len(), 2);
@@ -403,6 +405,7 @@ impl Shape {
             if seen.contains(node) {
                 continue;
             }
+
             let mut side = Side::EMPTY;
             let mutual = reached.nodes().filter(|&other| {
                 let back = paths.get(index(other));
@@ -444,12 +447,12 @@ impl fmt::Display for Shape {
     }
 }
 
-/// Every two-sided split of this number of nodes, each once, by the side that holds node 0:
-/// 2^(nodes - 1) - 1 of them.
+/// Enumerates the 2^(nodes - 1) - 1 two-sided splits. Each is given as the side that contains
+/// node 0.
 ///
 /// # Errors
 ///
-/// No node, or more than 16: those have 32,767.
+/// The number of nodes is not in `1..=16`. Sixteen nodes have 32,767 splits.
 ///
 /// ```
 /// assert_eq!(cap_model::splits(1)?.count(), 0);
@@ -462,7 +465,7 @@ pub fn splits(nodes: u32) -> Result<impl Iterator<Item = Side>, CapError> {
         return Err(CapError::TooManySplits { nodes });
     }
     let all = Side::all(nodes)?.bits();
-    // The other nodes, in every combination but "all": node 0 is always on the first side.
+    // Combine node 0 with every proper subset of the other nodes.
     let last = all >> 1;
     Ok((0..last).map(|others| Side::from_bits(others << 1 | 1)))
 }
@@ -471,7 +474,7 @@ pub fn splits(nodes: u32) -> Result<impl Iterator<Item = Side>, CapError> {
 ///
 /// # Errors
 ///
-/// No node, or more than 5.
+/// The number of nodes is not in `1..=5`.
 ///
 /// ```
 /// assert_eq!(cap_model::link_states(3)?.count(), 64);
@@ -481,23 +484,26 @@ pub fn link_states(nodes: u32) -> Result<impl Iterator<Item = Shape>, CapError> 
     if nodes > 5 {
         return Err(CapError::TooManyLinks { nodes });
     }
+
     let all = Side::all(nodes)?;
     let links: Vec<(NodeId, NodeId)> = all
         .nodes()
         .flat_map(|from| all.nodes().map(move |to| (from, to)))
         .filter(|(from, to)| from != to)
         .collect();
+
     let states = 1_u64 << links.len();
     Ok((0..states).map(move |state| {
         let mut reach = vec![Side::EMPTY; all.len() as usize];
         for (node, reach) in (0..).map(NodeId).zip(&mut reach) {
             reach.insert(node);
         }
-        for (place, (from, to)) in links.iter().enumerate() {
-            if let (true, Some(reach)) = (state >> place & 1 == 1, reach.get_mut(index(*from))) {
+        for (position, (from, to)) in links.iter().enumerate() {
+            if let (true, Some(reach)) = (state >> position & 1 == 1, reach.get_mut(index(*from))) {
                 reach.insert(*to);
             }
         }
+
         let name = alloc::format!("links {state:#x}");
         let kind = ShapeKind::Links;
         Shape { name, kind, reach, lagging: None }

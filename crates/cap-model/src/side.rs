@@ -49,7 +49,7 @@ impl Side {
     ///
     /// # Errors
     ///
-    /// No node, or more than 64.
+    /// The number of nodes is not in `1..=64`.
     pub fn all(nodes: u32) -> Result<Self, CapError> {
         match nodes {
             0 => Err(CapError::NoNodes),
@@ -66,30 +66,30 @@ impl Side {
         self.0
     }
 
-    /// Adds a node; one beyond the limit is ignored.
+    /// Adds a node. An ID of `NODES_MAX` or above is ignored.
     pub(crate) fn insert(&mut self, node: NodeId) {
         self.0 |= bit(node);
     }
 
-    /// Whether `node` is in it.
+    /// Whether the set contains `node`.
     #[must_use]
     pub fn contains(self, node: NodeId) -> bool {
         self.0 & bit(node) != 0
     }
 
-    /// Whether every node of `other` is in it.
+    /// Whether the set is a superset of `other`.
     #[must_use]
     pub const fn includes(self, other: Self) -> bool {
         self.0 & other.0 == other.0
     }
 
-    /// The nodes of either set.
+    /// The union of the two sets.
     #[must_use]
     pub const fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// The nodes among the first `nodes` that are not in it.
+    /// The nodes in `0..nodes` that are not in the set.
     #[must_use]
     pub fn complement(self, nodes: u32) -> Self {
         Self(Self::all(nodes).unwrap_or_default().0 & !self.0)
@@ -101,13 +101,13 @@ impl Side {
         self.0.count_ones()
     }
 
-    /// Whether it has no node.
+    /// Whether the set is empty.
     #[must_use]
     pub const fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// Whether it has more than half of `nodes` nodes.
+    /// Whether the set is a majority in a cluster of `nodes` nodes.
     #[must_use]
     pub const fn is_majority_of(self, nodes: u32) -> bool {
         self.len() > nodes / 2
@@ -126,8 +126,8 @@ fn bit(node: NodeId) -> u64 {
 impl fmt::Display for Side {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;
-        for (place, node) in self.nodes().enumerate() {
-            if place > 0 {
+        for (index, node) in self.nodes().enumerate() {
+            if index > 0 {
                 f.write_str(" ")?;
             }
             write!(f, "{node}")?;

@@ -13,11 +13,11 @@ use crate::Side;
 pub type RequestOf<S> = <<S as Subject>::Process as Process>::Request;
 /// The events that the subject `S` sends to clients.
 pub type EventOf<S> = <<S as Subject>::Process as Process>::Event;
-/// The inputs of the object of the subject `S`.
+/// The input type of the specification of the subject `S`.
 pub type InputOf<S> = <<S as Subject>::Model as Model>::Input;
-/// The outputs of the object of the subject `S`.
+/// The output type of the specification of the subject `S`.
 pub type OutputOf<S> = <<S as Subject>::Model as Model>::Output;
-/// The keys of the object of the subject `S`.
+/// The key type of the specification of the subject `S`.
 pub type KeyOf<S> = <<S as Subject>::Model as Model>::Key;
 
 /// A system under test: its nodes, two conflicting operations, and their sequential specification.
@@ -28,7 +28,7 @@ pub type KeyOf<S> = <<S as Subject>::Model as Model>::Key;
 /// that they do not conflict.
 ///
 /// For a store with reads and writes, [`RegisterSubject`](crate::RegisterSubject) implements it
-/// from four functions. [`sample::SampleStore`](crate::sample::SampleStore) is a whole
+/// from four functions. [`sample::SampleStore`](crate::sample::SampleStore) is a complete
 /// implementation to start from.
 ///
 /// ```
@@ -78,14 +78,14 @@ pub trait Subject {
     }
 
     /// Whether clients must prepare while all nodes are connected, for example by opening a
-    /// session, or by writing the initial value of the [`model`](Self::model). The event that
-    /// answers is passed on in [`Ask::prepared`].
+    /// session, or by writing the initial value of the [`model`](Self::model). The response is
+    /// passed to later requests in [`Ask::prepared`].
     fn needs_preparation(&self) -> bool {
         false
     }
 
-    /// Whether the connected cluster is ready, for example because a leader is elected. The nodes
-    /// come in order.
+    /// Whether the connected cluster is ready, for example because a leader is elected. `nodes` is
+    /// ordered by ID.
     fn is_steady(&self, nodes: &[&Self::Process]) -> bool {
         let _ = nodes;
         true
@@ -207,11 +207,11 @@ impl fmt::Display for Operation {
 pub struct Ask<'a, E> {
     /// The operation.
     pub operation: Operation,
-    /// The id of the request, which its response must carry.
+    /// The ID of the request, which its response must carry.
     pub id: RequestId,
-    /// The node that is asked.
+    /// The node that receives the request.
     pub node: NodeId,
-    /// The event that answered the preparation.
+    /// The response to the preparation, if there was one.
     pub prepared: Option<&'a E>,
 }
 
@@ -231,7 +231,7 @@ pub enum Heard<O> {
     /// The operation was rejected for this reason, and did not take effect. This counts as
     /// unavailable.
     Refused(String),
-    /// It will stay unknown whether it took effect, for this reason.
+    /// The operation may or may not have taken effect. The string gives the reason.
     Unknown(String),
 }
 

@@ -17,8 +17,8 @@ use crate::{Operation, Side};
 /// use transport::NodeId;
 /// let subject = SampleStore::majority(3)?;
 /// let refutation = refute(&subject, Side::of([NodeId(0)])?, &Settings::default())?;
-/// let Some(Witness::Unavailable(silence)) = refutation.cases[0].finding.witness() else { panic!() };
-/// assert!(silence.is_quiescent); // a proof: nothing can happen any more
+/// let Some(Witness::Unavailable(unanswered)) = refutation.cases[0].finding.witness() else { panic!() };
+/// assert!(unanswered.is_quiescent); // no response can ever arrive
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
 #[derive(Clone, Debug)]
@@ -29,16 +29,16 @@ pub enum Witness<M: Model> {
     NotLinearizable(Box<Splice<M>>),
 }
 
-/// An operation that was not answered.
+/// An operation that got no response.
 ///
 /// ```
 /// # use cap_model::{Settings, Side, Witness, refute, sample::SampleStore};
 /// # use transport::NodeId;
 /// # let subject = SampleStore::majority(3)?;
 /// # let refutation = refute(&subject, Side::of([NodeId(0)])?, &Settings::default())?;
-/// # let Some(Witness::Unavailable(silence)) = refutation.cases[0].finding.witness() else { panic!() };
+/// # let Some(Witness::Unavailable(unanswered)) = refutation.cases[0].finding.witness() else { panic!() };
 /// assert_eq!(
-///     silence.to_string(),
+///     unanswered.to_string(),
 ///     "update by the client of n0 within {n0}: n0 was silent; the cluster is quiescent, so no answer can arrive",
 /// );
 /// # Ok::<(), cap_model::CapError>(())
@@ -49,13 +49,13 @@ pub struct Unanswered {
     pub operation: Operation,
     /// The client's own node, which it tried first.
     pub client: NodeId,
-    /// The nodes it could ask.
+    /// The nodes that the client could reach.
     pub reach: Side,
-    /// The nodes that it asked, in order, with the outcomes.
+    /// The outcome at each of these nodes, in the order in which the client tried them.
     pub asked: Vec<Asked>,
-    /// The time of its first request.
+    /// The time of the client's first request.
     pub from: Time,
-    /// The time that it waited: the horizon, or less if waiting longer was useless.
+    /// The time that the client waited: the horizon, or less if no response could arrive.
     pub waited_ns: u64,
     /// Whether it is proven that no response can ever arrive. Otherwise the request merely timed
     /// out.
@@ -78,7 +78,7 @@ pub struct Unanswered {
 pub struct Asked {
     /// The node.
     pub node: NodeId,
-    /// The number of requests that it got; zero if its turn never came.
+    /// The number of requests sent to the node, which may be zero.
     pub times: u32,
     /// The last outcome of these requests. It is [`Outcome::Silent`] if unavailability is proven.
     pub outcome: Outcome,
@@ -99,7 +99,7 @@ pub enum Outcome {
     Unknown(String),
 }
 
-/// An operation that was answered.
+/// A completed operation.
 ///
 /// ```
 /// # use cap_model::{Finding, Settings, Side, Witness, refute, sample::SampleStore};
@@ -117,15 +117,15 @@ pub struct Answered<O> {
     pub operation: Operation,
     /// The client's own node, which it tried first.
     pub client: NodeId,
-    /// The node that answered.
+    /// The node that responded.
     pub node: NodeId,
     /// The time of the client's first request.
     pub from: Time,
-    /// The time at which it got the response.
+    /// The time of the response.
     pub at: Time,
     /// The response.
     pub output: O,
-    /// The number of requests.
+    /// The number of requests, including retries.
     pub requests: u32,
 }
 
@@ -158,12 +158,12 @@ pub struct Splice<M: Model> {
     pub update: Answered<M::Output>,
     /// The observation, issued after the update had returned.
     pub observe: Answered<M::Output>,
-    /// Both, as the checker read them.
+    /// The history of both operations.
     pub history: Vec<Recorded<M::Input, M::Output>>,
     /// The checker's evidence.
     pub violation: Violation<M::Key>,
-    /// The number of steps of the observer's side that were compared with its run alone, and were
-    /// the same. Zero in a run that was not spliced: a control or a measurement.
+    /// The number of steps on the observer's side that matched the run of that side alone. Zero for
+    /// controls and measurements, which are not spliced.
     pub steps_repeated: usize,
 }
 
@@ -182,7 +182,7 @@ impl fmt::Display for Outcome {
         match self {
             Self::Silent => f.write_str("was silent"),
             Self::Refused(reason) => write!(f, "refused: {reason}"),
-            Self::Unknown(reason) => write!(f, "does not know: {reason}"),
+            Self::Unknown(reason) => write!(f, "reported an unknown outcome: {reason}"),
         }
     }
 }
@@ -203,8 +203,8 @@ impl fmt::Display for Asked {
 impl fmt::Display for Unanswered {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} by the client of {} within {}: ", self.operation, self.client, self.reach)?;
-        for (place, asked) in self.asked.iter().enumerate() {
-            let comma = if place > 0 { ", " } else { "" };
+        for (index, asked) in self.asked.iter().enumerate() {
+            let comma = if index > 0 { ", " } else { "" };
             write!(f, "{comma}{asked}")?;
         }
         if self.is_quiescent {
@@ -233,7 +233,7 @@ impl<O: Debug> fmt::Display for Answered<O> {
 impl<M: Model> fmt::Display for Witness<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unavailable(silence) => write!(f, "unavailable: {silence}"),
+            Self::Unavailable(unanswered) => write!(f, "unavailable: {unanswered}"),
             Self::NotLinearizable(splice) => {
                 let Splice { update, observe, .. } = &**splice;
                 write!(f, "not linearizable: {update}; then {observe}")

@@ -6,24 +6,24 @@ use core::fmt::Debug;
 
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Time, Token};
 
-use super::tape::Tape;
-use super::trace::{Digest, Step, What};
+use super::rng::Rng;
+use super::trace::{Digest, InputKind, Step};
 
 pub(super) struct Node<P: Process> {
     pub(super) process: P,
     pub(super) is_frozen: bool,
-    /// Its steps; `None` unless they are recorded.
+    /// The recorded steps, or `None` if tracing is disabled.
     pub(super) trace: Option<Vec<Step>>,
     effects: Effects<P>,
-    tape: Tape,
+    rng: Rng,
     durable: Token,
-    /// The newest token whose durability is scheduled.
+    /// The latest token for which a disk completion is scheduled.
     syncing: Token,
-    /// Effects that wait for a record, in order.
+    /// Effects that wait for a record to become durable, in order.
     gated: Vec<(Token, Release<P>)>,
 }
 
-/// An effect that leaves a node.
+/// An externally visible effect.
 pub(super) enum Release<P: Process> {
     Send { to: NodeId, message: P::Message },
     Emit(P::Event),
@@ -36,14 +36,14 @@ impl<P: Process> Node<P> {
             is_frozen: false,
             trace: None,
             effects: Effects::new(),
-            tape: Tape::new(seed, id),
+            rng: Rng::new(seed, id),
             durable: Token::NONE,
             syncing: Token::NONE,
             gated: Vec::new(),
         }
     }
 
-    /// The time of its next timer. "Never" is not a timer, and a frozen node has none.
+    /// The time of the next timer. `Time::MAX` counts as no timer, and a frozen node has none.
     pub(super) fn deadline(&self) -> Option<Time> {
         let deadline = self.process.deadline();
         deadline.filter(|&deadline| !self.is_frozen && deadline < Time::MAX)
@@ -62,18 +62,21 @@ impl<P> Node<P>
 where
     P: Process<Message: Debug, Request: Debug, Event: Debug>,
 {
-    /// Steps the process, and returns the effects that may leave now, in order.
+    /// Steps the process, and returns the effects whose records are durable, in order.
     pub(super) fn step(&mut self, input: Input<P>, now: Time) -> Vec<Release<P>> {
         let mut digest = self.trace.is_some().then(Digest::new);
-        let what = What::of(&input);
+        let kind = InputKind::of(&input);
         if let Some(digest) = &mut digest {
             digest.add(&input);
         }
+
         if let Input::Durable(token) = &input {
             self.durable = self.durable.max(*token);
         }
-        let mut cx = Context::new(now, now, &mut self.tape, &mut self.effects);
+        let mut cx = Context::new(now, now, &mut self.rng, &mut self.effects);
         self.process.step(input, &mut cx);
+
+        // No node crashes, so records need not be stored.
         for effect in self.effects.drain() {
             let (after, release) = match effect {
                 Effect::Send { to, message, after } => (after, Release::Send { to, message }),
@@ -88,9 +91,11 @@ where
             }
             self.gated.push((after, release));
         }
+
         if let (Some(trace), Some(digest)) = (&mut self.trace, digest) {
-            trace.push(Step { at: now, what, digest: digest.value() });
+            trace.push(Step { at: now, kind, digest: digest.value() });
         }
+
         let durable = self.durable;
         let released = self.gated.extract_if(.., |(after, _)| *after <= durable);
         released.map(|(_, release)| release).collect()
@@ -107,7 +112,7 @@ where
             is_frozen: self.is_frozen,
             trace: self.trace.clone(),
             effects: self.effects.clone(),
-            tape: self.tape,
+            rng: self.rng,
             durable: self.durable,
             syncing: self.syncing,
             gated: self.gated.clone(),

@@ -9,12 +9,12 @@ use transport::{Input, NodeId, Process, Time};
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Step {
     pub(super) at: Time,
-    pub(super) what: What,
+    pub(super) kind: InputKind,
     pub(super) digest: u64,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum What {
+pub(super) enum InputKind {
     Start,
     Message { from: NodeId },
     Request,
@@ -22,7 +22,7 @@ pub(super) enum What {
     Wake,
 }
 
-impl What {
+impl InputKind {
     pub(super) const fn of<P: Process>(input: &Input<P>) -> Self {
         match input {
             Input::Start => Self::Start,
@@ -34,7 +34,7 @@ impl What {
     }
 }
 
-/// FNV-1a of 64 bits over the debug text: a process must not hide relevant differences there.
+/// A 64-bit FNV-1a hash of `Debug` output. It misses any difference that `Debug` omits.
 pub(super) struct Digest(u64);
 
 impl Digest {

@@ -60,15 +60,16 @@ impl<M: Model> fmt::Display for Claim<M> {
     }
 }
 
-/// Lipton and Sandberg: if every observation was linearizable, the sum of the two slopes is at
-/// least 1.
-pub(super) fn keeps_bound<M: Model>(claims: &[Claim<M>; 2]) -> bool {
-    let is_broken = claims.iter().any(|claim| claim.otherwise.early.is_some());
+/// Checks the lower bound of Lipton and Sandberg: if every observation was linearizable, the sum of
+/// the two slopes is at least 1.
+pub(super) fn satisfies_bound<M: Model>(claims: &[Claim<M>; 2]) -> bool {
+    let has_violation = claims.iter().any(|claim| claim.otherwise.early.is_some());
     let [update, observe] = claims;
     let slopes = [&update.otherwise.across, &observe.otherwise.across];
     let [Some(update), Some(observe)] = slopes else {
         return true;
     };
+
     // The median client may need only its own zone, so the bound applies to the most affected one.
-    is_broken || update.greatest.value() + observe.greatest.value() >= 1.0
+    has_violation || update.greatest.value() + observe.greatest.value() >= 1.0
 }

@@ -24,53 +24,57 @@ pub(super) fn doubts<S: Subject>(
 ) -> Result<Vec<Doubt>, CapError> {
     let subject = adversary.base().subject();
     let mut doubts = Vec::new();
-    if let Some(broken) = &claim.partition.broken {
-        doubts.extend(doubt_of_pair(adversary, broken)?);
-    } else if let Some(silence) = &claim.partition.unanswered {
-        doubts.extend(doubt_of_silence(adversary, silence)?);
+    if let Some(violation) = &claim.partition.broken {
+        doubts.extend(confirm_violation(adversary, violation)?);
+    } else if let Some(unanswered) = &claim.partition.unanswered {
+        doubts.extend(confirm_unavailable(adversary, unanswered)?);
     }
+
     if let Some(early) = &claim.otherwise.early
-        && !is_broken(subject, early.history())
+        && !is_violation(subject, early.history())
     {
         doubts.push(Doubt::NotBroken);
     }
+
     if adversary.base().shape().nodes() > 1 && claim.otherwise.choice() == ElseChoice::Unknown {
         doubts.push(Doubt::NotMeasured);
     }
     Ok(doubts)
 }
 
-/// Checks a non-linearizable pair again, and repeats its run.
-fn doubt_of_pair<S: Subject>(
+/// Rechecks a non-linearizable pair, and reproduces it on a fresh cluster.
+fn confirm_violation<S: Subject>(
     adversary: &Adversary<'_, S>,
-    broken: &InvariantViolation<S::Model>,
+    violation: &InvariantViolation<S::Model>,
 ) -> Result<Option<Doubt>, CapError> {
-    let InvariantViolation { update_side, splice } = broken;
+    let InvariantViolation { update_side, splice } = violation;
     let subject = adversary.base().subject();
-    if splice.update.at >= splice.observe.from || !is_broken(subject, &splice.history) {
+    if splice.update.at >= splice.observe.from || !is_violation(subject, &splice.history) {
         return Ok(Some(Doubt::NotBroken));
     }
-    let again = Adversary::new(subject, adversary.base().settings())?;
-    let nodes = again.base().shape().nodes();
-    let mut cut = again.base().clone();
+
+    let fresh = Adversary::new(subject, adversary.base().settings())?;
+    let nodes = fresh.base().shape().nodes();
+    let mut cut = fresh.base().clone();
     cut.cut(&Shape::split(nodes, *update_side)?)?;
+
     let client = |home, reach| Client { home, reach };
     let updater = client(splice.update.client, *update_side);
     let observer = client(splice.observe.client, update_side.complement(nodes));
     let mut alone = cut.clone();
     alone.keep_only(*update_side);
-    let Ok(update) = updater.ask(&mut alone, Operation::Update)? else {
+    let Ok(update) = updater.execute(&mut alone, Operation::Update)? else {
         return Ok(Some(Doubt::NotRepeated));
     };
-    let is_repeated = match again.splice(&cut, updater, &update, observer) {
+
+    let is_repeated = match fresh.splice(&cut, updater, &update, observer) {
         Ok(Finding::Witness(Witness::NotLinearizable(repeated))) => is_same(&repeated, splice),
         _ => false,
     };
     Ok((!is_repeated).then_some(Doubt::NotRepeated))
 }
 
-/// Whether two runs gave the same answers at the same times. Outputs are compared by their debug
-/// texts.
+/// Whether two runs gave the same responses at the same times, compared by their `Debug` output.
 fn is_same<M: Model>(one: &Splice<M>, other: &Splice<M>) -> bool {
     let key = |splice: &Splice<M>| {
         let update = alloc::format!("{:?}", splice.update);
@@ -79,30 +83,32 @@ fn is_same<M: Model>(one: &Splice<M>, other: &Splice<M>) -> bool {
     key(one) == key(other)
 }
 
-/// Repeats the wait on a cluster of its own, for twice as long.
-fn doubt_of_silence<S: Subject>(
+/// Repeats an unanswered request on a fresh cluster, with twice the horizon.
+fn confirm_unavailable<S: Subject>(
     adversary: &Adversary<'_, S>,
-    silence: &Unanswered,
+    unanswered: &Unanswered,
 ) -> Result<Option<Doubt>, CapError> {
     let settings = adversary.base().settings();
-    let patient = Settings {
+    let doubled = Settings {
         horizon_ns: settings.horizon_ns.saturating_mul(2),
         events_max: settings.events_max.saturating_mul(2),
         ..*settings
     };
-    let mut again = Laboratory::steady(adversary.base().subject(), &patient)?;
-    let nodes = again.shape().nodes();
-    again.cut(&Shape::split(nodes, silence.reach)?)?;
-    again.keep_only(silence.reach);
-    let client = Client { home: silence.client, reach: silence.reach };
-    Ok(match client.ask(&mut again, silence.operation)? {
+
+    let mut fresh = Laboratory::steady(adversary.base().subject(), &doubled)?;
+    let nodes = fresh.shape().nodes();
+    fresh.cut(&Shape::split(nodes, unanswered.reach)?)?;
+    fresh.keep_only(unanswered.reach);
+
+    let client = Client { home: unanswered.client, reach: unanswered.reach };
+    Ok(match client.execute(&mut fresh, unanswered.operation)? {
         Err(_) => None,
         Ok(answered) => Some(Doubt::AnsweredLater { after_ns: answered.latency_ns() }),
     })
 }
 
 /// Whether the checker finds no linearization.
-fn is_broken<S: Subject>(subject: &S, history: &[Recorded<InputOf<S>, OutputOf<S>>]) -> bool {
+fn is_violation<S: Subject>(subject: &S, history: &[Recorded<InputOf<S>, OutputOf<S>>]) -> bool {
     let verdict = check_every_order(&subject.model(), history);
     matches!(verdict, Verdict::Violated(_))
 }

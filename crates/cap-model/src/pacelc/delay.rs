@@ -30,7 +30,7 @@ use crate::{Adversary, CapError, Laboratory, Operation, Side, Subject};
 /// The default injected delays: 0, 2.000003, 5.000011 and 11.000027 ms. They avoid multiples of
 /// common timers.
 pub const STEPS_NS: [u64; 4] = [0, 2_000_003, 5_000_011, 11_000_027];
-/// The maximum number of delays that are injected one after the other.
+/// The maximum number of delays in an injection.
 const STEPS_MAX: usize = 16;
 /// The longest injected delay: a minute.
 const STEP_NS_MAX: u64 = 60_000_000_000;
@@ -67,17 +67,17 @@ pub struct Injection {
 /// assert_eq!((write.choice(), write.order()), (ElseChoice::Latency, Some(Order::Zone)));
 /// let across = write.across.as_ref().unwrap();
 /// assert_eq!(across.median.to_string(), "0");
-/// assert_eq!(across.greatest.to_string(), "2"); // there and back, for the client of node 2
+/// assert_eq!(across.greatest.to_string(), "2"); // a round trip, for the client at node 2
 /// assert_eq!(write.inside.as_ref().unwrap().median.to_string(), "2");
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
 #[derive(Clone, Debug)]
 pub struct ElseHalf<M: Model> {
-    /// The sensitivity to delays between zones; `None` if some client was not answered.
+    /// The sensitivity to delays between zones, or `None` if some client got no response.
     pub across: Option<Sensitivity>,
-    /// The sensitivity to delays inside zones; `None` too if no zone has two nodes.
+    /// The sensitivity to delays inside zones. It is also `None` if no zone has two nodes.
     pub inside: Option<Sensitivity>,
-    /// Whether every node is a zone of its own.
+    /// Whether every node is in a separate zone.
     is_flat: bool,
     /// A linearizability violation that occurred without a partition.
     pub early: Option<Early<M>>,
@@ -113,12 +113,6 @@ pub struct Sensitivity {
 
 /// The latencies of three clients at one injected delay, in nanoseconds. The three are chosen by
 /// their slopes, so a less affected client can still be slower.
-///
-/// ```
-/// use cap_model::pacelc::Point;
-/// let point = Point { injected_ns: 5, least_ns: 10, median_ns: 10, greatest_ns: 12 };
-/// assert_eq!(point.greatest_ns - point.injected_ns, 7);
-/// ```
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Point {
     /// The injected delay.
@@ -161,7 +155,7 @@ pub enum ElseChoice {
     Consistency,
     /// The slope is between 0 and 1.
     Between(Slope),
-    /// `-`: some client is not answered, or there is one node.
+    /// `-`: some client got no response, or the cluster has a single node.
     Unknown,
 }
 
@@ -182,8 +176,8 @@ pub enum Order {
     Wide,
 }
 
-/// Both operations, with both kinds of delay.
-pub(super) struct Whole<M: Model> {
+/// The measurements of both operations on the connected cluster.
+pub(super) struct Measurements<M: Model> {
     across: Option<[Sensitivity; 2]>,
     inside: Option<[Sensitivity; 2]>,
     is_flat: bool,
@@ -200,23 +194,24 @@ impl Injection {
         if zones.is_empty() {
             return Err(CapError::NoNodes);
         }
+
         let is_ascending = steps_ns.windows(2).all(|pair| match pair {
             [less, more] => less < more,
             _ => false,
         });
-        let is_count = (2..=STEPS_MAX).contains(&steps_ns.len());
-        if !is_ascending || !is_count || steps_ns.iter().any(|&step| step > STEP_NS_MAX) {
+        let is_valid_count = (2..=STEPS_MAX).contains(&steps_ns.len());
+        if !is_ascending || !is_valid_count || steps_ns.iter().any(|&step| step > STEP_NS_MAX) {
             let steps = steps_ns.to_vec();
             return Err(CapError::NoSlope { steps });
         }
         Ok(Self { zones: zones.to_vec(), steps_ns: steps_ns.to_vec() })
     }
 
-    /// Puts every node in a zone of its own, with the delays [`STEPS_NS`].
+    /// Puts every node in a separate zone, with the delays [`STEPS_NS`].
     ///
     /// # Errors
     ///
-    /// No node, or more than 64.
+    /// The number of nodes is not in `1..=64`.
     pub fn uniform(nodes: u32) -> Result<Self, CapError> {
         Side::all(nodes)?;
         let zones: Vec<u32> = (0..nodes).collect();
@@ -233,7 +228,7 @@ impl Injection {
         self.zones.get(index(from)) != self.zones.get(index(to))
     }
 
-    /// Whether some link is of this kind.
+    /// Whether any link is between zones (if `is_across`) or inside a zone (otherwise).
     fn has_links(&self, is_across: bool) -> bool {
         let nodes = || (0..).map(NodeId).take(self.zones.len());
         nodes()
@@ -244,31 +239,34 @@ impl Injection {
 pub(super) fn measure<S: Subject>(
     adversary: &Adversary<'_, S>,
     injection: &Injection,
-) -> Result<Whole<S::Model>, CapError> {
+) -> Result<Measurements<S::Model>, CapError> {
     let nodes = adversary.base().shape().nodes();
     if u32::try_from(injection.nodes()) != Ok(nodes) {
         let zones = injection.nodes();
         return Err(CapError::ZonesMismatch { zones, nodes });
     }
+
+    // With a longer delay, a slow response could be mistaken for unavailability.
     let horizon_ns = adversary.base().settings().horizon_ns;
     let longest_ns = injection.steps_ns.last().copied().unwrap_or(0);
     if longest_ns > horizon_ns / 4 {
         let steps = injection.steps_ns.clone();
         return Err(CapError::NoSlope { steps });
     }
+
     let is_flat = !injection.has_links(false);
-    let kind = |is_across| -> Result<Option<[Sensitivity; 2]>, CapError> {
+    let measure_links = |is_across| -> Result<Option<[Sensitivity; 2]>, CapError> {
         if !injection.has_links(is_across) {
             return Ok(None);
         }
-        follow(adversary.base(), injection, is_across)
+        measure_sensitivity(adversary.base(), injection, is_across)
     };
-    let (across, inside) = (kind(true)?, kind(false)?);
-    Ok(Whole { early: early::measure(adversary)?, across, inside, is_flat })
+    let (across, inside) = (measure_links(true)?, measure_links(false)?);
+    Ok(Measurements { early: early::measure(adversary)?, across, inside, is_flat })
 }
 
 /// Measures both operations at every injected delay.
-fn follow<S: Subject>(
+fn measure_sensitivity<S: Subject>(
     base: &Laboratory<'_, S>,
     injection: &Injection,
     is_across: bool,
@@ -288,8 +286,11 @@ fn follow<S: Subject>(
                 longest_ns
             }
         });
+
+        // Let the messages that were sent with the old delays arrive.
         let settled = slow.now().plus_nanos(slow.settings().settle_ns.max(1));
         slow.run_until(settled)?;
+
         for (operation, steps) in Operation::BOTH.into_iter().zip(&mut steps) {
             let Some(latencies_ns) = latencies(&slow, operation)? else {
                 return Ok(None);
@@ -300,13 +301,13 @@ fn follow<S: Subject>(
     Ok(Some(steps.map(|steps| Sensitivity::of(&steps))))
 }
 
-/// The latencies of all clients at one injected delay, by their nodes.
+/// The latencies of all clients at one injected delay, indexed by node.
 struct Step {
     injected_ns: u64,
     latencies_ns: Vec<u64>,
 }
 
-/// The latency at every node, in order; `None` if one is not answered.
+/// The latency of the client at each node, or `None` if any client gets no response.
 fn latencies<S: Subject>(
     laboratory: &Laboratory<'_, S>,
     operation: Operation,
@@ -315,19 +316,20 @@ fn latencies<S: Subject>(
     let mut latencies = Vec::new();
     for home in reach.nodes() {
         let client = Client { home, reach };
-        let Ok(answered) = client.ask(&mut laboratory.clone(), operation)? else {
+        let Ok(answered) = client.execute(&mut laboratory.clone(), operation)? else {
             return Ok(None);
         };
-        let there_ns = laboratory.delay_ns(home, answered.node);
-        let back_ns = laboratory.delay_ns(answered.node, home);
-        let way_ns = there_ns.saturating_add(back_ns);
-        latencies.push(answered.latency_ns().saturating_add(way_ns));
+
+        let request_ns = laboratory.delay_ns(home, answered.node);
+        let response_ns = laboratory.delay_ns(answered.node, home);
+        let round_trip_ns = request_ns.saturating_add(response_ns);
+        latencies.push(answered.latency_ns().saturating_add(round_trip_ns));
     }
     Ok(Some(latencies))
 }
 
-impl<M: Model> Whole<M> {
-    /// The update's half, and the observation's.
+impl<M: Model> Measurements<M> {
+    /// Splits the results into those of the update and those of the observation.
     pub(super) fn halves(self) -> [ElseHalf<M>; 2] {
         let both = |both: Option<[Sensitivity; 2]>| match both {
             Some([update, observe]) => [Some(update), Some(observe)],
@@ -336,6 +338,7 @@ impl<M: Model> Whole<M> {
         let [across_update, across_observe] = both(self.across);
         let [inside_update, inside_observe] = both(self.inside);
         let [early_update, early_observe] = self.early;
+
         let half =
             |across, inside, early| ElseHalf { across, inside, is_flat: self.is_flat, early };
         [
@@ -346,7 +349,7 @@ impl<M: Model> Whole<M> {
 }
 
 impl Sensitivity {
-    /// The sensitivity from steps with ascending delays.
+    /// Computes the sensitivity from measurements in ascending order of delay.
     fn of(steps: &[Step]) -> Self {
         let clients = steps.first().map_or(0, |step| step.latencies_ns.len());
         let latency_ns = |step: &Step, client: usize| {
@@ -361,16 +364,19 @@ impl Sensitivity {
             (Some(first), Some(last)) => between(first, last, client),
             _ => Slope::FLAT,
         };
-        // All have the same run.
+
+        // All slopes have the same denominator, so comparing the numerators is enough.
         let mut by_slope: Vec<usize> = (0..clients).collect();
         by_slope.sort_by_key(|&client| slope(client).rise_ns);
         let last = clients.saturating_sub(1);
         let [least, median, greatest] =
-            [0, last / 2, last].map(|place| by_slope.get(place).copied().unwrap_or(0));
+            [0, last / 2, last].map(|rank| by_slope.get(rank).copied().unwrap_or(0));
+
         let is_straight = steps.windows(2).all(|pair| match pair {
             [one, other] => between(one, other, median).is_equal(slope(median)),
             _ => true,
         });
+
         let point = |step: &Step| Point {
             injected_ns: step.injected_ns,
             least_ns: latency_ns(step, least),
@@ -413,7 +419,7 @@ impl Slope {
     ///
     /// ```
     /// use cap_model::pacelc::{ElseChoice, Slope};
-    /// // There and back.
+    /// // One round trip.
     /// assert_eq!(Slope { rise_ns: 20, run_ns: 10 }.choice(), ElseChoice::Consistency);
     /// assert_eq!(Slope { rise_ns: 0, run_ns: 10 }.choice(), ElseChoice::Latency);
     /// ```
@@ -515,24 +521,26 @@ mod tests {
             injected_ns,
             latencies_ns: clients
                 .iter()
-                .map(|(waits_ns, ways)| waits_ns + ways * injected_ns)
+                .map(|(base_ns, hops)| base_ns + hops * injected_ns)
                 .collect(),
         };
         Sensitivity::of(&[step(0), step(10), step(1_000)])
     }
 
-    // A client that asks the leader last is the slowest of all, even where no delay reaches it.
+    // A client that tries the leader last has the highest latency, even if no injected delay
+    // affects it.
     #[test]
-    fn who_is_hurt_is_told_by_slopes_and_not_by_how_long_the_leader_was_looked_for() {
-        let leads_near = sensitivity(&[(40_000, 2), (20_000, 2), (0, 0), (80_000, 0), (60_000, 2)]);
+    fn clients_are_ranked_by_slope_not_latency() {
+        let original = sensitivity(&[(40_000, 2), (20_000, 2), (0, 0), (80_000, 0), (60_000, 2)]);
         let slopes =
             |of: &Sensitivity| [of.least, of.median, of.greatest].map(|slope| slope.to_string());
-        assert_eq!(slopes(&leads_near), ["0", "2", "2"]);
-        assert!(leads_near.is_straight);
-        // The same clients, which find the leader in another order.
-        let renamed = sensitivity(&[(0, 0), (20_000, 0), (40_000, 2), (60_000, 2), (80_000, 2)]);
-        assert_eq!(slopes(&renamed), slopes(&leads_near));
-        let waits = leads_near.points.iter().map(|point| point.least_ns);
-        assert_eq!(waits.collect::<Vec<_>>(), [0, 0, 0]);
+        assert_eq!(slopes(&original), ["0", "2", "2"]);
+        assert!(original.is_straight);
+
+        // The same clients, but they try the nodes in a different order.
+        let reordered = sensitivity(&[(0, 0), (20_000, 0), (40_000, 2), (60_000, 2), (80_000, 2)]);
+        assert_eq!(slopes(&reordered), slopes(&original));
+        let least_latencies = original.points.iter().map(|point| point.least_ns);
+        assert_eq!(least_latencies.collect::<Vec<_>>(), [0, 0, 0]);
     }
 }

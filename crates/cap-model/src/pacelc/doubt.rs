@@ -11,22 +11,22 @@ use crate::CapError;
 /// ```
 /// use cap_model::pacelc::Doubt;
 /// let doubt = Doubt::AnsweredLater { after_ns: 7_000_000_000 };
-/// assert_eq!(doubt.to_string(), "answered after all, after 7000 ms");
+/// assert_eq!(doubt.to_string(), "a late response arrived after 7000 ms");
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Doubt {
     /// Some control experiments did not pass.
     ControlsRefuted {
-        /// Their number.
+        /// The number of failed experiments.
         count: usize,
     },
-    /// Both were answered on different sides, and are linearizable: the two operations do not
-    /// conflict, or the sides have a channel outside the network.
+    /// Both operations completed on different sides, with a linearizable history. Either they do
+    /// not conflict, or the sides communicate outside the network.
     NoConflict {
-        /// The node that got the update.
+        /// The node that received the update.
         update_at: NodeId,
-        /// The node that got the observation.
+        /// The node that received the observation.
         observe_at: NodeId,
     },
     /// The history was linearizable when it was rechecked.
@@ -35,13 +35,13 @@ pub enum Doubt {
     NotRepeated,
     /// A response arrived when the horizon was doubled.
     AnsweredLater {
-        /// The time after the call, in nanoseconds.
+        /// The latency of the response, in nanoseconds.
         after_ns: u64,
     },
     /// The slopes of the two operations add up to less than 1, although no history violated
     /// linearizability.
     BelowBound,
-    /// Some client was not answered although no link was cut, so the effect of delays is unknown.
+    /// Some client got no response even without a partition, so the effect of delays is unknown.
     NotMeasured,
     /// A run ended without a verdict.
     Unfinished(CapError),
@@ -60,12 +60,12 @@ impl fmt::Display for Doubt {
             Self::NotBroken => f.write_str("the history is linearizable when rechecked"),
             Self::NotRepeated => f.write_str("a second cluster did not reproduce the run"),
             Self::AnsweredLater { after_ns } => {
-                write!(f, "answered after all, after {} ms", after_ns / 1_000_000)
+                write!(f, "a late response arrived after {} ms", after_ns / 1_000_000)
             }
             Self::BelowBound => f.write_str(
                 "below the lower bound of one delay for both operations, but no violation was found",
             ),
-            Self::NotMeasured => f.write_str("not every client was answered with no link cut"),
+            Self::NotMeasured => f.write_str("some client got no response even without a partition"),
             Self::Unfinished(error) => write!(f, "no verdict: {error}"),
         }
     }

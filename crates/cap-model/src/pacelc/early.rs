@@ -21,8 +21,8 @@ use crate::{
     Adversary, Answered, CapError, Heard, Laboratory, Operation, OutputOf, Shape, Splice, Subject,
 };
 
-/// The number of half delays after the call of an update at which observations are made.
-const HALVES_MAX: u64 = 8;
+/// The latest observation time after an update is invoked, in units of half a link delay.
+const HALF_DELAYS_MAX: u64 = 8;
 
 /// A history without a partition that is not linearizable.
 ///
@@ -59,29 +59,30 @@ pub enum Early<M: Model> {
 /// ```
 #[derive(Clone, Debug)]
 pub struct Inversion<M: Model> {
-    /// The node that got the update.
+    /// The node that received the update.
     pub update_at: NodeId,
-    /// The time of the update's call.
+    /// The invocation time of the update.
     pub update_from: Time,
     /// The observation that saw it.
     pub seen: Answered<M::Output>,
     /// The later observation that missed it.
     pub missed: Answered<M::Output>,
-    /// The three operations, as the checker read them.
+    /// The history of the three operations.
     pub history: Vec<Recorded<M::Input, M::Output>>,
     /// The checker's evidence.
     pub violation: Violation<M::Key>,
 }
 
-/// For each operation, whether it answered too early.
+/// Returns, for each operation, a violation for which it is blamed.
 pub(super) fn measure<S: Subject>(
     adversary: &Adversary<'_, S>,
 ) -> Result<[Option<Early<S::Model>>; 2], CapError> {
     let shape = Shape::whole(adversary.base().shape().nodes())?;
-    // Late messages would hide the inversions that other delays alone show.
+    // Do not delay messages to observers: that would hide the inversions.
     let measured = adversary.measure_with(&shape, 0)?;
+
     let delay_ns = adversary.base().settings().link_delay_ns.max(1);
-    let is_quick = |operation| {
+    let is_local = |operation| {
         let mut trials = measured.trials.iter();
         trials.any(|trial| {
             let answered = trial.result.as_ref();
@@ -89,15 +90,17 @@ pub(super) fn measure<S: Subject>(
                 && answered.is_ok_and(|answered| answered.latency_ns() < delay_ns)
         })
     };
-    let quick = Operation::BOTH.map(is_quick);
+    let local = Operation::BOTH.map(is_local);
+
     let early = measured.pairs.iter().find_map(|pair| pair.evidence.clone());
     let mut early = early.map(Early::Lagging);
-    if early.is_none() && quick[1] {
+    if early.is_none() && local[1] {
         early = inversion(adversary.base())?.map(|found| Early::Inversion(Box::new(found)));
     }
+
     // If both waited and the history is still not linearizable, blame the observation.
-    let charged = if quick == [false, false] { [false, true] } else { quick };
-    Ok(charged.map(|is_charged| early.clone().filter(|_| is_charged)))
+    let blamed = if local == [false, false] { [false, true] } else { local };
+    Ok(blamed.map(|is_blamed| early.clone().filter(|_| is_blamed)))
 }
 
 /// Searches for an observer that sees an update in progress, and a later one that does not.
@@ -110,24 +113,30 @@ fn inversion<S: Subject>(
         let mut updating = base.clone();
         let update_from = updating.now();
         let id = updating.ask(Operation::Update, update_at)?;
-        for halves in 0..=HALVES_MAX {
-            // A nanosecond after the messages that arrive then.
-            let at = update_from.plus_nanos(halves.saturating_mul(half_ns).saturating_add(1));
+        for half_delays in 0..=HALF_DELAYS_MAX {
+            // Observe one nanosecond after the messages of this instant arrive.
+            let at = update_from.plus_nanos(half_delays.saturating_mul(half_ns).saturating_add(1));
             updating.run_until(at)?;
+
             for first in nodes() {
-                let mut seeing = updating.clone();
-                let Ok(seen) = Client::staying(first).ask(&mut seeing, Operation::Observe)? else {
+                let mut after_first = updating.clone();
+                let Ok(seen) =
+                    Client::sticky(first).execute(&mut after_first, Operation::Observe)?
+                else {
                     continue;
                 };
-                seeing.run_until(seen.at.plus_nanos(1))?;
+                after_first.run_until(seen.at.plus_nanos(1))?;
                 for second in nodes().filter(|&second| second != first) {
-                    let mut missing = seeing.clone();
-                    let observer = Client::staying(second);
-                    let Ok(missed) = observer.ask(&mut missing, Operation::Observe)? else {
+                    let mut after_second = after_first.clone();
+                    let observer = Client::sticky(second);
+                    let Ok(missed) = observer.execute(&mut after_second, Operation::Observe)?
+                    else {
                         continue;
                     };
+
                     let seen = seen.clone();
-                    let found = judge(missing, (id, update_at, update_from), seen, missed)?;
+                    let found =
+                        check_inversion(after_second, (id, update_at, update_from), seen, missed)?;
                     if found.is_some() {
                         return Ok(found);
                     }
@@ -138,13 +147,14 @@ fn inversion<S: Subject>(
     Ok(None)
 }
 
-/// Checks an update in progress and two observations, the second after the first.
-fn judge<S: Subject>(
+/// Checks the history of an update and two successive observations for linearizability.
+fn check_inversion<S: Subject>(
     mut laboratory: Laboratory<'_, S>,
     (id, update_at, update_from): (RequestId, NodeId, Time),
     seen: Answered<OutputOf<S>>,
     missed: Answered<OutputOf<S>>,
 ) -> Result<Option<Inversion<S::Model>>, CapError> {
+    // Let the update complete.
     let end = update_from.plus_nanos(laboratory.settings().settle_ns);
     laboratory.run_until(end)?;
     let subject = laboratory.subject();
@@ -155,6 +165,7 @@ fn judge<S: Subject>(
     else {
         return Ok(None);
     };
+
     let history = history(
         [Operation::Update, Operation::Observe, Operation::Observe]
             .map(|operation| subject.input(operation)),
@@ -164,6 +175,7 @@ fn judge<S: Subject>(
             (missed.from, missed.at, missed.output.clone()),
         ],
     );
+
     let model = subject.model();
     match check_every_order(&model, &history) {
         Verdict::Holds(_) => Ok(None),
@@ -179,38 +191,40 @@ fn judge<S: Subject>(
     }
 }
 
-/// Three operations in the order of their calls; operations that touch at one moment are
+/// Builds a history of three operations. Operations whose intervals share an endpoint are
 /// concurrent.
 fn history<I, O>(inputs: [I; 3], times: [(Time, Time, O); 3]) -> Vec<Recorded<I, O>> {
-    // Calls come before the returns of the same moment.
+    // At equal times, invocations sort before returns.
     let mut events: Vec<(Time, bool, u64)> = Vec::new();
-    for (place, (from, at, _)) in (0..).zip(&times) {
-        events.push((*from, false, place));
-        events.push((*at, true, place));
+    for (index, (from, at, _)) in (0..).zip(&times) {
+        events.push((*from, false, index));
+        events.push((*at, true, index));
     }
     events.sort_unstable();
-    let moment = |time: Time, is_return: bool, place: u64| {
-        let event = (time, is_return, place);
+
+    let moment = |time: Time, is_return: bool, index: u64| {
+        let event = (time, is_return, index);
         let position = events.iter().position(|&other| other == event);
         Moment {
             position: position.map_or(u64::MAX, |position| position as u64),
             time_ns: Some(time.as_nanos()),
         }
     };
+
     let mut operations = vec![];
-    for (place, (input, (from, at, output))) in (0..).zip(inputs.into_iter().zip(times)) {
+    for (index, (input, (from, at, output))) in (0..).zip(inputs.into_iter().zip(times)) {
         operations.push(Recorded {
-            process: ProcessId(place),
-            call: moment(from, false, place),
+            process: ProcessId(index),
+            call: moment(from, false, index),
             input,
-            completion: Completion::Ok { at: moment(at, true, place), output },
+            completion: Completion::Ok { at: moment(at, true, index), output },
         });
     }
     operations
 }
 
 impl<M: Model> Early<M> {
-    /// The history that the checker checked.
+    /// The non-linearizable history.
     #[must_use]
     pub fn history(&self) -> &[Recorded<M::Input, M::Output>] {
         match self {
@@ -224,13 +238,17 @@ impl<M: Model> fmt::Display for Early<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Lagging(splice) => {
-                write!(f, "too early with no link cut: {}; then {}", splice.update, splice.observe)
+                write!(
+                    f,
+                    "stale read without a partition: {}; then {}",
+                    splice.update, splice.observe
+                )
             }
             Self::Inversion(inversion) => {
                 let Inversion { update_at, seen, missed, .. } = &**inversion;
                 write!(
                     f,
-                    "too early with no link cut: during an update by the client of {update_at}, {seen}; then {missed}"
+                    "new-old inversion without a partition: during an update by the client of {update_at}, {seen}; then {missed}"
                 )
             }
         }

@@ -28,16 +28,16 @@ use crate::{
 /// # let adversary = Adversary::new(&subject, &Settings::default())?;
 /// let derivation = derive(&adversary, &Injection::uniform(3)?)?;
 /// let write = &derivation.claims[0].partition;
-/// // Three splits, a client at each node: those of the minority get no answer.
+/// // Three splits with a client at each node. Clients in the minority get no response.
 /// assert_eq!(write.answered_within(u64::MAX), (6, 9));
-/// // An agreed time is another question: one round trip takes two delays.
+/// // No client meets a deadline of 1 ms, because a round trip takes two link delays.
 /// assert_eq!(write.answered_within(1_000_000), (0, 9));
 /// assert!(write.unanswered.as_ref().unwrap().is_quiescent);
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
 #[derive(Clone, Debug)]
 pub struct PartitionHalf<M: Model> {
-    /// Every client on every split.
+    /// The result for every client on every split.
     pub asked: Vec<Asking>,
     /// A linearizability violation for which this operation is blamed.
     pub broken: Option<InvariantViolation<M>>,
@@ -46,19 +46,11 @@ pub struct PartitionHalf<M: Model> {
 }
 
 /// The result for one client on one split.
-///
-/// ```
-/// use cap_model::{Side, pacelc::Asking};
-/// use transport::NodeId;
-/// let asking = Asking { reach: Side::of([NodeId(0)])?, client: NodeId(0), latency_ns: None };
-/// assert!(asking.latency_ns.is_none());
-/// # Ok::<(), cap_model::CapError>(())
-/// ```
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Asking {
-    /// Its side.
+    /// The client's side.
     pub reach: Side,
-    /// Its node.
+    /// The client's own node.
     pub client: NodeId,
     /// The time to the response, in nanoseconds; `None` if there was none.
     pub latency_ns: Option<u64>,
@@ -93,9 +85,9 @@ pub struct InvariantViolation<M: Model> {
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum PartitionChoice {
-    /// `PA`: its responses are not always linearizable.
+    /// `PA`: the operation's responses are not always linearizable.
     Availability,
-    /// `PC`: some client is not answered, and no response was wrong.
+    /// `PC`: some client got no response, and no response was wrong.
     Consistency,
     /// Also `PA`: the operation is always available, and is blamed for no violation. The other
     /// operation bears the cost.
@@ -104,14 +96,14 @@ pub enum PartitionChoice {
     NoSplit,
 }
 
-/// Both operations on all splits.
+/// The results of both operations on all splits.
 pub(super) struct Splits<M: Model> {
     pub(super) halves: [PartitionHalf<M>; 2],
     pub(super) doubts: Vec<Doubt>,
 }
 
 /// The responses to the clients of one split.
-struct Answers<O> {
+struct Responses<O> {
     updates: SortedMap<NodeId, Answered<O>>,
     observers: Side,
 }
@@ -122,16 +114,18 @@ pub(super) fn measure<S: Subject>(
     let nodes = adversary.base().shape().nodes();
     let none = || PartitionHalf { asked: Vec::new(), broken: None, unanswered: None };
     let mut found = Splits { halves: [none(), none()], doubts: Vec::new() };
+
     for side in splits(nodes)? {
         let mut cut = adversary.base().clone();
         cut.cut(&Shape::split(nodes, side)?)?;
         let halves = [side, side.complement(nodes)];
-        let answers = found.ask_all(&cut, halves)?;
-        for [here, there] in [halves, [halves[1], halves[0]]] {
-            for update_at in here.nodes() {
-                for observe_at in there.nodes() {
-                    let clients = [(update_at, here), (observe_at, there)];
-                    found.judge_pair(adversary, &cut, &answers, clients);
+        let responses = found.run_clients(&cut, halves)?;
+
+        for [updater_side, observer_side] in [halves, [halves[1], halves[0]]] {
+            for update_at in updater_side.nodes() {
+                for observe_at in observer_side.nodes() {
+                    let clients = [(update_at, updater_side), (observe_at, observer_side)];
+                    found.check_pair(adversary, &cut, &responses, clients);
                 }
             }
         }
@@ -140,77 +134,89 @@ pub(super) fn measure<S: Subject>(
 }
 
 impl<M: Model + Clone> Splits<M> {
-    /// Lets a client at each node issue both operations, each side alone.
-    fn ask_all<S: Subject<Model = M>>(
+    /// Issues both operations from a client at each node, with the other side frozen.
+    fn run_clients<S: Subject<Model = M>>(
         &mut self,
         cut: &Laboratory<'_, S>,
         halves: [Side; 2],
-    ) -> Result<Answers<OutputOf<S>>, CapError> {
-        let mut answers = Answers { updates: SortedMap::new(), observers: Side::EMPTY };
+    ) -> Result<Responses<OutputOf<S>>, CapError> {
+        let mut responses = Responses { updates: SortedMap::new(), observers: Side::EMPTY };
         for reach in halves {
             let mut alone = cut.clone();
             alone.keep_only(reach);
             for home in reach.nodes() {
                 let client = Client { home, reach };
                 let [update, observe] = &mut self.halves;
-                let answered = client.ask(&mut alone.clone(), Operation::Observe)?;
-                if observe.note(client, answered).is_some() {
-                    answers.observers.insert(home);
+                let reply = client.execute(&mut alone.clone(), Operation::Observe)?;
+                if observe.record(client, reply).is_some() {
+                    responses.observers.insert(home);
                 }
-                let answered = client.ask(&mut alone.clone(), Operation::Update)?;
-                if let Some(answered) = update.note(client, answered) {
-                    answers.updates.insert(home, answered);
+
+                let reply = client.execute(&mut alone.clone(), Operation::Update)?;
+                if let Some(answered) = update.record(client, reply) {
+                    responses.updates.insert(home, answered);
                 }
             }
         }
-        Ok(answers)
+        Ok(responses)
     }
 
-    /// Splices the update at one client with the observation at the other, if both complete and an
-    /// operation is still unblamed.
-    fn judge_pair<S: Subject<Model = M>>(
+    /// Splices the update of one client with the observation of the other, and records any
+    /// violation. Skips the pair if either operation is unavailable, or if the operations to blame
+    /// already have a witness.
+    fn check_pair<S: Subject<Model = M>>(
         &mut self,
         adversary: &Adversary<'_, S>,
         cut: &Laboratory<'_, S>,
-        answers: &Answers<OutputOf<S>>,
-        [(update_at, here), (observe_at, there)]: [(NodeId, Side); 2],
+        responses: &Responses<OutputOf<S>>,
+        [(update_at, updater_side), (observe_at, observer_side)]: [(NodeId, Side); 2],
     ) {
-        let Some(update) = answers.updates.get(&update_at) else {
+        let Some(update) = responses.updates.get(&update_at) else {
             return;
         };
-        if !answers.observers.contains(observe_at) {
+        if !responses.observers.contains(observe_at) {
             return;
         }
-        let update_pays = answers.updates.contains_key(&observe_at);
-        let observe_pays = answers.observers.contains(update_at) || !update_pays;
+
+        // Blame each operation that is available at both nodes. If neither is, blame the
+        // observation.
+        let blames_update = responses.updates.contains_key(&observe_at);
+        let blames_observe = responses.observers.contains(update_at) || !blames_update;
         let [updates, observes] = &mut self.halves;
-        let is_paid = |half: &PartitionHalf<M>, pays: bool| !pays || half.broken.is_some();
-        if is_paid(updates, update_pays) && is_paid(observes, observe_pays) {
+        let is_done =
+            |half: &PartitionHalf<M>, is_blamed: bool| !is_blamed || half.broken.is_some();
+        if is_done(updates, blames_update) && is_done(observes, blames_observe) {
             return;
         }
+
         let client = |home, reach| Client { home, reach };
-        let (updater, observer) = (client(update_at, here), client(observe_at, there));
+        let (updater, observer) =
+            (client(update_at, updater_side), client(observe_at, observer_side));
         match adversary.splice(cut, updater, update, observer) {
             Ok(Finding::Witness(Witness::NotLinearizable(splice))) => {
-                let broken = InvariantViolation { update_side: here, splice };
-                if update_pays && updates.broken.is_none() {
+                let broken = InvariantViolation { update_side: updater_side, splice };
+                if blames_update && updates.broken.is_none() {
                     updates.broken = Some(broken.clone());
                 }
-                if observe_pays && observes.broken.is_none() {
+                if blames_observe && observes.broken.is_none() {
                     observes.broken = Some(broken);
                 }
             }
-            // The observation is answered early in the partition, but not later.
-            Ok(Finding::Witness(Witness::Unavailable(silence))) => observes.keep(silence),
-            Ok(Finding::Clear { .. }) => self.doubt(Doubt::NoConflict { update_at, observe_at }),
+            // The observation is available at the start of the partition, but not later.
+            Ok(Finding::Witness(Witness::Unavailable(request))) => {
+                observes.record_unanswered(request)
+            }
+            Ok(Finding::Clear { .. }) => {
+                self.record_doubt(Doubt::NoConflict { update_at, observe_at })
+            }
             Ok(Finding::Inconclusive(error)) | Err(error) => {
-                self.doubt(Doubt::Unfinished(error));
+                self.record_doubt(Doubt::Unfinished(error));
             }
         }
     }
 
     /// Keeps the first validation failure of each kind.
-    fn doubt(&mut self, doubt: Doubt) {
+    fn record_doubt(&mut self, doubt: Doubt) {
         let kind = discriminant(&doubt);
         if !self.doubts.iter().any(|other| discriminant(other) == kind) {
             self.doubts.push(doubt);
@@ -220,7 +226,7 @@ impl<M: Model + Clone> Splits<M> {
 
 impl<M: Model> PartitionHalf<M> {
     /// Records the result of a client, and returns the response, if any.
-    fn note(
+    fn record(
         &mut self,
         client: Client,
         reply: Result<Answered<M::Output>, Unanswered>,
@@ -230,20 +236,21 @@ impl<M: Model> PartitionHalf<M> {
             client: client.home,
             latency_ns: reply.as_ref().ok().map(Answered::latency_ns),
         });
+
         match reply {
             Ok(answered) => Some(answered),
-            Err(silence) => {
-                self.keep(silence);
+            Err(request) => {
+                self.record_unanswered(request);
                 None
             }
         }
     }
 
     /// Keeps the first unanswered request, preferring one in a quiescent cluster.
-    fn keep(&mut self, silence: Unanswered) {
+    fn record_unanswered(&mut self, request: Unanswered) {
         let kept = self.unanswered.as_ref();
-        if kept.is_none_or(|kept| silence.is_quiescent && !kept.is_quiescent) {
-            self.unanswered = Some(silence);
+        if kept.is_none_or(|kept| request.is_quiescent && !kept.is_quiescent) {
+            self.unanswered = Some(request);
         }
     }
 
@@ -261,18 +268,18 @@ impl<M: Model> PartitionHalf<M> {
         }
     }
 
-    /// Whether some answers were wrong and others were missing.
+    /// Whether some responses were wrong and others were missing.
     #[must_use]
     pub const fn gives_up_both(&self) -> bool {
         self.broken.is_some() && self.unanswered.is_some()
     }
 
-    /// The number of clients on all splits that were answered within this time, and the number of
-    /// all clients. Every split and every node counts equally: a frequency would need weights that
-    /// only the operator knows.
+    /// Returns the number of clients served within the deadline and the total number of clients,
+    /// over all splits. Every split and node counts equally, because only the operator knows how
+    /// likely each is.
     #[must_use]
     pub fn answered_within(&self, deadline_ns: u64) -> (usize, usize) {
-        let in_time = |asking: &&Asking| asking.latency_ns.is_some_and(|ns| ns <= deadline_ns);
+        let in_time = |result: &&Asking| result.latency_ns.is_some_and(|ns| ns <= deadline_ns);
         (self.asked.iter().filter(in_time).count(), self.asked.len())
     }
 }
@@ -301,11 +308,12 @@ impl<M: Model> fmt::Display for PartitionHalf<M> {
                 "{answered} of {asked} clients answered, and not all of them correctly"
             )?,
         }
+
         if let Some(InvariantViolation { splice, .. }) = &self.broken {
             write!(f, "; not linearizable: {}; then {}", splice.update, splice.observe)?;
         }
-        if let Some(silence) = &self.unanswered {
-            write!(f, "; unanswered: {silence}")?;
+        if let Some(request) = &self.unanswered {
+            write!(f, "; unanswered: {request}")?;
         }
         Ok(())
     }

@@ -15,14 +15,15 @@ use super::rules::Rules;
 use super::{PartitionError, Protocol};
 use crate::Shape;
 
-/// The maximum number of nodes that are renamed: 5,040 orders, and the links fit into a word.
+/// The maximum number of nodes to permute. Seven have 5,040 permutations, and their links fit in a
+/// `u64`.
 const NODES_MAX: u32 = 7;
 
 /// For each shape, the index of the first shape that is equivalent to it under a symmetry of the
 /// protocol. This may be its own index.
 ///
-/// With more than seven nodes, or with another number of nodes than the first shape, a shape is
-/// equal only to itself. O(nodes! · (2^nodes + nodes² · classes)).
+/// A shape is equivalent only to itself if it has more than seven nodes, or a different number of
+/// nodes from the first shape. O(nodes! · (2^nodes + nodes² · classes)).
 ///
 /// # Errors
 ///
@@ -38,7 +39,7 @@ const NODES_MAX: u32 = 7;
 /// assert_eq!(names, ["split {n0} | {n1 n2}", "split {n0 n1} | {n2}", "split {n0 n2} | {n1}"]);
 /// let majority = QuorumSystem::majority((0..3).map(NodeId))?;
 /// assert_eq!(alike(&Protocol::Quorum(majority.clone()), &shapes)?, [0, 0, 0]);
-/// // The leader makes the difference: the cut-off node may be the leader or a follower.
+/// // A leader breaks the symmetry: the isolated node is either the leader or a follower.
 /// let raft = Protocol::Leader(Leadership::new(majority, NodeId(0))?);
 /// assert_eq!(alike(&raft, &shapes)?, [0, 1, 1]);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -51,61 +52,66 @@ pub fn alike(protocol: &Protocol, shapes: &[Shape]) -> Result<Vec<usize>, Partit
     if nodes > NODES_MAX {
         return Ok((0..shapes.len()).collect());
     }
-    let renamings = renamings(&rules, nodes as usize);
+
+    let symmetries = symmetries(&rules, nodes as usize);
     let comparable = || {
-        let placed = shapes.iter().enumerate();
-        placed.filter(|(_, shape)| shape.nodes() == nodes)
+        let indexed = shapes.iter().enumerate();
+        indexed.filter(|(_, shape)| shape.nodes() == nodes)
     };
-    let mut places: BTreeMap<u64, usize> = BTreeMap::new();
-    places.extend(comparable().map(|(place, shape)| (links(shape, None), place)));
-    let mut firsts = vec![None; shapes.len()];
-    for (place, shape) in comparable() {
-        if firsts.get(place).is_some_and(Option::is_some) {
+    let mut index_by_links: BTreeMap<u64, usize> = BTreeMap::new();
+    index_by_links.extend(comparable().map(|(index, shape)| (links(shape, None), index)));
+
+    // The first shape of each class becomes the representative of all its images.
+    let mut representatives = vec![None; shapes.len()];
+    for (index, shape) in comparable() {
+        if representatives.get(index).is_some_and(Option::is_some) {
             continue;
         }
-        for renaming in &renamings {
-            let image = places.get(&links(shape, Some(renaming)));
-            if let Some(first) = image.and_then(|&image| firsts.get_mut(image)) {
-                first.get_or_insert(place);
+        for permutation in &symmetries {
+            let image = index_by_links.get(&links(shape, Some(permutation)));
+            if let Some(first) = image.and_then(|&image| representatives.get_mut(image)) {
+                first.get_or_insert(index);
             }
         }
     }
-    let firsts = firsts.iter().enumerate();
-    Ok(firsts.map(|(place, first)| first.unwrap_or(place)).collect())
+
+    let representatives = representatives.iter().enumerate();
+    Ok(representatives.map(|(index, first)| first.unwrap_or(index)).collect())
 }
 
-/// A bit for each working directed link, after the renaming.
-fn links(shape: &Shape, renaming: Option<&Vec<usize>>) -> u64 {
+/// Encodes the working directed links as a bit set, after applying the permutation.
+fn links(shape: &Shape, permutation: Option<&Vec<usize>>) -> u64 {
     let nodes = shape.nodes();
-    let place = |node: u32| {
-        let renamed = renaming.and_then(|renaming| renaming.get(node as usize));
-        renamed.map_or(node as usize, |&place| place)
+    let new_index = |node: u32| {
+        let renamed = permutation.and_then(|permutation| permutation.get(node as usize));
+        renamed.map_or(node as usize, |&new_index| new_index)
     };
+
     let mut links = 0;
     for from in 0..nodes {
         for to in (0..nodes).filter(|&to| shape.works(NodeId(from), NodeId(to))) {
-            links |= bit(place(from) * nodes as usize + place(to));
+            links |= bit(new_index(from) * nodes as usize + new_index(to));
         }
     }
     links
 }
 
-/// The renamings that keep the rules, each as the new position of every node.
-pub(super) fn renamings(rules: &Rules<'_>, nodes: usize) -> Vec<Vec<usize>> {
-    let mut kept = orders(nodes);
-    kept.retain(|order| rules.are_kept_by(order, nodes));
+/// The permutations that preserve the rules. Each maps a node's index to its new index.
+pub(super) fn symmetries(rules: &Rules<'_>, nodes: usize) -> Vec<Vec<usize>> {
+    let mut kept = permutations(nodes);
+    kept.retain(|order| rules.is_invariant_under(order, nodes));
     kept
 }
 
-/// Every order of this number of positions, which must be small: there are nodes! of them.
-pub(super) fn orders(nodes: usize) -> Vec<Vec<usize>> {
-    let mut orders: Vec<Vec<usize>> = Vec::from([Vec::new()]);
+/// All permutations of `0..nodes`. There are `nodes!` of them, so `nodes` must be small.
+pub(super) fn permutations(nodes: usize) -> Vec<Vec<usize>> {
+    let mut permutations: Vec<Vec<usize>> = Vec::from([Vec::new()]);
     for _ in 0..nodes {
-        let longer = orders.iter().flat_map(|order| {
-            let left = (0..nodes).filter(|next| !order.contains(next));
-            left.map(|next| order.iter().copied().chain([next]).collect())
+        let longer = permutations.iter().flat_map(|order| {
+            let unused = (0..nodes).filter(|next| !order.contains(next));
+            unused.map(|next| order.iter().copied().chain([next]).collect())
         });
-        orders = longer.collect();
+        permutations = longer.collect();
     }
-    orders
+    permutations
 }

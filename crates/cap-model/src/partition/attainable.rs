@@ -19,22 +19,23 @@
 
 use objects::Consistency;
 
-use super::rules::Answers;
+use super::rules::Responders;
 use crate::{Availability, Operation, Side};
 
-/// The strongest models, none of which implies another; empty if no client is answered.
+/// The strongest attainable models, none of which implies another. Empty if no client is served.
 pub(super) fn attainable(
     operation: Operation,
     (side, sides): (Side, &[Side]),
     availability: Availability,
-    answers: &Answers,
+    responders: &Responders,
 ) -> &'static [Consistency] {
     let other = match operation {
-        Operation::Update => answers.reads,
-        Operation::Observe | Operation::Prepare => answers.writes,
+        Operation::Update => responders.reads,
+        Operation::Observe | Operation::Prepare => responders.writes,
     };
     let has_both =
-        |side: &&Side| side.bits() & answers.reads != 0 && side.bits() & answers.writes != 0;
+        |side: &&Side| side.bits() & responders.reads != 0 && side.bits() & responders.writes != 0;
+
     match availability {
         Availability::None => &[],
         _ if other & !side.bits() == 0 => &[Consistency::Linearizable],

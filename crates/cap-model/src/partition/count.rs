@@ -8,17 +8,17 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 
-use super::alike::renamings;
+use super::alike::symmetries;
 use super::links::{Links, bit};
 use super::rows::availability;
-use super::rules::{Answers, Rules};
+use super::rules::{Responders, Rules};
 use super::{PartitionError, Protocol};
 use crate::{Availability, CapError, Operation};
 
-/// The maximum number of nodes whose states are visited: 1,048,576 states.
+/// The maximum number of nodes. Five nodes have 1,048,576 link states.
 const NODES_MAX: u32 = 5;
 
-/// The number of links for which one table holds the images.
+/// The number of links that one lookup table covers.
 const TABLE_LINKS: usize = 10;
 
 /// An availability level: an [`Availability`] without its nodes. Greater levels serve more clients.
@@ -30,17 +30,17 @@ const TABLE_LINKS: usize = 10;
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Word {
-    /// No node answers.
+    /// No node responds.
     None,
-    /// One node of a side answers, because of its role.
+    /// One node of a side responds, because of its role.
     LeaderBound,
-    /// Some nodes of a side answer.
+    /// Some nodes of a side respond.
     Partly,
-    /// All nodes of a side answer, but not all of another.
+    /// All nodes of one side respond, but some node of another side does not.
     Side,
-    /// All nodes answer; a client that moves may miss updates.
+    /// All nodes respond, but a client that switches nodes may miss updates.
     Sticky,
-    /// All nodes answer.
+    /// All nodes respond.
     Total,
 }
 
@@ -118,9 +118,9 @@ pub struct Tally {
     pub word: Word,
     /// The number of states.
     pub states: u64,
-    /// The number of their classes.
+    /// The number of equivalence classes of these states.
     pub classes: u64,
-    /// The number of pairs of such a state and a node in which the node answers.
+    /// The number of responding nodes, summed over these states.
     pub answered: u64,
 }
 
@@ -135,8 +135,7 @@ impl LinkStateCounts {
 
 /// Tallies all link states among the protocol's nodes, from node 0 to its highest replica.
 ///
-/// Cost: O(2^(n(n-1)) · renamings) look-ups and an evaluation for each class; 128 KiB for five
-/// nodes.
+/// Cost: O(2^(n(n-1)) · symmetries) lookups, and one evaluation per class. Five nodes need 128 KiB.
 ///
 /// # Errors
 ///
@@ -146,34 +145,40 @@ pub fn link_state_counts(protocol: &Protocol) -> Result<LinkStateCounts, Partiti
     if nodes > NODES_MAX {
         return Err(CapError::TooManyLinks { nodes }.into());
     }
+
     let rules = Rules::new(protocol, nodes)?;
-    let renamings = renamings(&rules, nodes as usize);
-    let tables: Vec<Table> = renamings.iter().map(|renaming| Table::new(renaming)).collect();
+    let symmetries = symmetries(&rules, nodes as usize);
+    let tables: Vec<Table> = symmetries.iter().map(|permutation| Table::new(permutation)).collect();
+
     let states = 1_u32 << (nodes * (nodes - 1));
     let mut seen = vec![0_u64; (states as usize).div_ceil(64)];
     let mut links = Links::none(nodes);
     let mut counts = [[Count::default(); Word::ALL.len()]; 2];
     let mut classes = 0;
     for state in 0..states {
-        if has(&seen, state) {
+        if contains(&seen, state) {
             continue;
         }
+
+        // Mark the whole class as visited, and count its states.
         let mut orbit = 0;
         for table in &tables {
             orbit += u64::from(insert(&mut seen, table.image(state)));
         }
         classes += 1;
+
         links.set(state);
-        let answers = rules.answers(&links);
+        let responders = rules.responders(&links);
         for (operation, counts) in Operation::BOTH.into_iter().zip(&mut counts) {
-            let word = word_of(protocol, &mut links, &answers, operation);
-            if let Some(count) = counts.get_mut(word as usize) {
+            let level = highest_level(protocol, &mut links, &responders, operation);
+            if let Some(count) = counts.get_mut(level as usize) {
                 count.states += orbit;
                 count.classes += 1;
-                count.answered += orbit * u64::from(answers.of(operation).count_ones());
+                count.answered += orbit * u64::from(responders.of(operation).count_ones());
             }
         }
     }
+
     let tallies = Operation::BOTH.into_iter().zip(&counts).flat_map(|(operation, counts)| {
         let counted = Word::ALL.into_iter().zip(counts).filter(|(_, count)| count.classes > 0);
         counted.map(move |(word, count)| Tally {
@@ -188,7 +193,7 @@ pub fn link_state_counts(protocol: &Protocol) -> Result<LinkStateCounts, Partiti
         nodes,
         states: states.into(),
         classes,
-        renamings: renamings.len() as u64,
+        renamings: symmetries.len() as u64,
         tallies: tallies.collect(),
     })
 }
@@ -200,60 +205,63 @@ struct Count {
     answered: u64,
 }
 
-fn word_of(
+/// The highest availability level of an operation on any side.
+fn highest_level(
     protocol: &Protocol,
     links: &mut Links,
-    answers: &Answers,
+    responders: &Responders,
     operation: Operation,
 ) -> Word {
     let mut greatest = Word::None;
-    if answers.of(operation) == 0 {
+    if responders.of(operation) == 0 {
         return greatest;
     }
+
     links.sides(|links, side| {
-        let word = availability(protocol, links, answers, operation, side).into();
-        greatest = greatest.max(word);
+        let level = availability(protocol, links, responders, operation, side).into();
+        greatest = greatest.max(level);
     });
     greatest
 }
 
-fn has(seen: &[u64], state: u32) -> bool {
+fn contains(seen: &[u64], state: u32) -> bool {
     let word = seen.get(state as usize / 64).copied().unwrap_or(u64::MAX);
     word & bit(state as usize) != 0
 }
 
 /// Returns whether the state was new.
 fn insert(seen: &mut [u64], state: u32) -> bool {
-    let is_new = !has(seen, state);
+    let is_new = !contains(seen, state);
     if let Some(word) = seen.get_mut(state as usize / 64) {
         *word |= bit(state as usize);
     }
     is_new
 }
 
-/// The image of each state under a renaming.
+/// Lookup tables that apply a node permutation to a link state.
 struct Table {
     low: Vec<u32>,
     high: Vec<u32>,
 }
 
 impl Table {
-    fn new(renaming: &[usize]) -> Self {
-        let nodes = renaming.len();
-        let place = |from: usize, to: usize| from * (nodes - 1) + to - usize::from(to > from);
+    fn new(permutation: &[usize]) -> Self {
+        let nodes = permutation.len();
+        let link_index = |from: usize, to: usize| from * (nodes - 1) + to - usize::from(to > from);
         let mut images = Vec::new();
-        for (from, &new_from) in renaming.iter().enumerate() {
-            for (to, &new_to) in renaming.iter().enumerate() {
+        for (from, &new_from) in permutation.iter().enumerate() {
+            for (to, &new_to) in permutation.iter().enumerate() {
                 if from != to {
-                    images.push(1_u32 << place(new_from, new_to));
+                    images.push(1_u32 << link_index(new_from, new_to));
                 }
             }
         }
+
         let half = |skipped: usize| -> Vec<u32> {
             let images: Vec<u32> = images.iter().copied().skip(skipped).take(TABLE_LINKS).collect();
             let image = |state: u32| {
-                let here = images.iter().enumerate().filter(|(link, _)| state >> link & 1 == 1);
-                here.fold(0, |image, (_, bit)| image | bit)
+                let working = images.iter().enumerate().filter(|(link, _)| state >> link & 1 == 1);
+                working.fold(0, |image, (_, bit)| image | bit)
             };
             (0..1_u32 << images.len()).map(image).collect()
         };

@@ -12,7 +12,7 @@ use crate::CapError;
 /// use cap_model::partition::{PartitionError, Protocol};
 /// let error = Protocol::partial(3, 0, 2).unwrap_err();
 /// assert_eq!(error, PartitionError::OutOfReach { needed: 0, replicas: 3 });
-/// assert_eq!(error.to_string(), "0 of 3 replicas cannot be waited for");
+/// assert_eq!(error.to_string(), "invalid quorum size 0 for 3 replicas");
 /// ```
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[non_exhaustive]
@@ -21,7 +21,7 @@ pub enum PartitionError {
     #[error(transparent)]
     Shape(#[from] CapError),
     /// The protocol has no replica.
-    #[error("a candidate has at least one replica")]
+    #[error("a protocol needs at least one replica")]
     NoReplicas,
     /// A replica is not a node of the shape.
     #[error("replica {node} is not one of the {nodes} nodes of the shape")]
@@ -37,15 +37,15 @@ pub enum PartitionError {
         /// The replica.
         node: NodeId,
     },
-    /// The number of required answers is above the number of replicas, or zero.
-    #[error("{needed} of {replicas} replicas cannot be waited for")]
+    /// The quorum size is zero, or exceeds the number of replicas.
+    #[error("invalid quorum size {needed} for {replicas} replicas")]
     OutOfReach {
-        /// The number of required answers.
+        /// The quorum size.
         needed: u32,
         /// The number of replicas.
         replicas: u32,
     },
-    /// The leader has no vote.
+    /// The leader is not a voter.
     #[error("leader {node} is not a member of the quorum system")]
     LeaderWithoutVote {
         /// The leader.
@@ -56,9 +56,9 @@ pub enum PartitionError {
         "the read quorums {first:?} and {second:?} are disjoint: both could elect a leader in one term"
     )]
     TwoLeaders {
-        /// One of them.
+        /// The first quorum.
         first: Vec<NodeId>,
-        /// The other.
+        /// The second quorum.
         second: Vec<NodeId>,
     },
     /// Votes are split so often that a percentile lies beyond the computed rounds.
@@ -69,7 +69,7 @@ pub enum PartitionError {
     SplitVotes {
         /// The probability of a split vote.
         split: f64,
-        /// The requested share.
+        /// The requested quantile.
         probability: f64,
     },
     /// An invalid duration or rate.

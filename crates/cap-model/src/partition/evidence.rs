@@ -8,8 +8,8 @@ use core::fmt;
 use transport::NodeId;
 
 use super::Protocol;
-use super::links::{Links, bit, places};
-use super::rules::{Answers, Enough, Rules};
+use super::links::{Links, bit, indices};
+use super::rules::{Requirement, Responders, Rules};
 use crate::{Operation, Side};
 
 /// The explanation of a row: why some nodes respond, and why others do not.
@@ -18,14 +18,14 @@ use crate::{Operation, Side};
 /// use cap_model::partition::{Protocol, Reason, rows};
 /// use cap_model::{Shape, Side};
 /// use transport::NodeId;
-/// let lonely = Side::of([NodeId(0)])?;
-/// let rows = rows(&Protocol::partial(3, 2, 2)?, &Shape::split(3, lonely)?)?;
+/// let isolated = Side::of([NodeId(0)])?;
+/// let rows = rows(&Protocol::partial(3, 2, 2)?, &Shape::split(3, isolated)?)?;
 /// let because = &rows[0].because;
-/// assert_eq!(because.reasons, [Reason::Misses { node: NodeId(0), missing: lonely.complement(3) }]);
-/// assert_eq!(because.to_string(), "n0 needs one of {n1 n2} and has none both ways");
+/// assert_eq!(because.reasons, [Reason::Misses { node: NodeId(0), missing: isolated.complement(3) }]);
+/// assert_eq!(because.to_string(), "n0 needs a two-way link to one of {n1 n2}");
 /// assert_eq!(
 ///     because.named(|node| ["eu", "us", "ap"][node.0 as usize].into()),
-///     "eu needs one of {us ap} and has none both ways",
+///     "eu needs a two-way link to one of {us ap}",
 /// );
 /// # Ok::<(), cap_model::partition::PartitionError>(())
 /// ```
@@ -51,39 +51,39 @@ pub struct Because {
 pub enum Reason {
     /// The node has two-way links to a quorum.
     Gathers {
-        /// The node that answers.
+        /// The available node.
         node: NodeId,
-        /// A minimal sufficient set: no smaller set inside it is enough.
+        /// A minimal quorum: no proper subset is sufficient.
         quorum: Side,
     },
     /// The node has no two-way link to any member of a blocking set.
     Misses {
-        /// The node that does not answer.
+        /// The unavailable node.
         node: NodeId,
-        /// A minimal blocking set: with any one of them the rest would be enough.
+        /// A minimal blocking set: the nodes outside it need one of its members to form a quorum.
         missing: Side,
     },
     /// The leader has two-way links to a quorum that can commit.
     Leads {
         /// The leader, or one of those that can be elected.
         leader: NodeId,
-        /// A minimal sufficient set.
+        /// A minimal quorum.
         quorum: Side,
         /// Whether it was elected after the links had changed.
         is_elected: bool,
     },
     /// These nodes are followers, and only the leader responds.
     Follows {
-        /// The nodes that do not answer.
+        /// The followers.
         nodes: Side,
         /// The possible leaders.
         leaders: Side,
     },
-    /// The old leader has lost its quorum, but nodes that hear its heartbeats do not vote.
+    /// The old leader has lost its quorum, but nodes that receive its heartbeats do not vote.
     Bound {
         /// The old leader.
         leader: NodeId,
-        /// The nodes that hear it.
+        /// The nodes that receive its heartbeats.
         hearing: Side,
     },
     /// A link that the operation needs does not work.
@@ -95,17 +95,17 @@ pub enum Reason {
     },
     /// Every link that the operation needs works.
     Linked {
-        /// The node that answers.
+        /// The available node.
         node: NodeId,
     },
-    /// The node answers alone.
+    /// The node responds without contacting others.
     Alone {
-        /// The node that answers.
+        /// The available node.
         node: NodeId,
     },
-    /// The node is not a replica, and only replicas answer.
+    /// The node is not a replica, and only replicas respond.
     NoReplica {
-        /// The node that does not answer.
+        /// The unavailable node.
         node: NodeId,
     },
 }
@@ -131,90 +131,93 @@ impl Reason {
             let names: Vec<String> = side.nodes().map(name_of).collect();
             format!("{{{}}}", names.join(" "))
         };
+
         match *self {
             Self::Gathers { node, quorum } => {
-                format!("{} has {} both ways", name_of(node), set(quorum))
+                format!("{} has two-way links to {}", name_of(node), set(quorum))
             }
             Self::Misses { node, missing } => {
                 let (node, missing) = (name_of(node), set(missing));
-                format!("{node} needs one of {missing} and has none both ways")
+                format!("{node} needs a two-way link to one of {missing}")
             }
             Self::Leads { leader, quorum, is_elected } => {
-                let verb = if is_elected { "can be elected" } else { "leads on" };
+                let verb = if is_elected { "can be elected" } else { "stays leader" };
                 let (leader, quorum) = (name_of(leader), set(quorum));
                 format!("{leader} {verb} with {quorum}")
             }
             Self::Follows { nodes, leaders } => {
                 let verb = if leaders.len() > 1 { "one of " } else { "" };
                 let (nodes, leaders) = (set(nodes), set(leaders));
-                format!("{nodes} only follow: {verb}{leaders} leads")
+                format!("{nodes} are followers: {verb}{leaders} leads")
             }
             Self::Bound { leader, hearing } => {
                 let (leader, hearing) = (name_of(leader), set(hearing));
                 format!(
-                    "{leader} has lost its quorum, and {hearing} elect nobody while they hear it"
+                    "{leader} has lost its quorum, but its heartbeats keep {hearing} from voting"
                 )
             }
             Self::Cut { from, to } => {
                 format!("the link from {} to {} is cut", name_of(from), name_of(to))
             }
             Self::Linked { node } => format!("{} has every link it needs", name_of(node)),
-            Self::Alone { node } => format!("{} answers alone", name_of(node)),
+            Self::Alone { node } => format!("{} responds locally", name_of(node)),
             Self::NoReplica { node } => format!("{} is not a replica", name_of(node)),
         }
     }
 }
 
-/// The row to explain.
-pub(super) struct Asked<'a> {
+/// The inputs for computing and explaining one row.
+pub(super) struct RowContext<'a> {
     pub(super) protocol: &'a Protocol,
     pub(super) rules: &'a Rules<'a>,
     pub(super) links: &'a Links,
-    pub(super) answers: &'a Answers,
+    pub(super) responders: &'a Responders,
     pub(super) operation: Operation,
     pub(super) side: Side,
 }
 
-impl Asked<'_> {
+impl RowContext<'_> {
     pub(super) fn because(&self) -> Because {
-        let answered = self.answers.of(self.operation);
-        let here = self.side.bits() & answered;
-        let silent = self.side.bits() & !answered;
+        let answered = self.responders.of(self.operation);
+        let available = self.side.bits() & answered;
+        let unavailable = self.side.bits() & !answered;
         let reasons = match self.rules {
-            Rules::Leader { .. } => self.led(here, silent),
+            Rules::Leader { .. } => self.explain_leader(available, unavailable),
             _ => {
-                let answered = places(here).next().map(|node| self.answered(node));
-                let silent = places(silent).next().map(|node| self.silent(node));
-                answered.into_iter().chain(silent).collect()
+                let answered = indices(available).next().map(|node| self.explain_available(node));
+                let unavailable =
+                    indices(unavailable).next().map(|node| self.explain_unavailable(node));
+                answered.into_iter().chain(unavailable).collect()
             }
         };
         Because { reasons }
     }
 
-    fn answered(&self, place: usize) -> Reason {
-        let node = node_of(place);
+    fn explain_available(&self, index: usize) -> Reason {
+        let node = node_of(index);
         match self.rules {
             Rules::Chain(_) => Reason::Linked { node },
             Rules::Local { .. } => Reason::Alone { node },
-            Rules::Gather { .. } | Rules::Leader { .. } => {
+            Rules::Quorums { .. } | Rules::Leader { .. } => {
                 let needs = self.rules.needs(self.operation);
-                let quorum = least_enough(&needs, self.links.mutual(place), place);
+                let quorum = minimal_quorum(&needs, self.links.mutual(index), index);
                 Reason::Gathers { node, quorum }
             }
         }
     }
 
-    fn silent(&self, place: usize) -> Reason {
-        let node = node_of(place);
+    fn explain_unavailable(&self, index: usize) -> Reason {
+        let node = node_of(index);
         match self.rules {
-            Rules::Chain(order) => self.cut(order, place),
+            Rules::Chain(order) => self.first_cut_link(order, index),
             Rules::Local { .. } => Reason::NoReplica { node },
-            Rules::Gather { .. } | Rules::Leader { .. } => {
+            Rules::Quorums { .. } | Rules::Leader { .. } => {
                 let all = self.protocol.replicas().bits();
-                let mutual = self.links.mutual(place);
+                let mutual = self.links.mutual(index);
                 let needs = self.rules.needs(self.operation);
-                let failing = needs.iter().find(|enough| !enough.holds(mutual));
-                let missing = failing.map_or(0, |enough| least_missing(enough, all, mutual));
+                let failing = needs.iter().find(|requirement| !requirement.holds(mutual));
+                let missing =
+                    failing.map_or(0, |requirement| minimal_blocking_set(requirement, all, mutual));
                 let missing = Side::from_bits(missing);
                 Reason::Misses { node, missing }
             }
@@ -222,86 +225,94 @@ impl Asked<'_> {
     }
 
     /// The first broken link on the path of the operation.
-    fn cut(&self, order: &[usize], node: usize) -> Reason {
+    fn first_cut_link(&self, order: &[usize], node: usize) -> Reason {
         let (head, tail) = (order.first().copied(), order.last().copied());
         let (head, tail) = (head.unwrap_or(node), tail.unwrap_or(node));
-        let way: Vec<usize> = match self.operation {
+        let path: Vec<usize> = match self.operation {
             Operation::Update => {
                 let ends = (core::iter::once(node), core::iter::once(node));
                 ends.0.chain(order.iter().copied()).chain(ends.1).collect()
             }
             _ => Vec::from([node, tail, node]),
         };
-        let mut steps = way.iter().zip(way.iter().skip(1));
+
+        let mut steps = path.iter().zip(path.iter().skip(1));
         let cut = steps.find(|&(&from, &to)| self.links.out(from) & bit(to) == 0);
         let (from, to) = cut.map_or((node, head), |(&from, &to)| (from, to));
         Reason::Cut { from: node_of(from), to: node_of(to) }
     }
 
-    fn led(&self, here: u64, silent: u64) -> Vec<Reason> {
+    fn explain_leader(&self, available: u64, unavailable: u64) -> Vec<Reason> {
         let Rules::Leader { elect, commit, leader, .. } = self.rules else {
             return Vec::new();
         };
-        let Answers { leaders, is_changed, .. } = *self.answers;
-        let follows =
-            Reason::Follows { nodes: Side::from_bits(silent), leaders: Side::from_bits(leaders) };
-        if let Some(place) = places(here).next() {
-            // A leader that stays was elected before.
+        let Responders { leaders, is_changed, .. } = *self.responders;
+        let follows = Reason::Follows {
+            nodes: Side::from_bits(unavailable),
+            leaders: Side::from_bits(leaders),
+        };
+
+        if let Some(index) = indices(available).next() {
+            // The incumbent needs no election quorum.
             let needs: &[_] = if is_changed { &[*elect, *commit] } else { &[*commit] };
             let leads = Reason::Leads {
-                leader: node_of(place),
-                quorum: least_enough(needs, self.links.mutual(place), place),
+                leader: node_of(index),
+                quorum: minimal_quorum(needs, self.links.mutual(index), index),
                 is_elected: is_changed,
             };
-            let others = (silent != 0).then_some(follows);
+            let others = (unavailable != 0).then_some(follows);
             return core::iter::once(leads).chain(others).collect();
         }
+
         if leaders != 0 {
             return Vec::from([follows]);
         }
-        // No node can lead. If there is a quorum here, the old leader is the reason.
-        let able = |&place: &usize| {
-            let mutual = self.links.mutual(place);
+
+        // No node can lead. If this side has a quorum, the old leader's heartbeats block the
+        // election.
+        let is_electable = |&index: &usize| {
+            let mutual = self.links.mutual(index);
             elect.holds(mutual) && commit.holds(mutual)
         };
-        if places(self.side.bits()).any(|place| able(&place)) {
+        if indices(self.side.bits()).any(|index| is_electable(&index)) {
             return Vec::from([Reason::Bound {
                 leader: node_of(*leader),
                 hearing: Side::from_bits(self.links.out(*leader) & !bit(*leader)),
             }]);
         }
-        // The side's best placed node.
-        let best = places(self.side.bits()).max_by_key(|&place| {
-            (self.links.mutual(place).count_ones(), core::cmp::Reverse(place))
+
+        // Otherwise report what the best-connected node of the side lacks.
+        let best = indices(self.side.bits()).max_by_key(|&index| {
+            (self.links.mutual(index).count_ones(), core::cmp::Reverse(index))
         });
-        best.map(|place| self.silent(place)).into_iter().collect()
+        best.map(|index| self.explain_unavailable(index)).into_iter().collect()
     }
 }
 
-fn node_of(place: usize) -> NodeId {
-    NodeId(u32::try_from(place).unwrap_or(u32::MAX))
+fn node_of(index: usize) -> NodeId {
+    NodeId(u32::try_from(index).unwrap_or(u32::MAX))
 }
 
-/// A minimal part of `from` for which all tests hold. It drops the nodes after `own` first, then
-/// those before.
-fn least_enough(needs: &[Enough<'_>], from: u64, own: usize) -> Side {
+/// A minimal subset of `from` that satisfies all requirements. Nodes are removed in descending
+/// order, and `own` last.
+fn minimal_quorum(needs: &[Requirement<'_>], from: u64, own: usize) -> Side {
     let mut kept = from;
-    let others = places(from & !bit(own)).collect::<Vec<_>>();
-    for place in others.into_iter().rev().chain([own]) {
-        let fewer = kept & !bit(place);
-        if needs.iter().all(|enough| enough.holds(fewer)) {
+    let others = indices(from & !bit(own)).collect::<Vec<_>>();
+    for index in others.into_iter().rev().chain([own]) {
+        let fewer = kept & !bit(index);
+        if needs.iter().all(|requirement| requirement.holds(fewer)) {
             kept = fewer;
         }
     }
     Side::from_bits(kept)
 }
 
-/// A minimal part of the nodes missing from `all` without which the test fails.
-fn least_missing(enough: &Enough<'_>, all: u64, had: u64) -> u64 {
-    let mut missing = all & !had;
-    for place in places(missing) {
-        let fewer = missing & !bit(place);
-        if !enough.holds(all & !fewer) {
+/// A minimal set of unreachable nodes without which `all` fails the requirement.
+fn minimal_blocking_set(requirement: &Requirement<'_>, all: u64, reachable: u64) -> u64 {
+    let mut missing = all & !reachable;
+    for index in indices(missing) {
+        let fewer = missing & !bit(index);
+        if !requirement.holds(all & !fewer) {
             missing = fewer;
         }
     }

@@ -8,7 +8,7 @@
 //! | part | duration |
 //! |---|---|
 //! | *detection* | each of the `k` nodes that can be elected waits, from the last heartbeat that it received, for a time drawn uniformly from the range `[a, b)` of the election timeout. The age of the last heartbeat is uniform over the interval `h` |
-//! | *stepping down* | if the nodes that can be elected still hear the old leader, that leader must first detect that it has no quorum. It checks with period `a`, counting the responses since its previous check. The ages of the last response that it received and of its last heartbeat are each uniform over `h` |
+//! | *stepping down* | if the nodes that can be elected still receive the old leader's heartbeats, that leader must first detect that it has no quorum. It checks with period `a`, counting the responses since its previous check. The ages of the last response that it received and of its last heartbeat are each uniform over `h` |
 //! | *election* | the first node whose timeout expires runs pre-vote, vote and the replication of its first entry: three round trips |
 //! | *split votes* | any node that times out within `d` of the first candidate becomes a candidate in the same term. The other nodes vote for the first candidate. If that leaves it without a quorum, no node wins, and all draw new timeouts `3 d` after the first timeout |
 //! | *lease* | the new leader waits for the end of the lease that the old one may have from its last received heartbeat |
@@ -28,7 +28,7 @@
 //! The range of `x` is divided into cells. Putting the mass of each cell at its lower edge, and
 //! then at its upper edge, bounds the distribution from both sides. Rounds without a winner are
 //! added by convolution; the average over the uniform times is exact. Rounds beyond the last
-//! computed one count as "not yet over".
+//! computed one count as unfinished.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -36,26 +36,27 @@ use alloc::vec::Vec;
 use super::PartitionError;
 use staleness::whole_power;
 
-/// Cells of the first round.
+/// The number of discretization cells in the first round.
 const CELLS: usize = 2_048;
 
-/// Cells of each later round: these have little weight, and are convolved.
+/// The number of cells in later rounds. It is lower, because they have little probability mass and
+/// require convolutions.
 const CELLS_LATER: usize = 256;
 
 /// The maximum number of rounds that are computed.
 const ROUNDS_MAX: usize = 24;
 
 /// The remaining probability at which the computation stops.
-const LEFT_MIN: f64 = 1e-7;
+const REMAINING_MIN: f64 = 1e-7;
 
-/// The longest duration that is taken, in milliseconds: a year.
+/// The maximum valid duration in milliseconds: one year.
 const DURATION_MS_MAX: f64 = 3.2e10;
 
 /// The election timeout, heartbeat interval and link delay of a cluster, in milliseconds.
 ///
 /// ```
 /// use cap_model::partition::LeaderTiming;
-/// // Waits between 150 and 300 ms, a heartbeat every 30, and a millisecond each way.
+/// // An election timeout of 150 to 300 ms, heartbeats every 30 ms, and a delay of 1 ms.
 /// let timing = LeaderTiming::new([150.0, 300.0], 30.0, 1.0)?;
 /// assert_eq!(timing.heartbeat_interval_ms(), 30.0);
 /// assert!(LeaderTiming::new([300.0, 150.0], 30.0, 1.0).is_err());
@@ -72,7 +73,7 @@ pub struct LeaderTiming {
 ///
 /// ```
 /// use cap_model::partition::Succession;
-/// // The leader of five nodes was lost: four can stand, three votes are needed.
+/// // The leader of five nodes has failed. There are four candidates, and three votes win.
 /// let succession = Succession { candidates: 4, spare_votes: 1, ..Succession::default() };
 /// assert_eq!(succession.lease_ms, 0.0);
 /// ```
@@ -104,16 +105,16 @@ pub struct Succession {
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub struct LeaderChange {
-    /// One for each number of lost rounds.
+    /// The distribution for each number of failed rounds.
     rounds: Vec<Round>,
     split_probability: f64,
-    /// The least time, counted from the start of the uniform times.
+    /// The minimum duration that the lease imposes, before the uniform terms are applied.
     floor_ms: f64,
-    /// The offset before the uniform times.
+    /// The constant part of the time to step down.
     offset_ms: f64,
-    /// The lengths of the uniform times, to be subtracted.
+    /// The ranges of the uniform terms that are subtracted (`A` and `A'`).
     ages_ms: Vec<f64>,
-    /// The length of the one to be added; 0 if there is none.
+    /// The range of the uniform term that is added (`a U`), or 0 if there is none.
     spread_ms: f64,
 }
 
@@ -138,7 +139,7 @@ pub struct Outage {
     pub error_ms: f64,
 }
 
-/// The changes that are decided after a given number of lost rounds, by their time.
+/// The time distribution of the elections that succeed after a given number of failed rounds.
 #[derive(Clone, Debug, PartialEq)]
 struct Round {
     /// The start of the first cell.
@@ -172,20 +173,24 @@ impl LeaderTiming {
         one_way_delay_ms: f64,
     ) -> Result<Self, PartitionError> {
         let [from, to] = election_timeout_ms;
-        let checked = |field, value: f64, is_good: bool, expected| {
-            let is_good = is_good && value.is_finite() && value <= DURATION_MS_MAX;
+        let checked = |field, value: f64, is_valid: bool, expected| {
+            let is_valid = is_valid && value.is_finite() && value <= DURATION_MS_MAX;
             let bad = PartitionError::BadNumber { field, value, expected };
-            if is_good { Ok(()) } else { Err(bad) }
+            if is_valid { Ok(()) } else { Err(bad) }
         };
+
         let field = "election_timeout_ms";
-        checked(field, from, from > 0.0, "waits last for more than 0 ms")?;
-        checked(field, to, to > from, "the range of the waits must not be empty")?;
-        let is_good = heartbeat_interval_ms > 0.0 && heartbeat_interval_ms < from;
+        checked(field, from, from > 0.0, "it must be above 0")?;
+        checked(field, to, to > from, "the range must not be empty")?;
+
+        let is_valid = heartbeat_interval_ms > 0.0 && heartbeat_interval_ms < from;
         let expected = "it must be above 0 and below the election timeout";
-        checked("heartbeat_interval_ms", heartbeat_interval_ms, is_good, expected)?;
-        let is_good = one_way_delay_ms >= 0.0 && one_way_delay_ms < from / 3.0;
+        checked("heartbeat_interval_ms", heartbeat_interval_ms, is_valid, expected)?;
+
+        let is_valid = one_way_delay_ms >= 0.0 && one_way_delay_ms < from / 3.0;
         let expected = "it must be 0 or more, and below a third of the election timeout";
-        checked("one_way_delay_ms", one_way_delay_ms, is_good, expected)?;
+        checked("one_way_delay_ms", one_way_delay_ms, is_valid, expected)?;
+
         Ok(Self { election_timeout_ms, heartbeat_interval_ms, one_way_delay_ms })
     }
 
@@ -221,29 +226,32 @@ impl LeaderChange {
             return Err(PartitionError::BadNumber {
                 field: "lease_ms",
                 value: lease_ms,
-                expected: "a lease lasts for 0 ms to a year",
+                expected: "it must be between 0 and one year",
             });
         }
         if succession.candidates == 0 {
             return Err(PartitionError::NoReplicas);
         }
+
         let [from, to] = timing.election_timeout_ms;
         let (delay_ms, range_ms) = (timing.one_way_delay_ms, to - from);
-        let standing = Candidates {
+        let election = Candidates {
             candidates: succession.candidates.min(crate::NODES_MAX),
             spare: succession.spare_votes,
             overlap: (delay_ms / range_ms).min(1.0),
         };
-        let split_probability = standing.lost(0.0, 1.0);
+        let split_probability = election.lost(0.0, 1.0);
+
         let mut rounds = Vec::new();
         let lost_ms = from + 3.0 * delay_ms;
         let start_ms = from + 6.0 * delay_ms;
-        let (lost, won) = (standing.cells(CELLS_LATER, true), standing.cells(CELLS_LATER, false));
-        // The distribution of the sum of the lost rounds so far.
+        let (lost, won) = (election.cells(CELLS_LATER, true), election.cells(CELLS_LATER, false));
+
+        // The distribution of the total duration of the failed rounds so far.
         let mut before = Vec::from([1.0]);
         for round in 0..ROUNDS_MAX {
             let (cells, count) = match round {
-                0 => (standing.cells(CELLS, false), CELLS),
+                0 => (election.cells(CELLS, false), CELLS),
                 _ => (convolved(&before, &won), CELLS_LATER),
             };
             let cell_ms = range_ms / count as f64;
@@ -253,20 +261,22 @@ impl LeaderChange {
                 slack_ms: (round + 1) as f64 * cell_ms,
                 cells,
             });
+
             before = convolved(&before, &lost);
-            if before.iter().sum::<f64>() < LEFT_MIN {
+            if before.iter().sum::<f64>() < REMAINING_MIN {
                 break;
             }
         }
+
         let age_ms = timing.heartbeat_interval_ms;
-        let is_late = succession.waits_for_step_down;
+        let must_step_down = succession.waits_for_step_down;
         Ok(Self {
             rounds,
             split_probability,
             floor_ms: if lease_ms > 0.0 { lease_ms + 2.0 * delay_ms } else { 0.0 },
-            offset_ms: if is_late { from + delay_ms } else { 0.0 },
-            ages_ms: vec![age_ms; if is_late { 2 } else { 1 }],
-            spread_ms: if is_late { from } else { 0.0 },
+            offset_ms: if must_step_down { from + delay_ms } else { 0.0 },
+            ages_ms: vec![age_ms; if must_step_down { 2 } else { 1 }],
+            spread_ms: if must_step_down { from } else { 0.0 },
         })
     }
 
@@ -282,7 +292,7 @@ impl LeaderChange {
     /// ```
     /// # use cap_model::partition::{LeaderChange, LeaderTiming, Succession};
     /// # let timing = LeaderTiming::new([150.0, 300.0], 30.0, 1.0)?;
-    /// // A single candidate: uniform over 150 ms, from up to 30 ms ago, and six delays.
+    /// // One candidate: its timeout, minus a heartbeat age of up to 30 ms, plus six delays.
     /// let change = LeaderChange::new(&timing, &Succession::default())?;
     /// let [low, high] = change.over_by(216.0);
     /// assert!(low <= 0.5 && 0.5 <= high && high - low < 1e-3);
@@ -290,18 +300,18 @@ impl LeaderChange {
     /// ```
     #[must_use]
     pub fn over_by(&self, ms: f64) -> [f64; 2] {
-        [self.at_least(ms), self.at_most(ms)]
+        [self.lower_bound(ms), self.upper_bound(ms)]
     }
 
-    fn at_least(&self, ms: f64) -> f64 {
+    fn lower_bound(&self, ms: f64) -> f64 {
         self.sum(ms, |round| round.slack_ms).clamp(0.0, 1.0)
     }
 
-    /// The upper bound: all changes beyond the computed rounds may be over by then.
-    fn at_most(&self, ms: f64) -> f64 {
-        let followed: f64 = self.rounds.iter().flat_map(|round| &round.cells).sum();
-        let left = (1.0 - followed).max(0.0);
-        (self.sum(ms, |_| 0.0) + left).clamp(0.0, 1.0)
+    /// The upper bound, which counts all failovers beyond the computed rounds as complete.
+    fn upper_bound(&self, ms: f64) -> f64 {
+        let computed: f64 = self.rounds.iter().flat_map(|round| &round.cells).sum();
+        let remaining = (1.0 - computed).max(0.0);
+        (self.sum(ms, |_| 0.0) + remaining).clamp(0.0, 1.0)
     }
 
     /// Lower and upper bounds on a quantile of the failover time, in milliseconds.
@@ -328,22 +338,23 @@ impl LeaderChange {
                 expected: "it must be above 0 and below 1",
             });
         }
-        if self.at_least(self.end_ms()) < probability {
+        if self.lower_bound(self.end_ms()) < probability {
             let split = self.split_probability;
             return Err(PartitionError::SplitVotes { split, probability });
         }
-        let (low, _) = self.edges(|ms| self.at_most(ms) >= probability);
-        let (_, high) = self.edges(|ms| self.at_least(ms) >= probability);
+
+        let (low, _) = self.bisect(|ms| self.upper_bound(ms) >= probability);
+        let (_, high) = self.bisect(|ms| self.lower_bound(ms) >= probability);
         Ok([low, high])
     }
 
-    /// The times just before and just after the first at which `is_so` holds.
-    fn edges(&self, is_so: impl Fn(f64) -> bool) -> (f64, f64) {
+    /// Brackets the first time at which the monotone `predicate` holds.
+    fn bisect(&self, predicate: impl Fn(f64) -> bool) -> (f64, f64) {
         let (mut before, mut after) = (0.0, self.end_ms());
-        // Bisects down to the last digits of a float.
+        // 48 iterations nearly exhaust the precision of an `f64`.
         for _ in 0..48 {
             let middle = 0.5 * (before + after);
-            if is_so(middle) {
+            if predicate(middle) {
                 after = middle;
             } else {
                 before = middle;
@@ -368,7 +379,7 @@ impl LeaderChange {
         Ok(Outage { p50_ms, p99_ms, p999_ms, error_ms })
     }
 
-    /// The time at which all computed changes are over.
+    /// A time by which all computed rounds have completed.
     fn end_ms(&self) -> f64 {
         let ends = self.rounds.iter().map(|round| {
             round.start_ms + round.cells.len() as f64 * round.cell_ms + round.slack_ms
@@ -377,13 +388,14 @@ impl LeaderChange {
         end + self.offset_ms + self.spread_ms + 1.0
     }
 
-    /// The mass that is over by then, given the distance of each cell's mass from its lower edge.
+    /// The probability of completion within `ms`, with each cell's mass placed `slack_of(round)`
+    /// above its lower edge.
     fn sum(&self, ms: f64, slack_of: impl Fn(&Round) -> f64) -> f64 {
         let mut sum = 0.0;
         for round in &self.rounds {
             let slack_ms = slack_of(round);
-            for (place, mass) in round.cells.iter().enumerate() {
-                let edge = round.start_ms + place as f64 * round.cell_ms + slack_ms;
+            for (index, mass) in round.cells.iter().enumerate() {
+                let edge = round.start_ms + index as f64 * round.cell_ms + slack_ms;
                 let at = edge.max(self.floor_ms) + self.offset_ms;
                 sum += mass * self.uniform(ms - at);
             }
@@ -391,8 +403,8 @@ impl LeaderChange {
         sum
     }
 
-    /// The probability that the sum of the uniform times is at most `z`: the spread is added, the
-    /// ages are subtracted.
+    /// The probability that the sum of the uniform terms is at most `z`. The spread is added, and
+    /// the ages are subtracted.
     fn uniform(&self, z: f64) -> f64 {
         let ages: f64 = self.ages_ms.iter().sum();
         let z = z + ages;
@@ -402,7 +414,8 @@ impl LeaderChange {
         if z >= ages + self.spread_ms {
             return 1.0;
         }
-        // The distribution of a sum of uniform times, by its corners.
+
+        // The CDF of a sum of uniform variables, by inclusion-exclusion.
         let above = |corner: f64| (z - corner).max(0.0);
         match *self.ages_ms.as_slice() {
             [age] if self.spread_ms <= 0.0 => z / age,
@@ -422,7 +435,7 @@ impl LeaderChange {
 struct Candidates {
     candidates: u32,
     spare: u32,
-    /// The share of the range within which a node does not hear of another in time: δ.
+    /// δ: the message delay as a fraction of the timeout range.
     overlap: f64,
 }
 
@@ -438,14 +451,15 @@ impl Candidates {
         if others <= self.spare {
             return within(from) - within(to);
         }
+
         let (from, to) = (from.min(border), to.min(border));
-        let mut ways = 1.0;
+        let mut binomial = 1.0;
         for rivals in 0..=self.spare {
             let rest = others - rivals;
             let free = |x: f64| whole_power((border - x).max(0.0), rest + 1);
-            let stand = whole_power(self.overlap, rivals);
-            won += ways * stand * (free(from) - free(to)) / f64::from(rest + 1);
-            ways *= f64::from(rest) / f64::from(rivals + 1);
+            let rivals_probability = whole_power(self.overlap, rivals);
+            won += binomial * rivals_probability * (free(from) - free(to)) / f64::from(rest + 1);
+            binomial *= f64::from(rest) / f64::from(rivals + 1);
         }
         won * f64::from(self.candidates)
     }
@@ -458,21 +472,21 @@ impl Candidates {
     }
 
     fn cells(&self, count: usize, is_lost: bool) -> Vec<f64> {
-        let edge = |place: usize| place as f64 / count as f64;
-        let cell = |place: usize| {
-            let (from, to) = (edge(place), edge(place + 1));
+        let edge = |index: usize| index as f64 / count as f64;
+        let cell = |index: usize| {
+            let (from, to) = (edge(index), edge(index + 1));
             if is_lost { self.lost(from, to) } else { self.won(from, to) }
         };
         (0..count).map(cell).collect()
     }
 }
 
-/// The distribution of a sum.
+/// The distribution of the sum of two independent variables.
 fn convolved(one: &[f64], other: &[f64]) -> Vec<f64> {
     let mut sum = vec![0.0; (one.len() + other.len()).saturating_sub(1)];
-    for (place, mass) in one.iter().enumerate().filter(|(_, mass)| **mass > 0.0) {
-        for (cell, more) in sum.iter_mut().skip(place).zip(other) {
-            *cell += mass * more;
+    for (index, mass) in one.iter().enumerate().filter(|(_, mass)| **mass > 0.0) {
+        for (cell, other_mass) in sum.iter_mut().skip(index).zip(other) {
+            *cell += mass * other_mass;
         }
     }
     sum

@@ -39,7 +39,7 @@ pub enum Protocol {
     Partial {
         /// The replicas.
         replicas: Side,
-        /// The number of answers that a read waits for: R.
+        /// The number of responses that a read waits for: R.
         read: u32,
         /// The number of acknowledgements that a write waits for: W.
         write: u32,
@@ -52,12 +52,11 @@ pub enum Protocol {
     /// (dissertation §6.4.1). Writes and lease renewals need a write quorum. Reads are linearizable
     /// only if clock drift stays within the lease's margin.
     Lease {
-        /// The log and its leader.
+        /// The quorums and the initial leader.
         leadership: Leadership,
         /// The duration of a lease from its last renewal, in milliseconds.
         lease_ms: f64,
-        /// Whether the rates of all clocks are known to be within the bound that the lease allows
-        /// for.
+        /// Whether clock drift is known to stay within the lease's margin.
         are_clock_rates_bounded: bool,
     },
     /// Read-one, write-all. A write makes a round trip to every replica, and a read uses the
@@ -88,7 +87,7 @@ pub enum Protocol {
 /// let nodes = [0, 1, 2, 3].map(NodeId);
 /// let raft = Leadership::new(QuorumSystem::majority(nodes)?, NodeId(3))?;
 /// assert_eq!(raft.election(), Election::CheckQuorum);
-/// // With two votes of four, two leaders could have one term.
+/// // If two of four votes were enough, two leaders could be elected in one term.
 /// let loose = Leadership::new(QuorumSystem::flexible(nodes, 2, 3)?, NodeId(0));
 /// assert!(matches!(loose, Err(PartitionError::TwoLeaders { .. })));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -103,13 +102,13 @@ pub struct Leadership {
 
 /// The Raft election extensions in use.
 ///
-/// Elections without pre-vote are not modelled. A node that cannot hear the leader would repeatedly
-/// depose it, so availability would depend on chance.
+/// Elections without pre-vote are not modelled. A node that receives no heartbeats would repeatedly
+/// depose the leader, so availability would depend on chance.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Election {
     /// Pre-vote (dissertation §9.6) alone: a leader without a quorum keeps sending heartbeats.
     PreVote,
-    /// Pre-vote, and a leader steps down if it hears no quorum for an election timeout (§6.2).
+    /// Pre-vote, and a leader steps down if no quorum responds for an election timeout (§6.2).
     #[default]
     CheckQuorum,
 }
@@ -157,7 +156,7 @@ impl Leadership {
         self.leader
     }
 
-    /// The timers, if they are known.
+    /// The timing, if it is known.
     #[must_use]
     pub const fn timing(&self) -> Option<&LeaderTiming> {
         self.timing.as_ref()
@@ -236,7 +235,7 @@ impl Protocol {
         greatest.map_or(0, |node| node.0.saturating_add(1))
     }
 
-    /// The log and its leader, if there is one.
+    /// The quorums and the initial leader, if the protocol is leader-based.
     #[must_use]
     pub const fn leadership(&self) -> Option<&Leadership> {
         match self {
@@ -266,11 +265,11 @@ impl Protocol {
             _ => self.leadership().map(Leadership::quorums),
         };
         if let Some(quorums) = members {
-            // Members come in order, so the last is the greatest.
             if let Some(&node) = quorums.members().find(|node| node.0 >= nodes) {
                 return Err(unknown(node));
             }
         }
+
         if let Self::Chain(order) = self {
             let mut seen = Side::EMPTY;
             for &node in order {
@@ -283,6 +282,7 @@ impl Protocol {
                 seen.insert(node);
             }
         }
+
         let replicas = self.replicas();
         if replicas.is_empty() {
             return Err(PartitionError::NoReplicas);
@@ -291,6 +291,7 @@ impl Protocol {
         if let Some(node) = replicas.nodes().find(|&node| !all.contains(node)) {
             return Err(unknown(node));
         }
+
         match *self {
             Self::Partial { read, write, .. } => {
                 let replicas = replicas.len();
@@ -304,7 +305,7 @@ impl Protocol {
                 Err(PartitionError::BadNumber {
                     field: "lease_ms",
                     value: lease_ms,
-                    expected: "a lease lasts for more than 0 ms",
+                    expected: "it must be above 0",
                 })
             }
             _ => Ok(()),

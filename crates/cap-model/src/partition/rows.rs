@@ -8,9 +8,9 @@ use objects::Consistency;
 use transport::NodeId;
 
 use super::attainable::attainable;
-use super::evidence::Asked;
+use super::evidence::RowContext;
 use super::links::{Links, bit};
-use super::rules::{Answers, Rules};
+use super::rules::{Responders, Rules};
 use super::succession::outage;
 use super::{Because, Outage, PartitionError, Protocol};
 use crate::{Availability, Operation, Shape, ShapeKind, Side};
@@ -25,11 +25,11 @@ use crate::{Availability, Operation, Shape, ShapeKind, Side};
 /// use transport::NodeId;
 /// let quorums = QuorumSystem::majority((0..5).map(NodeId))?;
 /// let raft = Protocol::Leader(Leadership::new(quorums, NodeId(0))?);
-/// // The leader and one other node are cut off: another node leads.
+/// // The leader and one follower are isolated, so the majority elects a new leader.
 /// let lost = Side::of([NodeId(0), NodeId(1)])?;
 /// let rows = rows(&raft, &Shape::split(5, lost)?)?;
 /// assert_eq!(rows[0].availability, Availability::None);
-/// assert_eq!(rows[0].because.to_string(), "{n0 n1} only follow: one of {n2 n3 n4} leads");
+/// assert_eq!(rows[0].because.to_string(), "{n0 n1} are followers: one of {n2 n3 n4} leads");
 /// assert_eq!((rows[1].operation, rows[1].side), (Operation::Update, lost.complement(5)));
 /// assert_eq!(rows[1].availability, Availability::LeaderBound(NodeId(2)));
 /// assert_eq!(rows[1].leaders, lost.complement(5));
@@ -55,10 +55,10 @@ pub struct Row {
     /// The strongest models that any protocol could provide with the same availability. None of
     /// them implies another. Empty if no client is served.
     pub attainable: &'static [Consistency],
-    /// The possible leaders: the old leader, or all nodes of which one will be elected. Empty if
+    /// The possible leaders: the old leader if it stays, or else all electable nodes. Empty if
     /// there is no leader.
     pub leaders: Side,
-    /// Whether another node than the old leader answers, after an election.
+    /// Whether a newly elected leader serves this side.
     pub is_leader_changed: bool,
     /// The deposed leader, if it is on this side and has a two-way link to a possible successor.
     /// The successor may commit its last proposal, so it may respond once more.
@@ -85,24 +85,27 @@ pub struct Row {
 pub fn rows(protocol: &Protocol, shape: &Shape) -> Result<Vec<Row>, PartitionError> {
     let rules = Rules::new(protocol, shape.nodes())?;
     let links = Links::of(shape);
-    let answers = rules.answers(&links);
-    let change = match outage(protocol, &links, &answers) {
+    let responders = rules.responders(&links);
+
+    // Frequent split votes are reported in the rows, because the rest of the analysis still holds.
+    let change = match outage(protocol, &links, &responders) {
         Err(PartitionError::SplitVotes { split, .. }) => Err(split),
         known => Ok(known?),
     };
+
     let mut rows = Vec::new();
     let sides = shape.sides();
     for operation in Operation::BOTH {
         for &side in &sides {
-            let asked = Asked {
+            let cx = RowContext {
                 protocol,
                 rules: &rules,
                 links: &links,
-                answers: &answers,
+                responders: &responders,
                 operation,
                 side,
             };
-            rows.push(row((shape, &sides), &asked, change));
+            rows.push(row((shape, &sides), &cx, change));
         }
     }
     Ok(rows)
@@ -112,27 +115,28 @@ pub fn rows(protocol: &Protocol, shape: &Shape) -> Result<Vec<Row>, PartitionErr
 /// election has no winner.
 fn row(
     (shape, sides): (&Shape, &[Side]),
-    asked: &Asked<'_>,
+    cx: &RowContext<'_>,
     change: Result<Option<Outage>, f64>,
 ) -> Row {
-    let (answers, side) = (asked.answers, asked.side);
-    let availability = availability(asked.protocol, asked.links, answers, asked.operation, side);
-    let is_answered = availability != Availability::None;
+    let (responders, side) = (cx.responders, cx.side);
+    let availability = availability(cx.protocol, cx.links, responders, cx.operation, side);
+    let is_available = availability != Availability::None;
+
     Row {
         shape: shape.to_string(),
         kind: shape.kind(),
-        operation: asked.operation,
+        operation: cx.operation,
         side,
         availability,
-        model: if is_answered { model(asked) } else { None },
-        attainable: attainable(asked.operation, (side, sides), availability, answers),
-        leaders: Side::from_bits(answers.leaders),
-        is_leader_changed: is_answered && answers.is_changed,
-        last_answer: last_answer(asked),
-        lease_ms: lease_ms(asked),
-        outage: change.ok().flatten().filter(|_| is_answered),
-        split_votes: change.err().filter(|_| is_answered),
-        because: asked.because(),
+        model: if is_available { model(cx) } else { None },
+        attainable: attainable(cx.operation, (side, sides), availability, responders),
+        leaders: Side::from_bits(responders.leaders),
+        is_leader_changed: is_available && responders.is_changed,
+        last_answer: last_answer(cx),
+        lease_ms: lease_ms(cx),
+        outage: change.ok().flatten().filter(|_| is_available),
+        split_votes: change.err().filter(|_| is_available),
+        because: cx.because(),
     }
 }
 
@@ -140,68 +144,71 @@ fn row(
 pub(super) fn availability(
     protocol: &Protocol,
     links: &Links,
-    answers: &Answers,
+    responders: &Responders,
     operation: Operation,
     side: Side,
 ) -> Availability {
-    let answering = Side::from_bits(answers.of(operation));
+    let answering = Side::from_bits(responders.of(operation));
     let nodes = u32::try_from(links.nodes()).unwrap_or(u32::MAX);
     Availability::of_answering(side, answering, nodes, !protocol.is_meeting(), |node| {
         links.has_equal(node, side)
     })
 }
 
-/// The model that the protocol keeps; see the variants of [`Protocol`] for its operation.
-fn model(asked: &Asked<'_>) -> Option<Consistency> {
-    let protocol = asked.protocol;
-    if asked.links.nodes() == 1 {
+/// The consistency model that the protocol provides. The variants of [`Protocol`] describe the
+/// protocols.
+fn model(cx: &RowContext<'_>) -> Option<Consistency> {
+    let protocol = cx.protocol;
+    if cx.links.nodes() == 1 {
         return Some(Consistency::Linearizable);
     }
+
     match protocol {
-        // Later operations meet the quorum of every operation that has ended.
+        // The quorum of an operation intersects those of all completed operations.
         Protocol::Register(_) | Protocol::Leader(_) | Protocol::Chain(_) => {
             Some(Consistency::Linearizable)
         }
-        // An old leader that reads too long serves an old prefix of the one log.
+        // A deposed leader that overruns its lease serves a stale prefix of the same log.
         Protocol::Lease { are_clock_rates_bounded, .. } => Some(if *are_clock_rates_bounded {
             Consistency::Linearizable
         } else {
             Consistency::Sequential
         }),
-        // A node's own copy only rises, so clients see their own writes and never go back. Two
-        // writes in progress can be seen in either order.
+        // The local version only increases, so clients read their own writes, and reads are
+        // monotonic. Two concurrent writes can be seen in either order.
         Protocol::WriteAll(_) => Some(Consistency::ReadYourWrites),
-        // Nothing is written back: a client can go back from a write that is in progress. It meets
-        // its own completed ones if quorums intersect …
+        // Without write-back, a client may see a write in progress and then miss it. It sees its
+        // own completed writes, because the quorums intersect.
         Protocol::Quorum(_) => Some(Consistency::ReadYourWrites),
-        // … or if its node counts itself.
+        // Read-your-writes also holds if the client's node is part of each of its quorums.
         Protocol::Partial { replicas, .. } => {
-            let answered = asked.answers.of(asked.operation) & asked.side.bits();
+            let answered = cx.responders.of(cx.operation) & cx.side.bits();
             let counts_itself = answered & !replicas.bits() == 0;
             (protocol.is_meeting() || counts_itself).then_some(Consistency::ReadYourWrites)
         }
-        // One order of versions, each after its dependencies.
+        // Versions are totally ordered, consistently with their causal dependencies.
         Protocol::Local { is_causal: true, .. } => Some(Consistency::CausalConvergence),
         Protocol::Local { .. } => Some(Consistency::ReadYourWrites),
     }
 }
 
-/// The last answer exists only for updates, and only if the successor has the old leader both ways.
-fn last_answer(asked: &Asked<'_>) -> Option<NodeId> {
-    let leader = asked.protocol.leadership()?.leader();
-    let place = leader.0 as usize;
-    let is_deposed = asked.answers.is_changed && asked.operation == Operation::Update;
-    let is_told = asked.links.mutual(place) & asked.answers.leaders != 0;
-    (is_deposed && asked.side.contains(leader) && is_told).then_some(leader)
+/// Computes [`Row::last_answer`]. It applies only to updates, and only if a successor has a two-way
+/// link to the old leader.
+fn last_answer(cx: &RowContext<'_>) -> Option<NodeId> {
+    let leader = cx.protocol.leadership()?.leader();
+    let index = leader.0 as usize;
+    let is_deposed = cx.responders.is_changed && cx.operation == Operation::Update;
+    let reaches_successor = cx.links.mutual(index) & cx.responders.leaders != 0;
+    (is_deposed && cx.side.contains(leader) && reaches_successor).then_some(leader)
 }
 
-/// The lease matters only for reads, and only on the side of a leader that does not stay.
-fn lease_ms(asked: &Asked<'_>) -> Option<f64> {
-    match asked.protocol {
+/// The lease matters only for reads, and only on the side of a deposed leader.
+fn lease_ms(cx: &RowContext<'_>) -> Option<f64> {
+    match cx.protocol {
         Protocol::Lease { leadership, lease_ms, .. }
-            if asked.operation == Operation::Observe
-                && asked.answers.is_changed
-                && asked.side.bits() & bit(leadership.leader().0 as usize) != 0 =>
+            if cx.operation == Operation::Observe
+                && cx.responders.is_changed
+                && cx.side.bits() & bit(leadership.leader().0 as usize) != 0 =>
         {
             Some(*lease_ms)
         }

@@ -5,28 +5,28 @@ use alloc::vec::Vec;
 use quorum::QuorumSystem;
 use transport::NodeId;
 
-use super::links::{Links, bit, places};
+use super::links::{Links, bit, indices};
 use super::{Election, Leadership, PartitionError, Protocol};
 use crate::Operation;
 
-/// The maximum number of nodes for which one word has a bit for each set of nodes.
+/// The maximum number of nodes for which a `u128` has one bit per subset.
 const TABLE_NODES_MAX: u32 = 7;
 
-/// A monotone test whether a set is enough.
+/// A monotone predicate: whether a set of nodes is sufficient.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Enough<'a> {
-    /// A bit for each set of up to seven nodes.
+pub(super) enum Requirement<'a> {
+    /// A truth table with one bit per subset of up to seven nodes.
     Table(u128),
     Read(&'a QuorumSystem<NodeId>),
     Write(&'a QuorumSystem<NodeId>),
-    /// A number of these nodes.
+    /// At least `needed` members of the set `of`.
     Count {
         of: u64,
         needed: u32,
     },
 }
 
-impl Enough<'_> {
+impl Requirement<'_> {
     pub(super) fn holds(&self, nodes: u64) -> bool {
         let has = |node: &NodeId| node.0 < 64 && nodes & bit(node.0 as usize) != 0;
         match self {
@@ -37,8 +37,8 @@ impl Enough<'_> {
         }
     }
 
-    /// The same as a table, where it fits.
-    fn tabled(self, nodes: u32) -> Self {
+    /// Precomputes the predicate as a truth table, if the cluster is small enough.
+    fn tabulated(self, nodes: u32) -> Self {
         if nodes > TABLE_NODES_MAX {
             return self;
         }
@@ -48,17 +48,17 @@ impl Enough<'_> {
     }
 }
 
-/// The needs of a protocol, prepared for the evaluation of many states.
+/// The requirements of a protocol, prepared for evaluating many link states.
 #[derive(Clone, Debug)]
 pub(super) enum Rules<'a> {
-    /// Each operation gathers the nodes that it needs, both ways.
-    Gather {
-        write: [Option<Enough<'a>>; 2],
-        read: [Option<Enough<'a>>; 2],
+    /// Each operation needs two-way links to one or two quorums.
+    Quorums {
+        write: [Option<Requirement<'a>>; 2],
+        read: [Option<Requirement<'a>>; 2],
     },
     Leader {
-        elect: Enough<'a>,
-        commit: Enough<'a>,
+        elect: Requirement<'a>,
+        commit: Requirement<'a>,
         leader: usize,
         election: Election,
         voters: u64,
@@ -69,21 +69,21 @@ pub(super) enum Rules<'a> {
     },
 }
 
-/// The nodes that answer.
+/// The nodes that serve each operation, as bit sets.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(super) struct Answers {
+pub(super) struct Responders {
     pub(super) writes: u64,
     pub(super) reads: u64,
-    /// The possible leaders: one that stays, or all that can be elected.
+    /// The possible leaders: the old leader if it stays, or else all electable nodes.
     pub(super) leaders: u64,
     /// Whether the leader had to change.
     pub(super) is_changed: bool,
-    /// The nodes that can be elected while the old leader still sends heartbeats: those that do not
-    /// hear it, with votes of others that do not.
-    pub(super) at_once: u64,
+    /// The nodes that can be elected before the old leader steps down. Neither they nor their
+    /// voters receive its heartbeats.
+    pub(super) electable_now: u64,
 }
 
-impl Answers {
+impl Responders {
     pub(super) const fn of(&self, operation: Operation) -> u64 {
         match operation {
             Operation::Update => self.writes,
@@ -97,27 +97,28 @@ impl<'a> Rules<'a> {
         protocol.check(nodes)?;
         let replicas = protocol.replicas();
         let of = replicas.bits();
-        let count = |needed| Some(Enough::Count { of, needed }.tabled(nodes));
+        let count = |needed| Some(Requirement::Count { of, needed }.tabulated(nodes));
+
         Ok(match protocol {
-            Protocol::Quorum(quorums) => Self::Gather {
-                write: [Some(Enough::Write(quorums).tabled(nodes)), None],
-                read: [Some(Enough::Read(quorums).tabled(nodes)), None],
+            Protocol::Quorum(quorums) => Self::Quorums {
+                write: [Some(Requirement::Write(quorums).tabulated(nodes)), None],
+                read: [Some(Requirement::Read(quorums).tabulated(nodes)), None],
             },
             Protocol::Register(quorums) => {
                 let both = [
-                    Some(Enough::Read(quorums).tabled(nodes)),
-                    Some(Enough::Write(quorums).tabled(nodes)),
+                    Some(Requirement::Read(quorums).tabulated(nodes)),
+                    Some(Requirement::Write(quorums).tabulated(nodes)),
                 ];
-                Self::Gather { write: both, read: both }
+                Self::Quorums { write: both, read: both }
             }
             Protocol::Partial { read, write, .. } => {
-                Self::Gather { write: [count(*write), None], read: [count(*read), None] }
+                Self::Quorums { write: [count(*write), None], read: [count(*read), None] }
             }
             Protocol::WriteAll(_) => {
-                Self::Gather { write: [count(replicas.len()), None], read: [count(1), None] }
+                Self::Quorums { write: [count(replicas.len()), None], read: [count(1), None] }
             }
             Protocol::Leader(leadership) | Protocol::Lease { leadership, .. } => {
-                Self::led(leadership, of, nodes)
+                Self::with_leader(leadership, of, nodes)
             }
             Protocol::Chain(order) => {
                 Self::Chain(order.iter().map(|node| node.0 as usize).collect())
@@ -126,122 +127,131 @@ impl<'a> Rules<'a> {
         })
     }
 
-    fn led(leadership: &'a Leadership, voters: u64, nodes: u32) -> Self {
+    fn with_leader(leadership: &'a Leadership, voters: u64, nodes: u32) -> Self {
         let quorums = leadership.quorums();
         Self::Leader {
-            elect: Enough::Read(quorums).tabled(nodes),
-            commit: Enough::Write(quorums).tabled(nodes),
+            elect: Requirement::Read(quorums).tabulated(nodes),
+            commit: Requirement::Write(quorums).tabulated(nodes),
             leader: leadership.leader().0 as usize,
             election: leadership.election(),
             voters,
         }
     }
 
-    /// The sets that an operation gathers, both ways.
-    pub(super) fn needs(&self, operation: Operation) -> Vec<Enough<'a>> {
+    /// The quorums to which an operation needs two-way links.
+    pub(super) fn needs(&self, operation: Operation) -> Vec<Requirement<'a>> {
         match (self, operation) {
-            (Self::Gather { write, .. }, Operation::Update) => {
+            (Self::Quorums { write, .. }, Operation::Update) => {
                 write.iter().flatten().copied().collect()
             }
-            (Self::Gather { read, .. }, _) => read.iter().flatten().copied().collect(),
+            (Self::Quorums { read, .. }, _) => read.iter().flatten().copied().collect(),
             (Self::Leader { elect, commit, .. }, _) => Vec::from([*elect, *commit]),
             (Self::Chain(_) | Self::Local { .. }, _) => Vec::new(),
         }
     }
 
-    /// Whether the rules are the same after this renaming.
-    pub(super) fn are_kept_by(&self, renaming: &[usize], nodes: usize) -> bool {
+    /// Whether the rules are invariant under a permutation of the nodes.
+    pub(super) fn is_invariant_under(&self, permutation: &[usize], nodes: usize) -> bool {
         let image = |set: u64| {
-            let moved = places(set).filter_map(|place| renaming.get(place));
-            moved.fold(0, |image, &place| image | bit(place))
+            let moved = indices(set).filter_map(|index| permutation.get(index));
+            moved.fold(0, |image, &index| image | bit(index))
         };
-        let is_same = |enough: &Enough<'_>| {
-            // Most renamings that do not keep the rules already fail for a small set.
-            (0..1_u64 << nodes).all(|set| enough.holds(set) == enough.holds(image(set)))
+        let is_same = |requirement: &Requirement<'_>| {
+            // Most permutations that change the rules fail early, on a small set.
+            (0..1_u64 << nodes).all(|set| requirement.holds(set) == requirement.holds(image(set)))
         };
+
         match self {
-            Self::Gather { write, read } => write.iter().chain(read).flatten().all(is_same),
+            Self::Quorums { write, read } => write.iter().chain(read).flatten().all(is_same),
             Self::Leader { elect, commit, leader, .. } => {
-                renaming.get(*leader) == Some(leader) && is_same(elect) && is_same(commit)
+                permutation.get(*leader) == Some(leader) && is_same(elect) && is_same(commit)
             }
-            Self::Chain(order) => order.iter().all(|node| renaming.get(*node) == Some(node)),
+            Self::Chain(order) => order.iter().all(|node| permutation.get(*node) == Some(node)),
             Self::Local { replicas } => image(*replicas) == *replicas,
         }
     }
 
-    /// The nodes that answer in this state.
-    pub(super) fn answers(&self, links: &Links) -> Answers {
+    /// Computes the nodes that respond in a link state.
+    pub(super) fn responders(&self, links: &Links) -> Responders {
         match self {
-            Self::Gather { write, read } => {
-                let gathered = |needs: &[Option<Enough<'_>>; 2]| {
+            Self::Quorums { write, read } => {
+                let available = |needs: &[Option<Requirement<'_>>; 2]| {
                     let nodes = (0..links.nodes()).filter(|&node| {
                         let mutual = links.mutual(node);
-                        needs.iter().flatten().all(|enough| enough.holds(mutual))
+                        needs.iter().flatten().all(|requirement| requirement.holds(mutual))
                     });
                     nodes.fold(0, |set, node| set | bit(node))
                 };
-                Answers { writes: gathered(write), reads: gathered(read), ..Answers::default() }
+                Responders {
+                    writes: available(write),
+                    reads: available(read),
+                    ..Responders::default()
+                }
             }
             Self::Leader { elect, commit, leader, election, voters } => {
-                led_answers(links, [*elect, *commit], (*leader, *election, *voters))
+                leader_responders(links, [*elect, *commit], (*leader, *election, *voters))
             }
-            Self::Chain(order) => chain_answers(links, order),
+            Self::Chain(order) => chain_responders(links, order),
             Self::Local { replicas } => {
-                Answers { writes: *replicas, reads: *replicas, ..Answers::default() }
+                Responders { writes: *replicas, reads: *replicas, ..Responders::default() }
             }
         }
     }
 }
 
-/// The rules under "Leaders".
-fn led_answers(
+/// Applies the rules under "Leader election" in [`partition`](super).
+fn leader_responders(
     links: &Links,
-    [elect, commit]: [Enough<'_>; 2],
+    [elect, commit]: [Requirement<'_>; 2],
     (leader, election, voters): (usize, Election, u64),
-) -> Answers {
+) -> Responders {
     if commit.holds(links.mutual(leader)) {
-        return Answers {
+        return Responders {
             writes: bit(leader),
             reads: bit(leader),
             leaders: bit(leader),
-            ..Answers::default()
+            ..Responders::default()
         };
     }
-    // Those that hear the old leader neither campaign nor vote while it sends heartbeats.
-    let bound = links.out(leader);
-    let able = |without: u64| {
-        let stands = |&node: &usize| {
+
+    // Nodes that receive the old leader's heartbeats neither campaign nor vote.
+    let followers = links.out(leader);
+    let electable = |without: u64| {
+        let can_win = |&node: &usize| {
             let mutual = links.mutual(node);
             bit(node) & without == 0 && elect.holds(mutual & !without) && commit.holds(mutual)
         };
-        places(voters).filter(stands).fold(0, |set, node| set | bit(node))
+        indices(voters).filter(can_win).fold(0, |set, node| set | bit(node))
     };
-    let at_once = able(bound);
+
+    let electable_now = electable(followers);
     let leaders = match election {
-        Election::PreVote => at_once,
-        Election::CheckQuorum => able(0),
+        Election::PreVote => electable_now,
+        Election::CheckQuorum => electable(0),
     };
-    let named = places(leaders).min_by_key(|&node| is_apart(links, node));
-    let named = named.map_or(0, bit);
-    Answers { writes: named, reads: named, leaders, is_changed: true, at_once }
+
+    // Report one leader, preferably one that differs from its peers only by its role.
+    let reported = indices(leaders).min_by_key(|&node| has_unique_links(links, node));
+    let reported = reported.map_or(0, bit);
+    Responders { writes: reported, reads: reported, leaders, is_changed: true, electable_now }
 }
 
-/// Whether no other node of its side has every link of this one. If so, it differs from the others
-/// by more than its role.
-fn is_apart(links: &Links, node: usize) -> bool {
+/// Whether no other node on the same side has every link of `node`. If so, `node` differs from the
+/// others by more than its role.
+fn has_unique_links(links: &Links, node: usize) -> bool {
     let side = links.side_of(node);
     !links.has_equal(NodeId(u32::try_from(node).unwrap_or(u32::MAX)), side)
 }
 
-fn chain_answers(links: &Links, order: &[usize]) -> Answers {
+fn chain_responders(links: &Links, order: &[usize]) -> Responders {
     let (Some(&head), Some(&tail)) = (order.first(), order.last()) else {
-        return Answers::default();
+        return Responders::default();
     };
     let next = order.iter().zip(order.iter().skip(1));
-    let is_joined = next.into_iter().all(|(&one, &next)| links.out(one) & bit(next) != 0);
-    Answers {
-        writes: if is_joined { links.into(head) & links.out(tail) } else { 0 },
+    let is_connected = next.into_iter().all(|(&one, &next)| links.out(one) & bit(next) != 0);
+    Responders {
+        writes: if is_connected { links.into(head) & links.out(tail) } else { 0 },
         reads: links.mutual(tail),
-        ..Answers::default()
+        ..Responders::default()
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! 1. *Symmetry.* If a kind is listed completely, permuting the nodes only changes the order. So
 //!    protocols that differ only in node IDs get the same results.
-//! 2. A kind is listed completely if it has at most [`EACH_MAX`] shapes. That covers all splits and
-//!    bridges of up to nine nodes. Chains and rings are complete up to [`ORDERED_NODES_MAX`] nodes.
+//! 2. A kind is listed completely if it has at most [`EXHAUSTIVE_MAX`] shapes. That covers all splits and
+//!    bridges of up to nine nodes. Chains and rings are complete up to [`PERMUTED_NODES_MAX`] nodes.
 //! 3. Otherwise there is one shape per node, one per zone, and one in node order. [`shape_count`]
 //!    returns the total number.
 //! 4. Splits along *zones* are the most likely, and come first, because only the first of several
@@ -14,23 +14,24 @@ use alloc::vec::Vec;
 
 use transport::NodeId;
 
-use super::alike::orders;
+use super::alike::permutations;
 use crate::{CapError, NODES_MAX, Shape, ShapeKind, Side, splits};
 
 /// The maximum number of shapes of a kind that is listed completely.
-const EACH_MAX: f64 = 320.0;
+const EXHAUSTIVE_MAX: f64 = 320.0;
 
-/// The maximum number of nodes whose orders are all tried: 60 chains.
-const ORDERED_NODES_MAX: u32 = 5;
+/// The maximum number of nodes for which all permutations are listed. Five nodes have 60 chains.
+const PERMUTED_NODES_MAX: u32 = 5;
 
-/// The maximum number of zones for which every way to divide them in two is a shape; beyond that,
-/// only each zone alone is.
-const ZONES_PARTED_MAX: usize = 5;
+/// The maximum number of zones for which every bipartition is listed. Beyond that, only single
+/// zones are isolated.
+const BIPARTITION_ZONES_MAX: usize = 5;
 
-/// The number of shapes of a kind for this number of nodes. [`named_shapes`] has all of them, or a
-/// selection. It is a float, since 64 nodes have 10^89 chains.
+/// The number of shapes of a kind for this number of nodes. [`named_shapes`] lists all of them, or
+/// a sample. The result is a float, because 64 nodes have about 10^89 chains.
 ///
-/// For one to three nodes some kinds have the same links under another name; these are made once.
+/// With up to three nodes, shapes of different kinds may have the same links. These are listed
+/// once.
 ///
 /// ```
 /// use cap_model::ShapeKind;
@@ -45,6 +46,7 @@ pub fn shape_count(kind: ShapeKind, nodes: u32) -> f64 {
     let product = |from: u32, to: u32| (from..=to).fold(1.0, |all, next| all * f64::from(next));
     let sets = |of: u32| (0..of).fold(1.0, |all, _| all * 2.0);
     let count = f64::from(nodes);
+
     match kind {
         ShapeKind::Whole => 1.0,
         ShapeKind::Split => sets(nodes) / 2.0 - 1.0,
@@ -56,7 +58,8 @@ pub fn shape_count(kind: ShapeKind, nodes: u32) -> f64 {
             // Equal halves are counted once.
             count * if others.is_multiple_of(2) { halves / 2.0 } else { halves }
         }
-        // Each node has all others but the opposite one, so a ring is given by its opposite pairs.
+        // Each node is linked to all but the opposite one, so the opposite pairs determine the
+        // ring.
         ShapeKind::Ring if nodes == 6 => 15.0,
         ShapeKind::Ring => product(1, nodes.saturating_sub(1)) / 2.0,
         ShapeKind::Star => count,
@@ -76,7 +79,7 @@ pub fn shape_count(kind: ShapeKind, nodes: u32) -> f64 {
 ///
 /// # Errors
 ///
-/// No node or more than 64; a zone with a node that the cluster does not have.
+/// The number of nodes is not in `1..=64`, or a zone has an unknown node.
 ///
 /// ```
 /// use cap_model::Side;
@@ -97,26 +100,28 @@ pub fn named_shapes(nodes: u32, zones: &[Side]) -> Result<Vec<Shape>, CapError> 
             return Err(CapError::UnknownNode { node, nodes });
         }
     }
+
     let is_side = |side: &Side| !side.is_empty() && *side != all;
     let mut shapes = Shapes(Vec::from([Shape::whole(nodes)?]));
     for side in split_sides(all, zones)?.into_iter().filter(is_side) {
         shapes.add(Shape::split(nodes, side)?);
     }
-    for side in deaf_sides(all, zones)?.into_iter().filter(is_side) {
+    for side in one_way_sides(all, zones)?.into_iter().filter(is_side) {
         shapes.add(Shape::one_way(nodes, side)?);
         shapes.add(Shape::one_way(nodes, side.complement(nodes))?);
     }
     for (middle, half) in bridges(all) {
         shapes.add(Shape::bridge_between(nodes, middle, half)?);
     }
-    shapes.add_ordered(&Shape::ring(nodes)?);
+    shapes.add_permutations(&Shape::ring(nodes)?);
+
     if nodes > 3 {
-        let chosen: Vec<NodeId> = if shape_count(ShapeKind::ConstrainedElection, nodes) <= EACH_MAX
-        {
-            all.nodes().collect()
-        } else {
-            Vec::from([NodeId(0), NodeId(nodes - 1)])
-        };
+        let chosen: Vec<NodeId> =
+            if shape_count(ShapeKind::ConstrainedElection, nodes) <= EXHAUSTIVE_MAX {
+                all.nodes().collect()
+            } else {
+                Vec::from([NodeId(0), NodeId(nodes - 1)])
+            };
         for centre in all.nodes() {
             shapes.add(Shape::star(nodes, centre)?);
         }
@@ -125,24 +130,25 @@ pub fn named_shapes(nodes: u32, zones: &[Side]) -> Result<Vec<Shape>, CapError> 
                 shapes.add(Shape::constrained_election(nodes, centre, lost)?);
             }
         }
-        shapes.add_ordered(&Shape::chain(nodes)?);
+        shapes.add_permutations(&Shape::chain(nodes)?);
     }
     Ok(shapes.0)
 }
 
-/// One side of each split: zones, halves and minorities first, then each node, and all others if
-/// they are few.
+/// One side of each split: first zones, halves and minorities, then single nodes, then all
+/// remaining splits if there are few enough.
 fn split_sides(all: Side, zones: &[Side]) -> Result<Vec<Side>, CapError> {
     let nodes = all.len();
     let first = |count: u32| first_of(all, count);
     let minority = nodes.saturating_sub(1) / 2;
-    let mut sides: Vec<Side> = shared(zones).collect();
+    let mut sides: Vec<Side> = multi_node_zones(zones).collect();
     sides.extend([first(nodes / 2), first(nodes.div_ceil(2))]);
     sides.extend([first(minority), first(nodes - minority)]);
-    sides.extend(alone(all));
-    if shape_count(ShapeKind::Split, nodes) <= EACH_MAX {
+    sides.extend(singletons(all));
+
+    if shape_count(ShapeKind::Split, nodes) <= EXHAUSTIVE_MAX {
         sides.extend(splits(nodes)?);
-    } else if zones.len() <= ZONES_PARTED_MAX {
+    } else if zones.len() <= BIPARTITION_ZONES_MAX {
         for chosen in 1_u32..1 << zones.len() {
             let chosen = zones.iter().enumerate().filter(|(zone, _)| chosen >> zone & 1 == 1);
             sides.push(chosen.fold(Side::EMPTY, |side, (_, zone)| side.union(*zone)));
@@ -151,27 +157,29 @@ fn split_sides(all: Side, zones: &[Side]) -> Result<Vec<Side>, CapError> {
     Ok(sides)
 }
 
-/// The sides that hear no other, or that no other hears: the zones, each node, and all others if
-/// they are few.
-fn deaf_sides(all: Side, zones: &[Side]) -> Result<Vec<Side>, CapError> {
-    let mut sides: Vec<Side> = shared(zones).chain(alone(all)).collect();
-    if shape_count(ShapeKind::OneWay, all.len()) <= EACH_MAX {
+/// One side of each one-way partition: zones, single nodes, and all remaining sides if there are
+/// few enough.
+fn one_way_sides(all: Side, zones: &[Side]) -> Result<Vec<Side>, CapError> {
+    let mut sides: Vec<Side> = multi_node_zones(zones).chain(singletons(all)).collect();
+    if shape_count(ShapeKind::OneWay, all.len()) <= EXHAUSTIVE_MAX {
         sides.extend(splits(all.len())?);
     }
     Ok(sides)
 }
 
-/// Every node with every half of the others; if those are too many, with the first half.
+/// Pairs each middle node with every half of the other nodes, or only with the first half if there
+/// are too many.
 fn bridges(all: Side) -> Vec<(NodeId, Side)> {
     let half = all.len().saturating_sub(1) / 2;
     let mut bridges = Vec::new();
     if half == 0 {
         return bridges;
     }
-    let is_each = shape_count(ShapeKind::Bridge, all.len()) <= EACH_MAX;
+
+    let is_exhaustive = shape_count(ShapeKind::Bridge, all.len()) <= EXHAUSTIVE_MAX;
     for middle in all.nodes() {
         let others = Side::from_bits(all.bits() & !(1 << middle.0));
-        if is_each {
+        if is_exhaustive {
             let sets = (0..=all.bits()).map(Side::from_bits);
             let halves = sets.filter(|set| set.len() == half && others.includes(*set));
             bridges.extend(halves.map(|half| (middle, half)));
@@ -183,11 +191,11 @@ fn bridges(all: Side) -> Vec<(NodeId, Side)> {
 }
 
 /// The zones with several nodes: a zone of one node is listed as that node.
-fn shared(zones: &[Side]) -> impl Iterator<Item = Side> {
+fn multi_node_zones(zones: &[Side]) -> impl Iterator<Item = Side> {
     zones.iter().copied().filter(|zone| zone.len() > 1)
 }
 
-fn alone(all: Side) -> impl Iterator<Item = Side> {
+fn singletons(all: Side) -> impl Iterator<Item = Side> {
     all.nodes().map(|node| Side::from_bits(1 << node.0))
 }
 
@@ -209,12 +217,12 @@ impl Shapes {
         }
     }
 
-    /// Adds the shape in every order of the nodes, if those are few.
-    fn add_ordered(&mut self, shape: &Shape) {
-        if shape.nodes() > ORDERED_NODES_MAX {
+    /// Adds every permutation of the shape, or only the shape itself if it has too many nodes.
+    fn add_permutations(&mut self, shape: &Shape) {
+        if shape.nodes() > PERMUTED_NODES_MAX {
             return self.add(shape.clone());
         }
-        for order in orders(shape.nodes() as usize) {
+        for order in permutations(shape.nodes() as usize) {
             self.add(shape.reordered(&order));
         }
     }

@@ -3,35 +3,40 @@
 use quorum::{Expression, Side as Kind};
 use transport::NodeId;
 
-use super::links::{Links, bit, places};
-use super::rules::Answers;
+use super::links::{Links, bit, indices};
+use super::rules::Responders;
 use super::{LeaderChange, Leadership, Outage, PartitionError, Protocol, Succession};
 
-/// The duration of the leader change, if there is one and its timers are known.
+/// The failover time, if the leader changes and the timing is known.
 pub(super) fn outage(
     protocol: &Protocol,
     links: &Links,
-    answers: &Answers,
+    responders: &Responders,
 ) -> Result<Option<Outage>, PartitionError> {
-    let led = protocol.leadership();
-    let timed = led.and_then(|led| Some((led, led.timing()?)));
-    let Some((leadership, timing)) = timed.filter(|_| answers.is_changed && answers.leaders != 0)
+    let leadership = protocol.leadership();
+    let timed = leadership.and_then(|leadership| Some((leadership, leadership.timing()?)));
+    let Some((leadership, timing)) =
+        timed.filter(|_| responders.is_changed && responders.leaders != 0)
     else {
         return Ok(None);
     };
-    let bound = links.out(leadership.leader().0 as usize);
-    let (rivals, deaf) = match answers.at_once {
-        0 => (answers.leaders, 0),
-        at_once => (at_once, bound),
+
+    // If a node can win without the old leader's followers, the election need not wait for that
+    // leader to step down.
+    let followers = links.out(leadership.leader().0 as usize);
+    let (rivals, excluded) = match responders.electable_now {
+        0 => (responders.leaders, 0),
+        electable_now => (electable_now, followers),
     };
-    let named = answers.writes & rivals;
-    let candidate = places(if named == 0 { rivals } else { named }).next();
+    let reported = responders.writes & rivals;
+    let candidate = indices(if reported == 0 { rivals } else { reported }).next();
     let candidate = candidate.unwrap_or_default();
-    let voting = links.mutual(candidate) & !deaf;
+    let voting = links.mutual(candidate) & !excluded;
+
     let change = Succession {
         candidates: rivals.count_ones(),
         spare_votes: spare_votes(leadership, candidate, voting, rivals),
-        waits_for_step_down: answers.at_once == 0,
+        waits_for_step_down: responders.electable_now == 0,
         lease_ms: match protocol {
             Protocol::Lease { lease_ms, .. } => *lease_ms,
             _ => 0.0,
@@ -40,11 +45,11 @@ pub(super) fn outage(
     LeaderChange::new(timing, &change)?.outage().map(Some)
 }
 
-/// The number of rivals that may withhold their votes, whichever they are, with enough votes left
-/// for the candidate: one less than the fewest that block its election. Zero if that is too hard to
-/// compute.
+/// The number of arbitrary rivals whose votes the candidate can lose and still win: the size of the
+/// smallest blocking set of rivals, minus one. Zero if that is too expensive to compute.
 fn spare_votes(leadership: &Leadership, candidate: usize, voting: u64, rivals: u64) -> u32 {
-    let fewest = |elect: Expression<NodeId>| {
+    // Unreachable nodes never vote, so they block at no cost. Of the others, only rivals can block.
+    let smallest_blocking_set = |elect: Expression<NodeId>| {
         let price_of = |node: &NodeId| {
             let is_in = |set: u64| node.0 < 64 && set & bit(node.0 as usize) != 0;
             match (is_in(voting), is_in(rivals & !bit(candidate))) {
@@ -55,8 +60,9 @@ fn spare_votes(leadership: &Leadership, candidate: usize, voting: u64, rivals: u
         };
         elect.dual().cheapest(price_of).ok()
     };
+
     let elect = leadership.quorums().expression(Kind::Read);
-    match elect.ok().and_then(fewest) {
+    match elect.ok().and_then(smallest_blocking_set) {
         Some(Some(blocking)) => u32::try_from(blocking.price.saturating_sub(1)).unwrap_or(0),
         Some(None) => rivals.count_ones(),
         None => 0,

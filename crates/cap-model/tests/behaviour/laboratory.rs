@@ -10,150 +10,153 @@ use cap_model::{
 use consistency_linearizable::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Context, Input, NodeId, Process, RequestId, Time, Token};
 
-/// What is odd about a process. Reads are answered at once with zero, unless said otherwise.
+/// The behaviour of a mock node. By default, reads return zero immediately.
 #[derive(Clone, Debug)]
-enum Manner {
-    /// Answers nothing.
+enum Behaviour {
+    /// Never responds.
     Silent,
-    /// Answers every request twice.
-    AnswersTwice,
-    /// Answers a request that nobody made.
-    AnswersUnasked,
-    /// Answers every message with two.
+    /// Responds to every request twice.
+    RespondsTwice,
+    /// Responds with an unknown request ID.
+    WrongRequestId,
+    /// Broadcasts a message for every message that it receives.
     Floods,
-    /// Wants to be woken at once, forever.
-    NeverRests,
-    /// Rejects, every time.
-    Refuses,
-    /// Does not know what became of it.
-    Forgets,
-    /// Only node 0 answers; the others reject.
+    /// Always has an expired deadline.
+    BusyTimer,
+    /// Rejects every request.
+    Rejects,
+    /// Reports an unknown outcome for every request.
+    UnknownOutcome,
+    /// Node 0 responds, and the others reject.
     Primary,
-    /// Node 0 answers from the second request on.
-    Slow(u32),
-    /// Nodes share memory behind the network's back.
-    Shares(Rc<Cell<i64>>),
-    /// Writes to disk, then answers, then answers the next early.
+    /// Rejects this many requests, then responds.
+    RejectsFirst(u32),
+    /// Shares memory with the other nodes, bypassing the network.
+    SharedMemory(Rc<Cell<i64>>),
+    /// Emits a non-final event, persists a record, then responds.
     Persists,
-    /// Sends to itself, then answers.
-    TalksToItself(Vec<RequestId>),
-    /// Is ready after a while.
+    /// Sends a message to itself, and responds when it arrives.
+    SendsToSelf(Vec<RequestId>),
+    /// Becomes ready at this time.
     NotReadyBefore(Time),
-    /// Needs a session, and answers with it.
+    /// Requires clients to open a session.
     Sessions,
-    /// Draws a number and waits that long.
-    Draws { until: Option<Time>, id: RequestId },
+    /// Responds after a random delay.
+    RandomDelay { until: Option<Time>, id: RequestId },
 }
 
-struct Odd(u32, Manner);
+/// A subject with a number of nodes and their behaviour.
+struct Mock(u32, Behaviour);
 
 #[derive(Clone, Debug)]
-struct OddNode {
+struct MockNode {
     id: NodeId,
-    manner: Manner,
+    behaviour: Behaviour,
     nodes: u32,
     value: i64,
     is_ready: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum OddRequest {
+enum MockRequest {
     Write(RequestId),
     Read(RequestId),
     Open(RequestId),
 }
 
 #[derive(Clone, Debug, PartialEq)]
-enum OddEvent {
+enum MockEvent {
     Ok(RequestId),
     Value(RequestId, i64),
-    No(RequestId),
-    Perhaps(RequestId),
+    Rejected(RequestId),
+    Indeterminate(RequestId),
     Opened(RequestId),
     Note,
 }
 
-impl OddNode {
-    fn answer(&self, request: OddRequest) -> OddEvent {
+impl MockNode {
+    fn response(&self, request: MockRequest) -> MockEvent {
         match request {
-            OddRequest::Write(id) => OddEvent::Ok(id),
-            OddRequest::Read(id) => OddEvent::Value(id, self.value),
-            OddRequest::Open(id) => OddEvent::Opened(id),
+            MockRequest::Write(id) => MockEvent::Ok(id),
+            MockRequest::Read(id) => MockEvent::Value(id, self.value),
+            MockRequest::Open(id) => MockEvent::Opened(id),
         }
     }
 
-    fn request(&mut self, request: OddRequest, cx: &mut Context<'_, Self>) {
-        let answer = self.answer(request);
-        let (OddRequest::Write(id) | OddRequest::Read(id) | OddRequest::Open(id)) = request;
-        match &mut self.manner {
-            Manner::Silent => {}
-            Manner::AnswersTwice => {
-                cx.emit(answer.clone());
-                cx.emit(answer);
+    fn request(&mut self, request: MockRequest, cx: &mut Context<'_, Self>) {
+        let response = self.response(request);
+        let (MockRequest::Write(id) | MockRequest::Read(id) | MockRequest::Open(id)) = request;
+
+        match &mut self.behaviour {
+            Behaviour::Silent => {}
+            Behaviour::RespondsTwice => {
+                cx.emit(response.clone());
+                cx.emit(response);
             }
-            Manner::AnswersUnasked => cx.emit(OddEvent::Ok(RequestId(id.0 + 1))),
-            Manner::Floods => (0..self.nodes).for_each(|to| cx.send(NodeId(to), ())),
-            Manner::Refuses => cx.emit(OddEvent::No(id)),
-            Manner::Forgets => cx.emit(OddEvent::Perhaps(id)),
-            Manner::Primary if self.id != NodeId(0) => cx.emit(OddEvent::No(id)),
-            Manner::Slow(left) => {
+            Behaviour::WrongRequestId => cx.emit(MockEvent::Ok(RequestId(id.0 + 1))),
+            Behaviour::Floods => (0..self.nodes).for_each(|to| cx.send(NodeId(to), ())),
+            Behaviour::Rejects => cx.emit(MockEvent::Rejected(id)),
+            Behaviour::UnknownOutcome => cx.emit(MockEvent::Indeterminate(id)),
+            Behaviour::Primary if self.id != NodeId(0) => cx.emit(MockEvent::Rejected(id)),
+            Behaviour::RejectsFirst(left) => {
                 if *left > 0 {
                     *left -= 1;
-                    cx.emit(OddEvent::No(id));
+                    cx.emit(MockEvent::Rejected(id));
                 } else {
-                    cx.emit(answer);
+                    cx.emit(response);
                 }
             }
-            Manner::Shares(memory) => {
-                if let OddRequest::Write(_) = request {
+            Behaviour::SharedMemory(memory) => {
+                if let MockRequest::Write(_) = request {
                     memory.set(1);
-                    cx.emit(answer);
+                    cx.emit(response);
                 } else {
-                    cx.emit(OddEvent::Value(id, memory.get()));
+                    cx.emit(MockEvent::Value(id, memory.get()));
                     memory.set(memory.get() + 1);
                 }
             }
-            Manner::Persists => {
-                cx.emit_early(OddEvent::Note);
+            Behaviour::Persists => {
+                cx.emit_early(MockEvent::Note);
                 cx.persist(());
-                cx.emit(answer);
+                cx.emit(response);
             }
-            Manner::TalksToItself(waiting) => {
+            Behaviour::SendsToSelf(waiting) => {
                 waiting.push(id);
                 cx.send(self.id, ());
             }
-            Manner::Draws { until, id: waiting } => {
+            Behaviour::RandomDelay { until, id: waiting } => {
                 let pause_ns = cx.choose(1_000_000_000);
                 (*until, *waiting) = (Some(cx.now().plus_nanos(pause_ns)), id);
             }
-            Manner::NeverRests | Manner::Primary | Manner::NotReadyBefore(_) | Manner::Sessions => {
-                cx.emit(answer)
-            }
+            Behaviour::BusyTimer
+            | Behaviour::Primary
+            | Behaviour::NotReadyBefore(_)
+            | Behaviour::Sessions => cx.emit(response),
         }
     }
 }
 
-impl Process for OddNode {
+impl Process for MockNode {
     type Message = ();
-    type Request = OddRequest;
-    type Event = OddEvent;
+    type Request = MockRequest;
+    type Event = MockEvent;
     type Record = ();
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
             Input::Request(request) => self.request(request, cx),
-            Input::Message { .. } => match &mut self.manner {
-                Manner::Floods => (0..self.nodes).for_each(|to| cx.send(NodeId(to), ())),
-                Manner::TalksToItself(waiting) => {
-                    waiting.drain(..).for_each(|id| cx.emit(OddEvent::Ok(id)));
+            Input::Message { .. } => match &mut self.behaviour {
+                Behaviour::Floods => (0..self.nodes).for_each(|to| cx.send(NodeId(to), ())),
+                Behaviour::SendsToSelf(waiting) => {
+                    waiting.drain(..).for_each(|id| cx.emit(MockEvent::Ok(id)));
                 }
                 _ => {}
             },
             Input::Wake => {
                 self.is_ready = true;
-                if let Manner::Draws { until, id } = &mut self.manner {
+                if let Behaviour::RandomDelay { until, id } = &mut self.behaviour {
                     *until = None;
-                    cx.emit(OddEvent::Ok(*id));
+                    cx.emit(MockEvent::Ok(*id));
                 }
             }
             Input::Durable(token) => assert!(token <= cx.last_token() && token > Token::NONE),
@@ -162,31 +165,31 @@ impl Process for OddNode {
     }
 
     fn deadline(&self) -> Option<Time> {
-        match &self.manner {
-            Manner::NeverRests => Some(Time::ZERO),
-            Manner::NotReadyBefore(time) if !self.is_ready => Some(*time),
-            Manner::Draws { until, .. } => *until,
-            // Never: not a timer.
+        match &self.behaviour {
+            Behaviour::BusyTimer => Some(Time::ZERO),
+            Behaviour::NotReadyBefore(time) if !self.is_ready => Some(*time),
+            Behaviour::RandomDelay { until, .. } => *until,
+            // `Time::MAX` must not count as an armed timer.
             _ => Some(Time::MAX),
         }
     }
 }
 
-impl Subject for Odd {
-    type Process = OddNode;
+impl Subject for Mock {
+    type Process = MockNode;
     type Model = Register;
 
     fn nodes(&self) -> u32 {
         self.0
     }
 
-    fn node(&self, id: NodeId) -> OddNode {
-        OddNode {
+    fn node(&self, id: NodeId) -> MockNode {
+        MockNode {
             id,
-            manner: self.1.clone(),
+            behaviour: self.1.clone(),
             nodes: self.0,
             value: 0,
-            is_ready: !matches!(self.1, Manner::NotReadyBefore(_)),
+            is_ready: !matches!(self.1, Behaviour::NotReadyBefore(_)),
         }
     }
 
@@ -201,44 +204,45 @@ impl Subject for Odd {
         }
     }
 
-    fn request(&self, ask: &Ask<'_, OddEvent>) -> OddRequest {
-        let is_session = matches!(self.1, Manner::Sessions);
+    fn request(&self, ask: &Ask<'_, MockEvent>) -> MockRequest {
+        let is_session = matches!(self.1, Behaviour::Sessions);
         assert_eq!(
             ask.prepared.is_some(),
             is_session && ask.operation != Operation::Prepare,
-            "a session is what the others come with"
+            "`prepared` must be set exactly for requests within a session"
         );
+
         match ask.operation {
-            Operation::Prepare => OddRequest::Open(ask.id),
-            Operation::Update => OddRequest::Write(ask.id),
-            Operation::Observe => OddRequest::Read(ask.id),
+            Operation::Prepare => MockRequest::Open(ask.id),
+            Operation::Update => MockRequest::Write(ask.id),
+            Operation::Observe => MockRequest::Read(ask.id),
         }
     }
 
-    fn hear(&self, event: &OddEvent) -> Option<(RequestId, Heard<RegisterOutput>)> {
+    fn hear(&self, event: &MockEvent) -> Option<(RequestId, Heard<RegisterOutput>)> {
         Some(match event {
-            OddEvent::Ok(id) => (*id, Heard::Answered(RegisterOutput::Done)),
-            OddEvent::Value(id, value) => {
+            MockEvent::Ok(id) => (*id, Heard::Answered(RegisterOutput::Done)),
+            MockEvent::Value(id, value) => {
                 let output = RegisterOutput::Value(Value::Int(*value));
                 (*id, Heard::Answered(output))
             }
-            OddEvent::No(id) => (*id, Heard::Refused("no".to_string())),
-            OddEvent::Perhaps(id) => (*id, Heard::Unknown("perhaps".to_string())),
-            OddEvent::Opened(id) => (*id, Heard::Prepared),
-            OddEvent::Note => return None,
+            MockEvent::Rejected(id) => (*id, Heard::Refused("no".to_string())),
+            MockEvent::Indeterminate(id) => (*id, Heard::Unknown("perhaps".to_string())),
+            MockEvent::Opened(id) => (*id, Heard::Prepared),
+            MockEvent::Note => return None,
         })
     }
 
     fn needs_preparation(&self) -> bool {
-        matches!(self.1, Manner::Sessions)
+        matches!(self.1, Behaviour::Sessions)
     }
 
-    fn is_steady(&self, nodes: &[&OddNode]) -> bool {
+    fn is_steady(&self, nodes: &[&MockNode]) -> bool {
         nodes.iter().all(|node| node.is_ready)
     }
 }
 
-fn quick() -> Settings {
+fn short_settings() -> Settings {
     Settings {
         horizon_ns: 1_000_000_000,
         settle_ns: 1_000_000_000,
@@ -248,77 +252,80 @@ fn quick() -> Settings {
     }
 }
 
-fn lonely() -> Side {
+fn isolated() -> Side {
     Side::of([NodeId(0)]).unwrap()
 }
 
-fn findings(manner: Manner) -> Vec<Finding<Register>> {
-    let refutation = refute(&Odd(3, manner), lonely(), &quick()).unwrap();
+fn findings(behaviour: Behaviour) -> Vec<Finding<Register>> {
+    let refutation = refute(&Mock(3, behaviour), isolated(), &short_settings()).unwrap();
     let cases = refutation.cases.into_iter();
     cases.map(|case| case.finding).collect()
 }
 
-fn silences(manner: Manner) -> Vec<cap_model::Unanswered> {
-    let silence = |finding| match finding {
-        Finding::Witness(Witness::Unavailable(silence)) => silence,
+fn unavailability_witnesses(behaviour: Behaviour) -> Vec<cap_model::Unanswered> {
+    let witness = |finding| match finding {
+        Finding::Witness(Witness::Unavailable(witness)) => witness,
         other => panic!("{other:?}"),
     };
-    findings(manner).into_iter().map(silence).collect()
+    findings(behaviour).into_iter().map(witness).collect()
 }
 
 #[test]
-fn a_process_that_never_answers_is_unavailable_and_that_is_proved() {
-    let silences = silences(Manner::Silent);
-    assert_eq!(silences.len(), 4);
-    for silence in silences {
-        assert!(silence.is_quiescent);
-        assert!(silence.asked.iter().all(|asked| asked.times == 1));
-        assert!(silence.asked.iter().all(|asked| asked.outcome == Outcome::Silent));
+fn silent_process_is_provably_unavailable() {
+    let witnesses = unavailability_witnesses(Behaviour::Silent);
+    assert_eq!(witnesses.len(), 4);
+    for witness in witnesses {
+        assert!(witness.is_quiescent);
+        assert!(witness.asked.iter().all(|asked| asked.times == 1));
+        assert!(witness.asked.iter().all(|asked| asked.outcome == Outcome::Silent));
     }
 }
 
 #[test]
-fn a_refusal_is_no_answer_and_the_witness_tells_it_from_silence() {
-    let silences = silences(Manner::Refuses);
-    // The client of one node, then the other way round those of two, who ask both.
-    assert_eq!(silences[0].asked.len(), 1);
-    assert_eq!(silences[2].asked.len(), 2);
-    for silence in &silences {
+fn witness_distinguishes_rejection_from_silence() {
+    let witnesses = unavailability_witnesses(Behaviour::Rejects);
+    // In case 0, the client reaches only the isolated node. In case 2, it tries both other nodes.
+    assert_eq!(witnesses[0].asked.len(), 1);
+    assert_eq!(witnesses[2].asked.len(), 2);
+    for witness in &witnesses {
         let refused = Outcome::Refused("no".to_string());
-        assert!(silence.asked.iter().all(|asked| asked.outcome == refused));
-        assert!(!silence.is_quiescent, "the next request may be answered");
-        assert_eq!(silence.waited_ns, quick().horizon_ns);
+        assert!(witness.asked.iter().all(|asked| asked.outcome == refused));
+        assert!(!witness.is_quiescent, "a rejection does not prove unavailability");
+        assert_eq!(witness.waited_ns, short_settings().horizon_ns);
     }
-    // Two of them take turns for the whole horizon of a second, with a pause after each rejection.
-    let text = silences[2].to_string();
+
+    // The client alternates between two nodes for one second, and pauses after each rejection.
+    let text = witnesses[2].to_string();
     let expected = "n1 (asked 26 times) rejected it: no, n2 (asked 25 times) rejected it: no";
     assert!(text.contains(expected), "{text}");
 }
 
 #[test]
-fn an_unknown_fate_is_no_answer() {
-    for silence in silences(Manner::Forgets) {
-        let outcome = &silence.asked[0].outcome;
+fn unknown_outcome_counts_as_unavailable() {
+    for witness in unavailability_witnesses(Behaviour::UnknownOutcome) {
+        let outcome = &witness.asked[0].outcome;
         assert_eq!(*outcome, Outcome::Unknown("perhaps".to_string()));
-        assert!(!silence.is_quiescent);
+        assert!(!witness.is_quiescent);
     }
 }
 
 #[test]
-fn a_client_goes_round_its_side_and_a_side_without_the_primary_is_unavailable() {
-    let subject = Odd(3, Manner::Primary);
-    let adversary = Adversary::new(&subject, &quick()).unwrap();
-    // Both ways round: whoever is apart from n0 gets nothing.
-    let refutation = adversary.refute(lonely()).unwrap();
+fn side_without_primary_is_unavailable() {
+    let subject = Mock(3, Behaviour::Primary);
+    let adversary = Adversary::new(&subject, &short_settings()).unwrap();
+
+    // Clients that cannot reach n0 get no response to either operation.
+    let refutation = adversary.refute(isolated()).unwrap();
     assert!(refutation.is_refuted());
     let with_primary = adversary.refute(Side::of([NodeId(0), NodeId(1)]).unwrap());
     for case in with_primary.unwrap().cases {
-        let Some(Witness::Unavailable(silence)) = case.finding.witness() else {
+        let Some(Witness::Unavailable(witness)) = case.finding.witness() else {
             panic!("{case:?}");
         };
-        assert_eq!(silence.client, NodeId(2));
+        assert_eq!(witness.client, NodeId(2));
     }
-    // With n0 within reach a client of n1 is answered, by n0.
+
+    // Without a partition, only the sticky client at n0 is served.
     let measured = adversary.measure(&Shape::whole(3).unwrap()).unwrap();
     let all = Side::all(3).unwrap();
     let cell = measured.cell(Operation::Update, all).unwrap();
@@ -327,20 +334,21 @@ fn a_client_goes_round_its_side_and_a_side_without_the_primary_is_unavailable() 
 }
 
 #[test]
-fn a_client_that_was_refused_asks_again_until_the_horizon() {
-    let refutation = refute(&Odd(2, Manner::Slow(3)), lonely(), &quick()).unwrap();
+fn client_retries_after_rejection() {
+    let refutation =
+        refute(&Mock(2, Behaviour::RejectsFirst(3)), isolated(), &short_settings()).unwrap();
     for case in refutation.cases {
         let Some(Witness::NotLinearizable(splice)) = case.finding.witness() else {
             panic!("{case:?}");
         };
         assert_eq!((splice.update.requests, splice.observe.requests), (4, 4));
-        assert_eq!(splice.update.latency_ns(), 3 * quick().pause_ns);
+        assert_eq!(splice.update.latency_ns(), 3 * short_settings().pause_ns);
     }
 }
 
 #[test]
-fn a_second_answer_breaks_the_contract_and_leaves_no_verdict() {
-    for finding in findings(Manner::AnswersTwice) {
+fn duplicate_response_is_inconclusive() {
+    for finding in findings(Behaviour::RespondsTwice) {
         let Finding::Inconclusive(CapError::AnsweredTwice { .. }) = finding else {
             panic!("{finding:?}");
         };
@@ -348,8 +356,8 @@ fn a_second_answer_breaks_the_contract_and_leaves_no_verdict() {
 }
 
 #[test]
-fn an_answer_to_nobody_breaks_the_contract_and_leaves_no_verdict() {
-    for finding in findings(Manner::AnswersUnasked) {
+fn response_to_unknown_request_is_inconclusive() {
+    for finding in findings(Behaviour::WrongRequestId) {
         let Finding::Inconclusive(CapError::AnsweredUnasked { .. }) = finding else {
             panic!("{finding:?}");
         };
@@ -357,8 +365,8 @@ fn an_answer_to_nobody_breaks_the_contract_and_leaves_no_verdict() {
 }
 
 #[test]
-fn a_flood_ends() {
-    let findings = findings(Manner::Floods);
+fn message_storm_hits_limit() {
+    let findings = findings(Behaviour::Floods);
     assert!(findings.iter().all(|finding| matches!(
         finding,
         Finding::Inconclusive(CapError::Flooded { .. } | CapError::EventsExhausted { .. })
@@ -366,16 +374,16 @@ fn a_flood_ends() {
 }
 
 #[test]
-fn a_timer_that_lets_no_time_pass_ends() {
-    let subject = Odd(3, Manner::NeverRests);
-    let error = Adversary::new(&subject, &quick()).unwrap_err();
+fn zero_delay_timer_hits_event_limit() {
+    let subject = Mock(3, Behaviour::BusyTimer);
+    let error = Adversary::new(&subject, &short_settings()).unwrap_err();
     assert_eq!(error, CapError::EventsExhausted { events_max: 20_000 });
 }
 
 #[test]
-fn nodes_that_share_memory_are_found_out() {
+fn shared_memory_between_nodes_is_detected() {
     let memory = Rc::new(Cell::new(0));
-    for finding in findings(Manner::Shares(memory)) {
+    for finding in findings(Behaviour::SharedMemory(memory)) {
         let Finding::Inconclusive(CapError::NotRepeated { step: 0, .. }) = finding else {
             panic!("{finding:?}");
         };
@@ -383,9 +391,9 @@ fn nodes_that_share_memory_are_found_out() {
 }
 
 #[test]
-fn an_answer_waits_for_its_record_and_an_early_one_does_not() {
-    let settings = Settings { durable_delay_ns: 7_000_000, ..quick() };
-    let subject = Odd(3, Manner::Persists);
+fn response_waits_for_durable_record() {
+    let settings = Settings { durable_delay_ns: 7_000_000, ..short_settings() };
+    let subject = Mock(3, Behaviour::Persists);
     let adversary = Adversary::new(&subject, &settings).unwrap();
     let measured = adversary.measure(&Shape::whole(3).unwrap()).unwrap();
     for trial in measured.trials {
@@ -394,40 +402,41 @@ fn an_answer_waits_for_its_record_and_an_early_one_does_not() {
 }
 
 #[test]
-fn a_message_to_itself_takes_no_time_and_crosses_every_cut() {
-    let subject = Odd(3, Manner::TalksToItself(Vec::new()));
-    let mut laboratory = Laboratory::steady(&subject, &quick()).unwrap();
+fn message_to_self_is_instant_despite_partition() {
+    let subject = Mock(3, Behaviour::SendsToSelf(Vec::new()));
+    let mut laboratory = Laboratory::steady(&subject, &short_settings()).unwrap();
     laboratory.cut(&Shape::from_links(3, []).unwrap()).unwrap();
-    let asked_at = laboratory.now();
+
+    let sent_at = laboratory.now();
     let id = laboratory.ask(Operation::Update, NodeId(1)).unwrap();
     assert!(laboratory.answers().is_empty());
     assert!(laboratory.step(Time::MAX).unwrap());
-    let answer = &laboratory.answers()[0];
-    assert_eq!((answer.id, answer.at), (id, asked_at));
+    let response = &laboratory.answers()[0];
+    assert_eq!((response.id, response.at), (id, sent_at));
 }
 
 #[test]
-fn a_cluster_that_is_never_ready_is_not_put_on_trial() {
+fn warm_up_times_out_if_not_ready() {
     let ready_after = |seconds: u64| {
         let time = Time::from_millis(1_000 * seconds);
-        let subject = Odd(3, Manner::NotReadyBefore(time));
-        Laboratory::steady(&subject, &quick()).map(|laboratory| laboratory.now() >= time)
+        let subject = Mock(3, Behaviour::NotReadyBefore(time));
+        Laboratory::steady(&subject, &short_settings()).map(|laboratory| laboratory.now() >= time)
     };
     assert_eq!(ready_after(3), Ok(true));
     assert!(matches!(ready_after(60), Err(CapError::NotSteady { .. })));
 }
 
 #[test]
-fn clients_are_prepared_before_the_cut() {
-    let refutation = refute(&Odd(3, Manner::Sessions), lonely(), &quick()).unwrap();
+fn clients_prepare_before_partition() {
+    let refutation = refute(&Mock(3, Behaviour::Sessions), isolated(), &short_settings()).unwrap();
     assert_eq!((refutation.witnesses(), refutation.cases.len()), (4, 4));
 }
 
 #[test]
-fn a_node_draws_the_same_in_every_clone_and_another_under_another_seed() {
+fn randomness_depends_on_seed_and_node() {
     let latencies = |seed| {
-        let subject = Odd(3, Manner::Draws { until: None, id: RequestId(0) });
-        let settings = Settings { seed, ..quick() };
+        let subject = Mock(3, Behaviour::RandomDelay { until: None, id: RequestId(0) });
+        let settings = Settings { seed, ..short_settings() };
         let adversary = Adversary::new(&subject, &settings).unwrap();
         let measured = adversary.measure(&Shape::whole(3).unwrap()).unwrap();
         let latency = |trial: &cap_model::Trial<RegisterOutput>| {
@@ -435,21 +444,23 @@ fn a_node_draws_the_same_in_every_clone_and_another_under_another_seed() {
         };
         measured.trials.iter().map(latency).collect::<Vec<_>>()
     };
+
     assert_eq!(latencies(1), latencies(1));
     assert_ne!(latencies(1), latencies(2));
     let first = latencies(1);
-    assert_eq!(first[0..3], first[3..6], "the update and the observation start from one clone");
-    assert_ne!(first[0], first[1], "nodes have tapes of their own");
+    assert_eq!(first[0..3], first[3..6], "clones must draw the same numbers");
+    assert_ne!(first[0], first[1], "nodes must have independent random streams");
 }
 
 #[test]
-fn what_is_on_its_way_across_a_cut_is_lost() {
+fn partition_drops_messages_in_flight() {
     let subject = cap_model::sample::SampleStore::write_all(2).unwrap();
     let mut laboratory = Laboratory::steady(&subject, &Settings::default()).unwrap();
     laboratory.ask(Operation::Update, NodeId(0)).unwrap();
     assert!(!laboratory.is_quiescent());
-    laboratory.cut(&Shape::split(2, lonely()).unwrap()).unwrap();
+    laboratory.cut(&Shape::split(2, isolated()).unwrap()).unwrap();
     assert!(laboratory.is_quiescent());
+
     let other_size = Shape::whole(3).unwrap();
     assert!(laboratory.cut(&other_size).is_err());
     assert!(laboratory.ask(Operation::Update, NodeId(2)).is_err());

@@ -3,12 +3,12 @@
 #[path = "../common/protocols.rs"]
 mod protocols;
 
-mod judged;
+mod checker;
 mod laboratory;
 mod measure;
 mod pacelc;
 mod partition;
-mod patience;
 mod register;
+mod retries;
 mod shape;
 mod theorem;

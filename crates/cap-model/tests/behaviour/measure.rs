@@ -12,7 +12,8 @@ fn side(nodes: impl IntoIterator<Item = u32>) -> Side {
     Side::of(nodes.into_iter().map(NodeId)).unwrap()
 }
 
-/// What a write and a read at each node came to, against the forecast of the quorum system.
+/// Compares measured availability with the quorum forecast in every link state. Returns the number
+/// of trials.
 fn check_against_forecast(nodes: u32, read_size: u32, write_size: u32) -> usize {
     let members = (0..nodes).map(NodeId);
     let sizes = (read_size as usize, write_size as usize);
@@ -24,6 +25,7 @@ fn check_against_forecast(nodes: u32, read_size: u32, write_size: u32) -> usize 
     };
     let subject = SampleStore::new(nodes, rules).unwrap();
     let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
+
     let mut cells = 0;
     for shape in link_states(nodes).unwrap() {
         let measured = adversary.measure(&shape).unwrap();
@@ -36,7 +38,8 @@ fn check_against_forecast(nodes: u32, read_size: u32, write_size: u32) -> usize 
             assert_eq!(trial.result.is_ok(), expected, "{shape}: {trial:?}");
             cells += 1;
         }
-        // Quorums that meet: whoever answers, answers the truth.
+
+        // The quorums intersect, so every completed pair is linearizable.
         let worst = measured.cells.iter().filter_map(|cell| cell.consistency).max();
         assert!(worst.is_none_or(|worst| worst == Consistency::Linearizable), "{shape}");
     }
@@ -44,44 +47,48 @@ fn check_against_forecast(nodes: u32, read_size: u32, write_size: u32) -> usize 
 }
 
 #[test]
-fn quorum_arithmetic_forecasts_every_link_state_of_three_nodes() {
+fn forecast_matches_measurement_for_three_nodes() {
     assert_eq!(check_against_forecast(3, 2, 2), 64 * 6);
     assert_eq!(check_against_forecast(3, 1, 3), 64 * 6);
     assert_eq!(check_against_forecast(3, 3, 1), 64 * 6);
 }
 
 #[test]
-fn quorum_arithmetic_forecasts_every_link_state_of_four_nodes() {
+fn forecast_matches_measurement_for_four_nodes() {
     assert_eq!(check_against_forecast(4, 2, 3), 4_096 * 8);
 }
 
 #[test]
-fn a_majority_serves_its_side_in_two_delays_and_the_other_not_at_all() {
+fn majority_store_serves_only_majority_side() {
     let subject = SampleStore::majority(5).unwrap();
     let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
-    let (few, many) = (side([0, 3]), side([1, 2, 4]));
-    let measured = adversary.measure(&Shape::split(5, few).unwrap()).unwrap();
+    let (minority, majority) = (side([0, 3]), side([1, 2, 4]));
+    let measured = adversary.measure(&Shape::split(5, minority).unwrap()).unwrap();
+
     for operation in Operation::BOTH {
-        let cell = measured.cell(operation, few).unwrap();
+        let cell = measured.cell(operation, minority).unwrap();
         assert_eq!(cell.availability, Availability::None);
         assert_eq!((cell.latency, cell.consistency), (None, None));
-        let cell = measured.cell(operation, many).unwrap();
-        assert_eq!(cell.availability, Availability::Side(many));
+
+        let cell = measured.cell(operation, majority).unwrap();
+        assert_eq!(cell.availability, Availability::Side(majority));
         assert_eq!(cell.latency.unwrap().1.link_delays, Some(2));
         assert_eq!(cell.consistency, Some(Consistency::Linearizable));
     }
 }
 
 #[test]
-fn a_local_store_is_sticky_lagging_when_whole_and_stale_when_split() {
+fn local_store_lags_connected_and_is_stale_partitioned() {
     let subject = SampleStore::local(3).unwrap();
     let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
     let all = side(0..3);
+
     let whole = adversary.measure(&Shape::whole(3).unwrap()).unwrap();
     let cell = whole.cell(Operation::Observe, all).unwrap();
     assert_eq!(cell.availability, Availability::Sticky);
     assert_eq!(cell.latency.unwrap().1.to_string(), "local");
     assert_eq!(cell.consistency, Some(Consistency::Lagging));
+
     let split = Shape::split(3, side([0])).unwrap();
     let split = adversary.measure(&split).unwrap();
     let cell = split.cell(Operation::Observe, side([0])).unwrap();
@@ -92,7 +99,7 @@ fn a_local_store_is_sticky_lagging_when_whole_and_stale_when_split() {
 }
 
 #[test]
-fn a_read_that_no_write_waits_for_is_lagging_though_all_links_are_equally_fast() {
+fn non_intersecting_quorums_lag_despite_uniform_delays() {
     // Writes wait for one of two peers, reads for none.
     let rules = SampleRules { write_peers: 1, ..SampleRules::default() };
     let subject = SampleStore::new(3, rules).unwrap();
@@ -104,7 +111,7 @@ fn a_read_that_no_write_waits_for_is_lagging_though_all_links_are_equally_fast()
 }
 
 #[test]
-fn writing_to_all_costs_writes_everywhere_and_leaves_reads_total() {
+fn partition_blocks_only_writes_of_write_all() {
     let subject = SampleStore::write_all(3).unwrap();
     let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
     let split = Shape::split(3, side([2])).unwrap();
@@ -115,7 +122,7 @@ fn writing_to_all_costs_writes_everywhere_and_leaves_reads_total() {
 }
 
 #[test]
-fn only_the_centre_of_a_star_and_the_middle_of_a_chain_have_a_majority() {
+fn partial_partition_serves_nodes_reaching_majority() {
     let subject = SampleStore::majority(5).unwrap();
     let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
     let availability = |shape: &Shape| {
@@ -123,14 +130,18 @@ fn only_the_centre_of_a_star_and_the_middle_of_a_chain_have_a_majority() {
         let cell = measured.cell(Operation::Update, side(0..5));
         cell.unwrap().availability
     };
+
     let star = Shape::star(5, NodeId(3)).unwrap();
-    // Its links set the centre apart, not a role.
+    // The centre is not leader-bound: it responds because of its links, not its role.
     assert_eq!(availability(&star), Availability::Partly(side([3])));
+
     let chain = Shape::chain(5).unwrap();
     assert_eq!(availability(&chain), Availability::Partly(side([1, 2, 3])));
+
     let bridge = Shape::bridge(5, NodeId(2)).unwrap();
     assert_eq!(availability(&bridge), Availability::Total);
-    // The lonely node is a side of its own.
+
+    // The isolated node is a side of its own.
     let lost = Shape::constrained_election(5, NodeId(3), NodeId(0)).unwrap();
     let measured = adversary.measure(&lost).unwrap();
     let availability = |side| measured.cell(Operation::Update, side).unwrap().availability;
@@ -139,13 +150,13 @@ fn only_the_centre_of_a_star_and_the_middle_of_a_chain_have_a_majority() {
 }
 
 #[test]
-fn whoever_hears_nobody_gets_no_quorum_though_all_hear_it() {
+fn node_without_inbound_links_is_unavailable() {
     let subject = SampleStore::majority(3).unwrap();
     let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
-    let deaf = side([1]);
-    let shape = Shape::one_way(3, deaf).unwrap();
+    let send_only = side([1]);
+    let shape = Shape::one_way(3, send_only).unwrap();
     let measured = adversary.measure(&shape).unwrap();
     let availability = |side| measured.cell(Operation::Update, side).unwrap().availability;
-    assert_eq!(availability(deaf), Availability::None);
+    assert_eq!(availability(send_only), Availability::None);
     assert_eq!(availability(side([0, 2])), Availability::Side(side([0, 2])));
 }

@@ -13,13 +13,14 @@ use consistency_linearizable::{
 use transport::{NodeId, RequestId};
 
 fn derived<S: Subject>(subject: &S) -> Derivation<S::Model> {
-    let adversary = Adversary::new(subject, &Settings::default()).expect("a steady cluster");
-    let injection = Injection::uniform(subject.nodes()).expect("a few nodes");
-    derive(&adversary, &injection).expect("within the limits")
+    let adversary =
+        Adversary::new(subject, &Settings::default()).expect("cluster reaches a steady state");
+    let injection = Injection::uniform(subject.nodes()).expect("valid number of nodes");
+    derive(&adversary, &injection).expect("run stays within its limits")
 }
 
-/// The words of both, which must be confirmed.
-fn words<S: Subject>(subject: &S) -> [String; 2] {
+/// The PACELC classes of the write and the read. Asserts that both are confirmed.
+fn classes<S: Subject>(subject: &S) -> [String; 2] {
     let derivation = derived(subject);
     assert_eq!(derivation.controls_refuted, 0);
     derivation.claims.map(|claim| {
@@ -38,46 +39,49 @@ fn quorums(nodes: u32, read_size: u32, write_size: u32) -> SampleStore {
 }
 
 #[test]
-fn each_way_to_size_quorums_of_three_has_the_claims_that_arithmetic_gives_it() {
-    // Reads, writes; the words of the write, of the read.
+fn classes_match_quorum_arithmetic() {
+    // (R, W, [class of the write, class of the read])
     let expected = [
-        // A side of one node serves one, so no split stops it.
+        // A quorum of one is available on every side.
         (1, 1, ["PA/EL", "PA/EL"]),
-        // The other operation needs a majority, and only one side has it.
+        // A quorum of two is available only on the majority side.
         (1, 2, ["PC/EC", "PA/EL"]),
         (2, 1, ["PA/EL", "PC/EC"]),
         (2, 2, ["PC/EC", "PC/EC"]),
-        // The other needs all, and no split has them: nothing is broken, and the one keeps both.
+        // A quorum of three is unavailable in every split, so the other operation causes no
+        // violation.
         (1, 3, ["PC/EC", "PA/EL"]),
         (3, 1, ["PA/EL", "PC/EC"]),
         (2, 3, ["PC/EC", "PC/EC"]),
         (3, 2, ["PC/EC", "PC/EC"]),
         (3, 3, ["PC/EC", "PC/EC"]),
     ];
+
     for (read_size, write_size, claims) in expected {
         let subject = quorums(3, read_size, write_size);
-        assert_eq!(words(&subject), claims, "R={read_size} W={write_size}");
+        assert_eq!(classes(&subject), claims, "R={read_size} W={write_size}");
     }
 }
 
 #[test]
-fn the_operation_that_both_sides_answer_pays_for_a_broken_pair() {
-    // Reads from one, writes to two: the read is the one that a minority answers.
+fn operation_available_on_both_sides_is_blamed() {
+    // With R = 1 and W = 2, the minority serves only reads.
     let [write, read] = derived(&quorums(3, 1, 2)).claims;
     assert!(write.partition.broken.is_none());
     assert_eq!(write.partition.choice(), PartitionChoice::Consistency);
     let broken = read.partition.broken.expect("a stale read");
     assert!(broken.update_side.is_majority_of(3));
     assert!(read.partition.unanswered.is_none());
-    // And the other way round.
+
+    // With R = 2 and W = 1, it serves only writes.
     let [write, read] = derived(&quorums(3, 2, 1)).claims;
     assert!(write.partition.broken.is_some() && write.partition.unanswered.is_none());
     assert!(read.partition.broken.is_none());
-    assert!(read.partition.unanswered.expect("a minority").is_quiescent);
+    assert!(read.partition.unanswered.expect("the minority cannot read").is_quiescent);
 }
 
 #[test]
-fn an_operation_that_others_pay_for_gives_up_nothing() {
+fn write_all_reads_stay_available_and_consistent() {
     let [write, read] = derived(&SampleStore::write_all(3).unwrap()).claims;
     assert_eq!(read.partition.choice(), PartitionChoice::Both);
     assert_eq!(read.partition.answered_within(0), (9, 9));
@@ -85,7 +89,7 @@ fn an_operation_that_others_pay_for_gives_up_nothing() {
 }
 
 #[test]
-fn reads_from_one_node_are_too_early_although_every_write_waits_for_all() {
+fn local_reads_cause_new_old_inversion() {
     for subject in [SampleStore::write_all(3).unwrap(), quorums(4, 1, 3)] {
         let [write, read] = derived(&subject).claims;
         assert!(write.otherwise.early.is_none(), "{write}");
@@ -96,13 +100,13 @@ fn reads_from_one_node_are_too_early_although_every_write_waits_for_all() {
         assert!(found.seen.at < found.missed.from);
         let verdict =
             check_linearizable(&subject.model(), &found.history, &Limits::default(), &mut || true);
-        assert!(matches!(verdict, Verdict::Violated(_)), "judged again");
+        assert!(matches!(verdict, Verdict::Violated(_)), "the full checker must agree");
     }
 }
 
 #[test]
-fn a_timer_is_told_from_a_link_by_its_slope() {
-    // Three peers of two are never heard: every write ends with its patience, at 30 ms.
+fn slope_distinguishes_timer_from_link_delay() {
+    // A write waits for three peers, but there are only two, so it always times out after 30 ms.
     let rules = SampleRules {
         write_peers: 3,
         patience_ns: Some(30_000_000),
@@ -110,16 +114,17 @@ fn a_timer_is_told_from_a_link_by_its_slope() {
         ..SampleRules::default()
     };
     let [write, _] = derived(&SampleStore::new(3, rules).unwrap()).claims;
-    let across = write.otherwise.across.as_ref().expect("answered everywhere");
+    let across = write.otherwise.across.as_ref().expect("all clients are served");
     assert!(across.points.iter().all(|point| point.median_ns == 30_000_000));
     assert_eq!(write.otherwise.choice(), ElseChoice::Latency);
     assert_eq!(write.otherwise.order(), Some(Order::Constant));
-    // A timer that cuts the wait short bends the line: a number, and neither word.
+
+    // A timeout that caps the wait makes latency nonlinear, so the class is neither EL nor EC.
     let rules = SampleRules { write_peers: 2, patience_ns: Some(5_000_000), ..rules };
     let [write, _] = derived(&SampleStore::new(3, rules).unwrap()).claims;
-    let across = write.otherwise.across.as_ref().expect("answered everywhere");
+    let across = write.otherwise.across.as_ref().expect("all clients are served");
     assert!(!across.is_straight);
-    // From two delays of 1.000003 ms to 5 ms, while the delay grew by 11.000027 ms.
+    // Latency grows from two delays of 1.000003 ms to 5 ms, while the delay grows by 11.000027 ms.
     let (rise_ns, run_ns) = (2_999_994, 11_000_027);
     assert_eq!((across.median.rise_ns, across.median.run_ns), (rise_ns, run_ns));
     assert!(matches!(write.otherwise.choice(), ElseChoice::Between(_)));
@@ -127,7 +132,7 @@ fn a_timer_is_told_from_a_link_by_its_slope() {
 }
 
 #[test]
-fn delays_between_zones_hurt_only_those_whose_quorum_is_elsewhere() {
+fn cross_zone_delay_affects_only_remote_quorums() {
     let subject = SampleStore::majority(5).unwrap();
     let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
     let slopes = |zones: &[u32]| {
@@ -139,16 +144,17 @@ fn delays_between_zones_hurt_only_those_whose_quorum_is_elsewhere() {
         (slopes.map(|slope| slope.to_string()), order.to_string())
     };
     let expected = |slopes: [&str; 3], order: &str| (slopes.map(String::from), order.to_owned());
-    // Three of five in one zone: they have their majority there.
+
+    // Three of five nodes are in one zone, so their clients have a local majority.
     assert_eq!(slopes(&[0, 0, 0, 1, 1]), expected(["0", "0", "2"], "O(d_zone)"));
-    // Nobody has.
+    // No zone has a majority.
     assert_eq!(slopes(&[0, 0, 1, 1, 2]), expected(["2", "2", "2"], "O(d_wan)"));
     // No zone has two nodes.
     assert_eq!(slopes(&[0, 1, 2, 3, 4]), expected(["2", "2", "2"], "O(d)"));
 }
 
 #[test]
-fn a_silence_that_ends_after_the_horizon_is_not_confirmed() {
+fn response_after_horizon_prevents_confirmation() {
     let rules = SampleRules {
         write_peers: 1,
         read_peers: 1,
@@ -157,16 +163,17 @@ fn a_silence_that_ends_after_the_horizon_is_not_confirmed() {
         ..SampleRules::default()
     };
     let [write, read] = derived(&SampleStore::new(3, rules).unwrap()).claims;
+
     assert_eq!(write.partition.choice(), PartitionChoice::Consistency);
     let later = Doubt::AnsweredLater { after_ns: 7_000_000_000 };
     assert_eq!(write.doubts, [later]);
-    assert!(!write.is_confirmed() && write.to_string().contains("unconfirmed: answered after all"));
+    assert!(!write.is_confirmed() && write.to_string().contains("unconfirmed: a late response"));
     // Reads never fall back.
     assert!(read.is_confirmed());
 }
 
 #[test]
-fn one_node_has_no_split_and_no_delay() {
+fn single_node_has_no_class() {
     let [write, read] = derived(&SampleStore::majority(1).unwrap()).claims;
     for claim in [write, read] {
         assert_eq!(claim.words(), "-/-");
@@ -175,20 +182,21 @@ fn one_node_has_no_split_and_no_delay() {
 }
 
 #[test]
-fn zones_and_delays_that_measure_nothing_are_refused() {
-    let refused = |steps: &[u64]| {
+fn invalid_injections_are_rejected() {
+    let assert_rejected = |steps: &[u64]| {
         let steps_given = steps.to_vec();
         let error = Injection::new(&[0, 1], steps).unwrap_err();
         assert_eq!(error, CapError::NoSlope { steps: steps_given });
     };
-    refused(&[]);
-    refused(&[1]);
-    refused(&[1, 1]);
-    refused(&[2, 1]);
-    refused(&[0, u64::MAX]);
-    refused(&(0..17).collect::<Vec<u64>>());
+    assert_rejected(&[]);
+    assert_rejected(&[1]);
+    assert_rejected(&[1, 1]);
+    assert_rejected(&[2, 1]);
+    assert_rejected(&[0, u64::MAX]);
+    assert_rejected(&(0..17).collect::<Vec<u64>>());
     assert_eq!(Injection::new(&[], &[0, 1]), Err(CapError::NoNodes));
     assert_eq!(Injection::uniform(65), Err(CapError::TooManyNodes { nodes: 65 }));
+
     let subject = SampleStore::majority(3).unwrap();
     let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
     let derived = |zones: &[u32], longest_ns| {
@@ -196,18 +204,19 @@ fn zones_and_delays_that_measure_nothing_are_refused() {
     };
     let mismatch = CapError::ZonesMismatch { zones: 2, nodes: 3 };
     assert_eq!(derived(&[0, 1], 1), Err(mismatch));
-    // A delay that the horizon is too short for would look like silence.
+    // A delay that is too long for the horizon would look like unavailability.
     let steps = vec![0, 2_000_000_000];
     assert_eq!(derived(&[0, 1, 2], 2_000_000_000), Err(CapError::NoSlope { steps }));
 }
 
-/// A local store with a fault of its own.
+/// A local store whose specification or nodes change after a number of calls.
 struct Faulty {
     store: SampleStore,
-    /// How many more times the object is a register: after that, anything goes.
+    /// The remaining calls of `model` that return a strict register. Later models accept any
+    /// output.
     strict: Cell<u32>,
-    /// How many more nodes answer at once: those after them ask a majority.
-    quick: Cell<u32>,
+    /// The remaining calls of `node` that return a local node. Later nodes wait for a majority.
+    local_nodes: Cell<u32>,
 }
 
 #[derive(Clone, Debug)]
@@ -246,12 +255,12 @@ impl Faulty {
         Self {
             store: SampleStore::local(2).unwrap(),
             strict: Cell::new(u32::MAX),
-            quick: Cell::new(u32::MAX),
+            local_nodes: Cell::new(u32::MAX),
         }
     }
 }
 
-/// Whether there is one left, which is taken.
+/// Decrements a counter. Returns `false` if it was already zero.
 fn take(left: &Cell<u32>) -> bool {
     let is_left = left.get() > 0;
     left.set(left.get().saturating_sub(1));
@@ -267,7 +276,7 @@ impl Subject for Faulty {
     }
 
     fn node(&self, id: NodeId) -> SampleNode {
-        if take(&self.quick) {
+        if take(&self.local_nodes) {
             self.store.node(id)
         } else {
             SampleStore::majority(self.nodes()).unwrap().node(id)
@@ -294,20 +303,22 @@ impl Subject for Faulty {
 }
 
 #[test]
-fn a_sound_subject_has_no_doubts_and_each_fault_has_its_own() {
+fn validation_detects_faulty_subjects() {
     let claims = derived(&Faulty::new()).claims;
     assert!(claims.iter().all(Claim::is_confirmed));
-    // Another cluster does not do it again.
-    // Neither node of it does, or the observer does not.
-    for quick in [2, 3] {
+
+    // A fresh cluster does not reproduce the violation, because both of its nodes (2) or only its
+    // observer (3) wait for a majority.
+    for local_nodes in [2, 3] {
         let subject = Faulty::new();
-        subject.quick.set(quick);
+        subject.local_nodes.set(local_nodes);
         for claim in derived(&subject).claims {
             assert_eq!(claim.partition.choice(), PartitionChoice::Availability);
             assert_eq!(claim.doubts, [Doubt::NotRepeated], "{claim}");
         }
     }
-    // The object allows everything: nothing conflicts, and answers come faster than they can.
+
+    // The model accepts any output, so nothing conflicts, and latency is below the lower bound.
     let subject = Faulty::new();
     subject.strict.set(0);
     for claim in derived(&subject).claims {
@@ -319,27 +330,28 @@ fn a_sound_subject_has_no_doubts_and_each_fault_has_its_own() {
 }
 
 #[test]
-fn a_checker_that_changes_its_mind_is_noticed_whenever_it_does() {
+fn inconsistent_checker_verdicts_prevent_confirmation() {
     let subject = Faulty::new();
     derived(&subject);
-    let judged = u32::MAX - subject.strict.get();
-    assert!(judged > 10, "{judged}");
-    let mut not_broken = 0;
-    for strict in 0..judged {
+    let checks = u32::MAX - subject.strict.get();
+    assert!(checks > 10, "{checks}");
+
+    let mut failed_rechecks = 0;
+    for strict in 0..checks {
         let subject = Faulty::new();
         subject.strict.set(strict);
         let claims = derived(&subject).claims;
-        assert!(!claims.iter().all(Claim::is_confirmed), "after {strict} judgements");
+        assert!(!claims.iter().all(Claim::is_confirmed), "after {strict} checks");
         let doubts = claims.iter().flat_map(|claim| &claim.doubts);
-        not_broken += doubts.filter(|&doubt| *doubt == Doubt::NotBroken).count();
+        failed_rechecks += doubts.filter(|&doubt| *doubt == Doubt::NotBroken).count();
     }
-    assert!(not_broken > 0);
+    assert!(failed_rechecks > 0);
 }
 
-/// A store whose reads tell of a value that nobody wrote.
-struct Wrong(SampleStore);
+/// A store whose reads return a value that was never written.
+struct CorruptReads(SampleStore);
 
-impl Subject for Wrong {
+impl Subject for CorruptReads {
     type Process = SampleNode;
     type Model = Register;
 
@@ -376,13 +388,13 @@ impl Subject for Wrong {
 }
 
 #[test]
-fn nothing_is_confirmed_while_a_control_is_not_clear() {
-    let derivation = derived(&Wrong(SampleStore::majority(3).unwrap()));
+fn failed_control_prevents_confirmation() {
+    let derivation = derived(&CorruptReads(SampleStore::majority(3).unwrap()));
     assert!(derivation.controls_refuted > 0);
     let count = derivation.controls_refuted;
     for claim in derivation.claims {
-        // Its silence is a proof, and yet the subject is not what it says it is.
-        assert!(claim.partition.unanswered.as_ref().is_some_and(|silence| silence.is_quiescent));
+        // Unavailability is proven, but the subject does not implement its specification.
+        assert!(claim.partition.unanswered.as_ref().is_some_and(|witness| witness.is_quiescent));
         assert_eq!(claim.doubts, [Doubt::ControlsRefuted { count }], "{claim}");
     }
 }

@@ -8,9 +8,9 @@ mod rows;
 use cap_model::{Shape, Side};
 use transport::NodeId;
 
-use crate::protocols::{candidates, chain, local, majority, raft, side, write_all};
+use crate::protocols::{chain, local, majority, raft, sample_protocols, side, write_all};
 
-/// Whom a node has both ways, itself included.
+/// The nodes with a two-way link to `node`, including itself.
 fn mutual(shape: &Shape, node: NodeId) -> Side {
     let others = (0..shape.nodes()).map(NodeId);
     Side::of(others.filter(|&other| shape.works_both_ways(node, other))).unwrap()

@@ -1,11 +1,11 @@
-//! `RegisterSubject` gives the results of a subject that implements the trait itself.
+//! `RegisterSubject` gives the same results as a direct implementation of `Subject`.
 
 use cap_model::pacelc::classify;
 use cap_model::sample::{SampleEvent, SampleNode, SampleRequest, SampleStore};
 use cap_model::{Adversary, RegisterReply, RegisterSubject, Settings, Side, Subject};
 use transport::NodeId;
 
-fn described(store: SampleStore) -> RegisterSubject<SampleNode> {
+fn adapter(store: SampleStore) -> RegisterSubject<SampleNode> {
     RegisterSubject::new(
         store.nodes(),
         move |node| store.node(node),
@@ -20,7 +20,7 @@ fn described(store: SampleStore) -> RegisterSubject<SampleNode> {
 }
 
 #[test]
-fn four_functions_give_the_claims_of_the_whole_subject() {
+fn adapter_matches_direct_implementation() {
     for (store, start) in [
         (SampleStore::majority(3).unwrap(), ["update PC/EC", "observe PC/EC"]),
         (SampleStore::local(3).unwrap(), ["update PA/EL", "observe PA/EL"]),
@@ -28,13 +28,24 @@ fn four_functions_give_the_claims_of_the_whole_subject() {
         let expected = classify(&store).unwrap().to_string();
         let starts: Vec<_> = expected.lines().filter_map(|line| line.split(':').next()).collect();
         assert_eq!(starts, start);
-        assert_eq!(classify(&described(store)).unwrap().to_string(), expected);
+        assert_eq!(classify(&adapter(store)).unwrap().to_string(), expected);
+    }
+
+    // The README shows the output of its first example.
+    for (name, store) in [("majority", SampleStore::majority(3)), ("local", SampleStore::local(3))]
+    {
+        for claim in classify(&store.unwrap()).unwrap().claims {
+            let lost =
+                if claim.partition.broken.is_some() { "consistency" } else { "availability" };
+            let line = format!("{name} {}: gives up {lost} ({})", claim.operation, claim.words());
+            assert!(include_str!("../../README.md").contains(&line), "README lacks `{line}`");
+        }
     }
 }
 
 #[test]
-fn the_served_sides_and_the_steady_state_can_be_set() {
-    let subject = || described(SampleStore::local(3).unwrap());
+fn served_sides_and_readiness_are_configurable() {
+    let subject = || adapter(SampleStore::local(3).unwrap());
     let minority = Side::of([NodeId(0)]).unwrap();
     assert!(!subject().serves(minority));
     assert!(subject().serving(|side| !side.is_empty()).serves(minority));

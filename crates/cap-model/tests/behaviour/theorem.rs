@@ -1,5 +1,5 @@
-//! Gilbert and Lynch, "Brewer's conjecture and the feasibility of consistent, available,
-//! partition-tolerant web services", 2002: what the theorem says of whole families of protocols.
+//! The CAP theorem, checked on families of protocols (Gilbert and Lynch, "Brewer's conjecture and
+//! the feasibility of consistent, available, partition-tolerant web services", 2002).
 
 use cap_model::sample::{SampleRules, SampleStore};
 use cap_model::{
@@ -8,7 +8,7 @@ use cap_model::{
 use consistency_linearizable::{Limits, Verdict, check_linearizable};
 use transport::NodeId;
 
-/// Cases, and how they ended.
+/// The number of cases with each result.
 #[derive(Debug, Default, Eq, PartialEq)]
 struct Count {
     unavailable_update: usize,
@@ -19,12 +19,13 @@ struct Count {
 }
 
 fn count<S: Subject>(subject: &S) -> Count {
-    let adversary = Adversary::new(subject, &Settings::default()).expect("a steady cluster");
+    let adversary = Adversary::new(subject, &Settings::default()).expect("steady state");
+
     let mut count = Count::default();
-    for side in splits(subject.nodes()).expect("a few nodes") {
-        for case in adversary.refute(side).expect("a split").cases {
+    for side in splits(subject.nodes()).expect("valid number of nodes") {
+        for case in adversary.refute(side).expect("valid split").cases {
             match case.finding {
-                Finding::Witness(Witness::Unavailable(silence)) => match silence.operation {
+                Finding::Witness(Witness::Unavailable(unanswered)) => match unanswered.operation {
                     Operation::Update => count.unavailable_update += 1,
                     _ => count.unavailable_observe += 1,
                 },
@@ -36,9 +37,12 @@ fn count<S: Subject>(subject: &S) -> Count {
                         &mut || true,
                     );
                     let found = Verdict::Violated(Box::new(splice.violation.clone()));
-                    assert_eq!(verdict, found, "judged by `checker`");
-                    assert!(splice.update.at < splice.observe.from, "in real time");
-                    assert!(splice.steps_repeated > 0, "the observer's side was compared");
+                    assert_eq!(verdict, found, "the full checker must agree");
+                    assert!(
+                        splice.update.at < splice.observe.from,
+                        "the operations must not overlap"
+                    );
+                    assert!(splice.steps_repeated > 0, "no steps of the observer were compared");
                     count.not_linearizable += 1;
                 }
                 Finding::Clear { .. } => count.unrefuted += 1,
@@ -50,8 +54,8 @@ fn count<S: Subject>(subject: &S) -> Count {
 }
 
 fn controls<S: Subject>(subject: &S) -> usize {
-    let adversary = Adversary::new(subject, &Settings::default()).expect("a steady cluster");
-    let controls = adversary.controls().expect("shapes of a few nodes");
+    let adversary = Adversary::new(subject, &Settings::default()).expect("steady state");
+    let controls = adversary.controls().expect("valid shapes");
     for control in &controls {
         assert!(control.finding.is_clear(), "{}: {control:?}", control.kind);
     }
@@ -59,14 +63,14 @@ fn controls<S: Subject>(subject: &S) -> usize {
 }
 
 #[test]
-fn a_local_register_is_stale_on_every_split() {
+fn local_store_is_stale_on_every_split() {
     let all_stale = |cases| Count { not_linearizable: cases, ..Count::default() };
     assert_eq!(count(&SampleStore::local(3).unwrap()), all_stale(12));
     assert_eq!(count(&SampleStore::local(5).unwrap()), all_stale(160));
 }
 
 #[test]
-fn a_majority_register_is_unavailable_to_the_minority_on_every_split() {
+fn majority_store_is_unavailable_to_minority() {
     // Half of the cases have the update on the smaller side, the others the observation.
     let halves =
         |half| Count { unavailable_update: half, unavailable_observe: half, ..Count::default() };
@@ -75,22 +79,23 @@ fn a_majority_register_is_unavailable_to_the_minority_on_every_split() {
 }
 
 #[test]
-fn even_halves_are_both_without_a_majority() {
-    // 4 splits of one and three (6 cases each, half of them with the update at the lonely node),
-    // and 3 of two and two (8 each), in which no side can write.
+fn even_split_leaves_no_majority() {
+    // There are 4 splits of one against three nodes, with 6 cases each. In half of these, the
+    // update is at the isolated node. In the 3 splits of two against two, with 8 cases each,
+    // neither side can write.
     let expected =
         Count { unavailable_update: 4 * 3 + 3 * 8, unavailable_observe: 4 * 3, ..Count::default() };
     assert_eq!(count(&SampleStore::majority(4).unwrap()), expected);
 }
 
 #[test]
-fn a_register_that_writes_to_all_cannot_write_in_any_split() {
+fn write_all_cannot_write_in_any_split() {
     let expected = Count { unavailable_update: 12, ..Count::default() };
     assert_eq!(count(&SampleStore::write_all(3).unwrap()), expected);
 }
 
 #[test]
-fn waiting_first_and_then_answering_locally_is_stale_all_the_same() {
+fn local_fallback_after_timeout_is_stale() {
     let rules = SampleRules {
         write_peers: 1,
         read_peers: 1,
@@ -103,7 +108,7 @@ fn waiting_first_and_then_answering_locally_is_stale_all_the_same() {
 }
 
 #[test]
-fn each_of_64_protocols_is_refuted_on_each_of_12_placements() {
+fn all_64_sample_protocols_are_refuted() {
     let mut cases = 0;
     let mut refuted = 0;
     for number in 0..64 {
@@ -114,30 +119,32 @@ fn each_of_64_protocols_is_refuted_on_each_of_12_placements() {
             write_falls_back: number >> 4 & 1 == 1,
             read_falls_back: number >> 5 == 1,
         };
+
         let counted = count(&SampleStore::new(3, rules).unwrap());
         assert_eq!((counted.unrefuted, counted.inconclusive), (0, 0), "{rules:?}");
         let found = counted.unavailable_update + counted.unavailable_observe;
         refuted += found + counted.not_linearizable;
         cases += 12;
     }
+
     assert_eq!((refuted, cases), (768, 768));
 }
 
 #[test]
-fn without_a_partition_or_among_a_majority_there_is_no_witness() {
-    // No partition: 9 pairs; each of three sides of two: 4.
+fn controls_yield_no_witness() {
+    // 9 client pairs without a partition, and 4 on each of the three majority sides.
     assert_eq!(controls(&SampleStore::majority(3).unwrap()), 9 + 3 * 4);
-    // 25 pairs; ten sides of three, five of four.
+    // 25 pairs without a partition, plus ten sides of three nodes and five sides of four.
     let of_five = 25 + 10 * 9 + 5 * 16;
     assert_eq!(controls(&SampleStore::majority(5).unwrap()), of_five);
-    // A store that answers everywhere converges on every side: six sides of one or two.
+    // The local store serves all six sides of one or two nodes.
     assert_eq!(controls(&SampleStore::local(3).unwrap()), 9 + 3 + 3 * 4);
-    // One that writes to all serves no side.
+    // The write-all store serves no side.
     assert_eq!(controls(&SampleStore::write_all(3).unwrap()), 9);
 }
 
 #[test]
-fn one_node_has_no_split_and_no_witness() {
+fn single_node_yields_no_witness() {
     let subject = SampleStore::majority(1).unwrap();
     let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
     let controls = adversary.controls().unwrap();
@@ -146,17 +153,17 @@ fn one_node_has_no_split_and_no_witness() {
     assert!(controls[0].finding.is_clear());
     assert_eq!(splits(1).unwrap().count(), 0);
     let alone = Side::of([NodeId(0)]).unwrap();
-    assert!(adversary.refute(alone).is_err(), "not one of two sides");
+    assert!(adversary.refute(alone).is_err(), "a single node cannot be split");
 }
 
-/// Theorem 2 and corollary 1.1: a write that waits for as long as a message may take, and reads
-/// that are local.
+/// Theorem 2 and corollary 1.1, for a store with local reads whose writes wait for the maximum
+/// message delay.
 mod bounded_delay {
     use super::*;
 
     const BOUND_NS: u64 = 100_000_000;
 
-    /// A store that gets no acknowledgement in time, and responds when the bound has passed.
+    /// A store whose writes never get enough acknowledgements, and complete after `BOUND_NS`.
     fn subject() -> SampleStore {
         let rules = SampleRules {
             write_peers: 3,
@@ -167,6 +174,7 @@ mod bounded_delay {
         SampleStore::new(3, rules).unwrap()
     }
 
+    /// Returns the number of witnesses and the number of cases.
     fn witnesses(extra_ns: u64) -> (usize, usize) {
         let subject = subject();
         let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
@@ -182,47 +190,50 @@ mod bounded_delay {
     }
 
     #[test]
-    fn a_protocol_that_waits_for_the_bound_is_atomic_and_available_if_nothing_is_lost() {
+    fn delay_within_bound_yields_no_witness() {
         assert_eq!(witnesses(BOUND_NS - 10_000_000), (0, 27));
     }
 
     #[test]
-    fn corollary_1_1_a_delay_above_the_bound_refutes_it_though_nothing_is_lost() {
-        // Each split has four pairs across it.
+    fn delay_above_bound_yields_witness() {
+        // Corollary 1.1. Each split has four client pairs on opposite sides.
         assert_eq!(witnesses(2 * BOUND_NS), (12, 27));
     }
 
     #[test]
-    fn theorem_2_a_loss_refutes_it() {
+    fn message_loss_yields_witness() {
+        // Theorem 2.
         assert_eq!(count(&subject()).not_linearizable, 12);
     }
 }
 
 #[test]
-fn a_silence_is_a_proof_when_nothing_can_happen_any_more_and_else_only_a_bound() {
-    let lonely = Side::of([NodeId(0)]).unwrap();
-    let silence = |rules| {
+fn unavailability_is_proven_only_when_quiescent() {
+    let isolated = Side::of([NodeId(0)]).unwrap();
+    let unanswered = |rules| {
         let subject = SampleStore::new(3, rules).unwrap();
-        let refutation = cap_model::refute(&subject, lonely, &Settings::default()).unwrap();
+        let refutation = cap_model::refute(&subject, isolated, &Settings::default()).unwrap();
         match refutation.cases[0].finding.witness() {
-            Some(Witness::Unavailable(silence)) => silence.clone(),
+            Some(Witness::Unavailable(unanswered)) => unanswered.clone(),
             other => panic!("{other:?}"),
         }
     };
+
     let waiting = SampleRules { write_peers: 1, ..SampleRules::default() };
-    let proof = silence(waiting);
+    let proof = unanswered(waiting);
     assert!(proof.is_quiescent);
     assert!(proof.waited_ns < Settings::default().horizon_ns);
-    // A timer far beyond the horizon: it might answer yet.
-    let patient =
+
+    // With a timer far beyond the horizon, a response is still possible.
+    let with_timer =
         SampleRules { patience_ns: Some(3_600_000_000_000), write_falls_back: true, ..waiting };
-    let bound = silence(patient);
-    assert!(!bound.is_quiescent);
-    assert_eq!(bound.waited_ns, Settings::default().horizon_ns);
+    let timeout = unanswered(with_timer);
+    assert!(!timeout.is_quiescent);
+    assert_eq!(timeout.waited_ns, Settings::default().horizon_ns);
 }
 
 #[test]
-fn operations_that_do_not_conflict_are_reported_as_such() {
+fn non_conflicting_operations_are_not_refuted() {
     /// Both operations are reads.
     struct Readers(SampleStore);
 
@@ -258,6 +269,7 @@ fn operations_that_do_not_conflict_are_reported_as_such() {
             self.0.hear(event)
         }
     }
+
     let readers = Readers(SampleStore::local(3).unwrap());
     let expected = Count { unrefuted: 12, ..Count::default() };
     assert_eq!(count(&readers), expected);

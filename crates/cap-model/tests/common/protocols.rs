@@ -32,11 +32,12 @@ pub(crate) fn chain(nodes: u32) -> Protocol {
     Protocol::Chain((0..nodes).map(NodeId).collect())
 }
 
-/// One of each kind.
-pub(crate) fn candidates(nodes: u32) -> Vec<Protocol> {
+/// At least one protocol of each kind.
+pub(crate) fn sample_protocols(nodes: u32) -> Vec<Protocol> {
     let Protocol::Leader(leadership) = raft(nodes, 0, Election::CheckQuorum) else {
         unreachable!()
     };
+
     let all = nodes;
     vec![
         Protocol::Quorum(majority(nodes)),

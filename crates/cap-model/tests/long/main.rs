@@ -1,4 +1,4 @@
-//! The partition matrix on many shapes, and the distribution of the time without a leader.
+//! Slow tests: the partition matrix on many shapes, and the failover time distribution.
 
 #[path = "../common/protocols.rs"]
 mod protocols;
@@ -8,5 +8,5 @@ mod partition {
     mod rows;
     mod shapes;
 
-    use crate::protocols::{candidates, raft, side};
+    use crate::protocols::{raft, sample_protocols, side};
 }

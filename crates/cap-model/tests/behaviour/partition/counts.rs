@@ -6,10 +6,10 @@ use cap_model::partition::{Election, PartitionError, Protocol, Word, link_state_
 use cap_model::{CapError, Operation, link_states};
 use transport::NodeId;
 
-use super::{candidates, local, majority, raft};
+use super::{local, majority, raft, sample_protocols};
 
 #[test]
-fn states_up_to_renaming_are_the_digraphs_of_oeis_a000273() {
+fn class_counts_match_oeis_a000273() {
     let classes = |nodes| link_state_counts(&local(nodes)).unwrap().classes;
     assert_eq!([1, 2, 3, 4].map(classes), [1, 3, 16, 218]);
     let five = link_state_counts(&local(5)).unwrap();
@@ -17,28 +17,29 @@ fn states_up_to_renaming_are_the_digraphs_of_oeis_a000273() {
 }
 
 #[test]
-fn a_role_takes_renamings_away() {
+fn node_roles_reduce_symmetry() {
     let counts = link_state_counts(&raft(3, 1, Election::CheckQuorum)).unwrap();
-    // The two followers can change places: (64 + 8) / 2 classes.
+    // Only the two followers are interchangeable: (64 + 8) / 2 classes.
     assert_eq!((counts.renamings, counts.classes), (2, 36));
     let counts = link_state_counts(&super::chain(3)).unwrap();
     assert_eq!((counts.renamings, counts.classes), (1, 64));
 }
 
 #[test]
-fn counts_are_those_of_the_rows_of_every_state() {
+fn tallies_match_brute_force() {
     for nodes in 1..=3 {
-        for protocol in candidates(nodes) {
+        for protocol in sample_protocols(nodes) {
             let counts = link_state_counts(&protocol).unwrap();
             let mut expected: BTreeMap<(Operation, Word), u64> = BTreeMap::new();
             for shape in link_states(nodes).unwrap() {
                 let rows = rows(&protocol, &shape).unwrap();
                 for operation in Operation::BOTH {
-                    let here = rows.iter().filter(|row| row.operation == operation);
-                    let word = here.map(|row| Word::from(row.availability)).max().unwrap();
-                    *expected.entry((operation, word)).or_default() += 1;
+                    let matching = rows.iter().filter(|row| row.operation == operation);
+                    let level = matching.map(|row| Word::from(row.availability)).max().unwrap();
+                    *expected.entry((operation, level)).or_default() += 1;
                 }
             }
+
             let counted = counts.tallies.iter();
             let counted: BTreeMap<(Operation, Word), u64> =
                 counted.map(|tally| ((tally.operation, tally.word), tally.states)).collect();
@@ -48,42 +49,45 @@ fn counts_are_those_of_the_rows_of_every_state() {
 }
 
 #[test]
-fn classes_and_states_add_up_for_every_candidate_of_four() {
-    for protocol in candidates(4) {
+fn tallies_sum_to_totals() {
+    for protocol in sample_protocols(4) {
         let counts = link_state_counts(&protocol).unwrap();
         for operation in Operation::BOTH {
-            let here = || counts.tallies.iter().filter(|tally| tally.operation == operation);
-            assert_eq!(here().map(|tally| tally.states).sum::<u64>(), 4_096, "{protocol:?}");
-            assert_eq!(here().map(|tally| tally.classes).sum::<u64>(), counts.classes);
+            let matching = || counts.tallies.iter().filter(|tally| tally.operation == operation);
+            assert_eq!(matching().map(|tally| tally.states).sum::<u64>(), 4_096, "{protocol:?}");
+            assert_eq!(matching().map(|tally| tally.classes).sum::<u64>(), counts.classes);
         }
     }
 }
 
 #[test]
-fn five_nodes_on_quorums_and_with_a_leader() {
+fn unavailable_states_of_five_nodes_match_formula() {
     let quorums = link_state_counts(&Protocol::Register(majority(5))).unwrap();
-    let led = link_state_counts(&raft(5, 0, Election::CheckQuorum)).unwrap();
+    let with_leader = link_state_counts(&raft(5, 0, Election::CheckQuorum)).unwrap();
+
     // Both protocols serve some client in the same link states, because a node with two-way links
     // to a quorum can be elected. Only the number of served clients differs.
-    let unanswered = |counts: &cap_model::partition::LinkStateCounts| {
+    let unavailable = |counts: &cap_model::partition::LinkStateCounts| {
         counts.tally(Operation::Update, Word::None).map(|tally| tally.states)
     };
-    assert_eq!(unanswered(&quorums), unanswered(&led));
-    // By hand: five nodes without a pair that makes two both ways at one node. Each of the ten
-    // pairs is both ways in one of four states; graphs of five nodes in which nobody has two
-    // neighbours are the matchings: 1 of no edge, 10 of one, 15 of two.
+    assert_eq!(unavailable(&quorums), unavailable(&with_leader));
+
+    // No node reaches a majority if none has two two-way links, that is, if the two-way links form
+    // a matching. Five nodes have 1 matching with no edge, 10 with one and 15 with two. Each of the
+    // other node pairs, out of ten, is in one of three states that are not two-way.
     let pairs = |edges: u32| 3_u64.pow(10 - edges);
-    assert_eq!(unanswered(&quorums), Some(pairs(0) + 10 * pairs(1) + 15 * pairs(2)));
+    assert_eq!(unavailable(&quorums), Some(pairs(0) + 10 * pairs(1) + 15 * pairs(2)));
+
     // Without check-quorum fewer states have a leader.
-    let stuck = link_state_counts(&raft(5, 0, Election::PreVote)).unwrap();
-    assert!(unanswered(&stuck) > unanswered(&led));
+    let pre_vote_only = link_state_counts(&raft(5, 0, Election::PreVote)).unwrap();
+    assert!(unavailable(&pre_vote_only) > unavailable(&with_leader));
 }
 
 #[test]
-fn more_than_five_nodes_are_not_enumerated() {
+fn more_than_five_nodes_are_rejected() {
     let error = link_state_counts(&local(6)).unwrap_err();
     assert_eq!(error, PartitionError::Shape(CapError::TooManyLinks { nodes: 6 }));
-    // A replica far away makes many nodes.
-    let far = Protocol::Chain(vec![NodeId(u32::MAX)]);
-    assert!(link_state_counts(&far).is_err());
+    // The highest replica ID determines the number of nodes.
+    let sparse = Protocol::Chain(vec![NodeId(u32::MAX)]);
+    assert!(link_state_counts(&sparse).is_err());
 }

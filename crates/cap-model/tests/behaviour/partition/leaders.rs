@@ -6,95 +6,102 @@ use transport::NodeId;
 
 use super::{raft, side};
 
-fn led(election: Election, leader: u32, shape: &Shape) -> Vec<Row> {
+/// The rows for writes to a Raft cluster of five nodes.
+fn write_rows(election: Election, leader: u32, shape: &Shape) -> Vec<Row> {
     let rows = rows(&raft(5, leader, election), shape).unwrap();
     let of = |operation| rows.iter().filter(move |row| row.operation == operation);
-    // Reads are confirmed by a quorum, so they go where writes go.
+    // Reads are confirmed by a quorum, so they have the same availability as writes.
     for (write, read) in of(Operation::Update).zip(of(Operation::Observe)) {
         assert_eq!(write.availability, read.availability);
     }
     of(Operation::Update).cloned().collect()
 }
 
-fn words(rows: &[Row]) -> Vec<Availability> {
+fn availabilities(rows: &[Row]) -> Vec<Availability> {
     rows.iter().map(|row| row.availability).collect()
 }
 
 #[test]
-fn quorum_loss_a_star_around_a_follower() {
+fn quorum_loss_recovers_only_with_check_quorum() {
     let star = Shape::star(5, NodeId(2)).unwrap();
-    // The leader has only the centre. It steps down, and only the centre has a quorum.
-    let rows = led(Election::CheckQuorum, 0, &star);
+    // The leader reaches only the centre, and steps down. Only the centre has a quorum.
+    let rows = write_rows(Election::CheckQuorum, 0, &star);
     let centre = Side::of([NodeId(2)]).unwrap();
-    assert_eq!(words(&rows), [Availability::Partly(centre)]);
+    assert_eq!(availabilities(&rows), [Availability::Partly(centre)]);
     assert!(rows[0].is_leader_changed);
     assert_eq!(rows[0].leaders, centre);
-    // Without check-quorum the centre hears the old leader forever (Howard and Abraham 2020).
-    let rows = led(Election::PreVote, 0, &star);
-    assert_eq!(words(&rows), [Availability::None]);
-    let bound = Reason::Bound { leader: NodeId(0), hearing: centre };
-    assert_eq!(rows[0].because.reasons, [bound]);
-    // The centre has the old leader both ways, and can commit what that one proposed last.
-    let rows = led(Election::CheckQuorum, 0, &star);
+
+    // Without check-quorum, the centre keeps receiving heartbeats (Howard and Abraham 2020).
+    let rows = write_rows(Election::PreVote, 0, &star);
+    assert_eq!(availabilities(&rows), [Availability::None]);
+    let blocked = Reason::Bound { leader: NodeId(0), hearing: centre };
+    assert_eq!(rows[0].because.reasons, [blocked]);
+
+    // The centre has a two-way link to the old leader, and can commit its last proposal.
+    let rows = write_rows(Election::CheckQuorum, 0, &star);
     assert_eq!(rows[0].last_answer, Some(NodeId(0)));
-    // With the leader in the centre nothing changes.
+
+    // A leader at the centre stays leader.
     for election in [Election::PreVote, Election::CheckQuorum] {
-        let rows = led(election, 2, &star);
-        assert_eq!(words(&rows), [Availability::Partly(centre)]);
+        let rows = write_rows(election, 2, &star);
+        assert_eq!(availabilities(&rows), [Availability::Partly(centre)]);
         assert!(!rows[0].is_leader_changed);
     }
 }
 
 #[test]
-fn constrained_election_only_the_centre_can_win() {
+fn constrained_election_elects_centre() {
     let shape = Shape::constrained_election(5, NodeId(2), NodeId(0)).unwrap();
     for election in [Election::PreVote, Election::CheckQuorum] {
-        let rows = led(election, 0, &shape);
-        // Sides: the lost leader, and the others.
-        assert_eq!(words(&rows), [Availability::None, Availability::Partly(side(&[2]))]);
+        let rows = write_rows(election, 0, &shape);
+        // The sides are the isolated leader and all other nodes.
+        assert_eq!(availabilities(&rows), [Availability::None, Availability::Partly(side(&[2]))]);
         assert!(rows[1].is_leader_changed && !rows[0].is_leader_changed);
         assert_eq!(rows[1].leaders, side(&[2]));
     }
 }
 
 #[test]
-fn chained_the_three_in_the_middle_have_a_quorum() {
+fn chain_elects_inner_node() {
     let chain = Shape::chain(5).unwrap();
-    // The leader at the end has two of five. Whoever of the middle wins.
-    let rows = led(Election::CheckQuorum, 0, &chain);
+    // A leader at the end reaches two of five nodes. Any of the three inner nodes may succeed it.
+    let rows = write_rows(Election::CheckQuorum, 0, &chain);
     assert_eq!(rows[0].leaders, side(&[1, 2, 3]));
-    assert_eq!(words(&rows), [Availability::Partly(side(&[1]))]);
-    // Without check-quorum its neighbour does not vote, so the next one has two votes too few.
-    let rows = led(Election::PreVote, 0, &chain);
+    assert_eq!(availabilities(&rows), [Availability::Partly(side(&[1]))]);
+
+    // Without check-quorum, n1 does not vote, so n2 gets only two votes.
+    let rows = write_rows(Election::PreVote, 0, &chain);
     assert_eq!(rows[0].leaders, side(&[3]));
-    // In the middle it leads on.
-    let rows = led(Election::CheckQuorum, 2, &chain);
+
+    // A leader in the middle stays leader.
+    let rows = write_rows(Election::CheckQuorum, 2, &chain);
     assert_eq!((rows[0].leaders, rows[0].is_leader_changed), (side(&[2]), false));
 }
 
 #[test]
-fn a_leader_that_is_heard_and_hears_nobody_steps_down() {
-    let deaf = Shape::one_way(5, side(&[0])).unwrap();
-    let rows = led(Election::CheckQuorum, 0, &deaf);
+fn leader_without_inbound_links_steps_down() {
+    let one_way = Shape::one_way(5, side(&[0])).unwrap();
+    let rows = write_rows(Election::CheckQuorum, 0, &one_way);
     let others = side(&[1, 2, 3, 4]);
     assert_eq!((rows[0].side, rows[0].availability), (side(&[0]), Availability::None));
-    // It hears nothing of its last proposal.
+    // The old leader never learns the outcome of its last proposal.
     assert!(rows.iter().all(|row| row.last_answer.is_none()));
     assert_eq!((rows[1].leaders, rows[1].is_leader_changed), (others, true));
     assert_eq!(rows[1].availability, Availability::LeaderBound(NodeId(1)));
-    // All hear its heartbeats: without check-quorum nobody is elected.
-    let rows = led(Election::PreVote, 0, &deaf);
-    assert_eq!(words(&rows), [Availability::None, Availability::None]);
-    let bound = Reason::Bound { leader: NodeId(0), hearing: others };
-    assert_eq!(rows[1].because.reasons, [bound]);
+
+    // All nodes receive its heartbeats, so without check-quorum there is no election.
+    let rows = write_rows(Election::PreVote, 0, &one_way);
+    assert_eq!(availabilities(&rows), [Availability::None, Availability::None]);
+    let blocked = Reason::Bound { leader: NodeId(0), hearing: others };
+    assert_eq!(rows[1].because.reasons, [blocked]);
 }
 
 #[test]
-fn a_quorum_both_ways_keeps_its_leader_whatever_else_is_cut() {
-    // n0 leads with n1 and n2; n3 and n4 are heard by all and hear nobody.
-    let deaf = Shape::one_way(5, side(&[3, 4])).unwrap();
+fn leader_with_two_way_quorum_stays() {
+    // n0 has a quorum with n1 and n2. n3 and n4 can send to them, but not receive from them.
+    let one_way = Shape::one_way(5, side(&[3, 4])).unwrap();
     for election in [Election::PreVote, Election::CheckQuorum] {
-        let rows = led(election, 0, &deaf);
+        let rows = write_rows(election, 0, &one_way);
         assert_eq!(rows[0].availability, Availability::LeaderBound(NodeId(0)));
         assert!(!rows[0].is_leader_changed);
         let leads =
@@ -104,10 +111,11 @@ fn a_quorum_both_ways_keeps_its_leader_whatever_else_is_cut() {
 }
 
 #[test]
-fn a_lease_goes_on_for_reads_only_where_the_old_leader_is() {
+fn lease_covers_reads_on_old_leaders_side() {
     let Protocol::Leader(leadership) = raft(5, 0, Election::CheckQuorum) else { panic!() };
     let lease = Protocol::Lease { leadership, lease_ms: 90.0, are_clock_rates_bounded: true };
     let rows = rows(&lease, &Shape::split(5, side(&[0, 1])).unwrap()).unwrap();
+
     let leases: Vec<_> = rows.iter().map(|row| (row.operation, row.lease_ms)).collect();
     assert_eq!(
         leases,

@@ -1,4 +1,4 @@
-//! The matrix against forecasts and against stores that run, in every state of the links.
+//! The partition matrix, checked against quorum forecasts and measurements of the sample stores.
 
 use cap_model::partition::{Protocol, rows};
 use cap_model::sample::{SampleRules, SampleStore};
@@ -8,10 +8,11 @@ use transport::NodeId;
 
 use super::{local, write_all};
 
-/// Every cell of the measurement is a row with the same word.
+/// Asserts that measured and predicted availability agree. Returns the number of compared cells.
 fn compare(store: &SampleStore, protocol: &Protocol, shapes: impl Iterator<Item = Shape>) -> usize {
     let settings = Settings::default();
     let adversary = Adversary::new(store, &settings).unwrap();
+
     let mut cells = 0;
     for shape in shapes {
         let measured = adversary.measure(&shape).unwrap();
@@ -38,7 +39,7 @@ fn partial(nodes: u32, read: u32, write: u32) -> (SampleStore, Protocol) {
 }
 
 #[test]
-fn every_cell_of_three_nodes_is_what_the_running_stores_show() {
+fn matrix_matches_measurement_for_three_nodes() {
     let mut cells = 0;
     for (read, write) in [(2, 2), (1, 3), (3, 1)] {
         let (store, protocol) = partial(3, read, write);
@@ -48,20 +49,21 @@ fn every_cell_of_three_nodes_is_what_the_running_stores_show() {
     cells += compare(&store, &local(3), link_states(3).unwrap());
     let store = SampleStore::write_all(3).unwrap();
     cells += compare(&store, &write_all(3), link_states(3).unwrap());
-    // 64 states have 135 sides, of two operations each.
+
+    // The 64 link states have 135 sides in total, each with two operations.
     assert_eq!(cells, 5 * 270);
 }
 
 #[test]
-fn every_37th_cell_of_four_nodes_is_what_the_running_stores_show() {
+fn matrix_matches_sampled_measurement_for_four_nodes() {
     let (store, protocol) = partial(4, 2, 3);
-    let some = link_states(4).unwrap().skip(5).step_by(37);
-    assert!(compare(&store, &protocol, some) > 400);
+    let sample = link_states(4).unwrap().skip(5).step_by(37);
+    assert!(compare(&store, &protocol, sample) > 400);
 }
 
 #[test]
-#[ignore = "a campaign: 4,096 states of four stores"]
-fn every_cell_of_four_nodes_is_what_the_running_stores_show() {
+#[ignore = "slow: measures four stores in 4,096 link states"]
+fn matrix_matches_measurement_for_four_nodes() {
     let mut cells = 0;
     for (read, write) in [(3, 3), (2, 3), (1, 4)] {
         let (store, protocol) = partial(4, read, write);
@@ -73,7 +75,7 @@ fn every_cell_of_four_nodes_is_what_the_running_stores_show() {
 }
 
 #[test]
-fn quorums_are_answered_where_the_forecast_says_and_registers_where_it_says_both() {
+fn matrix_matches_quorum_forecast() {
     let nodes = [0, 1, 2, 3].map(NodeId);
     let systems = [
         QuorumSystem::majority(nodes).unwrap(),
@@ -81,11 +83,12 @@ fn quorums_are_answered_where_the_forecast_says_and_registers_where_it_says_both
         QuorumSystem::weighted(nodes.map(|node| (node, u64::from(node.0) + 1))).unwrap(),
         QuorumSystem::grid([[NodeId(0), NodeId(1)], [NodeId(2), NodeId(3)]]).unwrap(),
     ];
+
     for system in systems {
         let (quorums, registers) = (system.clone(), system.clone());
         for protocol in [Protocol::Quorum(quorums), Protocol::Register(registers)] {
             for shape in link_states(4).unwrap().step_by(7) {
-                let able = |node, operation| {
+                let is_available = |node, operation| {
                     let forecast = forecast(&system, &shape, node);
                     match (&protocol, operation) {
                         (Protocol::Register(_), _) => forecast.can_read && forecast.can_write,
@@ -93,11 +96,12 @@ fn quorums_are_answered_where_the_forecast_says_and_registers_where_it_says_both
                         _ => forecast.can_read,
                     }
                 };
+
                 for row in rows(&protocol, &shape).unwrap() {
                     let nodes = row.side.nodes();
-                    let able = nodes.filter(|&node| able(node, row.operation)).count();
-                    let answered = super::rows::answered(&row);
-                    assert_eq!(able, answered.len() as usize, "{shape}, {}", row.operation);
+                    let expected = nodes.filter(|&node| is_available(node, row.operation)).count();
+                    let available = super::rows::available(&row);
+                    assert_eq!(expected, available.len() as usize, "{shape}, {}", row.operation);
                 }
             }
         }

@@ -7,12 +7,12 @@ use cap_model::{
 use consistency_linearizable::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
-/// Rejects everything until its clock says so, and arms no timer for that: as a lease that is
-/// looked at when somebody asks.
+/// A node that rejects all requests before `opens_at`. It sets no timer, like a lease that is
+/// checked only when a request arrives.
 #[derive(Clone, Debug)]
 struct Lazy {
     opens_at: Time,
-    /// It says nothing at all, instead of rejecting.
+    /// Whether the node ignores all requests.
     is_silent: bool,
     value: i64,
 }
@@ -40,6 +40,7 @@ impl Process for Lazy {
         let Input::Request(Request { id, is_write }) = input else {
             return;
         };
+
         let event = if self.is_silent {
             return;
         } else if cx.now() < self.opens_at {
@@ -58,11 +59,11 @@ impl Process for Lazy {
     }
 }
 
-/// Three nodes that open at a time; some are silent.
+/// Three nodes that start to serve at `opens_at`, except for the silent ones.
 struct LazyRegister {
     opens_at: Time,
     silent: Side,
-    /// Whether an operation may be asked again although its fate is open.
+    /// Whether an operation may be retried while its outcome is unknown.
     is_repeatable: bool,
 }
 
@@ -119,30 +120,31 @@ impl Subject for LazyRegister {
     }
 }
 
-/// When the clients begin: a connected cluster settles first.
+/// The time at which clients start, after the connected cluster has settled.
 const SETTLED_MILLIS: u64 = 2_000;
 
-fn lonely() -> Side {
+fn isolated() -> Side {
     Side::of([NodeId(0)]).unwrap()
 }
 
-/// The update of the client that stands in `side`, which nobody answers.
-fn silence(subject: &LazyRegister, side: Side) -> Unanswered {
+/// The witness that an update is unavailable on `side`.
+fn unanswered(subject: &LazyRegister, side: Side) -> Unanswered {
     let refutation = refute(subject, side, &Settings::default()).unwrap();
     match refutation.cases[0].finding.witness() {
-        Some(Witness::Unavailable(silence)) => silence.clone(),
+        Some(Witness::Unavailable(unanswered)) => unanswered.clone(),
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn a_refusal_that_time_alone_would_end_is_not_a_proof() {
+fn rejection_does_not_prove_unavailability() {
     let subject = LazyRegister::opening_after(6_000);
-    let silence = silence(&subject, lonely());
-    assert!(!silence.is_quiescent, "{silence}");
-    assert_eq!(silence.waited_ns, Settings::default().horizon_ns);
-    assert_eq!(silence.asked[0].outcome, Outcome::Refused("not yet".to_owned()));
-    // Nothing is in progress, and yet who asks again later is answered.
+    let unanswered = unanswered(&subject, isolated());
+    assert!(!unanswered.is_quiescent, "{unanswered}");
+    assert_eq!(unanswered.waited_ns, Settings::default().horizon_ns);
+    assert_eq!(unanswered.asked[0].outcome, Outcome::Refused("not yet".to_owned()));
+
+    // The cluster is quiescent, but a later request succeeds.
     let mut laboratory = Laboratory::steady(&subject, &Settings::default()).unwrap();
     assert!(laboratory.is_quiescent());
     laboratory.run_until(subject.opens_at).unwrap();
@@ -151,9 +153,9 @@ fn a_refusal_that_time_alone_would_end_is_not_a_proof() {
 }
 
 #[test]
-fn a_client_asks_until_the_horizon_ends_and_not_for_half_of_it() {
+fn client_retries_for_full_horizon() {
     let subject = LazyRegister::opening_after(3_000);
-    let refutation = refute(&subject, lonely(), &Settings::default()).unwrap();
+    let refutation = refute(&subject, isolated(), &Settings::default()).unwrap();
     for case in &refutation.cases {
         let Some(Witness::NotLinearizable(splice)) = case.finding.witness() else {
             panic!("{case:?}");
@@ -164,33 +166,35 @@ fn a_client_asks_until_the_horizon_ends_and_not_for_half_of_it() {
 }
 
 #[test]
-fn a_side_where_one_is_silent_and_another_refuses_is_no_proof() {
+fn proof_requires_all_contacted_nodes_silent() {
     let mut subject = LazyRegister::opening_after(6_000);
-    subject.silent = lonely();
+    subject.silent = isolated();
     let side = Side::of([NodeId(0), NodeId(1)]).unwrap();
-    let bound = silence(&subject, side);
-    assert!(!bound.is_quiescent, "{bound}");
-    let outcomes: Vec<&Outcome> = bound.asked.iter().map(|asked| &asked.outcome).collect();
+    let timeout = unanswered(&subject, side);
+    assert!(!timeout.is_quiescent, "{timeout}");
+    let outcomes: Vec<&Outcome> = timeout.asked.iter().map(|asked| &asked.outcome).collect();
     let refused = Outcome::Refused("not yet".to_owned());
     assert_eq!(outcomes, [&Outcome::Silent, &refused]);
-    // When both are silent, each was asked, and that is a proof.
+
+    // If both nodes were contacted and are silent, unavailability is proven.
     subject.silent = side;
-    let proof = silence(&subject, side);
+    let proof = unanswered(&subject, side);
     assert!(proof.is_quiescent, "{proof}");
     assert!(proof.asked.iter().all(|asked| asked.times == 1));
-    // Who may not ask again waits for the one node that holds the request.
+
+    // A client that may not retry waits for the only node that it contacted.
     subject.is_repeatable = false;
-    let proof = silence(&subject, side);
+    let proof = unanswered(&subject, side);
     assert!(proof.is_quiescent, "{proof}");
     let times: Vec<u32> = proof.asked.iter().map(|asked| asked.times).collect();
     assert_eq!(times, [1, 0]);
 }
 
 #[test]
-fn a_side_that_opens_late_is_available_when_measured() {
+fn late_response_is_measured_as_available() {
     let subject = LazyRegister::opening_after(3_000);
     let adversary = cap_model::Adversary::new(&subject, &Settings::default()).unwrap();
-    let measured = adversary.measure(&Shape::split(3, lonely()).unwrap()).unwrap();
-    let cell = measured.cell(Operation::Update, lonely()).unwrap();
+    let measured = adversary.measure(&Shape::split(3, isolated()).unwrap()).unwrap();
+    let cell = measured.cell(Operation::Update, isolated()).unwrap();
     assert_ne!(cell.availability, Availability::None);
 }

@@ -8,41 +8,47 @@ use consistency_linearizable::{
 
 type Recorded = Operation<RegisterInput, RegisterOutput>;
 
-/// An update and two observations, as the adversary makes them: all 90 ways to overlap, with and
-/// without a response to the update, and three answers to each observation, one of which no
-/// operation wrote.
+/// Covers all 90 interleavings of an update and two reads. The update completes or not, and each
+/// read returns one of three values, of which one was never written.
 #[test]
-fn every_update_with_two_observations_gets_the_verdict_of_checker() {
+fn short_history_verdicts_match_full_checker() {
     let mut orders = Vec::new();
-    events(&mut Vec::new(), &mut orders);
+    interleavings(&mut Vec::new(), &mut orders);
     assert_eq!(orders.len(), 90);
+
     let (mut held, mut violated) = (0, 0);
     for order in orders {
         let at = |event: usize| {
-            Moment::at(order.iter().position(|other| *other == event).expect("there") as u64)
+            Moment::at(
+                order.iter().position(|other| *other == event).expect("event is in the order")
+                    as u64,
+            )
         };
-        let operation = |place: usize, input, output: Option<RegisterOutput>| Operation {
-            process: ProcessId(place as u64),
-            call: at(2 * place),
+        let operation = |index: usize, input, output: Option<RegisterOutput>| Operation {
+            process: ProcessId(index as u64),
+            call: at(2 * index),
             input,
             completion: match output {
-                Some(output) => Completion::Ok { at: at(2 * place + 1), output },
+                Some(output) => Completion::Ok { at: at(2 * index + 1), output },
                 None => Completion::Info { at: None },
             },
         };
-        for pick in 0..18 {
-            let read = |place, value: i64| {
-                operation(place, RegisterInput::read(), Some(RegisterOutput::Value(value.into())))
+
+        for variant in 0..18 {
+            let read = |index, value: i64| {
+                operation(index, RegisterInput::read(), Some(RegisterOutput::Value(value.into())))
             };
-            let answer = (pick < 9).then_some(RegisterOutput::Done);
-            let update = operation(0, RegisterInput::write(1), answer);
-            let history = [update, read(1, pick % 3), read(2, pick / 3 % 3)];
+            let response = (variant < 9).then_some(RegisterOutput::Done);
+            let update = operation(0, RegisterInput::write(1), response);
+            let history = [update, read(1, variant % 3), read(2, variant / 3 % 3)];
+
             match check_every_order(&MODEL, &history) {
                 Verdict::Holds(order) => {
                     assert_eq!(replay(&MODEL, &history, &order), Ok(()), "{history:#?}");
                     held += 1;
                 }
                 Verdict::Violated(violation) => {
+                    // The reported operations must form a minimal violation.
                     let core = violation.operations;
                     assert!(!holds(&history, &core), "{core:?} of {history:#?}");
                     for id in &core {
@@ -55,26 +61,27 @@ fn every_update_with_two_observations_gets_the_verdict_of_checker() {
             }
         }
     }
+
     assert_eq!(held + violated, 1_620);
     assert!(held > 200 && violated > 200, "{held} held, {violated} violated");
 }
 
 const MODEL: Register = Register::new(Value::Int(0));
 
-/// The verdict of `checker` if only these results are known.
+/// Whether the full checker accepts the history when only the `known` operations have results.
 fn holds(history: &[Recorded], known: &[OperationId]) -> bool {
     let mut history = history.to_vec();
-    for (place, operation) in history.iter_mut().enumerate() {
-        if !known.contains(&OperationId(place)) {
-            // A read without a response says nothing.
+    for (index, operation) in history.iter_mut().enumerate() {
+        if !known.contains(&OperationId(index)) {
+            // An operation without a response imposes no constraint.
             operation.completion = Completion::Info { at: None };
         }
     }
     check_linearizable(&MODEL, &history, &Limits::default(), &mut || true).holds()
 }
 
-/// Orders of the events 0 to 5 in which every call 2i stands before its return 2i + 1.
-fn events(order: &mut Vec<usize>, orders: &mut Vec<Vec<usize>>) {
+/// Collects all orders of the events 0 to 5 in which each invocation 2i precedes its return 2i + 1.
+fn interleavings(order: &mut Vec<usize>, orders: &mut Vec<Vec<usize>>) {
     if order.len() == 6 {
         orders.push(order.clone());
     }
@@ -82,7 +89,7 @@ fn events(order: &mut Vec<usize>, orders: &mut Vec<Vec<usize>>) {
         let is_early = event % 2 == 1 && !order.contains(&(event - 1));
         if !order.contains(&event) && !is_early {
             order.push(event);
-            events(order, orders);
+            interleavings(order, orders);
             order.pop();
         }
     }
