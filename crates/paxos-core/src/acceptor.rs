@@ -127,8 +127,8 @@ impl<V: PartialEq> Acceptor<V> {
     ///
     /// A higher ballot was promised, or a different value was accepted in this ballot.
     pub fn accept(&mut self, proposal: Proposal<V>) -> Result<Change, Denial> {
-        // The proposer of a higher ballot has picked its value on the strength of the promise.
-        // Accepting a lower ballot now could choose a second value (Paxos Made Simple, P1a).
+        // The proposer of a higher ballot relied on the promise when it picked its value. Accepting
+        // a lower ballot now could choose a second value (Paxos Made Simple, P1a).
         let ballot = proposal.ballot;
         if let Some(promised) = self.promised
             && promised > ballot

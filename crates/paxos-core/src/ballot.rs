@@ -73,13 +73,6 @@ impl fmt::Display for Ballot {
 /// A proposal: a ballot and the value proposed in it.
 ///
 /// A ballot has at most one value, so it identifies its proposal.
-///
-/// ```
-/// use paxos_core::{Ballot, Proposal};
-/// use transport::NodeId;
-/// let ballot = Ballot { round: 4, node: NodeId(1) };
-/// assert_eq!(Proposal { ballot, value: "left" }.ballot.round, 4);
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Proposal<V> {

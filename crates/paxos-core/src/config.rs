@@ -145,8 +145,8 @@ impl Config {
         Ok(self)
     }
 
-    /// Sets how long an idle node waits before it asks a peer for the decision, or completes a
-    /// proposal that it has accepted. Each wait is randomized between this value and twice it.
+    /// Sets how long an idle node waits before it polls a peer for the decision, or completes a
+    /// proposal that it has accepted. Each wait is a random time of one to two intervals.
     ///
     /// # Errors
     ///
@@ -263,17 +263,17 @@ impl Config {
     /// Lowers the size limit of values to that of the environment.
     pub(crate) fn fit<R>(&mut self, limits: &Limits<R>) -> Result<(), LimitError> {
         let bytes_max = limits.bytes_max();
-        let room = bytes_max.saturating_sub(OVERHEAD_BYTES);
+        let value_limit = bytes_max.saturating_sub(OVERHEAD_BYTES);
 
-        // A default gives way silently, but two explicit limits that conflict are a mistake that
-        // the user must see.
-        let are_both_chosen = limits.is_chosen() && self.value_bytes_max != VALUE_BYTES_MAX;
-        if room == 0 || are_both_chosen && self.value_bytes_max > room {
+        // A default limit is lowered silently, but a conflict between two explicit limits is a
+        // configuration error.
+        let are_both_explicit = limits.is_chosen() && self.value_bytes_max != VALUE_BYTES_MAX;
+        if value_limit == 0 || are_both_explicit && self.value_bytes_max > value_limit {
             let bytes = self.frame_bytes_max();
             return Err(LimitError { limit: "value_bytes_max", bytes, bytes_max });
         }
 
-        self.value_bytes_max = self.value_bytes_max.min(room);
+        self.value_bytes_max = self.value_bytes_max.min(value_limit);
         Ok(())
     }
 }

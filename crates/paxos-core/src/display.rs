@@ -30,7 +30,8 @@ impl<V: Value + Debug> Describe for Paxos<V> {
             }
             Message::Rejoin { number } => format!("rejoin    {number}: promised and accepted?"),
             Message::State { number, promised, accepted } => {
-                let promised = promised.map_or_else(|| "nothing".into(), |it| it.to_string());
+                let promised =
+                    promised.map_or_else(|| "nothing".into(), |ballot| ballot.to_string());
                 let accepted = accepted_text(accepted.as_ref());
                 format!("state     {number}: promised {promised}, accepted {accepted}")
             }

@@ -16,7 +16,7 @@ use crate::Ballot;
 /// use transport::RequestId;
 /// let propose = Request::Propose { id: RequestId(1), value: 42_u64 };
 /// let learn = Request::<u64>::Learn { id: RequestId(2) };
-/// assert!(propose.id() < learn.id());
+/// assert_eq!((propose.id(), learn.id()), (RequestId(1), RequestId(2)));
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]

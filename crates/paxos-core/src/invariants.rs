@@ -108,8 +108,8 @@ impl InvariantViolation {
     /// ```
     /// use paxos_core::invariants::InvariantViolation;
     /// use transport::NodeId;
-    /// let broken = InvariantViolation::Agreement { first: NodeId(1), second: NodeId(2) };
-    /// assert_eq!(broken.rule(), "agreement");
+    /// let violation = InvariantViolation::Agreement { first: NodeId(1), second: NodeId(2) };
+    /// assert_eq!(violation.rule(), "agreement");
     /// ```
     #[must_use]
     pub const fn rule(&self) -> &'static str {
@@ -161,10 +161,10 @@ pub fn one_value_a_ballot<'a, V: Value + 'a>(
     let accepted = nodes.into_iter().filter_map(|node| node.acceptor().accepted());
     let accepted: Vec<&Proposal<V>> = accepted.collect();
 
-    for (index, one) in accepted.iter().enumerate() {
+    for (index, proposal) in accepted.iter().enumerate() {
         let others = accepted.iter().skip(index);
         if let Some(other) =
-            others.clone().find(|other| other.ballot == one.ballot && other != &one)
+            others.clone().find(|other| other.ballot == proposal.ballot && other != &proposal)
         {
             let ballot = other.ballot;
             return Err(InvariantViolation::SecondValue { ballot });
@@ -176,10 +176,10 @@ pub fn one_value_a_ballot<'a, V: Value + 'a>(
 /// Checks that a later ballot could only choose `decided`, even if every node crashed now.
 /// O(nodes²).
 ///
-/// `recovered` are all members as they would recover from their durable records. There must be a
-/// ballot from which on a write quorum has accepted or learned the value, and no node has accepted
-/// a different one. Acceptances below a ballot with a different value do not count, because a read
-/// quorum could adopt that value.
+/// `recovered` holds all members as they would recover from their durable records. There must be a
+/// ballot such that, in it and all higher ballots, a write quorum has accepted or learned the value
+/// and no node has accepted a different one. Acceptances below a ballot with a different value do
+/// not count, because a read quorum could adopt that value.
 ///
 /// A rejoining node makes no promises, so it counts towards the quorum as long as another member
 /// has the value.
@@ -191,8 +191,8 @@ pub fn one_value_a_ballot<'a, V: Value + 'a>(
 /// use transport::{NodeId, Recover};
 /// let config = Config::new(NodeId(1), QuorumSystem::majority([NodeId(1)]).unwrap()).unwrap();
 /// let forgetful = Paxos::recover(&config, vec![]).unwrap();
-/// let broken = decided_is_durable(&7_u64, [&forgetful]).unwrap_err();
-/// assert_eq!(broken, InvariantViolation::DecidedIsDurable { copies: 0 });
+/// let violation = decided_is_durable(&7_u64, [&forgetful]).unwrap_err();
+/// assert_eq!(violation, InvariantViolation::DecidedIsDurable { copies: 0 });
 /// ```
 ///
 /// # Errors
@@ -207,21 +207,22 @@ pub fn decided_is_durable<'a, V: Value + 'a>(
         let proposal = node.acceptor().accepted()?;
         Some(Vote { ballot: proposal.ballot, is_for_decision: &proposal.value == decided })
     };
-    let knows = |node: &Paxos<V>| node.decided() == Some(decided);
+    let has_learned = |node: &Paxos<V>| node.decided() == Some(decided);
 
     // The ballot that chose the value is unknown, so every candidate is tried. Nodes that have
     // learned the decision keep no accepted ballot, and may be a quorum by themselves.
     let mut votes = nodes.iter().filter_map(|&node| accepted(node));
-    let is_safe = is_settled_from(&nodes, None, &accepted, &knows)
+    let is_safe = is_settled_from(&nodes, None, &accepted, &has_learned)
         || votes.any(|vote| {
-            vote.is_for_decision && is_settled_from(&nodes, Some(vote.ballot), &accepted, &knows)
+            vote.is_for_decision
+                && is_settled_from(&nodes, Some(vote.ballot), &accepted, &has_learned)
         });
     if is_safe {
         return Ok(());
     }
 
     let holds = |node: &&&'a Paxos<V>| {
-        knows(node) || accepted(node).is_some_and(|vote| vote.is_for_decision)
+        has_learned(node) || accepted(node).is_some_and(|vote| vote.is_for_decision)
     };
     let copies = nodes.iter().filter(holds).count();
     Err(InvariantViolation::DecidedIsDurable { copies })
@@ -240,7 +241,7 @@ fn is_settled_from<'a, V: Value>(
     nodes: &[&'a Paxos<V>],
     first: Option<Ballot>,
     accepted: &impl Fn(&'a Paxos<V>) -> Option<Vote>,
-    knows: &impl Fn(&Paxos<V>) -> bool,
+    has_learned: &impl Fn(&Paxos<V>) -> bool,
 ) -> bool {
     let Some(quorums) = nodes.first().map(|node| node.config().quorums()) else {
         return false;
@@ -254,7 +255,7 @@ fn is_settled_from<'a, V: Value>(
             // A read quorum that includes this node could adopt the other value.
             Some(Vote { is_for_decision: false, .. }) => return false,
             Some(Vote { is_for_decision: true, .. }) => holders.push(node.config().id()),
-            None if knows(node) => holders.push(node.config().id()),
+            None if has_learned(node) => holders.push(node.config().id()),
             None if node.phase() == Phase::Rejoining => rejoining.push(node.config().id()),
             None => {}
         }
@@ -306,7 +307,7 @@ pub fn nothing_forgotten<V: Value>(
         }
     }
 
-    // An acceptance implies a promise of the same ballot, which has no record of its own.
+    // An acceptance implies a promise of the same ballot, without a separate record.
     let acceptor = node.acceptor();
     let what = if decided != node.decided() {
         "decision"
@@ -411,12 +412,14 @@ impl<V: Value> InvariantChecker<V> {
         let id = node.config().id();
         self.observe_acceptor(node)?;
 
-        let is_known = self.seen.get(&id).is_some_and(|seen| seen.is_decided);
+        let was_decided = self.seen.get(&id).is_some_and(|seen| seen.is_decided);
         match (node.decided(), &self.decided) {
-            (None, _) if is_known => return Err(InvariantViolation::DecisionChanged { node: id }),
+            (None, _) if was_decided => {
+                return Err(InvariantViolation::DecisionChanged { node: id });
+            }
             (None, _) => {}
             (Some(value), Some((_, decided))) if value == decided => {}
-            (Some(_), Some(_)) if is_known => {
+            (Some(_), Some(_)) if was_decided => {
                 return Err(InvariantViolation::DecisionChanged { node: id });
             }
             (Some(_), Some((first, _))) => {
@@ -425,7 +428,7 @@ impl<V: Value> InvariantChecker<V> {
             // Only the first decision needs a proof. All later ones are compared with it.
             (Some(value), None) => {
                 self.check_valid(id, value)?;
-                self.is_chosen(node, value)?;
+                self.check_chosen(node, value)?;
                 self.decided = Some((id, value.clone()));
             }
         }
@@ -491,7 +494,7 @@ impl<V: Value> InvariantChecker<V> {
 
     /// Checks that a write quorum accepted this value in one ballot, even if its members have
     /// crashed since.
-    fn is_chosen(&self, node: &Paxos<V>, value: &V) -> Result<(), InvariantViolation> {
+    fn check_chosen(&self, node: &Paxos<V>, value: &V) -> Result<(), InvariantViolation> {
         let quorums = node.config().quorums();
         let mut ballots = self.accepted.values();
         let is_chosen = ballots.any(|accepted| {

@@ -116,8 +116,8 @@ impl<V> Message<V> {
             _ => (None, None),
         };
         let accepted = accepted.map(|proposal| proposal.ballot);
-        let named = self.ballot().into_iter().chain(promised);
-        named.chain(accepted)
+        let ballots = self.ballot().into_iter().chain(promised);
+        ballots.chain(accepted)
     }
 
     /// Whether all ballots in the message are within the valid range.

@@ -106,10 +106,10 @@ pub struct Paxos<V> {
     unconfirmed: u64,
     /// The number of consecutive failed ballots, which determines the backoff.
     failures: u32,
-    /// Ballots started since the node started.
+    /// The number of ballots started since the last restart.
     attempts: u64,
-    /// Ballots and queries started since the node started.
-    begun: u64,
+    /// The number of ballots and queries started since the last restart.
+    sequence: u64,
     /// Records since the last checkpoint.
     records: usize,
     sizer: Sizer<V>,
@@ -135,7 +135,7 @@ enum Activity<V> {
 struct Attempt<V> {
     proposer: Proposer<V>,
     /// Its sequence number among ballots and queries.
-    begun: u64,
+    sequence: u64,
     /// The record of this node's own promise, until it is durable.
     own_promise: Option<Token>,
     resend_due: Time,
@@ -149,7 +149,7 @@ struct Offer<V> {
     own_acceptance: Option<Token>,
 }
 
-/// What a node is currently doing.
+/// The protocol phase of a node.
 ///
 /// ```
 /// use paxos_core::{Config, Paxos, Phase};
@@ -289,13 +289,13 @@ impl<V: Value> Process for Paxos<V> {
 
         debug_assert!(
             self.decided().is_none() || self.waiting.is_empty(),
-            "nobody waits for a decision that is known"
+            "requests are still pending after the decision"
         );
         debug_assert!(
             self.query.is_some()
                 || !matches!(self.activity, Activity::Quiet { .. })
-                || !self.has_learners(),
-            "a query or a ballot completes each request to learn"
+                || !self.has_learn_requests(),
+            "a Learn request is pending without a query or a ballot"
         );
     }
 
@@ -388,8 +388,8 @@ impl<V: Value> Paxos<V> {
     fn on_durable(&mut self, token: Token, cx: &mut Context<'_, Self>) {
         let id = self.config.id();
 
-        // A peer responds only after its fsync, and this node must meet the same standard.
-        // Otherwise a crash could erase one vote of a quorum that was already counted.
+        // A peer responds only after its fsync, and the local vote must wait likewise. Otherwise a
+        // crash could erase one vote of a quorum that was already counted.
         if let Some(offer) = &mut self.offer
             && offer
                 .own_acceptance
@@ -485,28 +485,28 @@ impl<V: Value> Paxos<V> {
         self.send_where(message, |_| true, cx);
     }
 
-    /// Sends a message to those other nodes for which `wants` is true.
+    /// Sends a message to those other nodes for which `is_recipient` is true.
     fn send_where(
         &self,
         message: &Message<V>,
-        wants: impl Fn(NodeId) -> bool,
+        is_recipient: impl Fn(NodeId) -> bool,
         cx: &mut Context<'_, Self>,
     ) {
         for &node in self.config.quorums().members() {
-            if node != self.config.id() && wants(node) {
+            if node != self.config.id() && is_recipient(node) {
                 cx.send(node, message.clone());
             }
         }
     }
 
     /// The sequence number for the next ballot or query.
-    const fn begin(&mut self) -> u64 {
-        self.begun = self.begun.saturating_add(1);
-        self.begun
+    const fn next_sequence(&mut self) -> u64 {
+        self.sequence = self.sequence.saturating_add(1);
+        self.sequence
     }
 
     /// The maximum retransmission timeout.
-    fn longest_wait_ns(&self) -> u64 {
+    fn resend_wait_max_ns(&self) -> u64 {
         let config = &self.config;
         config.backoff_max_ns.max(config.resend_interval_ns)
     }
@@ -535,7 +535,7 @@ impl<V: Value> Recover for Paxos<V> {
 
         Ok(Self {
             config: config.clone(),
-            unconfirmed: Self::unconfirmed_before(config, &acceptor),
+            unconfirmed: Self::unconfirmed_after_recovery(config, &acceptor),
             acceptor,
             learner,
             activity,
@@ -547,7 +547,7 @@ impl<V: Value> Recover for Paxos<V> {
             preempted_by: None,
             failures: 0,
             attempts: 0,
-            begun: 0,
+            sequence: 0,
             records: count,
             sizer: Sizer::NONE,
             ignored: 0,

@@ -138,11 +138,11 @@ impl<V: Value> Durable<V> {
         let mut state = Self::new();
         let is_member = |node: NodeId| config.quorums().contains(&node);
 
-        for (place, stored) in records.into_iter().enumerate() {
+        for (index, stored) in records.into_iter().enumerate() {
             // A correct node of this cluster writes none of these records. Skipping one could drop
             // a promise, so recovery fails instead.
             if state.learner.decided().is_some() {
-                return Err(RecoverError::AfterDecision { place });
+                return Err(RecoverError::AfterDecision { place: index });
             }
             if let Some(ballot) = stored.record.ballots().find(|ballot| !is_member(ballot.node)) {
                 return Err(RecoverError::Stranger { ballot });
@@ -153,7 +153,7 @@ impl<V: Value> Durable<V> {
 
             // A checkpoint replaces all earlier state, so it must not be behind that state.
             if state.is_newer_than(&stored.record) {
-                return Err(RecoverError::LateCheckpoint { place });
+                return Err(RecoverError::LateCheckpoint { place: index });
             }
             if matches!(stored.record, Record::State { .. } | Record::Decided(_)) {
                 state = Self::new();

@@ -115,8 +115,9 @@ impl<V: PartialEq> Rejoin<V> {
     ) -> Option<Acceptor<V>> {
         // An acceptor never holds a proposal above its promise, or a ballot of a non-member.
         let ballot = accepted.as_ref().map(|proposal| proposal.ballot);
-        let mut named = promised.into_iter().chain(ballot);
-        let is_possible = ballot <= promised && named.all(|named| quorums.contains(&named.node));
+        let mut ballots = promised.into_iter().chain(ballot);
+        let is_possible =
+            ballot <= promised && ballots.all(|ballot| quorums.contains(&ballot.node));
         if number != self.number || !is_possible || !self.awaits(from, quorums) {
             return None;
         }

@@ -32,7 +32,7 @@ impl<V: Value> Paxos<V> {
         // wait for it, so a restart cannot reuse the ballot for another value.
         self.unconfirmed = self.unconfirmed.saturating_add(1);
         if self.acceptor.prepare(ballot) != Ok(Change::New) {
-            debug_assert!(false, "a ballot above the promise is promised");
+            debug_assert!(false, "the acceptor rejected a ballot above its promise");
             return;
         }
         let own_promise = Some(if weakness("ballot-used-again-after-restart") {
@@ -42,11 +42,11 @@ impl<V: Value> Paxos<V> {
         });
 
         self.attempts = self.attempts.saturating_add(1);
-        let begun = self.begin();
+        let sequence = self.next_sequence();
         let resend_wait_ns = self.config.resend_interval_ns;
         self.activity = Activity::Attempting(Attempt {
             proposer: Proposer::new(ballot),
-            begun,
+            sequence,
             own_promise,
             resend_due: cx.now().plus_nanos(resend_wait_ns),
             resend_wait_ns,
@@ -91,8 +91,8 @@ impl<V: Value> Paxos<V> {
         let Activity::Attempting(attempt) = &self.activity else {
             return;
         };
-        let begun = attempt.begun;
-        self.complete_undecided(begun, cx);
+        let sequence = attempt.sequence;
+        self.complete_undecided(sequence, cx);
 
         let Activity::Attempting(attempt) = &mut self.activity else {
             return;
@@ -106,7 +106,7 @@ impl<V: Value> Paxos<V> {
 
         if let Some(value) = self.waiting.iter_mut().find_map(super::Waiting::offer_value) {
             let offered = attempt.proposer.offer(value);
-            debug_assert!(offered.is_ok(), "a free proposer takes a value");
+            debug_assert!(offered.is_ok(), "the proposer rejected a value after Mandate::Free");
             self.offer(cx);
         } else {
             // There is nothing to propose, but `Learn` requests that arrived during this ballot
@@ -175,8 +175,8 @@ impl<V: Value> Paxos<V> {
         // A delayed nack of an earlier ballot must not end the current one. Safety never depends on
         // nacks: they only tell the proposer which ballot to exceed.
         if self.ballot() == Some(ballot) {
-            let farthest = ballot.round.saturating_add(ROUNDS_PER_NACK_MAX);
-            let round = promised.round.min(farthest);
+            let round_max = ballot.round.saturating_add(ROUNDS_PER_NACK_MAX);
+            let round = promised.round.min(round_max);
             let capped = Ballot { round, ..promised };
             self.preempted_by = self.preempted_by.max(Some(capped));
             self.back_off(cx);
@@ -241,8 +241,8 @@ impl<V: Value> Paxos<V> {
         let poll_due = if self.config.quorums().size() == 1 && self.acceptor.accepted().is_none() {
             Time::MAX
         } else {
-            let more_ns = cx.choose(interval_ns);
-            cx.now().plus_nanos(interval_ns).plus_nanos(more_ns)
+            let jitter_ns = cx.choose(interval_ns);
+            cx.now().plus_nanos(interval_ns).plus_nanos(jitter_ns)
         };
         self.activity = Activity::Quiet { poll_due };
     }
@@ -272,12 +272,12 @@ impl<V: Value> Paxos<V> {
 
     /// Retransmits to the acceptors that have not responded, with exponential backoff.
     pub(super) fn resend(&mut self, cx: &mut Context<'_, Self>) {
-        let longest_ns = self.longest_wait_ns();
+        let wait_max_ns = self.resend_wait_max_ns();
         let Activity::Attempting(attempt) = &mut self.activity else {
             return;
         };
 
-        attempt.resend_wait_ns = attempt.resend_wait_ns.saturating_mul(2).min(longest_ns);
+        attempt.resend_wait_ns = attempt.resend_wait_ns.saturating_mul(2).min(wait_max_ns);
         attempt.resend_due = cx.now().plus_nanos(attempt.resend_wait_ns);
 
         let ballot = attempt.proposer.ballot();
@@ -285,12 +285,12 @@ impl<V: Value> Paxos<V> {
         if let Activity::Attempting(attempt) = &activity {
             match attempt.proposer.proposal() {
                 None => {
-                    let wants = |node| attempt.proposer.awaits(node);
-                    self.send_where(&Message::Prepare { ballot }, wants, cx);
+                    let is_pending = |node| attempt.proposer.awaits(node);
+                    self.send_where(&Message::Prepare { ballot }, is_pending, cx);
                 }
                 Some(proposal) => {
-                    let wants = |node| !self.learner.has_accepted(node, ballot);
-                    self.send_where(&Message::Accept(proposal.clone()), wants, cx);
+                    let is_pending = |node| !self.learner.has_accepted(node, ballot);
+                    self.send_where(&Message::Accept(proposal.clone()), is_pending, cx);
                 }
             }
         }

@@ -32,11 +32,11 @@ use crate::{Message, Value};
 pub(super) struct Query {
     number: u64,
     /// Its sequence number among ballots and queries.
-    begun: u64,
+    sequence: u64,
     /// The acceptors that reported no accepted value, sorted.
     empty: Vec<NodeId>,
     /// Whether an acceptor reported an accepted value.
-    has_found: bool,
+    has_found_value: bool,
     pub(super) due: Time,
     wait_ns: u64,
 }
@@ -50,17 +50,17 @@ impl<V: Value> Paxos<V> {
 
         // The sequence starts again after a restart. The random base keeps a delayed response to a
         // query of the previous run from counting for this one.
-        let first = self.first_query.unwrap_or_else(|| Self::draw_number(cx));
+        let first = self.first_query.unwrap_or_else(|| Self::random_nonce(cx));
         self.first_query = Some(first);
-        let begun = self.begin();
-        let number = first.wrapping_add(begun);
+        let sequence = self.next_sequence();
+        let number = first.wrapping_add(sequence);
 
         let wait_ns = self.config.resend_interval_ns;
         self.query = Some(Query {
             number,
-            begun,
+            sequence,
             empty: Vec::new(),
-            has_found: false,
+            has_found_value: false,
             due: cx.now().plus_nanos(wait_ns),
             wait_ns,
         });
@@ -72,9 +72,9 @@ impl<V: Value> Paxos<V> {
     }
 
     /// A random number that is very unlikely to repeat across restarts.
-    pub(super) fn draw_number(cx: &mut Context<'_, Self>) -> u64 {
-        let drawn = cx.choose(u64::MAX);
-        drawn.wrapping_add(cx.now().as_nanos())
+    pub(super) fn random_nonce(cx: &mut Context<'_, Self>) -> u64 {
+        let random = cx.choose(u64::MAX);
+        random.wrapping_add(cx.now().as_nanos())
     }
 
     /// Sends the query to the acceptors that have not responded. It reports no state, so it does
@@ -110,33 +110,33 @@ impl<V: Value> Paxos<V> {
         has_accepted: bool,
         cx: &mut Context<'_, Self>,
     ) {
-        let question = self.query.as_mut();
-        let Some(question) = question.filter(|question| question.number == number) else {
+        let query = self.query.as_mut();
+        let Some(query) = query.filter(|query| query.number == number) else {
             return;
         };
 
         // The value may or may not be chosen, and only a ballot can settle that. Its proposer gets
         // time to finish first, because a new ballot would preempt it.
         if has_accepted {
-            if !question.has_found {
-                question.has_found = true;
+            if !query.has_found_value {
+                query.has_found_value = true;
                 let wait_ns = self.config.resend_interval_ns;
-                let more_ns = cx.choose(wait_ns);
-                question.due = cx.now().plus_nanos(wait_ns).plus_nanos(more_ns);
+                let jitter_ns = cx.choose(wait_ns);
+                query.due = cx.now().plus_nanos(wait_ns).plus_nanos(jitter_ns);
             }
             return;
         }
 
         // Every read quorum intersects every write quorum, so an empty one proves that nothing was
         // chosen when the query started.
-        if let Err(index) = question.empty.binary_search(&from) {
-            question.empty.insert(index, from);
+        if let Err(index) = query.empty.binary_search(&from) {
+            query.empty.insert(index, from);
         }
-        let is_empty = |node: &NodeId| question.empty.binary_search(node).is_ok();
+        let is_empty = |node: &NodeId| query.empty.binary_search(node).is_ok();
         if self.config.quorums().is_read_quorum(is_empty) {
-            let begun = question.begun;
+            let sequence = query.sequence;
             self.query = None;
-            self.complete_undecided(begun, cx);
+            self.complete_undecided(sequence, cx);
             self.query_for_remaining(cx);
         }
     }
@@ -144,15 +144,15 @@ impl<V: Value> Paxos<V> {
     /// Starts another query for `Learn` requests that arrived after the last query or ballot
     /// started.
     pub(super) fn query_for_remaining(&mut self, cx: &mut Context<'_, Self>) {
-        if self.has_learners() {
+        if self.has_learn_requests() {
             self.begin_query(cx);
         }
     }
 
     /// Handles the query's timeout.
     pub(super) fn continue_query(&mut self, cx: &mut Context<'_, Self>) {
-        let longest_ns = self.longest_wait_ns();
-        let has_learners = self.has_learners();
+        let wait_max_ns = self.resend_wait_max_ns();
+        let has_learn_requests = self.has_learn_requests();
         let Some(query) = &mut self.query else {
             return;
         };
@@ -160,17 +160,17 @@ impl<V: Value> Paxos<V> {
             return;
         }
 
-        // Either nobody waits for the result any more, or the proposer of the reported value did
+        // Either no request needs the result any more, or the proposer of the reported value did
         // not finish in time and this node takes over.
-        if !has_learners || query.has_found {
+        if !has_learn_requests || query.has_found_value {
             self.query = None;
-            if has_learners && matches!(self.activity, Activity::Quiet { .. }) {
+            if has_learn_requests && matches!(self.activity, Activity::Quiet { .. }) {
                 self.begin_ballot(cx);
             }
             return;
         }
 
-        query.wait_ns = query.wait_ns.saturating_mul(2).min(longest_ns);
+        query.wait_ns = query.wait_ns.saturating_mul(2).min(wait_max_ns);
         query.due = cx.now().plus_nanos(query.wait_ns);
         self.send_query(cx);
     }

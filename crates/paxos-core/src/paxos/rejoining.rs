@@ -19,8 +19,8 @@ use crate::{
     Acceptor, Ballot, Change, Config, Event, Message, Proposal, Record, Refusal, Rejoin, Value,
 };
 
-/// The rounds that a node skips when it rejoins: more than it can have been ahead of all peers
-/// before the loss.
+/// The number of rounds that a node skips when it rejoins. It exceeds any lead that the node could
+/// have had over its peers before the loss.
 const ROUNDS_SKIPPED: u64 = 1 << 20;
 /// The maximum number of ballots that a node starts before a peer reports an equally high promise.
 /// The other half of the skipped rounds is reserved for promises made in response to `Rejoin`.
@@ -47,7 +47,7 @@ impl<V> RejoinState<V> {
 impl<V: Value> Paxos<V> {
     /// Requests the state of every other member.
     pub(super) fn begin_rejoin(&mut self, cx: &mut Context<'_, Self>) {
-        let number = Self::draw_number(cx);
+        let number = Self::random_nonce(cx);
         let wait_ns = self.config.resend_interval_ns;
         self.activity = Activity::Rejoining(RejoinState {
             rejoin: Some(Rejoin::new(self.config.id(), number)),
@@ -59,9 +59,9 @@ impl<V: Value> Paxos<V> {
 
     /// Retransmits the `Rejoin` request after a timeout.
     pub(super) fn continue_rejoin(&mut self, cx: &mut Context<'_, Self>) {
-        let longest_ns = self.longest_wait_ns();
+        let wait_max_ns = self.resend_wait_max_ns();
         if let Activity::Rejoining(state) = &mut self.activity {
-            state.wait_ns = state.wait_ns.saturating_mul(2).min(longest_ns);
+            state.wait_ns = state.wait_ns.saturating_mul(2).min(wait_max_ns);
             state.due = cx.now().plus_nanos(state.wait_ns);
             self.send_rejoin(cx);
         }
@@ -156,7 +156,7 @@ impl<V: Value> Paxos<V> {
         // the original.
         if self.last_rejoins.insert(from, number) != Some(number) {
             self.promise_later_ballot(cx);
-            self.give_up_ballot(cx);
+            self.abandon_ballot(cx);
         }
 
         let promised = self.acceptor.promised();
@@ -177,7 +177,7 @@ impl<V: Value> Paxos<V> {
 
     /// A conservative value of `unconfirmed` after recovery. In low rounds it is necessarily below
     /// the limit.
-    pub(super) fn unconfirmed_before(config: &Config, acceptor: &Acceptor<V>) -> u64 {
+    pub(super) fn unconfirmed_after_recovery(config: &Config, acceptor: &Acceptor<V>) -> u64 {
         let is_unconfirmed =
             |promised: Ballot| promised.node == config.id() && promised.round >= UNCONFIRMED_MAX;
         if acceptor.promised().is_some_and(is_unconfirmed) { UNCONFIRMED_MAX } else { 0 }
@@ -192,8 +192,8 @@ impl<V: Value> Paxos<V> {
     /// Resets `unconfirmed` if the message shows that its sender has durably promised an equally
     /// high ballot.
     pub(super) fn confirm_promise(&mut self, message: &Message<V>, cx: &Context<'_, Self>) {
-        let is_as_great = |ballot| Some(ballot) >= self.acceptor.promised();
-        if self.unconfirmed == 0 || !message.ballots().any(is_as_great) {
+        let matches_promise = |ballot| Some(ballot) >= self.acceptor.promised();
+        if self.unconfirmed == 0 || !message.ballots().any(matches_promise) {
             return;
         }
 
@@ -208,7 +208,7 @@ impl<V: Value> Paxos<V> {
 
     /// Stops counting promises and acceptances for the current ballot. The next ballot completes
     /// its proposal.
-    fn give_up_ballot(&mut self, cx: &mut Context<'_, Self>) {
+    fn abandon_ballot(&mut self, cx: &mut Context<'_, Self>) {
         self.offer = None;
         if self.ballot().is_some() {
             self.back_off(cx);
@@ -224,8 +224,8 @@ impl<V: Value> Paxos<V> {
         }
 
         let id = self.config.id();
-        let mut named = message.ballots();
-        named.find(|ballot| ballot.node == id && Some(*ballot) > self.acceptor.promised())
+        let mut ballots = message.ballots();
+        ballots.find(|ballot| ballot.node == id && Some(*ballot) > self.acceptor.promised())
     }
 
     /// Stops participating, because the node may have broken forgotten promises. It can still learn

@@ -31,11 +31,11 @@ pub(super) struct Waiting<V> {
     id: RequestId,
     /// The request's deadline.
     due: Time,
-    want: Want<V>,
+    operation: Operation<V>,
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-enum Want<V> {
+enum Operation<V> {
     Propose {
         value: V,
         /// Whether the value may have been sent to an acceptor.
@@ -51,22 +51,22 @@ enum Want<V> {
 impl<V: Value> Waiting<V> {
     /// Returns the value of a proposal, and marks it as sent.
     pub(super) fn offer_value(&mut self) -> Option<V> {
-        match &mut self.want {
-            Want::Propose { value, is_offered } => {
+        match &mut self.operation {
+            Operation::Propose { value, is_offered } => {
                 *is_offered = true;
                 Some(value.clone())
             }
-            Want::Learn { .. } => None,
+            Operation::Learn { .. } => None,
         }
     }
 
     fn fail(self, refusal: Refusal) -> Event<V> {
         let id = self.id;
-        let request = match self.want {
+        let request = match self.operation {
             // Any later ballot may adopt a value that has reached an acceptor.
-            Want::Propose { is_offered: true, .. } => return Event::Unknown { id },
-            Want::Propose { value, .. } => Request::Propose { id, value },
-            Want::Learn { .. } => Request::Learn { id },
+            Operation::Propose { is_offered: true, .. } => return Event::Unknown { id },
+            Operation::Propose { value, .. } => Request::Propose { id, value },
+            Operation::Learn { .. } => Request::Learn { id },
         };
         Event::Refused { request, refusal }
     }
@@ -75,15 +75,16 @@ impl<V: Value> Waiting<V> {
 impl<V: Value> Paxos<V> {
     pub(super) fn on_request(&mut self, request: Request<V>, cx: &mut Context<'_, Self>) {
         let due = cx.now().plus_nanos(self.config.patience_ns);
-        let (id, want) = match self.admit(request, cx) {
-            Ok((id, want)) => (id, want),
+        let (id, operation) = match self.admit(request, cx) {
+            Ok((id, operation)) => (id, operation),
             Err(event) => return cx.emit_early(event),
         };
 
-        let is_learn = matches!(want, Want::Learn { .. });
-        self.waiting.push_back(Waiting { id, due, want });
-        // A proposal that finds a ballot or a backoff in progress waits for it. Starting another
-        // ballot would only preempt this node's own.
+        let is_learn = matches!(operation, Operation::Learn { .. });
+        self.waiting.push_back(Waiting { id, due, operation });
+
+        // A proposal waits for any ballot or backoff in progress. Starting another ballot would
+        // only preempt this node's own.
         if is_learn {
             self.begin_query(cx);
         } else if matches!(self.activity, Activity::Quiet { .. }) {
@@ -96,7 +97,7 @@ impl<V: Value> Paxos<V> {
         &self,
         request: Request<V>,
         cx: &Context<'_, Self>,
-    ) -> Result<(RequestId, Want<V>), Event<V>> {
+    ) -> Result<(RequestId, Operation<V>), Event<V>> {
         let id = request.id();
         if let Some(decided) = self.decided() {
             let is_own = matches!(&request, Request::Propose { value, .. } if value == decided);
@@ -132,11 +133,11 @@ impl<V: Value> Paxos<V> {
                     return Err(Event::Refused { request, refusal });
                 }
                 let is_offered = false;
-                Ok((id, Want::Propose { value, is_offered }))
+                Ok((id, Operation::Propose { value, is_offered }))
             }
             Request::Learn { id } => {
-                let after = self.begun;
-                Ok((id, Want::Learn { after }))
+                let after = self.sequence;
+                Ok((id, Operation::Learn { after }))
             }
         }
     }
@@ -163,10 +164,11 @@ impl<V: Value> Paxos<V> {
     }
 
     /// Completes as `Undecided` every `Learn` request that arrived before the ballot or query
-    /// `begun` started.
-    pub(super) fn complete_undecided(&mut self, begun: u64, cx: &mut Context<'_, Self>) {
+    /// `sequence` started.
+    pub(super) fn complete_undecided(&mut self, sequence: u64, cx: &mut Context<'_, Self>) {
         self.waiting.retain(|waiting| {
-            let is_complete = matches!(waiting.want, Want::Learn { after } if after < begun);
+            let is_complete =
+                matches!(waiting.operation, Operation::Learn { after } if after < sequence);
             if is_complete {
                 cx.emit_early(Event::Undecided { id: waiting.id });
             }
@@ -174,9 +176,9 @@ impl<V: Value> Paxos<V> {
         });
     }
 
-    pub(super) fn has_learners(&self) -> bool {
+    pub(super) fn has_learn_requests(&self) -> bool {
         let mut waiting = self.waiting.iter();
-        waiting.any(|waiting| matches!(waiting.want, Want::Learn { .. }))
+        waiting.any(|waiting| matches!(waiting.operation, Operation::Learn { .. }))
     }
 
     /// Emits `Learned`, and completes every pending request.
@@ -185,8 +187,8 @@ impl<V: Value> Paxos<V> {
         cx.emit_early(Event::Learned { value });
 
         let waiting: VecDeque<Waiting<V>> = mem::take(&mut self.waiting);
-        for Waiting { id, want, .. } in waiting {
-            let is_own = matches!(&want, Want::Propose { value, .. } if value == decided);
+        for Waiting { id, operation, .. } in waiting {
+            let is_own = matches!(&operation, Operation::Propose { value, .. } if value == decided);
             let value = decided.clone();
             cx.emit_early(Event::Decided { id, value, is_own });
         }

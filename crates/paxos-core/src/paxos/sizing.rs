@@ -11,7 +11,7 @@ use transport::{Context, Limits, NodeId};
 
 use crate::{Ballot, Paxos, Proposal, Record, Refusal, Value};
 
-/// How much larger than a `State` record a message can be: by a nonce and a tag.
+/// The maximum number of bytes by which a message exceeds a `State` record: a nonce and a tag.
 const MESSAGE_EXTRA_BYTES: usize = 16;
 
 /// Measures values. It belongs to the environment, so `Eq` and `Hash` ignore it.
@@ -25,14 +25,15 @@ impl<V: Value> Sizer<V> {
         Self(Some(limits))
     }
 
-    /// Checks that every record and message with this value keeps the limits, and can be decoded.
+    /// Checks that every record and message with this value is within the limits and can be
+    /// decoded.
     pub(super) fn check(
         &self,
         value: &V,
         weight_bytes_max: usize,
         cx: &Context<'_, Paxos<V>>,
     ) -> Result<(), Refusal> {
-        within(value.weight_bytes(), weight_bytes_max)?;
+        check_size(value.weight_bytes(), weight_bytes_max)?;
         let Some(limits) = &self.0 else {
             return Ok(());
         };
@@ -46,11 +47,11 @@ impl<V: Value> Sizer<V> {
         let Some(bytes) = limits.measure(&record) else {
             return Ok(());
         };
-        within(bytes.saturating_add(MESSAGE_EXTRA_BYTES), limits.bytes_max())
+        check_size(bytes.saturating_add(MESSAGE_EXTRA_BYTES), limits.bytes_max())
     }
 }
 
-const fn within(bytes: usize, bytes_max: usize) -> Result<(), Refusal> {
+const fn check_size(bytes: usize, bytes_max: usize) -> Result<(), Refusal> {
     if bytes > bytes_max { Err(Refusal::TooLarge { bytes, bytes_max }) } else { Ok(()) }
 }
 

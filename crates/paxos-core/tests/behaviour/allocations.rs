@@ -11,17 +11,17 @@ use transport::{
 
 type Node = Paxos<Bytes>;
 
-/// Nodes in a loop: every record is durable at once, every message arrives. Not a `Cluster`, whose
-/// disks, events and wire allocate too.
-struct Loop {
+/// A minimal driver in which every record is durable immediately and every message is delivered.
+/// `Cluster` is unsuitable here, because its disks, event lists and network allocate too.
+struct Harness {
     nodes: Vec<(Node, Effects<Node>)>,
     queue: VecDeque<(NodeId, NodeId, Message<Bytes>)>,
     messages: u64,
     records: u64,
-    values: Vec<*const u8>,
+    value_pointers: Vec<*const u8>,
 }
 
-impl Loop {
+impl Harness {
     fn new(n: u32) -> Self {
         let quorums = QuorumSystem::majority((0..n).map(NodeId)).unwrap();
         let node = |id| {
@@ -33,7 +33,7 @@ impl Loop {
             queue: VecDeque::with_capacity(1_024),
             messages: 0,
             records: 0,
-            values: Vec::with_capacity(1_024),
+            value_pointers: Vec::with_capacity(1_024),
         }
     }
 
@@ -41,6 +41,7 @@ impl Loop {
         let (node, effects) = &mut self.nodes[id.0 as usize];
         let mut choices = Scripted::default();
         let mut next = Some(input);
+
         while let Some(input) = next.take() {
             let cx = &mut Context::new(Time::ZERO, Time::ZERO, &mut choices, effects);
             node.step(input, cx);
@@ -51,7 +52,7 @@ impl Loop {
                         if let Message::Accept(paxos_core::Proposal { value, .. })
                         | Message::Decided { value } = &message
                         {
-                            self.values.push(value.as_ptr());
+                            self.value_pointers.push(value.as_ptr());
                         }
                         self.queue.push_back((id, to, message));
                     }
@@ -79,12 +80,12 @@ impl Loop {
     }
 }
 
-/// Two round trips and the announcement: 5 (n - 1) messages. Every disk gets a promise, an
+/// Two round trips and the announcement take 5 (n - 1) messages. Every node persists a promise, an
 /// acceptance and the decision.
 #[test]
-fn a_decision_costs_five_messages_a_peer_and_three_records_a_node() {
+fn decision_costs_expected_messages_and_records() {
     for n in [1, 3, 5] {
-        let mut net = Loop::new(n);
+        let mut net = Harness::new(n);
         net.decide(&Bytes::from("value"));
         assert_eq!(net.messages, 5 * u64::from(n - 1), "{n} nodes");
         assert_eq!(net.records, 3 * u64::from(n), "{n} nodes");
@@ -92,37 +93,38 @@ fn a_decision_costs_five_messages_a_peer_and_three_records_a_node() {
 }
 
 #[test]
-fn every_message_shares_the_memory_of_the_value() {
+fn messages_share_the_value_buffer() {
     let value = Bytes::from([7; 1_000].as_slice());
-    let mut net = Loop::new(3);
+    let mut net = Harness::new(3);
     net.decide(&value);
-    assert_eq!(net.values.len(), 4);
-    assert!(net.values.iter().all(|place| *place == value.as_ptr()));
+    assert_eq!(net.value_pointers.len(), 4);
+    assert!(net.value_pointers.iter().all(|pointer| *pointer == value.as_ptr()));
 }
 
 #[test]
-fn a_decision_costs_few_allocations() {
+fn decision_stays_within_allocation_budget() {
     let value = Bytes::from([7; 1_000].as_slice());
     for (n, allocations_max) in [(1, 4), (3, 7), (5, 9)] {
-        let mut net = Loop::new(n);
-        let counted = measure(|| net.decide(&value));
-        eprintln!("{n} nodes: {} allocations", counted.count_total);
-        assert!(counted.count_total <= allocations_max, "{n} nodes: {}", counted.count_total);
+        let mut net = Harness::new(n);
+        let stats = measure(|| net.decide(&value));
+        eprintln!("{n} nodes: {} allocations", stats.count_total);
+        assert!(stats.count_total <= allocations_max, "{n} nodes: {}", stats.count_total);
     }
 }
 
-/// Duplicate requests allocate nothing, and neither do those with a new ballot.
+/// After the first request, a prepare request with a new ballot does not allocate.
 #[test]
-fn an_acceptor_allocates_nothing() {
-    let mut net = Loop::new(3);
-    let prepare = |net: &mut Loop, round| {
+fn acceptor_does_not_allocate() {
+    let mut net = Harness::new(3);
+    let prepare = |net: &mut Harness, round| {
         let (from, node) = (NodeId(1), NodeId(1));
         let ballot = paxos_core::Ballot { round, node };
         let message = Message::Prepare { ballot };
         net.step(NodeId(0), Input::Message { from, message });
         net.queue.clear();
     };
+
     prepare(&mut net, 1);
-    let counted = measure(|| (2..500).for_each(|round| prepare(&mut net, round)));
-    assert_eq!(counted.count_total, 0);
+    let stats = measure(|| (2..500).for_each(|round| prepare(&mut net, round)));
+    assert_eq!(stats.count_total, 0);
 }

@@ -1,4 +1,4 @@
-//! The calls of an environment besides steps: size limits and shutdown.
+//! Environment hooks other than `step`: size limits, encoding checks and shutdown.
 
 use paxos_core::{Config, Event, Message, Paxos, Refusal, Request, Value};
 use transport::environment::EncodingError;
@@ -27,7 +27,7 @@ fn rejection<V: Value + std::fmt::Debug>(mut node: Driver<Paxos<V>>, value: V) -
 }
 
 #[test]
-fn a_value_beyond_the_limit_of_the_environment_is_rejected() {
+fn value_above_environment_limit_is_rejected() {
     let propose = |bytes| {
         let mut node = node();
         node.fit(Limits::new(BYTES_MAX)).unwrap();
@@ -38,7 +38,7 @@ fn a_value_beyond_the_limit_of_the_environment_is_rejected() {
 }
 
 #[test]
-fn limits_conflict_only_if_both_are_explicit_or_nothing_fits() {
+fn fit_rejects_conflicting_or_unusable_limits() {
     let fit = |config: Config, limits| {
         let mut paxos = Paxos::<u64>::recover(&config, vec![]).unwrap();
         paxos.fit(limits).map(|()| paxos.config().frame_bytes_max())
@@ -55,7 +55,7 @@ fn limits_conflict_only_if_both_are_explicit_or_nothing_fits() {
 
 #[cfg(feature = "serde")]
 #[test]
-fn a_value_that_underestimates_its_size_is_measured() {
+fn underestimated_value_size_is_measured() {
     use ::serde::Serialize;
     use transport::codec::{Bincode, Codec};
 
@@ -65,7 +65,7 @@ fn a_value_that_underestimates_its_size_is_measured() {
         bytes.len()
     }
 
-    /// It has the default weight, which ignores the heap.
+    /// Uses the default `weight_bytes`, which ignores heap data.
     #[derive(Clone, Debug, Eq, PartialEq, Serialize)]
     struct Text(String);
     impl Value for Text {}
@@ -76,7 +76,7 @@ fn a_value_that_underestimates_its_size_is_measured() {
         rejection(node, Text("x".repeat(*bytes))).is_none()
     };
     let largest = (900..1_100).rfind(is_accepted).unwrap();
-    assert!(largest >= 936, "measuring rejects no value whose weight is right");
+    assert!(largest >= 936, "measurement rejected a value within the limit");
 
     let ballot = crate::common::ballot(paxos_core::Ballot::ROUND_MAX, u32::MAX);
     let accepted = Some(paxos_core::Proposal { ballot, value: Text("x".repeat(largest)) });
@@ -85,21 +85,23 @@ fn a_value_that_underestimates_its_size_is_measured() {
 }
 
 #[test]
-fn a_value_that_the_environment_cannot_decode_is_rejected_before_any_write() {
+fn undecodable_value_is_rejected_before_write() {
     let mut node = node();
     node.fit(Limits::new(BYTES_MAX).verified_by(|_| Err(EncodingError::Mismatch))).unwrap();
     assert_eq!(rejection(node, 7_u64), Some(Refusal::Undecodable(EncodingError::Mismatch)));
 }
 
 #[test]
-fn a_shutdown_completes_every_request_and_rejects_no_value_that_was_sent() {
+fn shutdown_reports_sent_value_unknown_and_rejects_others() {
     let propose = |id| Request::Propose { id: RequestId(id), value: id };
     let mut node = node::<u64>();
     node.request(propose(1), Time::ZERO).unwrap();
     node.request(propose(2), Time::ZERO).unwrap();
 
     // With two promises, the node sends the first value to the acceptors.
-    let Ok(Some(Effect::Persist { token, .. })) = node.next_effect() else { panic!("a promise") };
+    let Ok(Some(Effect::Persist { token, .. })) = node.next_effect() else {
+        panic!("expected a promise record")
+    };
     node.durable(token, Time::ZERO).unwrap();
     let ballot = node.process().ballot().unwrap();
     node.receive(NodeId(1), Message::Promise { ballot, accepted: None }, Time::ZERO);

@@ -27,15 +27,15 @@ fn state(round: u64, node: u32, accepted: Option<(u64, u32, u64)>) -> Record<u64
 }
 
 #[test]
-fn no_records_are_a_new_node() {
+fn empty_log_recovers_as_new_node() {
     let paxos = recover(&[]).unwrap();
     assert_eq!(paxos.phase(), Phase::Quiet);
     assert_eq!(paxos.acceptor().promised(), None);
-    assert_eq!(paxos.deadline(), None, "nothing is due before the start");
+    assert_eq!(paxos.deadline(), None, "timer is set before Input::Start");
 }
 
 #[test]
-fn a_recovered_node_has_its_promise_and_what_it_accepted() {
+fn recovery_restores_promise_and_accepted_proposal() {
     for records in [
         vec![promised(1, 1), accepted(1, 1, 7), promised(2, 0)],
         vec![accepted(1, 1, 7), promised(2, 0)],
@@ -50,13 +50,13 @@ fn a_recovered_node_has_its_promise_and_what_it_accepted() {
 }
 
 #[test]
-fn a_recovered_decision_is_known() {
+fn recovery_restores_decision() {
     let paxos = recover(&[Record::Decided(7)]).unwrap();
     assert_eq!((paxos.decided(), paxos.phase()), (Some(&7), Phase::Decided));
 }
 
 #[test]
-fn a_checkpoint_replaces_the_records_before_it_whether_or_not_they_were_deleted() {
+fn checkpoint_supersedes_earlier_records() {
     let old = [promised(1, 1), accepted(1, 1, 7), state(2, 0, Some((1, 1, 7))), promised(3, 1)];
     for new in [vec![state(4, 0, Some((4, 0, 8))), promised(5, 1)], vec![Record::Decided(7)]] {
         let expected = recover(&new).unwrap();
@@ -67,21 +67,22 @@ fn a_checkpoint_replaces_the_records_before_it_whether_or_not_they_were_deleted(
 }
 
 #[test]
-fn records_that_no_node_writes_are_refused() {
-    let went_back = |b, p| RecoverError::BallotWentBack { ballot: b, promised: p };
+fn inconsistent_records_are_rejected() {
+    let regressed = |b, p| RecoverError::BallotWentBack { ballot: b, promised: p };
     let twice = RecoverError::AcceptedTwice { ballot: ballot(1, 1) };
-    let stranger = RecoverError::Stranger { ballot: ballot(1, 9) };
+    let non_member = RecoverError::Stranger { ballot: ballot(1, 9) };
+
     for (records, error) in [
-        (vec![promised(2, 0), promised(1, 1)], went_back(ballot(1, 1), ballot(2, 0))),
-        (vec![promised(2, 0), promised(2, 0)], went_back(ballot(2, 0), ballot(2, 0))),
-        (vec![promised(2, 0), accepted(1, 1, 7)], went_back(ballot(1, 1), ballot(2, 0))),
-        (vec![accepted(1, 1, 7), promised(1, 1)], went_back(ballot(1, 1), ballot(1, 1))),
+        (vec![promised(2, 0), promised(1, 1)], regressed(ballot(1, 1), ballot(2, 0))),
+        (vec![promised(2, 0), promised(2, 0)], regressed(ballot(2, 0), ballot(2, 0))),
+        (vec![promised(2, 0), accepted(1, 1, 7)], regressed(ballot(1, 1), ballot(2, 0))),
+        (vec![accepted(1, 1, 7), promised(1, 1)], regressed(ballot(1, 1), ballot(1, 1))),
         (vec![accepted(1, 1, 7), accepted(1, 1, 7)], twice.clone()),
         (vec![accepted(1, 1, 7), accepted(1, 1, 8)], twice),
-        (vec![state(1, 1, Some((2, 0, 7)))], went_back(ballot(1, 1), ballot(2, 0))),
-        (vec![promised(1, 9)], stranger.clone()),
-        (vec![accepted(1, 9, 7)], stranger.clone()),
-        (vec![state(2, 0, Some((1, 9, 7)))], stranger),
+        (vec![state(1, 1, Some((2, 0, 7)))], regressed(ballot(1, 1), ballot(2, 0))),
+        (vec![promised(1, 9)], non_member.clone()),
+        (vec![accepted(1, 9, 7)], non_member.clone()),
+        (vec![state(2, 0, Some((1, 9, 7)))], non_member),
         (vec![promised(2, 0), state(1, 1, None)], RecoverError::LateCheckpoint { place: 1 }),
         (vec![accepted(1, 1, 7), state(2, 0, None)], RecoverError::LateCheckpoint { place: 1 }),
         (vec![Record::Decided(7), promised(1, 1)], RecoverError::AfterDecision { place: 1 }),
@@ -90,34 +91,36 @@ fn records_that_no_node_writes_are_refused() {
     }
 }
 
-/// A crash keeps a prefix of the unsynced records, and every prefix must recover. The cluster
-/// compares the result with its own reading of the disk.
+/// A crash keeps a prefix of the unsynced records, and every prefix must recover. `Observer`
+/// compares the recovered state with its own model of the disk.
 #[test]
-fn every_crash_point_recovers_what_was_durable() {
+fn every_crash_point_recovers_durable_state() {
     for records_max in [1, 2, 3, 64] {
         for keep in 0..12 {
             let change = |config: Config| config.records_max(records_max).unwrap();
             let mut net = Net::seeded(majority(3), 1, change);
             net.sync_at_once(false);
             net.monitor.checker.propose(7);
+
             for round in 1..=3 {
                 let (prepare, accept) = (ballot(round, 1), proposal(round, 1, 7));
-                net.hear(0, 1, paxos_core::Message::Prepare { ballot: prepare });
-                net.hear(0, 1, paxos_core::Message::Accept(accept));
+                net.inject(0, 1, paxos_core::Message::Prepare { ballot: prepare });
+                net.inject(0, 1, paxos_core::Message::Accept(accept));
             }
+
             net.crash(0, keep);
             net.restart(0);
             net.sync_at_once(true);
             let request = net.propose(0);
             net.deliver_all();
-            assert!(net.ending(request).is_some() || net.node(0).phase() != Phase::Quiet);
-            net.check_end();
+            assert!(net.outcome(request).is_some() || net.node(0).phase() != Phase::Quiet);
+            net.check_final_state();
         }
     }
 }
 
 #[test]
-fn random_records_are_a_node_or_a_typed_error() {
+fn random_records_recover_or_return_error() {
     let mut random = Seeded::new(3);
     let mut recovered = 0;
     for _ in 0..100_000 {
@@ -132,18 +135,20 @@ fn random_records_are_a_node_or_a_typed_error() {
                 _ => Record::Decided(7),
             });
         }
+
         if let Ok(paxos) = recover(&records) {
             recovered += 1;
             let accepted = paxos.acceptor().accepted().map(|proposal| proposal.ballot);
             assert!(paxos.acceptor().promised() >= accepted);
         }
     }
+
     assert!(recovered > 10_000, "{recovered}");
 }
 
-/// A round that no node uses was not written by one.
+/// No correct node writes a round above `ROUND_MAX`.
 #[test]
-fn a_record_beyond_the_last_round_is_refused() {
+fn out_of_range_round_fails_recovery() {
     let last = Ballot::ROUND_MAX;
     assert!(recover(&[promised(last, 1)]).is_ok());
     let ballot = ballot(last + 1, 1);

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::{Bincode, Bytes, Codec, Framing, NodeId, RequestId};
 
-fn survives<V: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &V) -> bool {
+fn round_trips<V: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &V) -> bool {
     let mut bytes = Vec::new();
     Bincode.encode(value, &mut bytes, 1 << 20).unwrap();
     let text = serde_json::to_string(value).unwrap();
@@ -16,7 +16,7 @@ fn survives<V: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value
 }
 
 #[test]
-fn every_message_survives() {
+fn messages_round_trip() {
     for round in [0, 1, 250, 251, u64::MAX] {
         let ballot = ballot(round, 3);
         let messages: [Message<u64>; 13] = [
@@ -38,12 +38,12 @@ fn every_message_survives() {
                 accepted: Some(proposal(round, 1, 7)),
             },
         ];
-        assert!(messages.iter().all(survives));
+        assert!(messages.iter().all(round_trips));
     }
 }
 
 #[test]
-fn every_record_survives() {
+fn records_round_trip() {
     let promised = ballot(4, 2);
     let records: [Record<u64>; 5] = [
         Record::Promised(promised),
@@ -52,18 +52,20 @@ fn every_record_survives() {
         Record::State { promised, accepted: Some(proposal(3, 1, 7)) },
         Record::Decided(7),
     ];
-    assert!(records.iter().all(survives));
+    assert!(records.iter().all(round_trips));
 }
 
 #[test]
-fn requests_and_events_survive() {
+fn requests_and_events_round_trip() {
     let (id, value) = (RequestId(3), 9_u64);
-    assert!(survives(&Request::Propose { id, value }));
-    assert!(survives(&Request::<u64>::Learn { id }));
+    assert!(round_trips(&Request::Propose { id, value }));
+    assert!(round_trips(&Request::<u64>::Learn { id }));
+
     let request = Request::Learn { id };
     for refusal in [Refusal::Rejoining, Refusal::RecordsLost] {
-        assert!(survives(&refusal));
+        assert!(round_trips(&refusal));
     }
+
     let refusal = Refusal::TooLarge { bytes: 4, bytes_max: 3 };
     let events: [Event<u64>; 6] = [
         Event::Learned { value },
@@ -73,12 +75,13 @@ fn requests_and_events_survive() {
         Event::Refused { request, refusal },
         Event::RecordsLost { ballot: ballot(4, 2) },
     ];
-    assert!(events.iter().all(survives));
+    assert!(events.iter().all(round_trips));
 }
 
-/// tikv#9714, besu#3867: a value within its limit was larger than what the wire takes.
+/// Regression test for tikv#9714 and besu#3867: a value within its size limit exceeded the message
+/// size limit.
 #[test]
-fn the_largest_value_fits_the_frame_and_the_record_that_the_configuration_names() {
+fn largest_value_fits_frame_and_record_limits() {
     for config in [
         Config::new(NodeId(0), majority(3)).unwrap(),
         Config::new(NodeId(0), majority(3)).unwrap().value_bytes_max(7),
@@ -87,6 +90,7 @@ fn the_largest_value_fits_the_frame_and_the_record_that_the_configuration_names(
         let value = Bytes::from(vec![0; frame_max - 64]);
         let ballot = ballot(paxos_core::Ballot::ROUND_MAX, u32::MAX);
         let proposal = || Proposal { ballot, value: value.clone() };
+
         let accepted = Some(proposal());
         let messages = [
             Message::State { number: u64::MAX, promised: Some(ballot), accepted: accepted.clone() },
@@ -98,16 +102,16 @@ fn the_largest_value_fits_the_frame_and_the_record_that_the_configuration_names(
             let framing = Framing::new(Bincode, frame_max as u32);
             assert_eq!(framing.encode(&message, &mut vec![]).err(), None);
         }
+
         let (promised, accepted) = (ballot, Some(proposal()));
         let record = Record::State { promised, accepted };
         assert!(Bincode.encode(&record, &mut vec![], record_max).is_ok());
     }
 }
 
-/// Records and messages of an earlier version, byte by byte. New variants stand at the end, so
-/// these never change.
+/// The exact encodings of an earlier version. New variants are appended, so these never change.
 #[test]
-fn records_and_messages_of_earlier_versions_are_read() {
+fn earlier_encodings_still_decode() {
     let (b, accepted) = (ballot(4, 2), Some(proposal(3, 1, 7)));
     let records: [(&[u8], Record<u64>); 4] = [
         (&[0, 4, 2], Record::Promised(b)),
@@ -118,6 +122,7 @@ fn records_and_messages_of_earlier_versions_are_read() {
     for (bytes, record) in records {
         assert_eq!(Bincode.decode::<Record<u64>>(bytes).unwrap(), record);
     }
+
     let messages: [(&[u8], Message<u64>); 11] = [
         (&[0, 4, 2], Message::Prepare { ballot: b }),
         (&[1, 4, 2, 1, 3, 1, 7], Message::Promise { ballot: b, accepted }),

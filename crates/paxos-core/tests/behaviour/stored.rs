@@ -5,7 +5,7 @@ use paxos_core::{Message, Record};
 use testkit::fixture::assert_unchanged;
 
 #[test]
-fn everything_that_the_first_release_wrote_opens_unchanged() {
+fn first_release_format_is_unchanged() {
     let stored = include_str!("../data/stored.txt");
     assert_unchanged::<Message<u64>>("message", stored);
     assert_unchanged::<Record<u64>>("record", stored);

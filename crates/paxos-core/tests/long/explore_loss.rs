@@ -13,7 +13,7 @@ use quorum::QuorumSystem;
 use transport::NodeId;
 
 #[derive(Clone, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-enum Letter {
+enum Message {
     Prepare(Ballot),
     Promise(NodeId, Ballot, Option<(Ballot, u8)>),
     Accept(Ballot, u8),
@@ -28,271 +28,285 @@ enum Disk {
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct World {
+struct State {
     acceptors: Vec<Acceptor<u8>>,
-    letters: BTreeSet<Letter>,
+    messages: BTreeSet<Message>,
     disks: Vec<Disk>,
-    /// The values that the owner of a ballot can have found to be chosen.
+    /// The values that some proposer could have learned.
     decided: BTreeSet<u8>,
 }
 
-struct Case {
+struct Model {
     quorums: QuorumSystem<NodeId>,
     /// Each ballot proposes its index in this list. A node starts a ballot on its old or its new
     /// disk.
     ballots: Vec<(Ballot, Disk)>,
     /// The nodes that can lose their disks, each once.
-    losers: Vec<NodeId>,
-    /// The members whose state a returning node learns. All, unless a test shows why.
-    asked: Vec<NodeId>,
+    faulty_nodes: Vec<NodeId>,
+    /// The members whose state a rejoining node copies. The real protocol consults all of them.
+    consulted: Vec<NodeId>,
 }
 
-struct Found {
+struct Report {
     states: usize,
     /// The values that were decided in some state in which the node had rejoined.
     decided: BTreeSet<u8>,
     is_safe: bool,
 }
 
-impl Case {
-    fn start(&self) -> World {
-        World {
+impl Model {
+    fn start(&self) -> State {
+        State {
             acceptors: self.quorums.members().map(|_| Acceptor::new()).collect(),
-            letters: BTreeSet::new(),
+            messages: BTreeSet::new(),
             disks: self.quorums.members().map(|_| Disk::Old).collect(),
             decided: BTreeSet::new(),
         }
     }
 
-    /// Whether the owner of this ballot proposes in it now, or can begin to.
-    fn is_alive(&self, world: &World, place: usize) -> bool {
-        let (ballot, disk) = &self.ballots[place];
-        world.disks[ballot.node.0 as usize] == *disk
+    /// Whether the ballot's owner is running on the disk to which this ballot belongs.
+    fn is_active(&self, state: &State, index: usize) -> bool {
+        let (ballot, disk) = &self.ballots[index];
+        state.disks[ballot.node.0 as usize] == *disk
     }
 
-    /// The owner promises its ballot, and asks the others.
-    fn begin(&self, world: &World, place: usize) -> Option<World> {
-        let ballot = self.ballots[place].0;
-        if world.letters.contains(&Letter::Prepare(ballot)) || !self.is_alive(world, place) {
+    /// Phase 1a: the owner promises its own ballot and sends the prepare request.
+    fn start_ballot(&self, state: &State, index: usize) -> Option<State> {
+        let ballot = self.ballots[index].0;
+        if state.messages.contains(&Message::Prepare(ballot)) || !self.is_active(state, index) {
             return None;
         }
-        let mut world = self.to_acceptor(world, &Letter::Prepare(ballot), ballot.node)?;
-        world.letters.insert(Letter::Prepare(ballot));
-        Some(world)
+        let mut state = self.deliver(state, &Message::Prepare(ballot), ballot.node)?;
+        state.messages.insert(Message::Prepare(ballot));
+        Some(state)
     }
 
-    /// The state after this message changed the acceptor, or produced a new response.
-    fn to_acceptor(&self, world: &World, letter: &Letter, node: NodeId) -> Option<World> {
-        if matches!(world.disks[node.0 as usize], Disk::Lost(_)) {
+    /// Delivers a request to an acceptor. Returns `None` unless that changes the acceptor or
+    /// produces a new response.
+    fn deliver(&self, state: &State, message: &Message, node: NodeId) -> Option<State> {
+        if matches!(state.disks[node.0 as usize], Disk::Lost(_)) {
             return None;
         }
-        let mut acceptor = world.acceptors[node.0 as usize].clone();
-        let answer = match *letter {
-            Letter::Prepare(ballot) => {
+
+        let mut acceptor = state.acceptors[node.0 as usize].clone();
+        let response = match *message {
+            Message::Prepare(ballot) => {
                 let accepted = acceptor.accepted().map(|old| (old.ballot, old.value));
                 let change = acceptor.prepare(ballot);
-                // A repeated promise is the first one, which can arrive again.
-                (change == Ok(Change::New)).then_some(Letter::Promise(node, ballot, accepted))?
+                // A duplicate needs no new response, because the first promise can be redelivered.
+                (change == Ok(Change::New)).then_some(Message::Promise(node, ballot, accepted))?
             }
-            Letter::Accept(ballot, value) => {
+            Message::Accept(ballot, value) => {
                 let proposal = Proposal { ballot, value };
-                let answer = Letter::Accepted(node, ballot, value);
+                let response = Message::Accepted(node, ballot, value);
                 let change = acceptor.accept(proposal).ok()?;
-                (change == Change::New || !world.letters.contains(&answer)).then_some(answer)?
+                (change == Change::New || !state.messages.contains(&response))
+                    .then_some(response)?
             }
-            Letter::Promise(..) | Letter::Accepted(..) => return None,
+            Message::Promise(..) | Message::Accepted(..) => return None,
         };
-        let mut world = world.clone();
-        world.acceptors[node.0 as usize] = acceptor;
-        world.letters.insert(answer);
-        Some(world)
+
+        let mut state = state.clone();
+        state.acceptors[node.0 as usize] = acceptor;
+        state.messages.insert(response);
+        Some(state)
     }
 
-    /// A proposer counts these two promises. It accepts its proposal itself before it offers it.
-    fn offer(&self, world: &World, place: usize, promises: [&Letter; 2]) -> Option<World> {
-        let ballot = self.ballots[place].0;
+    /// Phase 2a: the proposer counts these two promises, accepts its own proposal, and sends it.
+    fn propose(&self, state: &State, index: usize, promises: [&Message; 2]) -> Option<State> {
+        let ballot = self.ballots[index].0;
         let mut proposer = Proposer::new(ballot);
         let mut mandate = None;
         for promise in promises {
-            let Letter::Promise(from, ballot, accepted) = promise else {
+            let Message::Promise(from, ballot, accepted) = promise else {
                 return None;
             };
             let accepted = accepted.map(|(ballot, value)| Proposal { ballot, value });
             mandate = proposer.on_promise(*from, *ballot, accepted, &self.quorums);
         }
+
         if mandate? == Mandate::Free {
-            proposer.offer(place as u8).unwrap();
+            proposer.offer(index as u8).unwrap();
         }
-        let accept = Letter::Accept(ballot, proposer.proposal()?.value);
-        let mut world = self.to_acceptor(world, &accept, ballot.node)?;
-        world.letters.insert(accept);
-        Some(world)
+        let accept = Message::Accept(ballot, proposer.proposal()?.value);
+        let mut state = self.deliver(state, &accept, ballot.node)?;
+        state.messages.insert(accept);
+        Some(state)
     }
 
-    /// All ways in which the owner of this ballot can offer a value: once.
-    fn offers(&self, world: &World, place: usize) -> Vec<World> {
-        let ballot = self.ballots[place].0;
-        let mut letters = world.letters.iter();
-        let is_offer =
-            |letter: &Letter| matches!(letter, Letter::Accept(other, _) if *other == ballot);
-        if letters.any(is_offer) || !self.is_alive(world, place) {
+    /// The successor states for every pair of promises, unless the ballot already has a proposal.
+    fn proposals(&self, state: &State, index: usize) -> Vec<State> {
+        let ballot = self.ballots[index].0;
+        let mut messages = state.messages.iter();
+        let is_accept =
+            |message: &Message| matches!(message, Message::Accept(other, _) if *other == ballot);
+        if messages.any(is_accept) || !self.is_active(state, index) {
             return Vec::new();
         }
-        let is_promise =
-            |letter: &&Letter| matches!(letter, Letter::Promise(_, other, _) if *other == ballot);
-        let letters = || world.letters.iter().filter(is_promise);
-        let pairs = letters().flat_map(|one| letters().map(move |other| [one, other]));
+
+        let is_promise = |message: &&Message| matches!(message, Message::Promise(_, other, _) if *other == ballot);
+        let messages = || state.messages.iter().filter(is_promise);
+        let pairs = messages().flat_map(|one| messages().map(move |other| [one, other]));
         let pairs = pairs.filter(|[one, other]| one < other);
-        pairs.filter_map(|pair| self.offer(world, place, pair)).collect()
+        pairs.filter_map(|pair| self.propose(state, index, pair)).collect()
     }
 
-    /// Messages without further effect would only distinguish equivalent states.
-    fn tidy(&self, world: &mut World) {
-        for place in 0..self.ballots.len() {
-            let ballot = self.ballots[place].0;
-            let is_alive = self.is_alive(world, place);
-            let mut letters = world.letters.iter();
-            let is_offered = letters
-                .any(|letter| matches!(letter, Letter::Accept(other, _) if *other == ballot));
-            world.letters.retain(|letter| match letter {
-                Letter::Promise(_, other, _) => *other != ballot || (is_alive && !is_offered),
-                Letter::Accepted(_, other, _) => *other != ballot || is_alive,
-                Letter::Prepare(_) | Letter::Accept(..) => true,
+    /// Drops messages that can have no further effect, and would only distinguish equivalent
+    /// states.
+    fn drop_obsolete_messages(&self, state: &mut State) {
+        for index in 0..self.ballots.len() {
+            let ballot = self.ballots[index].0;
+            let is_active = self.is_active(state, index);
+            let mut messages = state.messages.iter();
+            let is_proposed = messages
+                .any(|message| matches!(message, Message::Accept(other, _) if *other == ballot));
+            state.messages.retain(|message| match message {
+                Message::Promise(_, other, _) => *other != ballot || (is_active && !is_proposed),
+                Message::Accepted(_, other, _) => *other != ballot || is_active,
+                Message::Prepare(_) | Message::Accept(..) => true,
             });
         }
     }
 
-    fn lose(&self, world: &World, node: NodeId) -> Option<World> {
-        let place = node.0 as usize;
-        if world.disks[place] != Disk::Old {
+    fn lose_disk(&self, state: &State, node: NodeId) -> Option<State> {
+        let index = node.0 as usize;
+        if state.disks[index] != Disk::Old {
             return None;
         }
-        let mut world = world.clone();
-        world.acceptors[place] = Acceptor::new();
-        world.disks[place] = Disk::Lost(Rejoin::new(node, 0));
-        Some(world)
+        let mut state = state.clone();
+        state.acceptors[index] = Acceptor::new();
+        state.disks[index] = Disk::Lost(Rejoin::new(node, 0));
+        Some(state)
     }
 
-    /// A member tells a returning node its state.
-    fn tell(&self, world: &World, from: NodeId, to: NodeId) -> Option<World> {
+    /// Sends the state of a member to a rejoining node.
+    fn transfer_state(&self, state: &State, from: NodeId, to: NodeId) -> Option<State> {
         let (source, target) = (from.0 as usize, to.0 as usize);
-        if matches!(world.disks[source], Disk::Lost(_)) {
+        if matches!(state.disks[source], Disk::Lost(_)) {
             return None;
         }
-        let mut world = world.clone();
-        let Disk::Lost(rejoin) = &mut world.disks[target] else {
+
+        let mut state = state.clone();
+        let Disk::Lost(rejoin) = &mut state.disks[target] else {
             return None;
         };
-        let told = &world.acceptors[source];
-        let is_asked = self.asked.contains(&from);
-        let promised = told.promised().filter(|_| is_asked);
-        let accepted = told.accepted().cloned().filter(|_| is_asked);
+
+        let peer = &state.acceptors[source];
+        let is_consulted = self.consulted.contains(&from);
+        let promised = peer.promised().filter(|_| is_consulted);
+        let accepted = peer.accepted().cloned().filter(|_| is_consulted);
         if let Some(acceptor) = rejoin.on_state(from, 0, promised, accepted, &self.quorums) {
-            world.acceptors[target] = acceptor;
-            world.disks[target] = Disk::New;
+            state.acceptors[target] = acceptor;
+            state.disks[target] = Disk::New;
         }
-        Some(world)
+        Some(state)
     }
 
-    /// Adds the values that the owner of a ballot can find to be chosen.
-    fn decide(&self, world: &mut World) {
+    /// Records the values that a proposer could learn in this state.
+    fn decide(&self, state: &mut State) {
         let mut votes: BTreeMap<Ballot, (u8, BTreeSet<NodeId>)> = BTreeMap::new();
-        for letter in &world.letters {
-            if let Letter::Accepted(from, ballot, value) = letter {
+        for message in &state.messages {
+            if let Message::Accepted(from, ballot, value) = message {
                 let vote = votes.entry(*ballot).or_insert((*value, BTreeSet::new()));
-                assert_eq!(vote.0, *value, "one value a ballot");
+                assert_eq!(vote.0, *value, "two values in one ballot");
                 vote.1.insert(*from);
             }
         }
-        for (value, by) in votes.into_values() {
-            if self.quorums.is_write_quorum(|node| by.contains(node)) {
-                world.decided.insert(value);
+
+        for (value, voters) in votes.into_values() {
+            if self.quorums.is_write_quorum(|node| voters.contains(node)) {
+                state.decided.insert(value);
             }
         }
     }
 
-    fn nexts(&self, world: &World) -> Vec<World> {
+    fn successors(&self, state: &State) -> Vec<State> {
         let nodes = || self.quorums.members().copied();
-        let mut nexts = Vec::new();
-        for place in 0..self.ballots.len() {
-            nexts.extend(self.begin(world, place));
-            nexts.extend(self.offers(world, place));
+        let mut successors = Vec::new();
+        for index in 0..self.ballots.len() {
+            successors.extend(self.start_ballot(state, index));
+            successors.extend(self.proposals(state, index));
         }
-        let losers = || self.losers.iter().copied();
-        for loser in losers() {
-            nexts.extend(self.lose(world, loser));
-            nexts.extend(nodes().filter_map(|node| self.tell(world, node, loser)));
+
+        let faulty_nodes = || self.faulty_nodes.iter().copied();
+        for faulty in faulty_nodes() {
+            successors.extend(self.lose_disk(state, faulty));
+            successors.extend(nodes().filter_map(|node| self.transfer_state(state, node, faulty)));
         }
-        for letter in &world.letters {
-            nexts.extend(nodes().filter_map(|node| self.to_acceptor(world, letter, node)));
+
+        for message in &state.messages {
+            successors.extend(nodes().filter_map(|node| self.deliver(state, message, node)));
         }
-        for next in &mut nexts {
-            self.tidy(next);
+
+        for next in &mut successors {
+            self.drop_obsolete_messages(next);
             self.decide(next);
         }
-        nexts
+        successors
     }
 
-    fn explore(&self) -> Found {
+    fn explore(&self) -> Report {
         let start = self.start();
         let mut seen = HashSet::from([start.clone()]);
         let mut queue = VecDeque::from([start]);
         let (mut decided, mut is_safe) = (BTreeSet::new(), true);
-        while let Some(world) = queue.pop_front() {
-            is_safe &= world.decided.len() <= 1;
-            if self.losers.iter().all(|node| world.disks[node.0 as usize] == Disk::New) {
-                decided.extend(&world.decided);
+
+        while let Some(state) = queue.pop_front() {
+            is_safe &= state.decided.len() <= 1;
+            if self.faulty_nodes.iter().all(|node| state.disks[node.0 as usize] == Disk::New) {
+                decided.extend(&state.decided);
             }
-            for next in self.nexts(&world) {
+            for next in self.successors(&state) {
                 if !seen.contains(&next) {
                     seen.insert(next.clone());
                     queue.push_back(next);
                 }
             }
         }
-        Found { states: seen.len(), decided, is_safe }
+
+        Report { states: seen.len(), decided, is_safe }
     }
 }
 
-fn explore(losers: &[u32], ballots: &[(Ballot, Disk)], asked: &[u32]) -> Found {
+fn explore(faulty_nodes: &[u32], ballots: &[(Ballot, Disk)], consulted: &[u32]) -> Report {
     let nodes = |ids: &[u32]| ids.iter().map(|&id| NodeId(id)).collect();
-    let case = Case {
+    let model = Model {
         quorums: majority(3),
         ballots: ballots.to_vec(),
-        losers: nodes(losers),
-        asked: nodes(asked),
+        faulty_nodes: nodes(faulty_nodes),
+        consulted: nodes(consulted),
     };
-    case.explore()
+    model.explore()
 }
 
 #[test]
-fn an_acceptor_that_rejoins_never_lets_two_values_be_decided() {
+fn acceptor_rejoin_preserves_agreement() {
     let old = |round, node| (ballot(round, node), Disk::Old);
-    let found = explore(&[2], &[old(1, 0), old(1, 1), old(2, 0)], &[0, 1, 2]);
-    assert!(found.is_safe);
-    assert_eq!((found.states, found.decided.len()), (9_481, 3));
+    let report = explore(&[2], &[old(1, 0), old(1, 1), old(2, 0)], &[0, 1, 2]);
+    assert!(report.is_safe);
+    assert_eq!((report.states, report.decided.len()), (9_481, 3));
 }
 
 #[test]
-fn a_proposer_that_rejoins_never_lets_two_values_be_decided() {
+fn proposer_rejoin_preserves_agreement() {
     let old = |round, node| (ballot(round, node), Disk::Old);
     let ballots = [old(1, 0), old(1, 1), (ballot(2, 0), Disk::New), old(2, 1)];
-    let found = explore(&[0], &ballots, &[0, 1, 2]);
-    assert!(found.is_safe);
-    assert_eq!((found.states, found.decided.len()), (19_139, 4));
+    let report = explore(&[0], &ballots, &[0, 1, 2]);
+    assert!(report.is_safe);
+    assert_eq!((report.states, report.decided.len()), (19_139, 4));
 }
 
 #[test]
-fn two_nodes_that_rejoin_never_let_two_values_be_decided() {
+fn two_rejoins_preserve_agreement() {
     let ballots = [(ballot(1, 0), Disk::Old), (ballot(1, 1), Disk::Old), (ballot(2, 0), Disk::New)];
-    let found = explore(&[0, 2], &ballots, &[0, 1, 2]);
-    assert!(found.is_safe);
-    assert_eq!((found.states, found.decided.len()), (12_207, 3));
+    let report = explore(&[0, 2], &ballots, &[0, 1, 2]);
+    assert!(report.is_safe);
+    assert_eq!((report.states, report.decided.len()), (12_207, 3));
 }
 
-/// The state of a read quorum, the returning node with one other, does not suffice.
+/// The rejoining node and one peer form a read quorum, but their state is not sufficient.
 #[test]
-fn a_node_that_catches_up_from_a_quorum_lets_two_values_be_decided() {
+fn rejoin_from_quorum_only_violates_agreement() {
     let ballots = [(ballot(1, 0), Disk::Old), (ballot(1, 1), Disk::Old)];
     assert!(!explore(&[2], &ballots, &[0]).is_safe);
 }

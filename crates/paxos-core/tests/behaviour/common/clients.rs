@@ -1,97 +1,101 @@
-//! Test clients: their requests, their responses, and the checks of these.
+//! Test clients: track pending requests and check their responses.
 
 use std::collections::BTreeMap;
 
 use paxos_core::{Event, Refusal, Request};
 use transport::{NodeId, RequestId};
 
-/// How a request ended.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Ending {
+pub(crate) enum Outcome {
     Decided(u64, bool),
     Undecided,
     Unknown,
     Refused(Refusal),
-    /// The process that held it crashed.
+    /// The node crashed while the request was pending.
     Crashed,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Open {
+struct Pending {
     node: NodeId,
     is_learn: bool,
-    /// A value had been chosen when this was asked.
+    /// Whether a value was already chosen when the request was submitted.
     was_chosen: bool,
 }
 
-/// The clients of a cluster. A proposal's value is the number of its request, so that every value
-/// names its proposal.
+/// The clients of a cluster. Each proposal uses its request ID as its value, so a value identifies
+/// its proposal.
 #[derive(Debug, Default)]
 pub(crate) struct Clients {
-    newest: u64,
-    open: BTreeMap<RequestId, Open>,
-    ended: BTreeMap<RequestId, Ending>,
+    last_id: u64,
+    pending: BTreeMap<RequestId, Pending>,
+    completed: BTreeMap<RequestId, Outcome>,
 }
 
 impl Clients {
-    pub(crate) fn ask(&mut self, node: NodeId, is_learn: bool, was_chosen: bool) -> RequestId {
-        self.newest += 1;
-        let id = RequestId(self.newest);
-        let open = Open { node, is_learn, was_chosen };
-        self.open.insert(id, open);
+    pub(crate) fn register(&mut self, node: NodeId, is_learn: bool, was_chosen: bool) -> RequestId {
+        self.last_id += 1;
+        let id = RequestId(self.last_id);
+        let pending = Pending { node, is_learn, was_chosen };
+        self.pending.insert(id, pending);
         id
     }
 
-    pub(crate) fn ending(&self, id: RequestId) -> Option<Ending> {
-        self.ended.get(&id).copied()
+    pub(crate) fn outcome(&self, id: RequestId) -> Option<Outcome> {
+        self.completed.get(&id).copied()
     }
 
-    pub(crate) fn open_count(&self) -> usize {
-        self.open.len()
+    pub(crate) fn pending_count(&self) -> usize {
+        self.pending.len()
     }
 
     pub(crate) fn crashed(&mut self, node: NodeId) {
-        let held: Vec<RequestId> =
-            self.open.iter().filter(|(_, open)| open.node == node).map(|(id, _)| *id).collect();
-        for id in held {
-            self.end(node, id, Ending::Crashed);
+        let lost: Vec<RequestId> = self
+            .pending
+            .iter()
+            .filter(|(_, pending)| pending.node == node)
+            .map(|(id, _)| *id)
+            .collect();
+        for id in lost {
+            self.complete(node, id, Outcome::Crashed);
         }
     }
 
-    fn end(&mut self, node: NodeId, id: RequestId, ending: Ending) -> Open {
-        let before = self.ended.insert(id, ending);
-        assert_eq!(before, None, "{id} ended twice, now {ending:?}");
-        let open = self.open.remove(&id).expect("an answer to a question");
-        assert_eq!(open.node, node, "{id} was answered by another node");
-        open
+    fn complete(&mut self, node: NodeId, id: RequestId, outcome: Outcome) -> Pending {
+        let before = self.completed.insert(id, outcome);
+        assert_eq!(before, None, "{id} completed again, with {outcome:?}");
+        let pending = self.pending.remove(&id).expect("response without a pending request");
+        assert_eq!(pending.node, node, "{id} completed on a different node");
+        pending
     }
 
     /// Checks one event of a node against the chosen value, if there is one.
-    pub(crate) fn hear(&mut self, node: NodeId, event: &Event<u64>, chosen: Option<u64>) {
+    pub(crate) fn check_event(&mut self, node: NodeId, event: &Event<u64>, chosen: Option<u64>) {
         match event {
             Event::Learned { value } => assert_eq!(Some(*value), chosen),
             Event::Decided { id, value, is_own } => {
-                assert_eq!(Some(*value), chosen, "{id} hears of what is chosen");
-                let open = self.end(node, *id, Ending::Decided(*value, *is_own));
-                assert_eq!(*is_own, !open.is_learn && id.0 == *value);
+                assert_eq!(Some(*value), chosen, "{id} returned a value that is not chosen");
+                let pending = self.complete(node, *id, Outcome::Decided(*value, *is_own));
+                assert_eq!(*is_own, !pending.is_learn && id.0 == *value);
             }
             Event::Undecided { id } => {
-                let open = self.end(node, *id, Ending::Undecided);
-                assert!(open.is_learn);
+                let pending = self.complete(node, *id, Outcome::Undecided);
+                assert!(pending.is_learn);
                 assert!(
-                    !open.was_chosen,
-                    "{id} hears that nothing is decided, but a value was chosen before it asked"
+                    !pending.was_chosen,
+                    "{id} returned Undecided, but a value was chosen before it was submitted"
                 );
             }
             Event::Unknown { id } => {
-                let open = self.end(node, *id, Ending::Unknown);
-                assert!(!open.is_learn, "only a proposal can have an unknown fate");
+                let pending = self.complete(node, *id, Outcome::Unknown);
+                assert!(!pending.is_learn, "only a proposal can have an unknown outcome");
             }
             Event::Refused { request, refusal } => {
                 if let Request::Propose { id, value } = request {
-                    assert_eq!(*value, id.0, "the refused value is handed back");
+                    assert_eq!(*value, id.0, "the rejection must return the original value");
                 }
-                self.end(node, request.id(), Ending::Refused(*refusal));
+                self.complete(node, request.id(), Outcome::Refused(*refusal));
             }
             Event::RecordsLost { ballot } => assert_eq!(ballot.node, node),
         }
@@ -99,8 +103,8 @@ impl Clients {
 
     /// The values of proposals that were rejected.
     pub(crate) fn refused(&self) -> impl Iterator<Item = u64> + '_ {
-        let refused = |ending: &Ending| matches!(ending, Ending::Refused(_));
-        let ended = self.ended.iter();
-        ended.filter(move |(_, ending)| refused(ending)).map(|(id, _)| id.0)
+        let refused = |outcome: &Outcome| matches!(outcome, Outcome::Refused(_));
+        let completed = self.completed.iter();
+        completed.filter(move |(_, outcome)| refused(outcome)).map(|(id, _)| id.0)
     }
 }

@@ -1,6 +1,6 @@
 //! The test cluster: `transport`'s [`Cluster`] with nodes 0 to n - 1 and helpers for Paxos.
 //! [`Observer`] checks every step.
-#![allow(dead_code, reason = "each test program uses its own part")]
+#![allow(dead_code, reason = "each test binary uses a subset of the helpers")]
 
 pub(crate) mod clients;
 pub(crate) mod observer;
@@ -14,7 +14,7 @@ use quorum::QuorumSystem;
 use transport::cluster::{Cluster, Monitor};
 use transport::{Input, NodeId, Recover, RequestId, Stored, Token};
 
-use clients::Ending;
+use clients::Outcome;
 use observer::Observer;
 
 pub(crate) type Node = Paxos<u64>;
@@ -49,9 +49,9 @@ pub(crate) fn majority(n: u32) -> QuorumSystem<NodeId> {
     QuorumSystem::majority((0..n).map(NodeId)).unwrap()
 }
 
-// Making a cluster.
+// Construction.
 impl Net {
-    /// `n` new nodes, named 0 to `n - 1`.
+    /// Creates `n` nodes with IDs 0 to `n - 1`.
     pub(crate) fn new(n: u32) -> Self {
         Self::seeded(majority(n), 1, |config| config)
     }
@@ -59,38 +59,41 @@ impl Net {
     pub(crate) fn seeded(
         quorums: QuorumSystem<NodeId>,
         seed: u64,
-        change: impl Fn(Config) -> Config,
+        configure: impl Fn(Config) -> Config,
     ) -> Self {
-        let config = |id| change(Config::new(id, quorums.clone()).unwrap());
+        let config = |id| configure(Config::new(id, quorums.clone()).unwrap());
         let cluster = Cluster::new(quorums.members().copied(), config).with_seed(seed);
         let cluster = cluster.with_monitor(Observer::new(quorums));
         Self(cluster.start().unwrap())
     }
 }
 
-// Losing disks.
+// Storage loss.
 impl Net {
-    /// Nodes that may lose their disks and rejoin. Each begins with a promise in its log, because
-    /// an empty one is lost.
-    pub(crate) fn replaceable(
+    /// Creates nodes that can rejoin after storage loss. Each starts with a promise in its log,
+    /// because an empty log would count as lost.
+    pub(crate) fn with_rejoin(
         quorums: QuorumSystem<NodeId>,
         seed: u64,
-        change: impl Fn(Config) -> Config,
-        first: impl Fn(u32) -> Ballot,
+        configure: impl Fn(Config) -> Config,
+        initial_promise: impl Fn(u32) -> Ballot,
     ) -> Self {
-        let mut net = Self::seeded(quorums, seed, |config| change(config).replaces_lost_disk(true));
+        let mut net =
+            Self::seeded(quorums, seed, |config| configure(config).replaces_lost_disk(true));
+
         for id in net.ids() {
-            let (node, record) = (NodeId(id), Record::Promised(first(id)));
+            let (node, record) = (NodeId(id), Record::Promised(initial_promise(id)));
             net.replace_disk(node, [record.clone()]).unwrap();
             let token = Token(1);
             net.monitor.synced(node, &Stored { token, record });
         }
+
         net.wire.clear();
         net.ids().for_each(|id| net.restart(id));
         net
     }
 
-    /// The node stops, and its disk is gone.
+    /// Crashes the node and erases its disk.
     pub(crate) fn lose_disk(&mut self, id: u32) {
         self.0.replace_disk(NodeId(id), []).unwrap();
         self.take_events(NodeId(id));
@@ -98,14 +101,14 @@ impl Net {
     }
 }
 
-// Looking at it.
+// Inspection.
 impl Net {
     pub(crate) fn ids(&self) -> Range<u32> {
         0..self.nodes().len() as u32
     }
 
     pub(crate) fn node(&self, id: u32) -> &Node {
-        self.process(NodeId(id)).expect("a live node")
+        self.process(NodeId(id)).expect("node is down")
     }
 
     pub(crate) fn is_up(&self, id: u32) -> bool {
@@ -117,21 +120,22 @@ impl Net {
         self.0.events(NodeId(id))
     }
 
-    pub(crate) fn ending(&self, id: RequestId) -> Option<Ending> {
-        self.monitor.clients.ending(id)
+    pub(crate) fn outcome(&self, id: RequestId) -> Option<Outcome> {
+        self.monitor.clients.outcome(id)
     }
 
-    /// The value that a write quorum of disks has accepted in one ballot.
+    /// The value that a write quorum has durably accepted in one ballot.
     pub(crate) fn chosen(&self) -> Option<u64> {
         self.monitor.chosen
     }
 
-    /// The checks at the end of a test.
-    pub(crate) fn check_end(&self) {
+    /// Checks that no rejected value was accepted, and that the decision is durable.
+    pub(crate) fn check_final_state(&self) {
         let offered = self.monitor.offered();
         for value in self.monitor.clients.refused() {
-            assert!(!offered.contains(&value), "{value} was refused, and offered");
+            assert!(!offered.contains(&value), "rejected value {value} reached an acceptor");
         }
+
         let recovered = self.nodes().values().map(|node| {
             let records = node.disk().durable().to_vec();
             Paxos::recover(node.config(), records).unwrap()
@@ -146,17 +150,17 @@ impl Net {
 
 // Time.
 impl Net {
-    /// Time moves to this node's deadline, and only this node wakes up.
+    /// Advances time to this node's deadline, and wakes only this node.
     pub(crate) fn time_out(&mut self, id: u32) {
         self.0.wake(NodeId(id)).unwrap();
     }
 
-    /// Time moves to the next deadline; every node that is due wakes up.
+    /// Advances time to the next deadline, and wakes every node that is due.
     pub(crate) fn tick(&mut self) {
         self.0.tick().unwrap();
     }
 
-    /// Timers run and messages arrive at once, for this long.
+    /// Runs the cluster for `millis` milliseconds with instant message delivery.
     pub(crate) fn run_ms(&mut self, millis: u64) {
         self.0.run(Duration::from_millis(millis)).unwrap();
     }
@@ -165,34 +169,39 @@ impl Net {
 // The network.
 impl Net {
     /// Delivers the in-flight message with this index, unless its link is cut.
-    pub(crate) fn deliver(&mut self, place: usize) {
-        self.0.deliver(place).unwrap();
+    pub(crate) fn deliver(&mut self, index: usize) {
+        self.0.deliver(index).unwrap();
     }
 
-    /// Delivers, in order, until nothing is in flight. No node wakes up.
+    /// Delivers messages in order until none is in flight, without firing timers.
     pub(crate) fn deliver_all(&mut self) {
         self.0.deliver_all().unwrap();
     }
 
-    /// Delivers what lies on the wire from one node to another.
-    pub(crate) fn pass(&mut self, from: u32, to: u32) {
+    /// Delivers all in-flight messages on the link from `from` to `to`.
+    pub(crate) fn deliver_link(&mut self, from: u32, to: u32) {
         for message in self.take(from, to) {
             let from = NodeId(from);
             self.step(to, Input::Message { from, message });
         }
     }
 
-    /// Takes what one node has sent another off the wire.
+    /// Removes and returns all in-flight messages on the link from `from` to `to`.
     pub(crate) fn take(&mut self, from: u32, to: u32) -> Vec<Message<u64>> {
         self.0.take(NodeId(from), NodeId(to))
     }
 
-    /// Injects a message, and returns the responses to its sender.
-    pub(crate) fn hear(&mut self, to: u32, from: u32, message: Message<u64>) -> Vec<Message<u64>> {
+    /// Injects a message, and returns the responses addressed to its sender.
+    pub(crate) fn inject(
+        &mut self,
+        to: u32,
+        from: u32,
+        message: Message<u64>,
+    ) -> Vec<Message<u64>> {
         self.0.hear(NodeId(to), NodeId(from), message).unwrap()
     }
 
-    /// Cuts one direction of a link: what arrives is lost.
+    /// Cuts one direction of a link, so that its messages are dropped.
     pub(crate) fn cut_one_way(&mut self, from: u32, to: u32) {
         self.0.cut_one_way(NodeId(from), NodeId(to));
     }
@@ -209,18 +218,18 @@ impl Net {
         self.0.sync(NodeId(id)).unwrap();
     }
 
-    /// Makes the first `count` of the records that are not durable yet durable.
+    /// Makes the first `count` unsynced records durable.
     pub(crate) fn sync_first(&mut self, id: u32, count: usize) {
         self.0.sync_first(NodeId(id), count).unwrap();
     }
 
-    /// The node stops. Of what was not synced, the first `keep` records survive.
+    /// Crashes the node. The first `keep` unsynced records survive.
     pub(crate) fn crash(&mut self, id: u32, keep: usize) {
         self.0.crash(NodeId(id), keep).unwrap();
         self.take_events(NodeId(id));
     }
 
-    /// The node comes back with what its disk holds.
+    /// Restarts the node from its durable records.
     pub(crate) fn restart(&mut self, id: u32) {
         self.0.restart(NodeId(id)).unwrap();
     }
@@ -229,7 +238,7 @@ impl Net {
 // Requests, and any other input.
 impl Net {
     pub(crate) fn propose(&mut self, id: u32) -> RequestId {
-        let request = self.ask(id, false);
+        let request = self.register(id, false);
         let value = request.0;
         self.monitor.checker.propose(value);
         let propose = Request::Propose { id: request, value };
@@ -238,15 +247,15 @@ impl Net {
     }
 
     pub(crate) fn learn(&mut self, id: u32) -> RequestId {
-        let request = self.ask(id, true);
+        let request = self.register(id, true);
         let learn = Request::Learn { id: request };
         self.0.request(NodeId(id), learn).unwrap();
         request
     }
 
-    fn ask(&mut self, id: u32, is_learn: bool) -> RequestId {
+    fn register(&mut self, id: u32, is_learn: bool) -> RequestId {
         let was_chosen = self.chosen().is_some();
-        self.monitor.clients.ask(NodeId(id), is_learn, was_chosen)
+        self.monitor.clients.register(NodeId(id), is_learn, was_chosen)
     }
 
     pub(crate) fn step(&mut self, id: u32, input: Input<Node>) {

@@ -11,18 +11,17 @@ use transport::{Envelope, NodeId, Stored};
 use super::Node;
 use super::clients::Clients;
 
-/// Checks the exported invariants; that no message leaves a node before its disk holds the reported
-/// state; that every request ends once, with a true result. It reads from the disks alone which
-/// value is chosen.
+/// Checks the exported invariants, that messages report only durable state, and that every request
+/// completes once with a correct result. The chosen value is derived from the disks alone.
 pub(crate) struct Observer {
     pub(crate) checker: InvariantChecker<u64>,
     pub(crate) clients: Clients,
-    /// The value that a write quorum of disks has accepted in one ballot.
+    /// The value that a write quorum has durably accepted in one ballot.
     pub(crate) chosen: Option<u64>,
-    /// The most records that were ever durable at once on a disk.
+    /// The peak number of durable records on any disk.
     pub(crate) longest_log: usize,
     quorums: QuorumSystem<NodeId>,
-    /// The value of each ballot, and the nodes that ever had accepted it durably.
+    /// The value of each ballot, and every node that has durably accepted it.
     acceptances: BTreeMap<Ballot, (u64, BTreeSet<NodeId>)>,
     /// The ballots whose owner lost its disk before they were chosen. Their acceptances are not
     /// counted any more.
@@ -30,7 +29,7 @@ pub(crate) struct Observer {
     durable: BTreeMap<NodeId, Durable>,
 }
 
-/// The state that a node would recover: the same fact as `Paxos::recover`, on a second path.
+/// The state that a node should recover, computed independently of `Paxos::recover`.
 #[derive(Debug, Default)]
 struct Durable {
     promised: Option<Ballot>,
@@ -52,17 +51,18 @@ impl Observer {
         }
     }
 
-    /// The values that any disk ever held.
+    /// All values that any node has durably accepted.
     pub(crate) fn offered(&self) -> BTreeSet<u64> {
         self.acceptances.values().map(|(value, _)| *value).collect()
     }
 
-    /// Counts a durable acceptance: this is what "chosen" means.
+    /// Counts a durable acceptance, and updates `chosen` if it completes a write quorum.
     fn accept(&mut self, id: NodeId, Proposal { ballot, value }: &Proposal<u64>) {
         let new = (*value, BTreeSet::new());
         let entry = self.acceptances.entry(*ballot).or_insert(new);
         assert_eq!(entry.0, *value, "two values in {ballot}");
         entry.1.insert(id);
+
         let is_quorum = self.quorums.is_write_quorum(|node| entry.1.contains(node));
         if is_quorum && !self.orphans.contains(ballot) {
             let first = *self.chosen.get_or_insert(*value);
@@ -70,21 +70,21 @@ impl Observer {
         }
     }
 
-    /// The disk of this node is lost, and the node is down.
+    /// Records that the node has crashed and lost its disk.
     pub(crate) fn lose_disk(&mut self, id: NodeId) {
         self.durable.insert(id, Durable::default());
         let is_chosen =
             |by: &BTreeSet<NodeId>| self.quorums.is_write_quorum(|node| by.contains(node));
         let own = self.acceptances.iter().filter(|(ballot, _)| ballot.node == id);
-        let open = own.filter(|(_, (_, by))| !is_chosen(by));
-        self.orphans.extend(open.map(|(ballot, _)| *ballot));
+        let unchosen = own.filter(|(_, (_, by))| !is_chosen(by));
+        self.orphans.extend(unchosen.map(|(ballot, _)| *ballot));
     }
 }
 
 impl Monitor<Node> for Observer {
     fn stepped(&mut self, id: NodeId, nodes: &Nodes<Node>) {
         let node = &nodes[&id];
-        let paxos = node.process().expect("it just stepped");
+        let paxos = node.process().expect("a node that just stepped is up");
         self.checker.observe(paxos).unwrap();
         let live = || nodes.values().filter_map(cluster::Node::process);
         agreement(live()).unwrap();
@@ -93,11 +93,13 @@ impl Monitor<Node> for Observer {
     }
 
     fn sent(&mut self, envelope: &Envelope<Message<u64>>, _: &Nodes<Node>) {
-        assert_ne!(envelope.source, envelope.target, "no node writes to itself");
+        assert_ne!(envelope.source, envelope.target, "node sent a message to itself");
+
         let durable = &self.durable[&envelope.source];
         let has_promised = |ballot| durable.decided.is_some() || durable.promised >= Some(ballot);
         let accepted = durable.accepted.as_ref().map(|proposal| proposal.ballot);
         let has_accepted = |ballot| durable.decided.is_some() || accepted >= Some(ballot);
+
         match &envelope.message {
             Message::Prepare { ballot } => assert!(has_promised(*ballot), "{envelope:?}"),
             Message::Promise { ballot, accepted: claimed } => {
@@ -131,14 +133,15 @@ impl Monitor<Node> for Observer {
     }
 
     fn emitted(&mut self, id: NodeId, event: &Event<u64>, _: &Nodes<Node>) {
-        self.clients.hear(id, event, self.chosen);
+        self.clients.check_event(id, event, self.chosen);
     }
 
     fn synced(&mut self, id: NodeId, stored: &Stored<Record<u64>>) {
         self.durable.entry(id).or_default().apply(&stored.record);
         match &stored.record {
             Record::Accepted(proposal) => self.accept(id, proposal),
-            // Otherwise an earlier record accepted it, or the node took it over when it rejoined.
+            // With a higher promise, the proposal comes from an earlier record or from a rejoin,
+            // and is not a new acceptance.
             Record::State { promised, accepted: Some(proposal) }
                 if *promised == proposal.ballot =>
             {
@@ -154,7 +157,7 @@ impl Monitor<Node> for Observer {
     }
 
     fn recovered(&mut self, id: NodeId, nodes: &Nodes<Node>) {
-        let paxos = nodes[&id].process().expect("it just recovered");
+        let paxos = nodes[&id].process().expect("a node that just recovered is up");
         let durable = &self.durable[&id];
         assert_eq!(paxos.acceptor().promised(), durable.promised);
         assert_eq!(paxos.acceptor().accepted(), durable.accepted.as_ref());

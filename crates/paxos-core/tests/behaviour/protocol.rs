@@ -1,7 +1,6 @@
-//! Statements of the papers, and regression tests for bugs of other implementations, each with its
-//! source.
+//! Protocol rules from the Paxos papers, and regression tests for bugs in other implementations.
 
-use crate::common::clients::Ending;
+use crate::common::clients::Outcome;
 use crate::common::{Net, ballot, majority, proposal};
 use std::time::Duration;
 
@@ -19,56 +18,58 @@ fn promise(round: u64, node: u32) -> Message<u64> {
     Message::Promise { ballot, accepted }
 }
 
-/// Time moves until this node has begun another ballot; the ballot.
+/// Fires the node's timers until it starts a new ballot, and returns that ballot.
 fn next_ballot(net: &mut Net, id: u32) -> Ballot {
-    let begun = net.node(id).attempts();
+    let attempts_before = net.node(id).attempts();
     for _ in 0..100 {
         net.time_out(id);
-        if net.node(id).attempts() > begun {
+        if net.node(id).attempts() > attempts_before {
             return net.node(id).ballot().unwrap();
         }
     }
-    panic!("node {id} begins no ballot");
+    panic!("node {id} did not start a ballot");
 }
 
 /// luohaha/MyPaxos#18: a promise of an older ballot was added to the new quorum, and two values
 /// were chosen.
 #[test]
-fn a_stale_promise_is_never_counted() {
+fn proposer_ignores_stale_promise() {
     let mut proposer = Proposer::<u64>::new(ballot(2, 0));
     let quorums = majority(3);
     assert_eq!(proposer.on_promise(NodeId(0), ballot(2, 0), None, &quorums), None);
     for stale in [ballot(1, 0), ballot(1, 1), ballot(2, 1), ballot(3, 0)] {
         let mandate = proposer.on_promise(NodeId(1), stale, None, &quorums);
-        assert_eq!(mandate, None, "{stale} is another ballot");
+        assert_eq!(mandate, None, "promise for {stale} was counted");
     }
     let mandate = proposer.on_promise(NodeId(1), ballot(2, 0), None, &quorums);
     assert_eq!(mandate, Some(Mandate::Free));
 }
 
-/// The same, in a node: the answers to its first ballot come during its second.
+/// The promises for a node's first ballot arrive during its second ballot.
 #[test]
-fn promises_to_the_ballot_before_do_not_let_a_node_offer() {
+fn stale_promises_do_not_start_phase_two() {
     let mut net = Net::new(5);
     net.propose(0);
     for id in 1..5 {
-        net.pass(0, id);
+        net.deliver_link(0, id);
     }
     let late = std::mem::take(&mut net.wire);
     assert_eq!(late.len(), 4);
+
     let (ballot, promised) = (ballot(1, 0), ballot(1, 4));
-    net.hear(0, 4, Message::Refused { ballot, promised });
+    net.inject(0, 4, Message::Refused { ballot, promised });
     assert_eq!(net.node(0).phase(), Phase::BackingOff);
+
     next_ballot(&mut net, 0);
     for packet in late {
-        net.hear(0, packet.source.0, packet.message);
+        net.inject(0, packet.source.0, packet.message);
     }
     assert_eq!(net.node(0).phase(), Phase::Preparing);
 }
 
 /// A duplicate response counts once (*The Part-Time Parliament*, §2.1).
 #[test]
-fn a_repeated_answer_counts_once() {
+fn duplicate_response_counts_once() {
     let quorums = majority(5);
     let mut proposer = Proposer::<u64>::new(ballot(1, 0));
     for _ in 0..5 {
@@ -83,7 +84,7 @@ fn a_repeated_answer_counts_once() {
 }
 
 #[test]
-fn a_stranger_counts_for_nothing() {
+fn non_member_response_is_ignored() {
     let quorums = majority(1);
     let mut proposer = Proposer::<u64>::new(ballot(1, 0));
     assert_eq!(proposer.on_promise(NodeId(9), ballot(1, 0), None, &quorums), None);
@@ -91,11 +92,12 @@ fn a_stranger_counts_for_nothing() {
     assert!(!learner.on_accepted(NodeId(9), ballot(1, 0), &7_u64, &quorums));
 }
 
-/// *Paxos Made Simple* §2.2, P2c: the value of the highest-numbered proposal among the answers.
+/// *Paxos Made Simple* §2.2, P2c: propose the value of the highest-numbered proposal among the
+/// responses.
 #[test]
-fn the_value_of_the_highest_ballot_accepted_is_adopted() {
+fn proposer_adopts_highest_accepted_value() {
     let quorums = majority(5);
-    // In whatever order the answers come.
+    // The order of the responses must not matter.
     for order in [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]] {
         let mut proposer = Proposer::new(ballot(9, 0));
         let mut mandate = None;
@@ -111,7 +113,7 @@ fn the_value_of_the_highest_ballot_accepted_is_adopted() {
 /// P1a: "an acceptor can accept a proposal numbered n iff it has not responded to a prepare request
 /// having a number greater than n".
 #[test]
-fn an_acceptor_accepts_nothing_below_its_promise() {
+fn accept_below_promise_is_rejected() {
     let mut acceptor = Acceptor::new();
     assert_eq!(acceptor.prepare(ballot(3, 1)), Ok(Change::New));
     let denial = acceptor.accept(proposal(3, 0, 7)).unwrap_err();
@@ -120,11 +122,11 @@ fn an_acceptor_accepts_nothing_below_its_promise() {
     assert_eq!(acceptor.accepted(), None);
 }
 
-/// luohaha/MyPaxos#19: an accept of a higher ballot than the promised one was rejected. And
-/// apache/cassandra#1327: does accepting have to raise the promise? It does here: a lower accept
-/// would otherwise replace the proposal.
+/// luohaha/MyPaxos#19: an accept request above the promised ballot was rejected.
+/// apache/cassandra#1327 discusses whether accepting must raise the promise. Here it must, or an
+/// accept request with a lower ballot could replace the proposal.
 #[test]
-fn an_accept_above_the_promise_is_accepted_and_raises_it() {
+fn accept_above_promise_raises_promise() {
     let mut acceptor = Acceptor::new();
     acceptor.prepare(ballot(1, 0)).unwrap();
     assert_eq!(acceptor.accept(proposal(2, 1, 7)), Ok(Change::New));
@@ -133,9 +135,9 @@ fn an_accept_above_the_promise_is_accepted_and_raises_it() {
     assert_eq!(acceptor.accepted(), Some(&proposal(2, 1, 7)));
 }
 
-/// Two acceptances of two ballots are no quorum, whatever their values.
+/// Acceptances in different ballots do not form a quorum, even if their values are equal.
 #[test]
-fn acceptances_of_different_ballots_are_never_added_up() {
+fn learner_does_not_combine_ballots() {
     let quorums = majority(3);
     let mut learner = Learner::new();
     for (node, round) in [(0, 1), (1, 2), (2, 3), (0, 2)] {
@@ -145,9 +147,9 @@ fn acceptances_of_different_ballots_are_never_added_up() {
     assert_eq!(learner.decided(), Some(&7));
 }
 
-/// *The Part-Time Parliament* §2.1: what is entered in ink is never changed.
+/// *The Part-Time Parliament* §2.1: a recorded decision never changes.
 #[test]
-fn a_decision_is_never_overwritten() {
+fn decision_is_never_overwritten() {
     let mut learner = Learner::new();
     assert_eq!(learner.on_decided(7_u64), Ok(Change::New));
     assert_eq!(learner.on_decided(7), Ok(Change::Repeated));
@@ -161,7 +163,7 @@ fn a_decision_is_never_overwritten() {
 /// Tencent/phxpaxos#145: a proposer must not reuse a ballot after a restart. Its own promise is
 /// durable before the ballot is sent.
 #[test]
-fn a_ballot_is_not_used_again_after_a_restart() {
+fn ballot_is_not_reused_after_restart() {
     let mut net = Net::new(3);
     net.propose(0);
     let first = net.node(0).ballot().unwrap();
@@ -173,111 +175,117 @@ fn a_ballot_is_not_used_again_after_a_restart() {
 }
 
 #[test]
-fn a_ballot_is_not_told_before_its_own_promise_is_durable() {
+fn prepare_waits_for_fsync() {
     let mut net = Net::new(3);
     net.sync_at_once(false);
     net.propose(0);
-    assert!(net.wire.is_empty(), "the question waits for the disk");
+    assert!(net.wire.is_empty(), "prepare was sent before fsync");
     net.sync(0);
     assert_eq!(net.wire.len(), 2);
 }
 
-/// jaksa76/paxos#22: an acceptor that kept nothing on disk.
+/// jaksa76/paxos#22: the acceptor did not persist its state.
 #[test]
-fn a_promise_is_remembered_across_a_crash() {
+fn promise_survives_crash() {
     let mut net = Net::new(3);
     let ballot = ballot(5, 1);
-    let answers = net.hear(0, 1, Message::Prepare { ballot });
-    assert_eq!(answers, [promise(5, 1)]);
+    let responses = net.inject(0, 1, Message::Prepare { ballot });
+    assert_eq!(responses, [promise(5, 1)]);
     net.crash(0, 0);
     net.restart(0);
-    let answers = net.hear(0, 2, Message::Accept(proposal(4, 2, 7)));
+    let responses = net.inject(0, 2, Message::Accept(proposal(4, 2, 7)));
     let (ballot, promised) = (crate::common::ballot(4, 2), ballot);
-    assert_eq!(answers, [Message::Refused { ballot, promised }]);
+    assert_eq!(responses, [Message::Refused { ballot, promised }]);
 }
 
 #[test]
-fn a_promise_is_not_told_before_it_is_durable() {
+fn promise_waits_for_fsync() {
     let mut net = Net::new(3);
     net.sync_at_once(false);
     let ballot = ballot(1, 1);
     for _ in 0..2 {
-        // The second time nothing is new, and the answer waits all the same.
-        let answers = net.hear(0, 1, Message::Prepare { ballot });
-        assert_eq!(answers, []);
+        // The duplicate writes no record, but its response must still wait for the fsync.
+        let responses = net.inject(0, 1, Message::Prepare { ballot });
+        assert_eq!(responses, []);
     }
     net.sync(0);
     assert_eq!(net.take(0, 1).len(), 2);
 }
 
 #[test]
-fn an_acceptance_is_not_told_before_it_is_durable_and_survives_a_crash() {
+fn acceptance_waits_for_fsync_and_survives_crash() {
     let mut net = Net::new(3);
     net.monitor.checker.propose(7);
     net.sync_at_once(false);
     let accept = || Message::Accept(proposal(1, 1, 7));
-    assert_eq!(net.hear(0, 1, accept()), []);
+
+    assert_eq!(net.inject(0, 1, accept()), []);
     net.crash(0, 0);
     net.restart(0);
-    assert_eq!(net.node(0).acceptor().accepted(), None, "it was not told");
-    assert_eq!(net.hear(0, 1, accept()), []);
+    assert_eq!(net.node(0).acceptor().accepted(), None, "unsynced acceptance survived");
+
+    assert_eq!(net.inject(0, 1, accept()), []);
     net.sync(0);
     let ballot = ballot(1, 1);
     assert_eq!(net.take(0, 1), [Message::Accepted { ballot }]);
+
     net.sync_at_once(true);
     net.crash(0, 0);
     net.restart(0);
-    let answers = net.hear(0, 2, Message::Prepare { ballot: crate::common::ballot(1, 2) });
+    let responses = net.inject(0, 2, Message::Prepare { ballot: crate::common::ballot(1, 2) });
     let (ballot, accepted) = (crate::common::ballot(1, 2), Some(proposal(1, 1, 7)));
-    assert_eq!(answers, [Message::Promise { ballot, accepted }]);
+    assert_eq!(responses, [Message::Promise { ballot, accepted }]);
 }
 
-/// Its own answers count like anybody's: once they are durable.
 #[test]
-fn a_node_counts_its_own_promise_and_acceptance_only_when_durable() {
+fn own_votes_count_only_when_durable() {
     let mut net = Net::new(1);
     net.sync_at_once(false);
     let request = net.propose(0);
     assert_eq!(net.node(0).phase(), Phase::Preparing);
     net.step(0, Input::Durable(Token::NONE));
     assert_eq!(net.node(0).phase(), Phase::Preparing);
+
     net.sync(0);
     assert_eq!(net.node(0).phase(), Phase::Accepting);
-    // The promise's record, once more: the acceptance has one of its own.
+
+    // A repeated notification for the promise record does not cover the acceptance record.
     net.step(0, Input::Durable(Token(1)));
-    assert_eq!(net.ending(request), None);
+    assert_eq!(net.outcome(request), None);
     net.sync(0);
-    assert_eq!(net.ending(request), Some(Ending::Decided(request.0, true)));
+    assert_eq!(net.outcome(request), Some(Outcome::Decided(request.0, true)));
 }
 
-/// luohaha/MyPaxos#20: answers to a proposer that had lost its state crashed it.
+/// luohaha/MyPaxos#20: a proposer that had lost its state crashed on delayed responses.
 #[test]
-fn answers_from_before_a_restart_change_nothing() {
+fn responses_from_before_restart_are_ignored() {
     let mut net = Net::new(3);
     net.propose(0);
-    net.pass(0, 1);
+    net.deliver_link(0, 1);
     net.crash(0, 0);
     net.restart(0);
     let before = net.node(0).clone();
-    net.pass(1, 0);
+    net.deliver_link(1, 0);
     let ballot = ballot(1, 0);
-    net.hear(0, 2, Message::Accepted { ballot });
+    net.inject(0, 2, Message::Accepted { ballot });
     assert_eq!(*net.node(0), before);
 }
 
-/// Tencent/phxpaxos#158: a mode that ignored messages did not ignore timeouts. Here whoever knows
-/// the decision has no timer left, and answers every question with it.
+/// Tencent/phxpaxos#158: a mode that ignored messages did not ignore timeouts. Here a node that has
+/// learned the decision has no timer, and responds to every request with the decision.
 #[test]
-fn who_knows_the_decision_is_done_with_everything_else() {
+fn decided_node_only_reports_decision() {
     let mut net = Net::new(3);
     let request = net.propose(0);
     net.deliver_all();
     let value = request.0;
     assert_eq!(net.node(0).deadline(), None);
+
     let prepare = Message::Prepare { ballot: ballot(9, 1) };
-    for question in [prepare, Message::Accept(proposal(9, 1, 99)), Message::Ask] {
-        assert_eq!(net.hear(0, 1, question), [Message::Decided { value }]);
+    for message in [prepare, Message::Accept(proposal(9, 1, 99)), Message::Ask] {
+        assert_eq!(net.inject(0, 1, message), [Message::Decided { value }]);
     }
+
     net.crash(0, 0);
     net.restart(0);
     assert_eq!(net.events(0), [Event::Learned { value }]);
@@ -286,25 +294,24 @@ fn who_knows_the_decision_is_done_with_everything_else() {
     assert_eq!(net.node(0).decided(), Some(&value));
 }
 
-/// A forged second decision is ignored, in a node as in its learner.
 #[test]
-fn a_node_keeps_its_decision_whatever_it_is_told() {
+fn conflicting_decision_is_ignored() {
     let mut net = Net::new(3);
     let request = net.propose(0);
     net.deliver_all();
     let value = request.0 + 1;
-    net.hear(0, 1, Message::Decided { value });
+    net.inject(0, 1, Message::Decided { value });
     assert_eq!(net.node(0).decided(), Some(&request.0));
     assert_eq!(net.node(0).ignored(), 1);
 }
 
-/// Only its owner may use a ballot.
+/// Only the owner of a ballot may use it.
 #[test]
-fn a_question_about_somebody_elses_ballot_is_ignored() {
+fn request_with_foreign_ballot_is_ignored() {
     let mut net = Net::new(3);
     let ballot = ballot(1, 2);
-    assert_eq!(net.hear(0, 1, Message::Prepare { ballot }), []);
-    assert_eq!(net.hear(0, 1, Message::Accept(proposal(1, 2, 7))), []);
+    assert_eq!(net.inject(0, 1, Message::Prepare { ballot }), []);
+    assert_eq!(net.inject(0, 1, Message::Accept(proposal(1, 2, 7))), []);
     assert_eq!(net.node(0).ignored(), 2);
     assert_eq!(net.node(0).acceptor().promised(), None);
 }
@@ -318,42 +325,43 @@ fn duelling_proposers_make_progress() {
             let mut net = Net::seeded(majority(n), seed, |config| config);
             let requests: Vec<_> = net.ids().map(|id| net.propose(id)).collect();
             net.run_ms(2_000);
-            let winners = requests
-                .iter()
-                .filter(|&&request| matches!(net.ending(request), Some(Ending::Decided(_, true))));
+            let winners = requests.iter().filter(|&&request| {
+                matches!(net.outcome(request), Some(Outcome::Decided(_, true)))
+            });
             assert_eq!(winners.count(), 1, "{n} nodes, seed {seed}");
-            assert_eq!(net.monitor.clients.open_count(), 0);
-            net.check_end();
+            assert_eq!(net.monitor.clients.pending_count(), 0);
+            net.check_final_state();
         }
     }
 }
 
-/// The rejection names the higher ballot, so the next attempt is above it at once.
+/// The nack reports the higher ballot, so a single retry exceeds it.
 #[test]
-fn a_refused_proposer_goes_above_the_ballot_that_outbid_it() {
+fn retry_exceeds_ballot_in_nack() {
     let mut net = Net::new(3);
-    net.hear(1, 2, Message::Prepare { ballot: ballot(41, 2) });
+    net.inject(1, 2, Message::Prepare { ballot: ballot(41, 2) });
     net.propose(0);
-    net.pass(0, 1);
-    net.pass(1, 0);
+    net.deliver_link(0, 1);
+    net.deliver_link(1, 0);
     assert_eq!(net.node(0).phase(), Phase::BackingOff);
     assert_eq!(next_ballot(&mut net, 0), ballot(42, 0));
 }
 
 /// The wait is bounded however often a node is preempted.
 #[test]
-fn back_off_grows_to_its_bound_and_no_further() {
+fn backoff_never_exceeds_maximum() {
     let mut net = Net::new(3);
     net.propose(0);
     for round in 1..200 {
         let Some(ballot) = net.node(0).ballot() else {
-            panic!("in round {round} it prepares");
+            panic!("no ballot in progress in round {round}");
         };
         let promised = crate::common::ballot(ballot.round, 2);
-        net.hear(0, 2, Message::Refused { ballot, promised });
+        net.inject(0, 2, Message::Refused { ballot, promised });
         assert_eq!(net.node(0).phase(), Phase::BackingOff);
         let wait = net.node(0).deadline().unwrap().since(net.now());
         assert!(wait.as_millis() <= 1_010, "{wait:?} in round {round}");
+
         net.time_out(0);
         if net.node(0).phase() == Phase::BackingOff {
             // The request timed out.
@@ -366,7 +374,7 @@ fn back_off_grows_to_its_bound_and_no_further() {
     }
 }
 
-/// Chooses the first or the last of everything.
+/// A source of choices that always returns the first option, or always the last.
 struct Extreme {
     is_last: bool,
 }
@@ -377,8 +385,8 @@ impl Choose for Extreme {
     }
 }
 
-/// The waits of a node that is preempted in every ballot, in milliseconds, rounded up.
-fn waits_when_outbid(is_last: bool) -> Vec<u128> {
+/// The backoff delays of a node that is preempted in every ballot, rounded up to milliseconds.
+fn backoff_delays_ms(is_last: bool) -> Vec<u128> {
     let millis = Duration::from_millis;
     let config = Config::new(NodeId(0), majority(3)).unwrap();
     let config = config.backoff(millis(10), millis(80)).unwrap();
@@ -388,15 +396,18 @@ fn waits_when_outbid(is_last: bool) -> Vec<u128> {
         paxos.step(input, &mut Context::new(now, now, &mut choices, &mut effects));
         effects.drain().for_each(drop);
     };
+
     let (id, value) = (RequestId(1), 7);
     step(&mut paxos, now, Input::Request(Request::Propose { id, value }));
+
     let waits = (0..6).map(|_| {
-        let ballot = paxos.ballot().expect("it prepares");
+        let ballot = paxos.ballot().expect("a ballot is in progress");
         let promised = crate::common::ballot(ballot.round, 2);
         let (from, message) = (NodeId(2), Message::Refused { ballot, promised });
         step(&mut paxos, now, Input::Message { from, message });
         assert_eq!(paxos.phase(), Phase::BackingOff);
-        let due = paxos.deadline().expect("it will try again");
+
+        let due = paxos.deadline().expect("a retry is scheduled");
         let wait = due.since(now);
         now = due;
         step(&mut paxos, now, Input::Wake);
@@ -405,16 +416,16 @@ fn waits_when_outbid(is_last: bool) -> Vec<u128> {
     waits.collect()
 }
 
-/// *Paxos Made Simple*, §2.4: two proposers that keep outbidding each other choose nothing.
+/// *Paxos Made Simple*, §2.4: no value is chosen while two proposers keep preempting each other.
 #[test]
-fn the_back_off_is_drawn_from_a_window_that_doubles_up_to_its_bound() {
-    assert_eq!(waits_when_outbid(false), [10; 6]);
-    assert_eq!(waits_when_outbid(true), [20, 30, 50, 90, 90, 90]);
+fn backoff_window_doubles_up_to_maximum() {
+    assert_eq!(backoff_delays_ms(false), [10; 6]);
+    assert_eq!(backoff_delays_ms(true), [20, 30, 50, 90, 90, 90]);
 }
 
 /// haraldng/omnipaxos#21 and others: recovery from lost messages was left to the user.
 #[test]
-fn lost_questions_are_asked_again() {
+fn lost_requests_are_retransmitted() {
     let mut net = Net::new(3);
     let request = net.propose(0);
     for _ in 0..3 {
@@ -422,24 +433,24 @@ fn lost_questions_are_asked_again() {
         net.time_out(0);
     }
     net.deliver_all();
-    assert_eq!(net.ending(request), Some(Ending::Decided(request.0, true)));
+    assert_eq!(net.outcome(request), Some(Outcome::Decided(request.0, true)));
 }
 
 #[test]
-fn only_those_who_have_not_answered_are_asked_again() {
+fn prepare_is_retransmitted_only_to_pending_acceptors() {
     let mut net = Net::new(5);
     net.propose(0);
-    net.pass(0, 1);
-    net.pass(1, 0);
+    net.deliver_link(0, 1);
+    net.deliver_link(1, 0);
     net.wire.clear();
     net.time_out(0);
-    let asked: Vec<u32> = net.wire.iter().map(|packet| packet.target.0).collect();
-    assert_eq!(asked, [2, 3, 4]);
+    let targets: Vec<u32> = net.wire.iter().map(|packet| packet.target.0).collect();
+    assert_eq!(targets, [2, 3, 4]);
 }
 
-/// zowens/paxos-rs#76: a replica that dropped out never learned what was decided.
+/// zowens/paxos-rs#76: a disconnected replica never learned the decision.
 #[test]
-fn a_node_that_missed_everything_asks_and_learns() {
+fn lagging_node_polls_for_decision() {
     let mut net = Net::new(3);
     net.isolate(2);
     let request = net.propose(0);
@@ -450,15 +461,16 @@ fn a_node_that_missed_everything_asks_and_learns() {
     assert_eq!(net.node(2).decided(), Some(&request.0));
 }
 
-/// A value is chosen, and the only node that could know is gone.
+/// The proposer crashes after its value is chosen, but before any node has learned it.
 #[test]
-fn what_a_lost_proposer_left_behind_is_finished_by_others() {
+fn acceptors_complete_proposal_of_crashed_proposer() {
     let mut net = Net::new(3);
     let request = net.propose(0);
-    net.pass(0, 1);
-    net.pass(1, 0);
-    net.pass(0, 1);
-    assert_eq!(net.chosen(), Some(request.0), "nobody knows yet");
+    net.deliver_link(0, 1);
+    net.deliver_link(1, 0);
+    net.deliver_link(0, 1);
+    assert_eq!(net.chosen(), Some(request.0));
+
     net.crash(0, 0);
     net.wire.clear();
     net.run_ms(5_000);
@@ -466,17 +478,17 @@ fn what_a_lost_proposer_left_behind_is_finished_by_others() {
     assert_eq!(net.node(2).decided(), Some(&request.0));
 }
 
-/// The log stays short, however often ballots are tried.
 #[test]
-fn checkpoints_bound_the_log_of_endless_ballots() {
+fn checkpoints_bound_log_size() {
     let mut net = Net::seeded(majority(3), 1, |config| config.records_max(8).unwrap());
     net.monitor.checker.propose(7);
-    net.hear(0, 1, Message::Accept(proposal(1, 1, 7)));
+    net.inject(0, 1, Message::Accept(proposal(1, 1, 7)));
     for round in 2..500 {
         let ballot = ballot(round, 1);
-        net.hear(0, 1, Message::Prepare { ballot });
+        net.inject(0, 1, Message::Prepare { ballot });
     }
     assert_eq!(net.monitor.longest_log, 8);
+
     net.crash(0, 0);
     net.restart(0);
     assert_eq!(net.node(0).acceptor().promised(), Some(ballot(499, 1)));
