@@ -21,10 +21,10 @@ use crate::{Expression, ExpressionError, QuorumError, QuorumSystem, Side};
 /// The maximum number of zones whose failure probability is strictly between 0 and 1.
 pub const ZONES_MAX: usize = 16;
 
-/// The limit for all states of the zones together, in steps of a pass.
+/// The work limit shared by all combinations of failed zones, in evaluation steps.
 const STEPS_MAX: usize = SEARCH_MAX * STATE_STEPS;
 
-/// The number of steps of a pass that cost as much as one state of a search.
+/// The cost of one state of the frontier search, in evaluation steps.
 const STATE_STEPS: usize = 32;
 
 impl<N: Clone + Debug> Expression<N> {
@@ -67,7 +67,7 @@ impl<N: Clone + Debug> Expression<N> {
     /// ```
     /// use quorum::{Expression, QuorumError};
     /// let majority: Expression<String> = "choose(2, a, b, c)".parse::<Expression<String>>()?;
-    /// // Two of the three are in a zone that fails one day in a thousand.
+    /// // Two of the three nodes are in a zone that fails one day in a thousand.
     /// let zone_of = |node: &String| (node != "c").then_some(0);
     /// let unavailability = majority.unavailability_in_zones(|_| 0.01, zone_of, &[0.001])?;
     /// assert!((unavailability - (0.001 + 0.999 * 0.000298)).abs() < 1e-15);
@@ -120,7 +120,7 @@ impl<N: Clone + Debug> QuorumSystem<N> {
     ///
     /// ```
     /// use quorum::{QuorumError, QuorumSystem, Side};
-    /// // Five members in three zones that never fail alone: two zones must not fail at once.
+    /// // Five members in three zones. Only zones fail, and a quorum needs two of them.
     /// let system = QuorumSystem::majority(0..5)?;
     /// let zones = [0.1, 0.1, 0.1];
     /// let unavailability =
@@ -136,6 +136,7 @@ impl<N: Clone + Debug> QuorumSystem<N> {
         zone_failures: &[f64],
     ) -> Result<f64, QuorumError<N>> {
         let failures = Failures::new(self.members(), failure_of, zone_of, zone_failures)?;
+
         match &self.rule {
             Rule::Weights { read, write } => {
                 let threshold = match side {
@@ -149,7 +150,7 @@ impl<N: Clone + Debug> QuorumSystem<N> {
                     let parts = parts.map(|((_, weight), &failure)| {
                         (*weight as usize, (1.0 - failure, failure))
                     });
-                    Ok(reached(needed, parts).1)
+                    Ok(threshold_probabilities(needed, parts).1)
                 })
             }
             Rule::Expressions(pair) => {
@@ -164,8 +165,9 @@ impl<N: Clone + Debug> QuorumSystem<N> {
 }
 
 impl Formula {
-    /// The cost of one pass: at each gate, the number of parts times the number needed.
-    fn pass(&self) -> usize {
+    /// The cost of one evaluation pass: the sum of threshold times operand count over all gates,
+    /// plus one for each node.
+    fn pass_cost(&self) -> usize {
         let steps = self.steps().iter().map(|step| match *step {
             Step::Node(_) => 1,
             Step::Choose { needed, of } => usize::from(needed) * usize::from(of),
@@ -180,56 +182,63 @@ impl Formula {
         budget: &mut Budget,
     ) -> Result<f64, ExpressionError> {
         if let Some(frontier) = frontier {
-            return Ok(frontier.likelihood(failures, budget, STATE_STEPS)?.1);
+            return Ok(frontier.probabilities(failures, budget, STATE_STEPS)?.1);
         }
-        budget.spend(self.pass())?;
-        let whole = self.fold(
-            |place| {
-                let failure = failures.get(place).copied().unwrap_or(1.0);
+
+        budget.spend(self.pass_cost())?;
+        let root = self.fold(
+            |index| {
+                let failure = failures.get(index).copied().unwrap_or(1.0);
                 (1.0 - failure, failure)
             },
-            |needed, parts| reached(needed, parts.iter().map(|part| (1, *part))),
+            |needed, parts| threshold_probabilities(needed, parts.iter().map(|part| (1, *part))),
         );
-        Ok(whole.map_or(1.0, |(_, down)| down))
+        Ok(root.map_or(1.0, |(_, down)| down))
     }
 }
 
-/// The probabilities that parts of at least the weight `needed` are up, and that they are not. Each
-/// part has a weight, and the probabilities that it is up and that it is down.
-fn reached(needed: usize, parts: impl Iterator<Item = (usize, (f64, f64))>) -> (f64, f64) {
-    // At each weight below `needed`, the probability that the parts so far have exactly that
-    // weight.
-    let mut weighs = vec![0.0; needed];
-    let mut enough = 0.0;
-    match weighs.first_mut() {
-        Some(nothing) => *nothing = 1.0,
-        None => enough = 1.0,
+/// Returns the probabilities that the total weight of the live operands does, and does not, reach
+/// `needed`. Each operand is `(weight, (probability up, probability down))`.
+fn threshold_probabilities(
+    needed: usize,
+    parts: impl Iterator<Item = (usize, (f64, f64))>,
+) -> (f64, f64) {
+    // `distribution[w]` is the probability that the live operands so far weigh exactly `w`.
+    let mut distribution = vec![0.0; needed];
+    let mut satisfied = 0.0;
+    match distribution.first_mut() {
+        Some(zero_weight) => *zero_weight = 1.0,
+        None => satisfied = 1.0,
     }
+
+    // Weights are updated in descending order, so that each operand is counted once.
     for (weight, (up, down)) in parts {
         for before in (0..needed).rev() {
-            let likelihood = weighs.get(before).copied().unwrap_or(0.0);
-            if likelihood == 0.0 {
+            let probability = distribution.get(before).copied().unwrap_or(0.0);
+            if probability == 0.0 {
                 continue;
             }
-            match weighs.get_mut(before.saturating_add(weight)) {
-                Some(after) => *after += likelihood * up,
-                None => enough += likelihood * up,
+            match distribution.get_mut(before.saturating_add(weight)) {
+                Some(after) => *after += probability * up,
+                None => satisfied += probability * up,
             }
-            if let Some(same) = weighs.get_mut(before) {
-                *same = likelihood * down;
+            if let Some(same) = distribution.get_mut(before) {
+                *same = probability * down;
             }
         }
     }
-    (enough, weighs.iter().sum())
+
+    (satisfied, distribution.iter().sum())
 }
 
-/// The checked probabilities.
+/// Validated failure probabilities. A zone is *uncertain* if its failure probability is strictly
+/// between 0 and 1.
 struct Failures {
-    /// For each node, while its zone is up.
+    /// The failure probability of each node while its zone is up.
     nodes: Vec<f64>,
-    /// For each node, which of the uncertain zones it is in.
+    /// The zone of each node as an index into `uncertain`, if that zone is uncertain.
     zones: Vec<Option<usize>>,
-    /// For the zones that have a node and an uncertain state.
+    /// The failure probability of each uncertain zone that contains a node.
     uncertain: Vec<f64>,
 }
 
@@ -241,31 +250,37 @@ impl Failures {
         zone_failures: &[f64],
     ) -> Result<Self, QuorumError<N>> {
         let mut failures = Self { nodes: Vec::new(), zones: Vec::new(), uncertain: Vec::new() };
-        let mut numbers: Vec<(usize, usize)> = Vec::new();
+        let mut zone_indexes: Vec<(usize, usize)> = Vec::new();
+
         for node in nodes {
             let mut failure = failure_of(node);
             if !(0.0..=1.0).contains(&failure) {
                 return Err(QuorumError::NotAProbability { node: node.clone() });
             }
+
+            // Each uncertain zone doubles the work, so zones that always or never fail are resolved
+            // here.
             let mut uncertain = None;
             if let Some(zone) = zone_of(node) {
-                let of_zone = zone_failures.get(zone).copied();
-                let of_zone = of_zone.filter(|failure| (0.0..=1.0).contains(failure));
-                let of_zone = of_zone.ok_or(QuorumError::NotAZone { zone })?;
-                if of_zone == 1.0 {
+                let zone_failure = zone_failures.get(zone).copied();
+                let zone_failure = zone_failure.filter(|failure| (0.0..=1.0).contains(failure));
+                let zone_failure = zone_failure.ok_or(QuorumError::NotAZone { zone })?;
+                if zone_failure == 1.0 {
                     failure = 1.0;
-                } else if of_zone > 0.0 {
-                    let known = numbers.iter().find(|(known, _)| *known == zone);
-                    uncertain = Some(known.map_or(numbers.len(), |(_, number)| *number));
+                } else if zone_failure > 0.0 {
+                    let known = zone_indexes.iter().find(|(known, _)| *known == zone);
+                    uncertain = Some(known.map_or(zone_indexes.len(), |(_, number)| *number));
                     if known.is_none() {
-                        numbers.push((zone, numbers.len()));
-                        failures.uncertain.push(of_zone);
+                        zone_indexes.push((zone, zone_indexes.len()));
+                        failures.uncertain.push(zone_failure);
                     }
                 }
             }
+
             failures.nodes.push(failure);
             failures.zones.push(uncertain);
         }
+
         let count = failures.uncertain.len();
         if count > ZONES_MAX {
             return Err(QuorumError::TooManyZones { count });
@@ -273,26 +288,29 @@ impl Failures {
         Ok(failures)
     }
 
-    /// The sum, over all states of the zones, of the probability of the state times the result of
-    /// `given` for it.
+    /// Applies the law of total probability over all combinations of failed zones. `conditional`
+    /// computes the unavailability from the node failure probabilities of one combination.
     fn over_zones<N: Debug>(
         &self,
-        mut given: impl FnMut(&[f64], &mut Budget) -> Result<f64, ExpressionError>,
+        mut conditional: impl FnMut(&[f64], &mut Budget) -> Result<f64, ExpressionError>,
     ) -> Result<f64, QuorumError<N>> {
         let mut budget = Budget::new(STEPS_MAX);
         let mut sum = 0.0;
+
         for state in 0_u32..1 << self.uncertain.len() {
             let is_down = |zone: usize| state >> zone & 1 == 1;
             let zones = self.uncertain.iter().enumerate();
-            let likelihood: f64 = zones
+            let probability: f64 = zones
                 .map(|(zone, failure)| if is_down(zone) { *failure } else { 1.0 - failure })
                 .product();
+
             let nodes = self.nodes.iter().zip(&self.zones);
             let failures: Vec<f64> = nodes
                 .map(|(failure, zone)| if zone.is_some_and(is_down) { 1.0 } else { *failure })
                 .collect();
-            sum += likelihood * given(&failures, &mut budget)?;
+            sum += probability * conditional(&failures, &mut budget)?;
         }
+
         Ok(sum)
     }
 }

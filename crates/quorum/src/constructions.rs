@@ -30,7 +30,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     pub fn grid(
         rows: impl IntoIterator<Item = impl IntoIterator<Item = N>>,
     ) -> Result<Self, QuorumError<N>> {
-        let rows = rows_of(rows)?;
+        let rows = checked_rows(rows)?;
         let rows: Result<Vec<_>, _> = rows.iter().map(|row| all_of(row)).collect();
         Self::from_reads(Expression::any(rows?)?)
     }
@@ -54,11 +54,12 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     /// # Ok::<(), quorum::QuorumError<u32>>(())
     /// ```
     pub fn maekawa(nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError<N>> {
-        let nodes = nodes_of(nodes)?;
+        let nodes = checked_nodes(nodes)?;
         let side = nodes.len().isqrt();
         if side * side != nodes.len() {
             return Err(unbuildable("a square", nodes.len(), "it needs 1, 4, 9, 16, … nodes"));
         }
+
         let columns = (0..side).map(|column| {
             let column = nodes.iter().skip(column).step_by(side);
             all_of(&column.cloned().collect::<Vec<_>>())
@@ -66,6 +67,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         let columns = Expression::any(columns.collect::<Result<Vec<_>, _>>()?)?;
         let rows = nodes.chunks(side).map(all_of);
         let rows = Expression::any(rows.collect::<Result<Vec<_>, _>>()?)?;
+
         Self::symmetric(Expression::all([rows, columns])?)
     }
 
@@ -88,23 +90,27 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     /// # Ok::<(), quorum::QuorumError<u32>>(())
     /// ```
     pub fn tree(nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError<N>> {
-        let nodes = nodes_of(nodes)?;
+        let nodes = checked_nodes(nodes)?;
         let leaves = nodes.len().div_ceil(2);
         if !leaves.is_power_of_two() || nodes.len() + 1 != 2 * leaves {
             return Err(unbuildable("a full tree", nodes.len(), "it needs 1, 3, 7, 15, … nodes"));
         }
+
+        // Build the tree bottom-up. A subtree needs two of its root, left subtree and right
+        // subtree.
         let mut nodes = nodes;
         let mut level: Vec<_> =
             nodes.split_off(leaves - 1).into_iter().map(Expression::node).collect();
         while level.len() > 1 {
             let roots = nodes.split_off(nodes.len().saturating_sub(level.len() / 2));
             let trees = roots.into_iter().zip(level.chunks(2));
-            let above = trees.map(|(root, below)| {
-                let parts = [Expression::node(root)].into_iter().chain(below.iter().cloned());
+            let parents = trees.map(|(root, children)| {
+                let parts = [Expression::node(root)].into_iter().chain(children.iter().cloned());
                 Expression::choose(2, parts)
             });
-            level = above.collect::<Result<_, _>>()?;
+            level = parents.collect::<Result<_, _>>()?;
         }
+
         Self::symmetric(Expression::any(level)?)
     }
 
@@ -128,19 +134,21 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         nodes: impl IntoIterator<Item = N>,
         fan_out: usize,
     ) -> Result<Self, QuorumError<N>> {
-        let nodes = nodes_of(nodes)?;
+        let nodes = checked_nodes(nodes)?;
         let size = nodes.len();
         let rule = "it needs a power of the fan-out, which is 2 or more";
+
         let mut level: Vec<_> = nodes.into_iter().map(Expression::node).collect();
         while level.len() > 1 {
             if fan_out < 2 || !level.len().is_multiple_of(fan_out) {
                 return Err(unbuildable("a hierarchy", size, rule));
             }
             let groups = level.chunks(fan_out);
-            let above =
+            let parents =
                 groups.map(|group| Expression::choose(fan_out / 2 + 1, group.iter().cloned()));
-            level = above.collect::<Result<_, _>>()?;
+            level = parents.collect::<Result<_, _>>()?;
         }
+
         Self::symmetric(Expression::any(level)?)
     }
 
@@ -167,7 +175,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         rows: impl IntoIterator<Item = impl IntoIterator<Item = N>>,
     ) -> Result<Self, QuorumError<N>> {
         let mut wall: Option<Expression<N>> = None;
-        for row in rows_of(rows)? {
+        for row in checked_rows(rows)? {
             let full = all_of(&row)?;
             wall = Some(match wall {
                 None => full,
@@ -197,9 +205,10 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     /// # Ok::<(), quorum::QuorumError<u32>>(())
     /// ```
     pub fn triangular_wall(nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError<N>> {
-        let mut nodes = nodes_of(nodes)?;
+        let mut nodes = checked_nodes(nodes)?;
         let size = nodes.len();
         let mut rows = Vec::new();
+
         for width in 1..=size {
             if nodes.is_empty() {
                 break;
@@ -210,6 +219,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
             let rest = nodes.split_off(width);
             rows.push(core::mem::replace(&mut nodes, rest));
         }
+
         Self::crumbling_wall(rows)
     }
 
@@ -254,7 +264,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     /// # Ok::<(), quorum::QuorumError<u32>>(())
     /// ```
     pub fn projective_plane(nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError<N>> {
-        let nodes = nodes_of(nodes)?;
+        let nodes = checked_nodes(nodes)?;
         let size = nodes.len();
         let order = (2..size).take_while(|order| order * order < size).find(|&order| {
             let is_prime = (2..order).all(|divisor| !order.is_multiple_of(divisor));
@@ -264,8 +274,10 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
             let rule = "it needs q² + q + 1 nodes for a prime q";
             return Err(unbuildable("a projective plane", size, rule));
         };
-        let points: Vec<[usize; 3]> = directions(order).collect();
-        let lines = directions(order).map(|line| {
+
+        // A point lies on a line if the dot product of their coordinates is zero modulo the order.
+        let points: Vec<[usize; 3]> = homogeneous_coordinates(order).collect();
+        let lines = homogeneous_coordinates(order).map(|line| {
             let is_on = |point: &[usize; 3]| {
                 let products = point.iter().zip(&line).map(|(one, other)| one * other);
                 products.sum::<usize>().is_multiple_of(order)
@@ -276,15 +288,15 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::symmetric(Expression::any(lines.collect::<Result<Vec<_>, _>>()?)?)
     }
 
-    /// Reads and writes by the same quorums.
+    /// Creates a system whose read and write quorums are the same.
     fn symmetric(quorums: Expression<N>) -> Result<Self, QuorumError<N>> {
         Self::new(quorums.clone(), quorums)
     }
 }
 
-/// The vectors over a prime field whose first entry that is not zero is one: the points of its plane,
-/// and its lines.
-fn directions(order: usize) -> impl Iterator<Item = [usize; 3]> {
+/// The nonzero vectors over a prime field, normalized so that the first nonzero entry is 1. They
+/// represent both the points and the lines of the projective plane.
+fn homogeneous_coordinates(order: usize) -> impl Iterator<Item = [usize; 3]> {
     let plane = (0..order * order).map(move |rest| [1, rest / order, rest % order]);
     let line = (0..order).map(|last| [0, 1, last]);
     plane.chain(line).chain([[0, 0, 1]])
@@ -294,8 +306,8 @@ fn all_of<N: Clone + Ord>(nodes: &[N]) -> Result<Expression<N>, ExpressionError>
     Expression::all(nodes.iter().cloned().map(Expression::node))
 }
 
-/// The nodes in the order in which they are named, if none is named twice.
-fn nodes_of<N: Clone + Debug + Ord>(
+/// Collects the nodes in order. Rejects an empty list, too many nodes and duplicates.
+fn checked_nodes<N: Clone + Debug + Ord>(
     nodes: impl IntoIterator<Item = N>,
 ) -> Result<Vec<N>, QuorumError<N>> {
     let nodes: Vec<N> = nodes.into_iter().take(MEMBERS_MAX + 1).collect();
@@ -306,6 +318,7 @@ fn nodes_of<N: Clone + Debug + Ord>(
         let count = nodes.len();
         return Err(QuorumError::TooManyMembers { count });
     }
+
     let mut sorted: Vec<&N> = nodes.iter().collect();
     sorted.sort();
     for (one, next) in sorted.iter().zip(sorted.iter().skip(1)) {
@@ -317,11 +330,11 @@ fn nodes_of<N: Clone + Debug + Ord>(
     Ok(nodes)
 }
 
-/// Rows of nodes, if none is empty and no node is named twice.
-fn rows_of<N: Clone + Debug + Ord>(
+/// Collects the rows. Rejects empty rows, too many nodes and duplicates.
+fn checked_rows<N: Clone + Debug + Ord>(
     rows: impl IntoIterator<Item = impl IntoIterator<Item = N>>,
 ) -> Result<Vec<Vec<N>>, QuorumError<N>> {
-    let (mut kept, mut count) = (Vec::new(), 0_usize);
+    let (mut collected, mut count) = (Vec::new(), 0_usize);
     for row in rows {
         // Either iterator may be infinite.
         let row: Vec<N> = row.into_iter().take(MEMBERS_MAX + 1).collect();
@@ -332,10 +345,11 @@ fn rows_of<N: Clone + Debug + Ord>(
         if count > MEMBERS_MAX {
             return Err(QuorumError::TooManyMembers { count });
         }
-        kept.push(row);
+        collected.push(row);
     }
-    nodes_of(kept.iter().flatten().cloned())?;
-    Ok(kept)
+
+    checked_nodes(collected.iter().flatten().cloned())?;
+    Ok(collected)
 }
 
 const fn unbuildable<N: Debug>(

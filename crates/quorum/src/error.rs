@@ -134,7 +134,7 @@ pub enum ExpressionError {
         name: String,
     },
     /// The threshold of a `choose` is zero or exceeds its number of operands.
-    #[error("{}cannot choose {needed} of {of}: the threshold must be between 1 and {of}", Place(.at))]
+    #[error("{}cannot choose {needed} of {of}: the threshold must be between 1 and {of}", PositionPrefix(.at))]
     OutOfReach {
         /// The position of the `choose`, if it was parsed from text.
         at: Option<Position>,
@@ -212,9 +212,9 @@ impl fmt::Display for Found<'_> {
     }
 }
 
-struct Place<'a>(&'a Option<Position>);
+struct PositionPrefix<'a>(&'a Option<Position>);
 
-impl fmt::Display for Place<'_> {
+impl fmt::Display for PositionPrefix<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Some(at) => write!(f, "{at}: "),
@@ -223,10 +223,10 @@ impl fmt::Display for Place<'_> {
     }
 }
 
-/// The number of members shown for a side, which may have a thousand.
+/// The maximum number of members shown for a quorum, which may have a thousand.
 const SHOWN_MAX: usize = 5;
 
-/// Shows `{a, b}`, and of a large set `{a, b, c, d, e, … and 2 more}`.
+/// Formats a set as `{a, b}`, or a large one as `{a, b, c, d, e, … and 2 more}`.
 struct Set<'a, N>(&'a [N]);
 
 impl<N: Debug> fmt::Display for Set<'_, N> {
@@ -251,12 +251,13 @@ mod tests {
     use crate::{MEMBERS_MAX, QuorumError, QuorumSystem};
 
     #[test]
-    fn two_sides_of_a_thousand_members_make_a_message_of_one_line() {
+    fn large_quorums_are_abbreviated_in_message() {
         let half = MEMBERS_MAX / 2;
-        let error = QuorumSystem::flexible(0..MEMBERS_MAX, half, half).expect_err("two halves");
+        let error = QuorumSystem::flexible(0..MEMBERS_MAX, half, half).expect_err("disjoint");
         let QuorumError::Disjoint { read, write } = &error else {
             panic!("not disjoint: {error}");
         };
+
         assert_eq!((read.len(), write.len()), (half, half));
         assert_eq!(
             error.to_string(),
@@ -266,10 +267,11 @@ mod tests {
     }
 
     #[test]
-    fn a_side_that_can_be_shown_whole_is() {
+    fn abbreviation_starts_above_shown_max() {
         let size = SHOWN_MAX;
-        let error = QuorumSystem::flexible(0..2 * size, size, size).expect_err("two halves");
+        let error = QuorumSystem::flexible(0..2 * size, size, size).expect_err("disjoint");
         assert!(!error.to_string().contains('…'), "{error}");
+
         let error = QuorumSystem::flexible(0..2 * size + 1, size + 1, size).expect_err("disjoint");
         assert!(error.to_string().contains("{0, 1, 2, 3, 4, … and 1 more}"), "{error}");
         assert!(error.to_string().contains("{6, 7, 8, 9, 10}"), "{error}");

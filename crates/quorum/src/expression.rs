@@ -14,7 +14,7 @@ use core::fmt::Debug;
 
 use crate::formula::{EXPRESSION_SIZE_MAX, Formula, Step};
 use crate::frontier::{Frontier, SEARCH_MAX};
-use crate::intersection::apart;
+use crate::intersection::find_disjoint;
 use crate::node_set::NodeSet;
 use crate::{ExpressionError, MEMBERS_MAX, Price, QuorumError};
 
@@ -127,14 +127,17 @@ impl<N: Clone + Ord> Expression<N> {
             if size > EXPRESSION_SIZE_MAX {
                 return Err(ExpressionError::TooLarge { size });
             }
+
+            // The name tables are concatenated, so the node indexes of this operand shift.
             let offset = names.len();
             steps.extend(part.formula.steps().iter().map(|&step| match step {
                 // There are at most as many names as steps.
-                Step::Node(place) => Step::Node(place.saturating_add(offset as u16)),
+                Step::Node(index) => Step::Node(index.saturating_add(offset as u16)),
                 Step::Choose { .. } => step,
             }));
             names.extend(part.nodes);
         }
+
         if of == 0 {
             return Err(ExpressionError::Empty);
         }
@@ -142,14 +145,14 @@ impl<N: Clone + Ord> Expression<N> {
         match (u16::try_from(needed), u16::try_from(of)) {
             (Ok(needed), Ok(of)) if (1..=of).contains(&needed) => {
                 steps.push(Step::Choose { needed, of });
-                Self::named(names, steps)
+                Self::from_steps(names, steps)
             }
             _ => Err(ExpressionError::out_of_reach(needed as u64, of as u64)),
         }
     }
 
     /// Builds an expression from steps that index into `names`, which may contain duplicates.
-    pub(crate) fn named(names: Vec<N>, mut steps: Vec<Step>) -> Result<Self, ExpressionError> {
+    pub(crate) fn from_steps(names: Vec<N>, mut steps: Vec<Step>) -> Result<Self, ExpressionError> {
         let mut nodes = names.clone();
         nodes.sort();
         nodes.dedup();
@@ -157,34 +160,37 @@ impl<N: Clone + Ord> Expression<N> {
             let count = nodes.len();
             return Err(ExpressionError::TooManyNodes { count });
         }
+
+        // Redirect each step from `names` to the sorted, deduplicated table.
         for step in &mut steps {
-            let Step::Node(place) = step else { continue };
-            let name = names.get(usize::from(*place));
+            let Step::Node(index) = step else { continue };
+            let name = names.get(usize::from(*index));
             let found = name.and_then(|name| nodes.binary_search(name).ok());
             let found = found.and_then(|found| u16::try_from(found).ok());
-            *place = found.ok_or(ExpressionError::Malformed)?;
+            *index = found.ok_or(ExpressionError::Malformed)?;
         }
+
         let formula = Formula::canonical(&steps)?;
         Ok(Self { nodes, formula })
     }
 
-    /// The same expression over the members of a system.
-    pub(crate) fn over(&self, members: &[(N, u64)]) -> Formula {
-        self.formula.renamed(|place| {
-            let node = self.nodes.get(place);
+    /// Returns the formula with its node indexes translated to indexes into `members`.
+    pub(crate) fn formula_over(&self, members: &[(N, u64)]) -> Formula {
+        self.formula.map_indexes(|index| {
+            let node = self.nodes.get(index);
             let found = node.map(|node| members.binary_search_by(|(member, _)| member.cmp(node)));
-            found.and_then(Result::ok).unwrap_or(place)
+            found.and_then(Result::ok).unwrap_or(index)
         })
     }
 
-    /// The expression of a formula over members. Members that it does not need are left out.
+    /// Builds an expression from a formula that indexes into `members`, omitting unused members.
     pub(crate) fn from_formula(formula: &Formula, members: &[(N, u64)]) -> Self {
-        let used = formula.places();
-        let kept = |place: &usize| members.get(*place).map(|(node, _)| node.clone());
-        let places: Vec<usize> = used.iter().collect();
+        let used = formula.node_set();
+        let node_at = |index: &usize| members.get(*index).map(|(node, _)| node.clone());
+        let indexes: Vec<usize> = used.iter().collect();
         Self {
-            nodes: places.iter().filter_map(kept).collect(),
-            formula: formula.renamed(|place| places.binary_search(&place).unwrap_or(place)),
+            nodes: indexes.iter().filter_map(node_at).collect(),
+            formula: formula.map_indexes(|index| indexes.binary_search(&index).unwrap_or(index)),
         }
     }
 
@@ -223,10 +229,11 @@ impl<N: Clone + Ord> Expression<N> {
         let mut nodes = names.clone();
         nodes.sort();
         nodes.dedup();
-        let formula = self.formula.renamed(|place| {
-            let name = names.get(place);
+
+        let formula = self.formula.map_indexes(|index| {
+            let name = names.get(index);
             let found = name.and_then(|name| nodes.binary_search(name).ok());
-            found.unwrap_or(place)
+            found.unwrap_or(index)
         });
         Expression { nodes, formula }
     }
@@ -257,11 +264,11 @@ impl<N> Expression<N> {
     /// # Ok::<(), quorum::ExpressionError>(())
     /// ```
     pub fn is_quorum(&self, mut has: impl FnMut(&N) -> bool) -> bool {
-        let mut places = NodeSet::none();
-        for (place, node) in self.nodes.iter().enumerate() {
-            places.set(place, has(node));
+        let mut present = NodeSet::empty();
+        for (index, node) in self.nodes.iter().enumerate() {
+            present.set(index, has(node));
         }
-        self.formula.holds(&places)
+        self.formula.holds(&present)
     }
 
     /// Returns the greatest value that all nodes of some quorum have reached. O(nodes + gates).
@@ -275,7 +282,7 @@ impl<N> Expression<N> {
     /// ```
     pub fn watermark<V: Copy + Default + Ord>(&self, value_of: impl FnMut(&N) -> V) -> V {
         let values: Vec<V> = self.nodes.iter().map(value_of).collect();
-        let value_of = |place| values.get(place).copied().unwrap_or_default();
+        let value_of = |index| values.get(index).copied().unwrap_or_default();
         self.formula.watermark(value_of).unwrap_or_default()
     }
 
@@ -361,6 +368,7 @@ impl<N> Expression<N> {
                 return Err(QuorumError::NotAPrice { node: node.clone() });
             }
         }
+
         let cheapest = self.formula.cheapest(&prices)?;
         Ok(cheapest.map(|(price, places)| Cheapest { price, places }))
     }
@@ -381,8 +389,8 @@ pub struct Cheapest<P> {
 }
 
 impl Formula {
-    /// By a pass over prices if the formula allows it, else from a list of all minimal quorums or
-    /// by the search.
+    /// Finds a cheapest quorum: in one pass if the formula is separable, and otherwise by
+    /// enumerating the minimal quorums or by frontier search.
     pub(crate) fn cheapest<P: Price>(
         &self,
         prices: &[Option<P>],
@@ -390,18 +398,21 @@ impl Formula {
         if self.is_separable() {
             return Ok(self.cheapest_separable(prices));
         }
-        let price_of = |place: usize| prices.get(place).copied().flatten();
-        // A short list is faster than the search; a long one may succeed where the search does not.
-        let quorums = match self.listed(usize::MAX, SEARCH_MAX >> 3) {
+
+        let price_of = |index: usize| prices.get(index).copied().flatten();
+        // A short enumeration is faster than the search, and a long one may succeed where the
+        // search exceeds its limit.
+        let quorums = match self.minimal_quorums_limited(usize::MAX, SEARCH_MAX >> 3) {
             Ok(quorums) => quorums,
             Err(_) => match Frontier::new(self).cheapest(price_of) {
                 Ok(found) => return Ok(found),
-                Err(refused) => self.minimal_quorums(usize::MAX).map_err(|_| refused)?,
+                Err(error) => self.minimal_quorums(usize::MAX).map_err(|_| error)?,
             },
         };
+
         let priced = quorums.iter().filter_map(|quorum| {
-            let mut places = quorum.iter();
-            let price = places.try_fold(P::ZERO, |sum, place| Some(sum.plus(price_of(place)?)));
+            let mut indexes = quorum.iter();
+            let price = indexes.try_fold(P::ZERO, |sum, index| Some(sum.plus(price_of(index)?)));
             price.map(|price| (price, quorum))
         });
         let cheapest = priced.reduce(|best, next| if next.0 < best.0 { next } else { best });
@@ -409,31 +420,33 @@ impl Formula {
     }
 
     pub(crate) fn size_min(&self) -> Result<usize, ExpressionError> {
-        let least = self.cheapest(&[Some(1_u64); MEMBERS_MAX])?;
-        Ok(least.map_or(0, |(_, places)| places.len()))
+        let smallest = self.cheapest(&[Some(1_u64); MEMBERS_MAX])?;
+        Ok(smallest.map_or(0, |(_, indexes)| indexes.len()))
     }
 
-    /// From the least quorum of the dual, else from two bounds, if they agree.
+    /// One less than the size of the smallest transversal, which is the smallest quorum of the
+    /// dual. Falls back to bounds if that search exceeds its limit.
     pub(crate) fn resilience(&self) -> Result<usize, ExpressionError> {
-        let fatal = match self.dual().size_min() {
-            Ok(fatal) => fatal,
-            Err(refused) => self.fatal_between_bounds().ok_or(refused)?,
+        let transversal_size = match self.dual().size_min() {
+            Ok(transversal_size) => transversal_size,
+            Err(error) => self.transversal_size_from_bounds().ok_or(error)?,
         };
-        Ok(fatal.saturating_sub(1))
+        Ok(transversal_size.saturating_sub(1))
     }
 
     /// The size of the smallest transversal, if two bounds agree. The lower bound is the number of
     /// minimal quorums divided by the maximum degree of a node. The upper bound is the size of the
     /// smallest quorum, provided that all quorums intersect.
-    fn fatal_between_bounds(&self) -> Option<usize> {
+    fn transversal_size_from_bounds(&self) -> Option<usize> {
         let quorums = self.minimal_quorums(usize::MAX).ok()?;
         let mut degrees = [0_usize; MEMBERS_MAX];
-        for place in quorums.iter().flat_map(NodeSet::iter) {
-            *degrees.get_mut(place)? += 1;
+        for index in quorums.iter().flat_map(NodeSet::iter) {
+            *degrees.get_mut(index)? += 1;
         }
-        let least = quorums.len().div_ceil(degrees.into_iter().max()?.max(1));
-        let most = quorums.first()?.len();
-        let agree = least == most && matches!(apart(self, self), Ok(None));
-        agree.then_some(most)
+
+        let lower_bound = quorums.len().div_ceil(degrees.into_iter().max()?.max(1));
+        let upper_bound = quorums.first()?.len();
+        let agree = lower_bound == upper_bound && matches!(find_disjoint(self, self), Ok(None));
+        agree.then_some(upper_bound)
     }
 }

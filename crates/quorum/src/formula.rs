@@ -25,11 +25,11 @@ pub const EXPRESSION_DEPTH_MAX: usize = 4_096;
 pub(crate) enum Step {
     /// A node, by its index in the sorted table of names.
     Node(u16),
-    /// The last `of` parts, of which `needed` must hold.
+    /// A gate that requires `needed` of the preceding `of` operands.
     Choose { needed: u16, of: u16 },
 }
 
-/// The kind of a gate. Only gates of two or more parts have one.
+/// The kind of a gate with at least two operands.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Kind {
     Any,
@@ -56,8 +56,8 @@ pub(crate) struct Formula {
     is_separable: bool,
 }
 
-/// A gate of the original steps whose parts are still to come, while they are read from the end.
-struct Waiting {
+/// An input gate with operands that the backward scan in `canonical` has not reached yet.
+struct PendingGate {
     /// The index of the gate that receives its operands. `None` for the root.
     target: Option<usize>,
     parts: u16,
@@ -65,38 +65,44 @@ struct Waiting {
 }
 
 impl Formula {
-    /// The canonical form of steps that may have gates of one part, or gates inside gates of the
-    /// same kind. O(steps).
+    /// Validates `raw` and converts it to canonical form, by removing single-operand gates and
+    /// flattening nested gates of the same kind. O(steps).
     pub(crate) fn canonical(raw: &[Step]) -> Result<Self, ExpressionError> {
         if raw.len() > EXPRESSION_SIZE_MAX {
             return Err(ExpressionError::TooLarge { size: raw.len() });
         }
+
+        // A backward scan visits each gate before its operands, so they can be merged into it.
         let mut steps: Vec<Step> = Vec::new();
-        let mut waiting: Vec<Waiting> = Vec::new();
-        let mut is_whole = false;
+        let mut pending: Vec<PendingGate> = Vec::new();
+        let mut is_complete = false;
         for &step in raw.iter().rev() {
-            if is_whole {
+            if is_complete {
                 return Err(ExpressionError::Malformed);
             }
+
             let (target, depth) =
-                waiting.last().map_or((None, 0), |gate| (gate.target, gate.depth));
+                pending.last().map_or((None, 0), |gate| (gate.target, gate.depth));
             match step {
                 Step::Node(_) => {
                     steps.push(step);
-                    while let Some(gate) = waiting.last_mut() {
+
+                    // This node may be the last missing operand of several nested gates.
+                    while let Some(gate) = pending.last_mut() {
                         gate.parts = gate.parts.saturating_sub(1);
                         if gate.parts > 0 {
                             break;
                         }
-                        waiting.pop();
+                        pending.pop();
                     }
-                    is_whole = waiting.is_empty();
+                    is_complete = pending.is_empty();
                 }
                 Step::Choose { needed, of } => {
                     if needed == 0 || needed > of {
                         return Err(ExpressionError::out_of_reach(needed.into(), of.into()));
                     }
-                    let is_merged = of == 1 || merged(&mut steps, target, needed, of);
+
+                    let is_merged = of == 1 || try_merge(&mut steps, target, needed, of);
                     let target = match is_merged {
                         true => target,
                         false => {
@@ -104,64 +110,69 @@ impl Formula {
                             Some(steps.len() - 1)
                         }
                     };
+
                     let depth = depth + usize::from(!is_merged);
                     if depth > EXPRESSION_DEPTH_MAX {
                         return Err(ExpressionError::TooDeep { depth });
                     }
-                    waiting.push(Waiting { target, parts: of, depth });
+                    pending.push(PendingGate { target, parts: of, depth });
                 }
             }
         }
-        if !is_whole {
+
+        if !is_complete {
             return Err(ExpressionError::Malformed);
         }
         steps.reverse();
-        Ok(Self::measured(steps))
+        Ok(Self::from_canonical(steps))
     }
 
     /// The formula that consists of node 0.
     pub(crate) fn node() -> Self {
-        Self::measured(vec![Step::Node(0)])
+        Self::from_canonical(vec![Step::Node(0)])
     }
 
     /// The node indexes that occur in the formula.
-    pub(crate) fn places(&self) -> NodeSet {
-        let mut places = NodeSet::none();
+    pub(crate) fn node_set(&self) -> NodeSet {
+        let mut indexes = NodeSet::empty();
         for step in &self.steps {
-            if let Step::Node(place) = *step {
-                places.insert(place.into());
+            if let Step::Node(index) = *step {
+                indexes.insert(index.into());
             }
         }
-        places
+        indexes
     }
 
-    /// A formula of canonical steps, with the values that are often needed.
-    fn measured(steps: Vec<Step>) -> Self {
-        let (mut waiting, mut height) = (0_usize, 0);
-        let mut seen = NodeSet::none();
+    /// Creates a formula from canonical steps, and computes its cached properties.
+    fn from_canonical(steps: Vec<Step>) -> Self {
+        let (mut stack_len, mut height) = (0_usize, 0);
+        let mut seen = NodeSet::empty();
         let (mut is_read_once, mut is_separable) = (true, true);
         for step in &steps {
             match *step {
-                Step::Node(place) => {
-                    waiting += 1;
-                    is_read_once &= seen.insert(place.into());
+                Step::Node(index) => {
+                    stack_len += 1;
+                    is_read_once &= seen.insert(index.into());
                 }
-                Step::Choose { of, .. } => waiting = (waiting + 1).saturating_sub(of.into()),
+                Step::Choose { of, .. } => stack_len = (stack_len + 1).saturating_sub(of.into()),
             }
-            height = height.max(waiting);
+            height = height.max(stack_len);
         }
+
+        // A read-once formula is always separable.
         let mut formula = Self { steps, height, is_read_once, is_separable };
         if !is_read_once {
-            formula.fold(NodeSet::only, |needed, parts: &mut [NodeSet]| {
-                let mut all = NodeSet::none();
+            formula.fold(NodeSet::singleton, |needed, parts: &mut [NodeSet]| {
+                let mut all = NodeSet::empty();
                 for part in &*parts {
-                    is_separable &= needed == 1 || !all.meets(part);
+                    is_separable &= needed == 1 || !all.intersects(part);
                     all.extend(part);
                 }
                 all
             });
             formula.is_separable = is_separable;
         }
+
         formula
     }
 
@@ -169,19 +180,19 @@ impl Formula {
         &self.steps
     }
 
-    /// No node occurs twice.
+    /// Whether no node occurs twice.
     pub(crate) const fn is_read_once(&self) -> bool {
         self.is_read_once
     }
 
-    /// A node may occur twice only below different parts of an any-of, so a choice of parts by
-    /// price pays for no node twice.
+    /// Whether nodes repeat only across different operands of an any-of. Choosing the cheapest
+    /// operands of each gate then counts no node twice.
     pub(crate) const fn is_separable(&self) -> bool {
         self.is_separable
     }
 
-    /// The value of the whole, from those of the nodes. A gate gets the values of its parts, in
-    /// order. O(steps).
+    /// Evaluates the formula bottom-up. `gate` receives its threshold and the values of its
+    /// operands, in order. O(steps).
     pub(crate) fn fold<T>(
         &self,
         mut node: impl FnMut(usize) -> T,
@@ -190,7 +201,7 @@ impl Formula {
         let mut parts: Vec<T> = Vec::new();
         for step in &self.steps {
             let value = match *step {
-                Step::Node(place) => node(place.into()),
+                Step::Node(index) => node(index.into()),
                 Step::Choose { needed, of } => {
                     let start = parts.len().checked_sub(of.into())?;
                     let value = gate(needed.into(), parts.get_mut(start..)?);
@@ -207,29 +218,31 @@ impl Formula {
     /// capacity of [`NodeSet`].
     pub(crate) fn holds(&self, has: &NodeSet) -> bool {
         if self.height > NodeSet::CAPACITY {
-            let held = self.fold(
-                |place| has.contains(place),
+            let satisfied = self.fold(
+                |index| has.contains(index),
                 |needed, parts| parts.iter().filter(|&&part| part).count() >= needed,
             );
-            return held == Some(true);
+            return satisfied == Some(true);
         }
-        let mut waiting = NodeSet::none();
+
+        // The bit set serves as a stack of booleans, which avoids an allocation.
+        let mut stack = NodeSet::empty();
         let mut count: usize = 0;
         for step in &self.steps {
-            let held = match *step {
-                Step::Node(place) => has.contains(place.into()),
+            let satisfied = match *step {
+                Step::Node(index) => has.contains(index.into()),
                 Step::Choose { needed, of } => {
                     let start = count.saturating_sub(of.into());
-                    let held = (start..count).filter(|&part| waiting.contains(part));
-                    let held = held.count() >= needed.into();
+                    let satisfied = (start..count).filter(|&part| stack.contains(part));
+                    let satisfied = satisfied.count() >= needed.into();
                     count = start;
-                    held
+                    satisfied
                 }
             };
-            waiting.set(count, held);
+            stack.set(count, satisfied);
             count += 1;
         }
-        waiting.contains(0)
+        stack.contains(0)
     }
 
     /// The greatest value that all members of some quorum have reached. The value of a gate is the
@@ -248,22 +261,22 @@ impl Formula {
             Step::Node(_) => step,
             Step::Choose { needed, of } => Step::Choose { needed: of - needed + 1, of },
         });
-        Self::measured(steps.collect())
+        Self::from_canonical(steps.collect())
     }
 
-    /// The same formula with its node indexes mapped.
-    pub(crate) fn renamed(&self, place_of: impl Fn(usize) -> usize) -> Self {
+    /// Returns the formula with each node index mapped by `index_of`.
+    pub(crate) fn map_indexes(&self, index_of: impl Fn(usize) -> usize) -> Self {
         let steps = self.steps.iter().map(|&step| match step {
-            Step::Node(place) => match u16::try_from(place_of(place.into())) {
-                Ok(place) => Step::Node(place),
+            Step::Node(index) => match u16::try_from(index_of(index.into())) {
+                Ok(index) => Step::Node(index),
                 Err(_) => step,
             },
             Step::Choose { .. } => step,
         });
-        Self::measured(steps.collect())
+        Self::from_canonical(steps.collect())
     }
 
-    /// For each step, the start of the part that ends with it.
+    /// For each step, the index of the first step of its subtree.
     pub(crate) fn starts(&self) -> Vec<usize> {
         let mut starts: Vec<usize> = Vec::with_capacity(self.steps.len());
         for (end, step) in self.steps.iter().enumerate() {
@@ -278,37 +291,38 @@ impl Formula {
         starts
     }
 
-    /// The parts of the last gate, the last part first.
+    /// The operands of the root gate, in reverse order.
     pub(crate) fn parts(&self) -> Vec<Self> {
         let starts = self.starts();
         let Some((_, mut body)) = self.steps.split_last() else {
             return Vec::new();
         };
+
         let mut parts = Vec::new();
         while let Some(start) = body.len().checked_sub(1).and_then(|end| starts.get(end)) {
             let (rest, part) = body.split_at_checked(*start).unwrap_or((&[], body));
-            parts.push(Self::measured(part.to_vec()));
+            parts.push(Self::from_canonical(part.to_vec()));
             body = rest;
         }
         parts
     }
 
-    /// Whether both are the same up to the order of parts: then they have the same quorums. The
+    /// Whether the formulas are equal up to operand order. This implies equal quorums, but the
     /// converse does not hold. O(steps · log steps).
-    pub(crate) fn is_like(&self, other: &Self) -> bool {
-        let mut numbers = BTreeMap::new();
-        let mut number = |formula: &Self| {
+    pub(crate) fn eq_up_to_order(&self, other: &Self) -> bool {
+        let mut gate_ids = BTreeMap::new();
+        let mut root_id = |formula: &Self| {
             formula.fold(
-                |place| place,
+                |index| index,
                 |needed, parts| {
                     parts.sort_unstable();
                     // Identifiers of gates start above all node indexes.
-                    let next = NodeSet::CAPACITY + numbers.len();
-                    *numbers.entry((needed, parts.to_vec())).or_insert(next)
+                    let next = NodeSet::CAPACITY + gate_ids.len();
+                    *gate_ids.entry((needed, parts.to_vec())).or_insert(next)
                 },
             )
         };
-        number(self) == number(other)
+        root_id(self) == root_id(other)
     }
 
     /// A cheapest quorum among the priced nodes, and its price. Each gate takes its `needed`
@@ -318,66 +332,72 @@ impl Formula {
         &self,
         prices: &[Option<P>],
     ) -> Option<(P, Vec<usize>)> {
-        // For each step its price, and for each gate the range of its picked parts.
+        // Bottom-up: compute the price of each step and, for a gate, the range of its cheapest
+        // operands in `picked`.
         let mut priced: Vec<(Option<P>, usize, usize)> = Vec::with_capacity(self.steps.len());
         let mut picked: Vec<usize> = Vec::new();
-        let mut waiting: Vec<usize> = Vec::new();
+        let mut stack: Vec<usize> = Vec::new();
         let mut parts: Vec<(P, usize)> = Vec::new();
         for (at, step) in self.steps.iter().enumerate() {
             let from = picked.len();
             let price = match *step {
-                Step::Node(place) => prices.get(usize::from(place)).copied().flatten(),
+                Step::Node(index) => prices.get(usize::from(index)).copied().flatten(),
                 Step::Choose { needed, of } => {
-                    let start = waiting.len().checked_sub(of.into())?;
+                    let start = stack.len().checked_sub(of.into())?;
                     parts.clear();
-                    parts.extend(waiting.drain(start..).filter_map(|part| {
+                    parts.extend(stack.drain(start..).filter_map(|part| {
                         let (price, _, _) = priced.get(part)?;
                         price.map(|price| (price, part))
                     }));
-                    least(&mut parts, needed.into());
+                    keep_cheapest(&mut parts, needed.into());
                     picked.extend(parts.iter().map(|(_, part)| *part));
                     let sum = parts.iter().fold(P::ZERO, |sum, part| sum.plus(part.0));
                     (parts.len() == usize::from(needed)).then_some(sum)
                 }
             };
             priced.push((price, from, picked.len()));
-            waiting.push(at);
+            stack.push(at);
         }
+
+        // Top-down: follow the picked operands to collect the nodes.
         let root = self.steps.len().checked_sub(1)?;
         let price = priced.get(root)?.0?;
-        let (mut places, mut open) = (Vec::new(), vec![root]);
+        let (mut indexes, mut open) = (Vec::new(), vec![root]);
         while let Some(at) = open.pop() {
             match *self.steps.get(at)? {
-                Step::Node(place) => places.push(usize::from(place)),
+                Step::Node(index) => indexes.push(usize::from(index)),
                 Step::Choose { .. } => {
                     let &(_, from, to) = priced.get(at)?;
                     open.extend_from_slice(picked.get(from..to)?);
                 }
             }
         }
-        places.sort_unstable();
-        Some((price, places))
+
+        indexes.sort_unstable();
+        Some((price, indexes))
     }
 }
 
-/// Merges a gate into the one above it, if both are of the same kind.
-fn merged(steps: &mut [Step], target: Option<usize>, needed: u16, of: u16) -> bool {
-    let above = target.and_then(|target| steps.get_mut(target));
-    let Some(Step::Choose { needed: needed_above, of: of_above }) = above else {
+/// Merges a gate into its parent if both are any-of or both are all-of. Returns whether it did.
+fn try_merge(steps: &mut [Step], target: Option<usize>, needed: u16, of: u16) -> bool {
+    let parent = target.and_then(|target| steps.get_mut(target));
+    let Some(Step::Choose { needed: parent_needed, of: parent_of }) = parent else {
         return false;
     };
+
     let kind = Kind::of(needed, of);
-    if kind != Kind::of(*needed_above, *of_above) || kind == Kind::Choose {
+    if kind != Kind::of(*parent_needed, *parent_of) || kind == Kind::Choose {
         return false;
     }
-    // The limit on steps keeps both from overflowing.
-    *of_above = of_above.saturating_add(of - 1);
-    *needed_above = needed_above.saturating_add(needed - 1);
+
+    // `EXPRESSION_SIZE_MAX` keeps both sums from overflowing.
+    *parent_of = parent_of.saturating_add(of - 1);
+    *parent_needed = parent_needed.saturating_add(needed - 1);
     true
 }
 
-/// Keeps the `count` cheapest parts, in the order of their prices.
-fn least<P: Price>(parts: &mut Vec<(P, usize)>, count: usize) {
+/// Keeps the `count` cheapest operands, sorted by price.
+fn keep_cheapest<P: Price>(parts: &mut Vec<(P, usize)>, count: usize) {
     parts.sort_by(|one, other| {
         let order = one.0.partial_cmp(&other.0);
         order.unwrap_or(core::cmp::Ordering::Equal)

@@ -24,19 +24,19 @@ use crate::{ExpressionError, Price};
 /// occurrence of the node being assigned.
 pub const SEARCH_MAX: usize = 1 << 23;
 
-/// The state of a gate that is decided, or whose answer no longer matters.
+/// The state of a gate that is decided, or whose value no longer matters.
 const DECIDED: u32 = u32::MAX;
 
 struct Gate {
-    /// Need and slack before anything is decided.
-    fresh: u32,
-    /// The first gate inside it. Gates are numbered in postorder, so those between the two are
-    /// inside too.
+    /// The initial `need` and `slack`, packed into one word.
+    initial_state: u32,
+    /// The lowest gate index in its subtree. Gates are numbered in postorder, so the subtree is the
+    /// range from `first` to this gate.
     first: usize,
-    above: Option<usize>,
+    parent: Option<usize>,
 }
 
-/// An occurrence of a node: the gate of which it is a part, and whether its value is negated.
+/// An occurrence of a node as an operand of `gate`, possibly negated.
 struct Occurrence {
     gate: usize,
     is_negated: bool,
@@ -44,7 +44,7 @@ struct Occurrence {
 
 pub(crate) struct Frontier {
     gates: Vec<Gate>,
-    /// The nodes in the order in which they are decided, each with its occurrences.
+    /// The node indexes in assignment order, each with its occurrences.
     nodes: Vec<(usize, Vec<Occurrence>)>,
 }
 
@@ -53,65 +53,72 @@ impl Frontier {
         Self::all_of(&[(formula, false)])
     }
 
-    /// The conjunction of the formulas; a negated one is evaluated on the nodes that are left out.
+    /// Builds the search for a conjunction of formulas. A formula whose flag is `true` is evaluated
+    /// on the complement of the chosen set.
     pub(crate) fn all_of(formulas: &[(&Formula, bool)]) -> Self {
         let mut gates: Vec<Gate> = Vec::new();
         let mut nodes: Vec<(usize, Vec<Occurrence>)> = Vec::new();
-        let mut index: BTreeMap<usize, usize> = BTreeMap::new();
+        let mut positions: BTreeMap<usize, usize> = BTreeMap::new();
         let root = formulas.iter().map(|(formula, _)| formula.gates()).sum();
+
         for &(formula, is_negated) in formulas {
-            let above = formula.parents(gates.len(), root);
-            for (step, gate) in formula.steps().iter().zip(above) {
+            let parents = formula.parents(gates.len(), root);
+            for (step, gate) in formula.steps().iter().zip(parents) {
                 match *step {
-                    Step::Node(place) => {
+                    Step::Node(index) => {
                         let next = nodes.len();
-                        let at = *index.entry(place.into()).or_insert(next);
+                        let at = *positions.entry(index.into()).or_insert(next);
                         if at == next {
-                            nodes.push((place.into(), Vec::new()));
+                            nodes.push((index.into(), Vec::new()));
                         }
                         if let Some((_, occurrences)) = nodes.get_mut(at) {
                             occurrences.push(Occurrence { gate, is_negated });
                         }
                     }
                     Step::Choose { needed, of } => gates.push(Gate {
-                        fresh: packed(needed, of - needed),
+                        initial_state: packed(needed, of - needed),
                         first: gates.len(),
-                        above: Some(gate),
+                        parent: Some(gate),
                     }),
                 }
             }
         }
+
+        // The root gate is the conjunction.
         let parts = u16::try_from(formulas.len()).unwrap_or(u16::MAX);
-        gates.push(Gate { fresh: packed(parts, 0), first: 0, above: None });
-        // A gate begins at the start of its first part.
+        gates.push(Gate { initial_state: packed(parts, 0), first: 0, parent: None });
+
+        // The subtree of a gate starts where that of its first operand starts.
         for at in 0..gates.len() {
-            let Some(&Gate { first, above, .. }) = gates.get(at) else {
+            let Some(&Gate { first, parent, .. }) = gates.get(at) else {
                 continue;
             };
-            if let Some(above) = above.and_then(|above| gates.get_mut(above)) {
-                above.first = above.first.min(first);
+            if let Some(parent) = parent.and_then(|parent| gates.get_mut(parent)) {
+                parent.first = parent.first.min(first);
             }
         }
+
         Self { gates, nodes }
     }
 
-    fn fresh(&self) -> Vec<u32> {
-        self.gates.iter().map(|gate| gate.fresh).collect()
+    fn initial_state(&self) -> Vec<u32> {
+        self.gates.iter().map(|gate| gate.initial_state).collect()
     }
 
-    /// Decides the node at all its occurrences. Returns the value of the whole, if that is decided
-    /// now.
-    fn decide(&self, state: &mut [u32], occurrences: &[Occurrence], holds: bool) -> Option<bool> {
+    /// Assigns a value to all occurrences of a node. Returns the value of the root, if this decides
+    /// it.
+    fn assign(&self, state: &mut [u32], occurrences: &[Occurrence], holds: bool) -> Option<bool> {
         for occurrence in occurrences {
             let holds = holds != occurrence.is_negated;
-            // The part that was decided last, with everything inside it.
-            let mut inside = None;
+            // The range of gates already marked as decided, which need not be filled again.
+            let mut marked = None;
             let mut at = Some(occurrence.gate);
             while let Some(gate) = at {
                 let entry = state.get_mut(gate)?;
                 if *entry == DECIDED {
                     break;
                 }
+
                 let (need, slack) = (*entry >> 16, *entry & 0xffff);
                 match (holds, need, slack) {
                     (true, 0..=1, _) | (false, _, 0) => {}
@@ -124,57 +131,63 @@ impl Frontier {
                         break;
                     }
                 }
-                let Gate { first, above, .. } = self.gates.get(gate)?;
-                match inside.replace((*first, gate)) {
+
+                // The gate is decided. Erasing the state of its subtree lets more states merge.
+                let Gate { first, parent, .. } = self.gates.get(gate)?;
+                match marked.replace((*first, gate)) {
                     None => state.get_mut(*first..=gate)?.fill(DECIDED),
                     Some((from, to)) => {
                         state.get_mut(*first..from)?.fill(DECIDED);
                         state.get_mut(to + 1..=gate)?.fill(DECIDED);
                     }
                 }
-                if above.is_none() {
+
+                if parent.is_none() {
                     return Some(holds);
                 }
-                // It passes on the value of the part that decided it.
-                at = *above;
+                // A gate takes the value of the operand that decided it.
+                at = *parent;
             }
         }
         None
     }
 
-    /// The probabilities that the whole holds and that it does not, when nodes fail independently.
-    /// Both are sums of products without a subtraction, so a small one is as precise as a large
-    /// one. `cost` is the charge to the budget for one state.
-    pub(crate) fn likelihood(
+    /// The probabilities that the formula is true and that it is false, if nodes fail
+    /// independently. Both are sums of products without subtraction, so small results keep their
+    /// relative precision. `cost` scales the budget charge for each state.
+    pub(crate) fn probabilities(
         &self,
         failure_of: &[f64],
         budget: &mut Budget,
         cost: usize,
     ) -> Result<(f64, f64), ExpressionError> {
-        let (mut held, mut failed) = (0.0, 0.0);
+        let (mut available, mut unavailable) = (0.0, 0.0);
         let mut layer = BTreeMap::new();
-        layer.insert(self.fresh(), 1.0);
-        for (place, occurrences) in &self.nodes {
-            let failure = failure_of.get(*place).copied().unwrap_or(1.0);
+        layer.insert(self.initial_state(), 1.0);
+
+        for (index, occurrences) in &self.nodes {
+            let failure = failure_of.get(*index).copied().unwrap_or(1.0);
             let mut next: BTreeMap<Vec<u32>, f64> = BTreeMap::new();
-            for (state, likelihood) in layer {
+            for (state, probability) in layer {
                 for (holds, factor) in [(true, 1.0 - failure), (false, failure)] {
-                    let likelihood: f64 = likelihood * factor;
-                    if likelihood == 0.0 {
+                    let probability: f64 = probability * factor;
+                    if probability == 0.0 {
                         continue;
                     }
+
                     budget.spend(cost * (self.gates.len() + occurrences.len()))?;
                     let mut state = state.clone();
-                    match self.decide(&mut state, occurrences, holds) {
-                        Some(true) => held += likelihood,
-                        Some(false) => failed += likelihood,
-                        None => *next.entry(state).or_insert(0.0) += likelihood,
+                    match self.assign(&mut state, occurrences, holds) {
+                        Some(true) => available += probability,
+                        Some(false) => unavailable += probability,
+                        None => *next.entry(state).or_insert(0.0) += probability,
                     }
                 }
             }
             layer = next;
         }
-        Ok((held, failed))
+
+        Ok((available, unavailable))
     }
 
     /// The cheapest satisfying set of nodes, as indexes. Nodes without a price are excluded.
@@ -183,29 +196,33 @@ impl Frontier {
         price_of: impl Fn(usize) -> Option<P>,
     ) -> Result<Option<(P, Vec<usize>)>, ExpressionError> {
         let mut budget = Budget::new(SEARCH_MAX);
-        // The nodes taken, as links to those taken before.
+        // The chosen nodes, as linked lists that share their prefixes.
         let mut trail: Vec<(usize, Option<usize>)> = Vec::new();
         let mut best: Option<(P, Option<usize>)> = None;
         let mut layer = BTreeMap::new();
-        layer.insert(self.fresh(), (P::ZERO, None));
-        for (place, occurrences) in &self.nodes {
+        layer.insert(self.initial_state(), (P::ZERO, None));
+
+        for (index, occurrences) in &self.nodes {
             let mut next: BTreeMap<Vec<u32>, (P, Option<usize>)> = BTreeMap::new();
             for (state, (spent, taken)) in layer {
-                for price in [Some(None), price_of(*place).map(Some)].into_iter().flatten() {
+                // Branch: exclude the node, or include it if it has a price.
+                for price in [Some(None), price_of(*index).map(Some)].into_iter().flatten() {
                     let spent = price.map_or(spent, |price| spent.plus(price));
                     if best.is_some_and(|(best, _)| best <= spent) {
                         continue;
                     }
+
                     budget.spend(self.gates.len() + occurrences.len())?;
                     let mut state = state.clone();
-                    let outcome = self.decide(&mut state, occurrences, price.is_some());
+                    let outcome = self.assign(&mut state, occurrences, price.is_some());
                     let mut link = || match price {
                         None => taken,
                         Some(_) => {
-                            trail.push((*place, taken));
+                            trail.push((*index, taken));
                             Some(trail.len() - 1)
                         }
                     };
+
                     match outcome {
                         Some(true) => best = Some((spent, link())),
                         Some(false) => {}
@@ -223,16 +240,17 @@ impl Frontier {
             }
             layer = next;
         }
+
         let Some((price, mut link)) = best else {
             return Ok(None);
         };
-        let mut places = vec![];
-        while let Some(&(place, before)) = link.and_then(|link| trail.get(link)) {
-            places.push(place);
+        let mut indexes = vec![];
+        while let Some(&(index, before)) = link.and_then(|link| trail.get(link)) {
+            indexes.push(index);
             link = before;
         }
-        places.sort_unstable();
-        Ok(Some((price, places)))
+        indexes.sort_unstable();
+        Ok(Some((price, indexes)))
     }
 }
 
@@ -242,23 +260,24 @@ impl Formula {
         steps.filter(|step| matches!(step, Step::Choose { .. })).count()
     }
 
-    /// For each step, the number of the gate that contains it as a part, when the first gate is
-    /// numbered `base`.
+    /// For each step, the index of its parent gate. Gates are numbered from `base`, and the parent
+    /// of the last step is `root`.
     fn parents(&self, base: usize, root: usize) -> Vec<usize> {
         let mut parents = vec![root; self.steps().len()];
-        let mut waiting: Vec<usize> = Vec::new();
+        let mut stack: Vec<usize> = Vec::new();
         let mut gate = base;
+
         for (at, step) in self.steps().iter().enumerate() {
             if let Step::Choose { of, .. } = *step {
-                let start = waiting.len().saturating_sub(of.into());
-                for part in waiting.drain(start..) {
+                let start = stack.len().saturating_sub(of.into());
+                for part in stack.drain(start..) {
                     if let Some(parent) = parents.get_mut(part) {
                         *parent = gate;
                     }
                 }
                 gate += 1;
             }
-            waiting.push(at);
+            stack.push(at);
         }
         parents
     }
@@ -268,19 +287,19 @@ fn packed(need: u16, slack: u16) -> u32 {
     u32::from(need) << 16 | u32::from(slack)
 }
 
-/// The states that a search may still visit.
+/// The remaining work allowance of a search.
 pub(crate) struct Budget {
-    left: usize,
+    remaining: usize,
 }
 
 impl Budget {
-    pub(crate) const fn new(left: usize) -> Self {
-        Self { left }
+    pub(crate) const fn new(remaining: usize) -> Self {
+        Self { remaining }
     }
 
     pub(crate) fn spend(&mut self, cost: usize) -> Result<(), ExpressionError> {
-        let (left, states) = (self.left.checked_sub(cost), SEARCH_MAX);
-        self.left = left.ok_or(ExpressionError::Entangled { states })?;
+        let (remaining, states) = (self.remaining.checked_sub(cost), SEARCH_MAX);
+        self.remaining = remaining.ok_or(ExpressionError::Entangled { states })?;
         Ok(())
     }
 }
@@ -293,7 +312,7 @@ mod tests {
     use crate::Expression;
 
     #[test]
-    fn the_search_finds_what_the_list_of_minimal_quorums_has() {
+    fn cheapest_matches_enumeration_of_minimal_quorums() {
         for (seed, text) in (1_u64..).zip([
             "a",
             "a*b + c",
@@ -307,41 +326,46 @@ mod tests {
             let expression: Expression<String> = text.parse().expect(text);
             let formula = expression.formula();
             let quorums = formula.minimal_quorums(1_000).expect(text);
+
             for round in 0..50 {
                 // About one node in five has no price.
-                let price_of = |place: usize| {
-                    let mixed = (seed * 31 + round) * 17 + place as u64 * 7;
+                let price_of = |index: usize| {
+                    let mixed = (seed * 31 + round) * 17 + index as u64 * 7;
                     (!mixed.is_multiple_of(5)).then_some(mixed * mixed % 11)
                 };
                 let sums = quorums.iter().filter_map(|quorum| {
-                    let mut places = quorum.iter();
-                    places.try_fold(0, |sum, place| Some(sum + price_of(place)?))
+                    let mut indexes = quorum.iter();
+                    indexes.try_fold(0, |sum, index| Some(sum + price_of(index)?))
                 });
+
                 let found = Frontier::new(formula).cheapest(price_of).expect(text);
                 assert_eq!(found.as_ref().map(|found| found.0), sums.min(), "{text}");
-                let Some((price, places)) = found else {
+
+                let Some((price, indexes)) = found else {
                     continue;
                 };
-                let spent: u64 = places.iter().filter_map(|&place| price_of(place)).sum();
+                let spent: u64 = indexes.iter().filter_map(|&index| price_of(index)).sum();
                 assert_eq!(spent, price, "{text}");
-                assert!(formula.holds(&places.into_iter().collect()), "{text}");
+                assert!(formula.holds(&indexes.into_iter().collect()), "{text}");
             }
         }
     }
 
     #[test]
-    fn both_likelihoods_are_those_of_a_pass_and_sum_to_one() {
+    fn probabilities_match_single_pass_evaluation() {
         for text in ["a*b + c*d*e", "choose(3, a, b, c, d*e)", "a*(b + choose(2, c, d, e))"] {
             let expression: Expression<String> = text.parse().expect(text);
             let failures = [0.5, 0.25, 0.125, 0.75, 0.375];
             let mut budget = Budget::new(SEARCH_MAX);
             let frontier = Frontier::new(expression.formula());
-            let (held, failed) = frontier.likelihood(&failures, &mut budget, 1).expect(text);
+            let (available, unavailable) =
+                frontier.probabilities(&failures, &mut budget, 1).expect(text);
+
             let mut next = failures.into_iter();
             let pass = expression.unavailability(|_| next.next().unwrap_or(1.0));
             // The sums are exact in binary, in any order.
-            assert_eq!(Ok(failed), pass, "{text}");
-            assert_eq!(held + failed, 1.0, "{text}");
+            assert_eq!(Ok(unavailable), pass, "{text}");
+            assert_eq!(available + unavailable, 1.0, "{text}");
         }
     }
 }

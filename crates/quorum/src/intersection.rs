@@ -27,90 +27,102 @@ use crate::formula::{Formula, Kind, Step};
 use crate::frontier::{Budget, Frontier, SEARCH_MAX};
 use crate::node_set::NodeSet;
 
+/// The maximum number of pairs of conjuncts that method 4 checks.
 const PAIRS_MAX: usize = 16;
 
-/// The limit of steps for all thresholds together.
+/// The work limit shared by the passes for all thresholds, in evaluation steps.
 const PASSES_MAX: usize = SEARCH_MAX << 3;
 
 /// A read quorum whose complement is a write quorum, or `None` if the sides intersect.
-pub(crate) fn apart(reads: &Formula, writes: &Formula) -> Result<Option<NodeSet>, ExpressionError> {
-    if reads.is_like(&writes.dual()) || reads.outnumbers(writes) {
+pub(crate) fn find_disjoint(
+    reads: &Formula,
+    writes: &Formula,
+) -> Result<Option<NodeSet>, ExpressionError> {
+    if reads.eq_up_to_order(&writes.dual()) || reads.thresholds_overlap(writes) {
         return Ok(None);
     }
-    if let Some(answer) = by_thresholds(reads, writes) {
-        return answer;
+    if let Some(result) = by_thresholds(reads, writes) {
+        return result;
     }
-    if meets_by_part(reads, writes) {
+    if conjuncts_intersect(reads, writes) {
         return Ok(None);
     }
-    // Deciding the nodes in the order of one side may be cheaper than in that of the other.
-    let mut refused = ExpressionError::Entangled { states: SEARCH_MAX };
+
+    // The cost of the search depends on the node order, so try the order of each side.
+    let mut last_error = ExpressionError::Entangled { states: SEARCH_MAX };
     for order in [[(reads, false), (writes, true)], [(writes, true), (reads, false)]] {
         match Frontier::all_of(&order).cheapest(|_| Some(0_u64)) {
-            Ok(found) => return Ok(found.map(|(_, places)| places.into_iter().collect())),
-            Err(error) => refused = error,
+            Ok(found) => return Ok(found.map(|(_, indexes)| indexes.into_iter().collect())),
+            Err(error) => last_error = error,
         }
     }
-    Err(refused)
+    Err(last_error)
 }
 
-/// The answer, if a side is an any-of of plain thresholds.
+/// Method 3. Returns `None` if it does not apply, and otherwise the result of the check.
 fn by_thresholds(
     reads: &Formula,
     writes: &Formula,
 ) -> Option<Result<Option<NodeSet>, ExpressionError>> {
     if let (true, Some(thresholds)) = (reads.is_separable(), writes.thresholds()) {
-        return Some(avoiding(reads, &thresholds));
+        return Some(find_avoiding_quorum(reads, &thresholds));
     }
+
     if let (true, Some(thresholds)) = (writes.is_separable(), reads.thresholds()) {
-        let rest = avoiding(writes, &thresholds);
-        return Some(rest.map(|rest| {
-            let mut places = reads.places();
-            places.remove(&rest?);
-            Some(places)
+        let write_quorum = find_avoiding_quorum(writes, &thresholds);
+        return Some(write_quorum.map(|write_quorum| {
+            let mut indexes = reads.node_set();
+            indexes.remove(&write_quorum?);
+            Some(indexes)
         }));
     }
+
     None
 }
 
-/// Whether some conjunct of `reads` intersects some conjunct of `writes`.
-fn meets_by_part(reads: &Formula, writes: &Formula) -> bool {
+/// Method 4: whether some conjunct of `reads` intersects some conjunct of `writes`.
+fn conjuncts_intersect(reads: &Formula, writes: &Formula) -> bool {
     let (reads, writes) = (reads.conjuncts(), writes.conjuncts());
     // The number of pairs is limited. A larger all-of is left to the search.
     if reads.len() * writes.len() > PAIRS_MAX {
         return false;
     }
+
     reads.iter().any(|one| {
         let mut others = writes.iter();
         others.any(|other| matches!(by_thresholds(one, other), Some(Ok(None))))
     })
 }
 
-/// A quorum of `needed` nodes of a set.
+/// A flat threshold: any `needed` of `nodes` form a quorum.
 struct Threshold {
     needed: usize,
     nodes: NodeSet,
 }
 
-/// A quorum that leaves enough nodes of one of the thresholds.
-fn avoiding(
+/// Finds a quorum of `formula` whose complement satisfies one of the thresholds.
+fn find_avoiding_quorum(
     formula: &Formula,
     thresholds: &[Threshold],
 ) -> Result<Option<NodeSet>, ExpressionError> {
     let mut budget = Budget::new(PASSES_MAX);
     let mut prices = vec![Some(0_u64); NodeSet::CAPACITY];
+
     for Threshold { needed, nodes } in thresholds {
         budget.spend(formula.steps().len() + NodeSet::CAPACITY)?;
-        for (place, price) in prices.iter_mut().enumerate() {
-            *price = Some(u64::from(nodes.contains(place)));
+
+        // With these prices, the cheapest quorum uses the fewest nodes of the threshold.
+        for (index, price) in prices.iter_mut().enumerate() {
+            *price = Some(u64::from(nodes.contains(index)));
         }
-        let Some((_, places)) = formula.cheapest_separable(&prices) else {
+        let Some((_, indexes)) = formula.cheapest_separable(&prices) else {
             continue;
         };
-        let taken: NodeSet = places.into_iter().collect();
-        let mut left = *nodes;
-        left.remove(&taken);
-        if left.len() >= *needed {
+
+        let taken: NodeSet = indexes.into_iter().collect();
+        let mut remaining = *nodes;
+        remaining.remove(&taken);
+        if remaining.len() >= *needed {
             return Ok(Some(taken));
         }
     }
@@ -118,21 +130,21 @@ fn avoiding(
 }
 
 impl Formula {
-    /// Whether both have the same shape over the same nodes, and no gate can be fulfilled on both sides
-    /// without a part in common.
-    fn outnumbers(&self, other: &Self) -> bool {
+    /// Method 2: whether both formulas have the same tree, and the two thresholds of each gate sum
+    /// to more than its number of operands.
+    fn thresholds_overlap(&self, other: &Self) -> bool {
         let mut steps = self.steps().iter().zip(other.steps());
         self.steps().len() == other.steps().len()
             && steps.all(|pair| match pair {
                 (Step::Node(one), Step::Node(other)) => one == other,
-                (Step::Choose { needed: one, of }, Step::Choose { needed, of: like }) => {
-                    of == like && u32::from(*one) + u32::from(*needed) > u32::from(*of)
+                (Step::Choose { needed: one, of }, Step::Choose { needed, of: other_of }) => {
+                    of == other_of && u32::from(*one) + u32::from(*needed) > u32::from(*of)
                 }
                 _ => false,
             })
     }
 
-    /// The parts of an all-of; the formula itself if it is none.
+    /// The operands of the root if it is an all-of, and otherwise the formula itself.
     fn conjuncts(&self) -> Vec<Self> {
         match self.steps().last() {
             Some(&Step::Choose { needed, of }) if Kind::of(needed, of) == Kind::All => self.parts(),
@@ -140,7 +152,8 @@ impl Formula {
         }
     }
 
-    /// The formula as an any-of of thresholds, each over different nodes, if it has that form.
+    /// Decomposes the formula into an any-of of flat thresholds without duplicate nodes, if
+    /// possible.
     fn thresholds(&self) -> Option<Vec<Threshold>> {
         let is_any = |step: Option<&Step>| match step {
             Some(&Step::Choose { needed, of }) => Kind::of(needed, of) == Kind::Any,
@@ -150,26 +163,30 @@ impl Formula {
             Some((last, body)) if is_any(Some(last)) => body,
             _ => self.steps(),
         };
-        // The pending parts: nodes, or gates that are among the thresholds already.
-        let (mut thresholds, mut open) = (Vec::new(), Vec::new());
+
+        // The operand stack holds `Some` for a node, and `None` for a gate that is already in
+        // `thresholds`.
+        let (mut thresholds, mut stack) = (Vec::new(), Vec::new());
         for step in body {
             match *step {
-                Step::Node(place) => open.push(Some(usize::from(place))),
+                Step::Node(index) => stack.push(Some(usize::from(index))),
                 Step::Choose { needed, of } => {
-                    let start = open.len().checked_sub(of.into())?;
-                    let nodes: Option<NodeSet> = open.drain(start..).collect();
+                    let start = stack.len().checked_sub(of.into())?;
+                    let nodes: Option<NodeSet> = stack.drain(start..).collect();
                     let nodes = nodes.filter(|nodes| nodes.len() == usize::from(of))?;
                     let needed = needed.into();
                     thresholds.push(Threshold { needed, nodes });
-                    open.push(None);
+                    stack.push(None);
                 }
             }
         }
-        let alone = open
+
+        // The remaining nodes are direct operands of the root, so each is a quorum by itself.
+        let single_nodes = stack
             .into_iter()
             .flatten()
-            .map(|place| Threshold { needed: 1, nodes: NodeSet::only(place) });
-        thresholds.extend(alone);
+            .map(|index| Threshold { needed: 1, nodes: NodeSet::singleton(index) });
+        thresholds.extend(single_nodes);
         Some(thresholds)
     }
 }

@@ -11,59 +11,59 @@ pub(crate) struct NodeSet([u64; WORDS]);
 impl NodeSet {
     pub(crate) const CAPACITY: usize = MEMBERS_MAX;
 
-    pub(crate) const fn none() -> Self {
+    pub(crate) const fn empty() -> Self {
         Self([0; WORDS])
     }
 
-    pub(crate) fn only(place: usize) -> Self {
-        let mut places = Self::none();
-        places.insert(place);
-        places
+    pub(crate) fn singleton(index: usize) -> Self {
+        let mut indexes = Self::empty();
+        indexes.insert(index);
+        indexes
     }
 
-    pub(crate) fn contains(&self, place: usize) -> bool {
-        let word = self.0.get(place / WORD_BITS);
-        word.is_some_and(|word| word >> (place % WORD_BITS) & 1 == 1)
+    pub(crate) fn contains(&self, index: usize) -> bool {
+        let word = self.0.get(index / WORD_BITS);
+        word.is_some_and(|word| word >> (index % WORD_BITS) & 1 == 1)
     }
 
     /// Returns whether the index was newly inserted.
-    pub(crate) fn insert(&mut self, place: usize) -> bool {
-        let is_new = !self.contains(place);
-        self.set(place, true);
+    pub(crate) fn insert(&mut self, index: usize) -> bool {
+        let is_new = !self.contains(index);
+        self.set(index, true);
         is_new
     }
 
-    pub(crate) fn set(&mut self, place: usize, is_in: bool) {
-        if let Some(word) = self.0.get_mut(place / WORD_BITS) {
-            let bit = 1 << (place % WORD_BITS);
+    pub(crate) fn set(&mut self, index: usize, is_in: bool) {
+        if let Some(word) = self.0.get_mut(index / WORD_BITS) {
+            let bit = 1 << (index % WORD_BITS);
             *word = if is_in { *word | bit } else { *word & !bit };
         }
     }
 
     pub(crate) fn extend(&mut self, other: &Self) {
-        for (word, more) in self.0.iter_mut().zip(&other.0) {
-            *word |= more;
+        for (word, added) in self.0.iter_mut().zip(&other.0) {
+            *word |= added;
         }
     }
 
-    pub(crate) fn with(&self, other: &Self) -> Self {
-        let mut both = *self;
-        both.extend(other);
-        both
+    pub(crate) fn union(&self, other: &Self) -> Self {
+        let mut result = *self;
+        result.extend(other);
+        result
     }
 
     pub(crate) fn remove(&mut self, other: &Self) {
-        for (word, fewer) in self.0.iter_mut().zip(&other.0) {
-            *word &= !fewer;
+        for (word, removed) in self.0.iter_mut().zip(&other.0) {
+            *word &= !removed;
         }
     }
 
-    pub(crate) fn meets(&self, other: &Self) -> bool {
+    pub(crate) fn intersects(&self, other: &Self) -> bool {
         let mut words = self.0.iter().zip(&other.0);
         words.any(|(one, other)| one & other != 0)
     }
 
-    pub(crate) fn is_within(&self, other: &Self) -> bool {
+    pub(crate) fn is_subset(&self, other: &Self) -> bool {
         let mut words = self.0.iter().zip(&other.0);
         words.all(|(one, other)| one & !other == 0)
     }
@@ -74,15 +74,15 @@ impl NodeSet {
 
     /// The indexes in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = usize> {
-        (0..Self::CAPACITY).filter(|&place| self.contains(place))
+        (0..Self::CAPACITY).filter(|&index| self.contains(index))
     }
 }
 
 impl FromIterator<usize> for NodeSet {
-    fn from_iter<I: IntoIterator<Item = usize>>(places: I) -> Self {
-        let mut set = Self::none();
-        for place in places {
-            set.insert(place);
+    fn from_iter<I: IntoIterator<Item = usize>>(indexes: I) -> Self {
+        let mut set = Self::empty();
+        for index in indexes {
+            set.insert(index);
         }
         set
     }

@@ -17,7 +17,7 @@ use crate::{Expression, MEMBERS_MAX, QuorumSystem, Side};
 
 #[derive(Serialize)]
 #[serde(rename = "QuorumSystem", rename_all = "snake_case")]
-enum Shown<'a, N> {
+enum SystemRef<'a, N> {
     Weighted { members: &'a [(N, u64)], read_weight: u64, write_weight: u64 },
     Expressions { reads: Steps<'a, N>, writes: Steps<'a, N> },
 }
@@ -25,49 +25,51 @@ enum Shown<'a, N> {
 #[derive(Deserialize)]
 #[serde(rename = "QuorumSystem", rename_all = "snake_case")]
 #[serde(bound(deserialize = "N: Clone + Deserialize<'de> + Ord"))]
-enum Claimed<N> {
+enum RawSystem<N> {
     Weighted { members: Members<N>, read_weight: u64, write_weight: u64 },
     Expressions { reads: Expression<N>, writes: Expression<N> },
 }
 
 #[derive(Serialize)]
 #[serde(rename = "Step", rename_all = "snake_case")]
-enum ShownStep<'a, N> {
+enum StepRef<'a, N> {
     Node(&'a N),
     Choose { needed: u16, of: u16 },
 }
 
 #[derive(Deserialize)]
 #[serde(rename = "Step", rename_all = "snake_case")]
-enum ClaimedStep<N> {
+enum RawStep<N> {
     Node(N),
     Choose { needed: u16, of: u16 },
 }
 
 impl<N: Serialize> Serialize for QuorumSystem<N> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let shown = match &self.rule {
-            Rule::Weights { read, write } => {
-                Shown::Weighted { members: &self.members, read_weight: *read, write_weight: *write }
-            }
-            Rule::Expressions(pair) => Shown::Expressions {
+        let repr = match &self.rule {
+            Rule::Weights { read, write } => SystemRef::Weighted {
+                members: &self.members,
+                read_weight: *read,
+                write_weight: *write,
+            },
+            Rule::Expressions(pair) => SystemRef::Expressions {
                 reads: Steps::new(pair.formula(Side::Read), self.members()),
                 writes: Steps::new(pair.formula(Side::Write), self.members()),
             },
         };
-        shown.serialize(serializer)
+        repr.serialize(serializer)
     }
 }
 
 impl<'de, N: Clone + Debug + Deserialize<'de> + Ord> Deserialize<'de> for QuorumSystem<N> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let made = match Claimed::deserialize(deserializer)? {
-            Claimed::Weighted { members, read_weight, write_weight } => {
+        let result = match RawSystem::deserialize(deserializer)? {
+            RawSystem::Weighted { members, read_weight, write_weight } => {
                 Self::weighted_flexible(members.0, read_weight, write_weight)
             }
-            Claimed::Expressions { reads, writes } => Self::new(reads, writes),
+            RawSystem::Expressions { reads, writes } => Self::new(reads, writes),
         };
-        made.map_err(D::Error::custom)
+        result.map_err(D::Error::custom)
     }
 }
 
@@ -93,10 +95,10 @@ impl<'a, N> Steps<'a, N> {
 impl<N: Serialize> Serialize for Steps<'_, N> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let steps = self.formula.steps().iter().filter_map(|step| match *step {
-            Step::Node(place) => self.names.get(usize::from(place)).copied().map(ShownStep::Node),
-            Step::Choose { needed, of } => Some(ShownStep::Choose { needed, of }),
+            Step::Node(index) => self.names.get(usize::from(index)).copied().map(StepRef::Node),
+            Step::Choose { needed, of } => Some(StepRef::Choose { needed, of }),
         });
-        let steps: Vec<ShownStep<'_, N>> = steps.collect();
+        let steps: Vec<StepRef<'_, N>> = steps.collect();
         serializer.collect_seq(steps)
     }
 }
@@ -104,19 +106,21 @@ impl<N: Serialize> Serialize for Steps<'_, N> {
 impl<'de, N: Clone + Deserialize<'de> + Ord> Deserialize<'de> for Expression<N> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let bounded = Bounded::new("steps of an expression", EXPRESSION_SIZE_MAX);
-        let claimed: Vec<ClaimedStep<N>> = deserializer.deserialize_seq(bounded)?;
+        let raw_steps: Vec<RawStep<N>> = deserializer.deserialize_seq(bounded)?;
+
         let (mut names, mut steps) = (Vec::new(), Vec::new());
-        for step in claimed {
+        for step in raw_steps {
             steps.push(match step {
-                ClaimedStep::Node(node) => {
+                RawStep::Node(node) => {
                     names.push(node);
-                    // There are at most as many as fit.
+                    // The cast is lossless, because `EXPRESSION_SIZE_MAX` bounds the length.
                     Step::Node((names.len() - 1) as u16)
                 }
-                ClaimedStep::Choose { needed, of } => Step::Choose { needed, of },
+                RawStep::Choose { needed, of } => Step::Choose { needed, of },
             });
         }
-        Self::named(names, steps).map_err(D::Error::custom)
+
+        Self::from_steps(names, steps).map_err(D::Error::custom)
     }
 }
 
@@ -130,17 +134,17 @@ impl<'de, N: Deserialize<'de>> Deserialize<'de> for Members<N> {
     }
 }
 
-/// A list whose deserialization fails as soon as it exceeds its limit.
+/// A visitor for a list, which fails as soon as the list exceeds its limit.
 struct Bounded<T> {
-    of: &'static str,
-    most: usize,
+    description: &'static str,
+    len_max: usize,
     items: PhantomData<T>,
 }
 
 impl<T> Bounded<T> {
-    const fn new(of: &'static str, most: usize) -> Self {
+    const fn new(description: &'static str, len_max: usize) -> Self {
         let items = PhantomData;
-        Self { of, most, items }
+        Self { description, len_max, items }
     }
 }
 
@@ -148,19 +152,20 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Bounded<T> {
     type Value = Vec<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "at most {} {}", self.most, self.of)
+        write!(f, "at most {} {}", self.len_max, self.description)
     }
 
     fn visit_seq<S: SeqAccess<'de>>(self, mut sequence: S) -> Result<Vec<T>, S::Error> {
-        let claimed = sequence.size_hint().unwrap_or(0);
-        if claimed > self.most {
-            return Err(S::Error::invalid_length(claimed, &self));
+        let size_hint = sequence.size_hint().unwrap_or(0);
+        if size_hint > self.len_max {
+            return Err(S::Error::invalid_length(size_hint, &self));
         }
-        // No memory is reserved for a length that the input claims.
+
+        // The size hint is untrusted, so no memory is reserved for it.
         let mut items = Vec::new();
         while let Some(item) = sequence.next_element()? {
-            if items.len() == self.most {
-                return Err(S::Error::invalid_length(self.most + 1, &self));
+            if items.len() == self.len_max {
+                return Err(S::Error::invalid_length(self.len_max + 1, &self));
             }
             items.push(item);
         }

@@ -21,7 +21,7 @@ use core::fmt::{self, Debug};
 use crate::disjoint::disjoint;
 use crate::formula::Step;
 use crate::node_set::NodeSet;
-use crate::pair::{Pair, parted};
+use crate::pair::{Pair, split_members};
 use crate::{EXPRESSION_SIZE_MAX, Expression, ExpressionError, QuorumError};
 
 /// The maximum number of members of a system.
@@ -30,8 +30,8 @@ pub const MEMBERS_MAX: usize = 1_024;
 /// The maximum total weight of a system.
 pub const WEIGHT_MAX: u64 = 65_536;
 
-/// The most values that are compared without an allocation.
-const FEW_MEMBERS: usize = 64;
+/// The maximum number of members for which `write_watermark` uses a stack buffer.
+const STACK_MEMBERS_MAX: usize = 64;
 
 /// Selects the read quorums or the write quorums of a system.
 ///
@@ -69,7 +69,7 @@ impl fmt::Display for Side {
 /// | [`flexible`](Self::flexible) | `read_size` nodes | `write_size` nodes | Howard, Malkhi and Spiegelman 2016 |
 /// | [`weighted_flexible`](Self::weighted_flexible) | `read_weight` | `write_weight` | Gifford 1979 |
 /// | [`from_reads`](Self::from_reads) | an expression | its dual | Whittaker et al. 2021 |
-/// | [`new`](Self::new) | an expression | another | the same |
+/// | [`new`](Self::new) | an expression | an expression | Whittaker et al. 2021 |
 ///
 /// [`grid`](Self::grid), [`maekawa`](Self::maekawa), [`tree`](Self::tree),
 /// [`hierarchical`](Self::hierarchical), [`crumbling_wall`](Self::crumbling_wall),
@@ -167,7 +167,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     /// ```
     /// use quorum::QuorumSystem;
     /// let nodes = [("a", 2), ("b", 2), ("c", 2)];
-    /// // 3 + 3 is not above 6, and yet any two quorums meet: no set weighs exactly 3.
+    /// // 3 + 3 does not exceed 6, but all quorums intersect because no set weighs exactly 3.
     /// assert!(QuorumSystem::weighted_flexible(nodes, 3, 3).is_ok());
     /// assert!(QuorumSystem::weighted_flexible(nodes, 4, 2).is_err());
     /// ```
@@ -191,10 +191,12 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
                 return Err(QuorumError::OutOfReach { side, weight, total });
             }
         }
+
         if let Some(chosen) = disjoint(&members, total, read_weight, write_weight) {
-            let (read, write) = parted(&members, &places(&chosen));
+            let (read, write) = split_members(&members, &to_node_set(&chosen));
             return Err(QuorumError::Disjoint { read, write });
         }
+
         let is_read_self_intersecting =
             disjoint(&members, total, read_weight, read_weight).is_none();
         Ok(Self {
@@ -225,7 +227,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     /// # Ok::<(), quorum::QuorumError<String>>(())
     /// ```
     pub fn new(reads: Expression<N>, writes: Expression<N>) -> Result<Self, QuorumError<N>> {
-        Pair::new(&reads, Some(&writes)).map(Self::of_pair)
+        Pair::new(&reads, Some(&writes)).map(Self::from_pair)
     }
 
     /// Creates a system from its read quorums. The write quorums are the dual: all sets that
@@ -243,7 +245,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     /// # Ok::<(), quorum::QuorumError<String>>(())
     /// ```
     pub fn from_reads(reads: Expression<N>) -> Result<Self, QuorumError<N>> {
-        Pair::new(&reads, None).map(Self::of_pair)
+        Pair::new(&reads, None).map(Self::from_pair)
     }
 
     /// Creates a system from its write quorums. The read quorums are the dual.
@@ -262,7 +264,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         Self::from_reads(writes.dual())
     }
 
-    fn of_pair((members, pair): (Vec<(N, u64)>, Pair)) -> Self {
+    fn from_pair((members, pair): (Vec<(N, u64)>, Pair)) -> Self {
         Self {
             members,
             is_read_self_intersecting: pair.disjoint_reads.is_none(),
@@ -290,8 +292,10 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
             Rule::Expressions(pair) => {
                 return Ok(Expression::from_formula(pair.formula(side), &self.members));
             }
-            Rule::Weights { read, write } => of_side(side, *read, *write),
+            Rule::Weights { read, write } => for_side(side, *read, *write),
         };
+
+        // Weight above the threshold makes no difference, so it is capped to keep the result small.
         let total: u64 = self.members.iter().map(|(_, weight)| weight.min(&needed)).sum();
         let size = usize::try_from(total).unwrap_or(usize::MAX).saturating_add(1);
         let (Ok(needed), Ok(of)) = (u16::try_from(needed), u16::try_from(total)) else {
@@ -300,20 +304,21 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         if size > EXPRESSION_SIZE_MAX {
             return Err(ExpressionError::TooLarge { size });
         }
+
         let mut steps = Vec::with_capacity(size);
-        for (place, (_, weight)) in (0_u16..).zip(&self.members) {
+        for (index, (_, weight)) in (0_u16..).zip(&self.members) {
             let times = u16::try_from(*weight).unwrap_or(needed).min(needed);
-            steps.extend((0..times).map(|_| Step::Node(place)));
+            steps.extend((0..times).map(|_| Step::Node(index)));
         }
         steps.push(Step::Choose { needed, of });
-        Expression::named(self.members().cloned().collect(), steps)
+        Expression::from_steps(self.members().cloned().collect(), steps)
     }
 }
 
 /// The indexes of the chosen members.
-fn places(chosen: &[bool]) -> NodeSet {
+fn to_node_set(chosen: &[bool]) -> NodeSet {
     let chosen = chosen.iter().enumerate();
-    chosen.filter(|(_, chosen)| **chosen).map(|(place, _)| place).collect()
+    chosen.filter(|(_, chosen)| **chosen).map(|(index, _)| index).collect()
 }
 
 impl<N> QuorumSystem<N> {
@@ -334,8 +339,8 @@ impl<N> QuorumSystem<N> {
     where
         N: Ord,
     {
-        let place = self.members.binary_search_by(|(member, _)| member.cmp(node));
-        place.is_ok()
+        let found = self.members.binary_search_by(|(member, _)| member.cmp(node));
+        found.is_ok()
     }
 
     /// Returns whether the members for which `has` is true form a read quorum. O(members).
@@ -346,10 +351,10 @@ impl<N> QuorumSystem<N> {
     /// ```
     /// use quorum::QuorumSystem;
     /// let system = QuorumSystem::flexible(0..5, 4, 2)?;
-    /// let answered = [true, true, false, true, true];
-    /// let mut answers = answered.iter();
-    /// assert!(system.is_read_quorum(|_| answers.next() == Some(&true)));
-    /// assert!(!system.is_read_quorum(|&node| node != 1 && answered[node]));
+    /// let responded = [true, true, false, true, true];
+    /// let mut responses = responded.iter();
+    /// assert!(system.is_read_quorum(|_| responses.next() == Some(&true)));
+    /// assert!(!system.is_read_quorum(|&node| node != 1 && responded[node]));
     /// # Ok::<(), quorum::QuorumError<usize>>(())
     /// ```
     pub fn is_read_quorum(&self, has: impl FnMut(&N) -> bool) -> bool {
@@ -389,41 +394,44 @@ impl<N> QuorumSystem<N> {
             Rule::Weights { write, .. } => *write,
             Rule::Expressions(pair) => {
                 let values: Vec<V> = self.members().map(value_of).collect();
-                let value_of = |place| values.get(place).copied().unwrap_or_default();
+                let value_of = |index| values.get(index).copied().unwrap_or_default();
                 let formula = pair.formula(Side::Write);
                 return formula.watermark(value_of).unwrap_or_default();
             }
         };
-        // Nearly all systems are small, and filling a large array would cost more than the rest.
+
+        // Nearly all systems are small, and initializing a large buffer would dominate the cost.
         let count = self.members.len();
-        let mut few = [(V::default(), 0); 8];
-        if let Some(reached) = few.get_mut(..count) {
-            return self.watermark_of_few(reached, write_weight, value_of);
+        let mut small = [(V::default(), 0); 8];
+        if let Some(reached) = small.get_mut(..count) {
+            return self.watermark_small(reached, write_weight, value_of);
         }
-        let mut more = [(V::default(), 0); FEW_MEMBERS];
-        if let Some(reached) = more.get_mut(..count) {
+
+        let mut medium = [(V::default(), 0); STACK_MEMBERS_MAX];
+        if let Some(reached) = medium.get_mut(..count) {
             return self.watermark(reached, write_weight, value_of);
         }
-        let mut many = Vec::new();
-        many.resize(count, (V::default(), 0));
-        self.watermark(&mut many, write_weight, value_of)
+
+        let mut large = Vec::new();
+        large.resize(count, (V::default(), 0));
+        self.watermark(&mut large, write_weight, value_of)
     }
 
     /// [`write_watermark`](Self::write_watermark) for a few members, by insertion sort.
     #[inline]
-    fn watermark_of_few<V: Copy + Default + Ord>(
+    fn watermark_small<V: Copy + Default + Ord>(
         &self,
         reached: &mut [(V, u64)],
         write_weight: u64,
         mut value_of: impl FnMut(&N) -> V,
     ) -> V {
-        for (mut place, (node, weight)) in self.members.iter().enumerate() {
+        for (mut index, (node, weight)) in self.members.iter().enumerate() {
             let value = value_of(node);
-            while place > 0 && reached[place - 1].0 < value {
-                reached[place] = reached[place - 1];
-                place -= 1;
+            while index > 0 && reached[index - 1].0 < value {
+                reached[index] = reached[index - 1];
+                index -= 1;
             }
-            reached[place] = (value, *weight);
+            reached[index] = (value, *weight);
         }
         greatest_reached(reached, write_weight)
     }
@@ -435,8 +443,8 @@ impl<N> QuorumSystem<N> {
         write_weight: u64,
         mut value_of: impl FnMut(&N) -> V,
     ) -> V {
-        for (place, (node, weight)) in reached.iter_mut().zip(&self.members) {
-            *place = (value_of(node), *weight);
+        for (slot, (node, weight)) in reached.iter_mut().zip(&self.members) {
+            *slot = (value_of(node), *weight);
         }
         reached.sort_unstable_by_key(|&(value, _)| Reverse(value));
         greatest_reached(reached, write_weight)
@@ -450,7 +458,7 @@ impl<N> QuorumSystem<N> {
     /// ```
     /// use quorum::QuorumSystem;
     /// assert!(QuorumSystem::majority(1..=4)?.is_read_self_intersecting());
-    /// // Read from any two, write to any three: two reads may ask different nodes.
+    /// // Read from any two, write to any three: two read quorums can be disjoint.
     /// assert!(!QuorumSystem::flexible(1..=4, 2, 3)?.is_read_self_intersecting());
     /// # Ok::<(), quorum::QuorumError<u32>>(())
     /// ```
@@ -476,11 +484,11 @@ impl<N> QuorumSystem<N> {
         let chosen = match &self.rule {
             Rule::Weights { read, .. } => {
                 let total = self.weight_of(|_| true);
-                places(&disjoint(&self.members, total, *read, *read)?)
+                to_node_set(&disjoint(&self.members, total, *read, *read)?)
             }
             Rule::Expressions(pair) => pair.disjoint_reads?,
         };
-        Some(parted(&self.members, &chosen))
+        Some(split_members(&self.members, &chosen))
     }
 
     /// Returns the size of the smallest quorum of `side`. O(members · log members) for weights, and
@@ -495,17 +503,19 @@ impl<N> QuorumSystem<N> {
     #[must_use]
     pub fn size_min(&self, side: Side) -> usize {
         let threshold = match &self.rule {
-            Rule::Weights { read, write } => of_side(side, *read, *write),
+            Rule::Weights { read, write } => for_side(side, *read, *write),
             Rule::Expressions(pair) => return pair.size_min(side),
         };
+
+        // The smallest quorum consists of the heaviest members.
         let mut weight = 0;
         let mut weights = self.weights();
         weights.sort_unstable_by_key(|&weight| Reverse(weight));
-        let short = weights.iter().take_while(|&&more| {
-            weight += more;
+        let below_threshold = weights.iter().take_while(|&&member_weight| {
+            weight += member_weight;
             weight < threshold
         });
-        short.count() + 1
+        below_threshold.count() + 1
     }
 
     /// Returns the fault tolerance of `side`: the largest `f` such that a quorum survives any `f`
@@ -516,7 +526,7 @@ impl<N> QuorumSystem<N> {
     /// use quorum::{QuorumSystem, Side};
     /// let system = QuorumSystem::flexible(1..=5, 4, 2)?;
     /// assert_eq!((system.resilience(Side::Read), system.resilience(Side::Write)), (1, 3));
-    /// // Without the node that decides alone there is no quorum.
+    /// // Every quorum includes node 1.
     /// let system = QuorumSystem::weighted([(1, 3), (2, 1), (3, 1)])?;
     /// assert_eq!(system.resilience(Side::Write), 0);
     /// # Ok::<(), quorum::QuorumError<u32>>(())
@@ -524,28 +534,30 @@ impl<N> QuorumSystem<N> {
     #[must_use]
     pub fn resilience(&self, side: Side) -> usize {
         let threshold = match &self.rule {
-            Rule::Weights { read, write } => of_side(side, *read, *write),
+            Rule::Weights { read, write } => for_side(side, *read, *write),
             Rule::Expressions(pair) => return pair.resilience(side),
         };
-        let mut left = self.weight_of(|_| true);
+
+        // In the worst case, the heaviest members fail.
+        let mut remaining = self.weight_of(|_| true);
         let mut weights = self.weights();
         weights.sort_unstable_by_key(|&weight| Reverse(weight));
-        let spared = weights.iter().take_while(|&&weight| {
-            left -= weight;
-            left >= threshold
+        let tolerated = weights.iter().take_while(|&&weight| {
+            remaining -= weight;
+            remaining >= threshold
         });
-        spared.count()
+        tolerated.count()
     }
 
     fn is_quorum(&self, side: Side, mut has: impl FnMut(&N) -> bool) -> bool {
         match &self.rule {
-            Rule::Weights { read, write } => self.weight_of(has) >= of_side(side, *read, *write),
+            Rule::Weights { read, write } => self.weight_of(has) >= for_side(side, *read, *write),
             Rule::Expressions(pair) => {
-                let mut places = NodeSet::none();
-                for (place, node) in self.members().enumerate() {
-                    places.set(place, has(node));
+                let mut present = NodeSet::empty();
+                for (index, node) in self.members().enumerate() {
+                    present.set(index, has(node));
                 }
-                pair.formula(side).holds(&places)
+                pair.formula(side).holds(&present)
             }
         }
     }
@@ -564,17 +576,17 @@ impl<N> QuorumSystem<N> {
 /// descending order.
 fn greatest_reached<V: Copy + Default>(reached: &[(V, u64)], write_weight: u64) -> V {
     let mut weight = 0;
-    for &(value, more) in reached {
-        weight += more;
+    for &(value, member_weight) in reached {
+        weight += member_weight;
         if weight >= write_weight {
             return value;
         }
     }
-    // Not reached: all members together are a write quorum.
+    // Unreachable: the set of all members is a write quorum.
     V::default()
 }
 
-const fn of_side(side: Side, read: u64, write: u64) -> u64 {
+const fn for_side(side: Side, read: u64, write: u64) -> u64 {
     match side {
         Side::Read => read,
         Side::Write => write,
@@ -594,6 +606,7 @@ fn checked_members<N: Clone + Debug + Ord>(
         }
         members.push((node, weight));
         total = total.saturating_add(weight);
+
         // Checked inside the loop, because the iterator may be infinite.
         if members.len() > MEMBERS_MAX {
             let count = members.len();
@@ -603,9 +616,11 @@ fn checked_members<N: Clone + Debug + Ord>(
             return Err(QuorumError::TooHeavy { weight: total });
         }
     }
+
     if members.is_empty() {
         return Err(QuorumError::NoMembers);
     }
+
     members.sort_by(|(one, _), (two, _)| one.cmp(two));
     let neighbours = members.iter().zip(members.iter().skip(1));
     for ((node, _), (next, _)) in neighbours {
@@ -613,5 +628,6 @@ fn checked_members<N: Clone + Debug + Ord>(
             return Err(QuorumError::Repeated { node: node.clone() });
         }
     }
+
     Ok((members, total))
 }

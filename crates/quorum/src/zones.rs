@@ -12,7 +12,7 @@ use core::fmt::Debug;
 use crate::{Expression, ExpressionError, QuorumSystem, Side};
 
 /// The maximum number of combinations of zones that are evaluated.
-const CHOICES_MAX: usize = 4_096;
+const COMBINATIONS_MAX: usize = 4_096;
 
 impl<N: Clone + Ord> Expression<N> {
     /// Returns the largest `z` such that a quorum survives the failure of any `z` zones. If the
@@ -35,16 +35,18 @@ impl<N: Clone + Ord> Expression<N> {
         &self,
         zone_of: impl FnMut(&N) -> Option<Z>,
     ) -> Result<usize, ExpressionError> {
-        let zoned = Zoned::new(self, zone_of);
-        let mut places = zoned.places.iter();
-        let zones = self.map(|_| places.next().copied().unwrap_or_default());
-        if zoned.is_everywhere() {
+        let zone_map = ZoneMap::new(self, zone_of);
+        let mut indexes = zone_map.indexes.iter();
+        let zones = self.map(|_| indexes.next().copied().unwrap_or_default());
+        if zone_map.covers_all_nodes() {
             return zones.resilience();
         }
+
+        // Nodes without a zone do not fail as a group, so their placeholder zone gets no price.
         let prices: Vec<Option<u64>> =
-            zones.nodes().map(|&place| (place < zoned.count).then_some(1)).collect();
-        let fatal = zones.formula().dual().cheapest(&prices)?;
-        Ok(fatal.map_or(zoned.count, |(price, _)| {
+            zones.nodes().map(|&index| (index < zone_map.count).then_some(1)).collect();
+        let transversal = zones.formula().dual().cheapest(&prices)?;
+        Ok(transversal.map_or(zone_map.count, |(price, _)| {
             usize::try_from(price).unwrap_or(usize::MAX).saturating_sub(1)
         }))
     }
@@ -64,7 +66,7 @@ impl<N: Clone + Ord> Expression<N> {
     /// use quorum::{Expression, ExpressionError};
     /// let majority: Expression<String> =
     ///     "choose(5, a1, a2, a3, b1, b2, b3, c1, c2, c3)".parse()?;
-    /// // Any four nodes; or a zone and a node of another.
+    /// // It tolerates four node failures, or one zone failure plus one node failure.
     /// assert_eq!(majority.resilience_beside_zones(|node| node.chars().next())?, [4, 1]);
     /// # Ok::<(), ExpressionError>(())
     /// ```
@@ -72,35 +74,40 @@ impl<N: Clone + Ord> Expression<N> {
         &self,
         zone_of: impl FnMut(&N) -> Option<Z>,
     ) -> Result<Vec<usize>, ExpressionError> {
-        let zoned = Zoned::new(self, zone_of);
+        let zone_map = ZoneMap::new(self, zone_of);
         let dual = self.formula().dual();
-        let mut spared = Vec::new();
-        let mut choices = 0_usize;
-        for failed in 0..=zoned.count {
-            let mut least: Option<usize> = None;
-            let mut choice: Vec<usize> = (0..failed).collect();
+
+        let mut tolerances = Vec::new();
+        let mut combinations = 0_usize;
+        for failed in 0..=zone_map.count {
+            let mut worst: Option<usize> = None;
+            let mut combination: Vec<usize> = (0..failed).collect();
             loop {
-                choices += 1;
-                if choices > CHOICES_MAX {
-                    let states = CHOICES_MAX;
+                combinations += 1;
+                if combinations > COMBINATIONS_MAX {
+                    let states = COMBINATIONS_MAX;
                     return Err(ExpressionError::Entangled { states });
                 }
-                let price = |place: &usize| Some(u64::from(choice.binary_search(place).is_err()));
-                let prices: Vec<Option<u64>> = zoned.places.iter().map(price).collect();
-                // All nodes together are a quorum of the dual.
-                let fatal = dual.cheapest(&prices)?.map_or(0, |(price, _)| price);
-                let Some(spare) = usize::try_from(fatal).unwrap_or(usize::MAX).checked_sub(1)
+
+                let price =
+                    |index: &usize| Some(u64::from(combination.binary_search(index).is_err()));
+                let prices: Vec<Option<u64>> = zone_map.indexes.iter().map(price).collect();
+                // A result always exists, because the set of all nodes is a quorum of the dual.
+                let transversal = dual.cheapest(&prices)?.map_or(0, |(price, _)| price);
+                let Some(tolerated) =
+                    usize::try_from(transversal).unwrap_or(usize::MAX).checked_sub(1)
                 else {
-                    return Ok(spared);
+                    return Ok(tolerances);
                 };
-                least = Some(least.map_or(spare, |least| least.min(spare)));
-                if !advance(&mut choice, zoned.count) {
+
+                worst = Some(worst.map_or(tolerated, |worst| worst.min(tolerated)));
+                if !next_combination(&mut combination, zone_map.count) {
                     break;
                 }
             }
-            spared.extend(least);
+            tolerances.extend(worst);
         }
-        Ok(spared)
+        Ok(tolerances)
     }
 }
 
@@ -118,7 +125,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     /// let rows = [["a1", "b1"], ["a2", "b2"]];
     /// let grid = QuorumSystem::grid(rows)?;
     /// let zone_of = |node: &&str| node.chars().next();
-    /// // A row needs both zones; one of each row can be had in either.
+    /// // A full row spans both zones, but either zone has one node from each row.
     /// assert_eq!(grid.zone_resilience(Side::Read, zone_of)?, 0);
     /// assert_eq!(grid.zone_resilience(Side::Write, zone_of)?, 1);
     /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -132,44 +139,46 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
     }
 }
 
-/// The nodes by their zones.
-struct Zoned {
+/// The assignment of nodes to zones.
+struct ZoneMap {
     /// For each node, the index of its zone, or `count` if it has none.
-    places: Vec<usize>,
+    indexes: Vec<usize>,
     count: usize,
 }
 
-impl Zoned {
+impl ZoneMap {
     fn new<N, Z: Ord>(expression: &Expression<N>, zone_of: impl FnMut(&N) -> Option<Z>) -> Self {
         let zones: Vec<Option<Z>> = expression.nodes().map(zone_of).collect();
         let mut known: Vec<&Z> = zones.iter().flatten().collect();
         known.sort();
         known.dedup();
-        let place = |zone: &Option<Z>| {
+
+        let index = |zone: &Option<Z>| {
             let found = zone.as_ref().map(|zone| known.binary_search(&zone));
             found.and_then(Result::ok).unwrap_or(known.len())
         };
-        Self { places: zones.iter().map(place).collect(), count: known.len() }
+        Self { indexes: zones.iter().map(index).collect(), count: known.len() }
     }
 
     /// Whether every node has a zone.
-    fn is_everywhere(&self) -> bool {
-        self.places.iter().all(|&place| place < self.count)
+    fn covers_all_nodes(&self) -> bool {
+        self.indexes.iter().all(|&index| index < self.count)
     }
 }
 
 /// Advances to the next combination of indexes below `count`. Returns `false` after the last.
-fn advance(choice: &mut [usize], count: usize) -> bool {
-    let size = choice.len();
-    let movable = |&place: &usize| {
-        let most = count.saturating_sub(size.saturating_sub(place));
-        choice.get(place).is_some_and(|&at| at < most)
+fn next_combination(combination: &mut [usize], count: usize) -> bool {
+    let size = combination.len();
+    let movable = |&index: &usize| {
+        let value_max = count.saturating_sub(size.saturating_sub(index));
+        combination.get(index).is_some_and(|&at| at < value_max)
     };
-    let Some(place) = (0..size).rev().find(movable) else {
+    let Some(index) = (0..size).rev().find(movable) else {
         return false;
     };
-    let from = choice.get(place).map_or(0, |&at| at + 1);
-    for (at, next) in choice.iter_mut().skip(place).zip(from..) {
+
+    let from = combination.get(index).map_or(0, |&at| at + 1);
+    for (at, next) in combination.iter_mut().skip(index).zip(from..) {
         *at = next;
     }
     true

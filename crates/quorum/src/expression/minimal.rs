@@ -9,10 +9,10 @@ use crate::formula::Formula;
 use crate::frontier::{Budget, SEARCH_MAX};
 use crate::node_set::NodeSet;
 
-/// The greatest length of a list of minimal quorums, whatever limit the caller gives.
+/// The maximum length of a list of minimal quorums, regardless of the caller's limit.
 const QUORUMS_MAX: usize = 65_536;
 
-/// The cost of sorting and keeping a set, in comparisons of two sets.
+/// The cost of sorting and storing one set, in set comparisons.
 const SET_COST: usize = 32;
 
 impl<N> Expression<N> {
@@ -37,11 +37,11 @@ impl<N> Expression<N> {
     /// ```
     pub fn minimal_quorums(&self, most: usize) -> Result<Vec<Vec<&N>>, ExpressionError> {
         let quorums = self.formula.minimal_quorums(most)?;
-        let named = |quorum: &NodeSet| {
-            let nodes = quorum.iter().filter_map(|place| self.nodes.get(place));
+        let nodes_of = |quorum: &NodeSet| {
+            let nodes = quorum.iter().filter_map(|index| self.nodes.get(index));
             nodes.collect()
         };
-        Ok(quorums.iter().map(named).collect())
+        Ok(quorums.iter().map(nodes_of).collect())
     }
 
     /// Returns the number of minimal quorums.
@@ -71,14 +71,16 @@ impl<N> Expression<N> {
 }
 
 impl Formula {
-    /// The number of ways to pick the needed parts, each with one of its minimal quorums.
+    /// Counts the minimal quorums of a read-once formula. Returns `None` on overflow.
     fn count_read_once(&self) -> Option<u128> {
         self.fold(
             |_| Some(1),
             |needed, parts: &mut [Option<u128>]| {
-                // Of the parts so far, the ways to take each number of them.
+                // `ways[k]` counts the ways to pick `k` of the operands so far, with one minimal
+                // quorum for each.
                 let mut ways = vec![0_u128; needed + 1];
                 *ways.first_mut()? = 1;
+
                 for part in parts {
                     let part = (*part)?;
                     for taken in (1..=needed).rev() {
@@ -94,13 +96,13 @@ impl Formula {
         .flatten()
     }
 
-    /// The minimal quorums in order, at most `most`.
+    /// Returns the sorted minimal quorums, or an error if there are more than `most`.
     pub(crate) fn minimal_quorums(&self, most: usize) -> Result<Vec<NodeSet>, ExpressionError> {
-        self.listed(most, SEARCH_MAX)
+        self.minimal_quorums_limited(most, SEARCH_MAX)
     }
 
-    /// The same with a limit on comparisons, which applies if nodes repeat.
-    pub(crate) fn listed(
+    /// Like `minimal_quorums`, with a limit on the set comparisons that repeated nodes require.
+    pub(crate) fn minimal_quorums_limited(
         &self,
         most: usize,
         comparisons: usize,
@@ -109,16 +111,18 @@ impl Formula {
         if self.is_read_once() && self.count_read_once().is_none_or(|count| count > most as u128) {
             return Err(ExpressionError::TooManyQuorums { most });
         }
-        let mut listing =
-            Listing { budget: (!self.is_read_once()).then(|| Budget::new(comparisons)) };
+
+        let mut enumerator =
+            Enumerator { budget: (!self.is_read_once()).then(|| Budget::new(comparisons)) };
         let quorums = self.fold(
-            |place| Ok(vec![NodeSet::only(place)]),
-            |needed, parts| listing.chosen(needed, parts),
+            |index| Ok(vec![NodeSet::singleton(index)]),
+            |needed, parts| enumerator.gate_quorums(needed, parts),
         );
         let mut quorums = quorums.unwrap_or(Err(ExpressionError::Malformed))?;
         if quorums.len() > most {
             return Err(ExpressionError::TooManyQuorums { most });
         }
+
         quorums.sort_by(|one, other| {
             let by_size = one.len().cmp(&other.len());
             by_size.then_with(|| one.iter().cmp(other.iter()))
@@ -127,66 +131,74 @@ impl Formula {
     }
 }
 
-struct Listing {
-    /// The comparisons left; `None` if no node occurs twice, because none are needed.
+struct Enumerator {
+    /// The remaining comparisons. `None` for a read-once formula, which needs no comparisons.
     budget: Option<Budget>,
 }
 
-type Listed = Result<Vec<NodeSet>, ExpressionError>;
+type QuorumsResult = Result<Vec<NodeSet>, ExpressionError>;
 
-impl Listing {
-    /// The minimal quorums of a gate, from those of its parts.
-    fn chosen(&mut self, needed: usize, parts: &mut [Listed]) -> Listed {
+impl Enumerator {
+    /// Computes the minimal quorums of a gate from those of its operands.
+    fn gate_quorums(&mut self, needed: usize, parts: &mut [QuorumsResult]) -> QuorumsResult {
         let of = parts.len();
         let parts = parts.iter_mut().map(|part| core::mem::replace(part, Ok(Vec::new())));
+
         if needed == 1 {
             let mut sets = Vec::new();
             for part in parts {
                 sets.append(&mut part?);
-                within(sets.len())?;
+                check_count(sets.len())?;
             }
-            self.reduce(&mut sets)?;
+            self.remove_supersets(&mut sets)?;
             return Ok(sets);
         }
-        // For each number of parts taken so far, the sets that fulfil them.
+
+        // `taken[k]` holds the sets that satisfy `k` of the operands so far.
         let mut taken: Vec<Vec<NodeSet>> = vec![Vec::new(); needed + 1];
         if let Some(none) = taken.first_mut() {
-            none.push(NodeSet::none());
+            none.push(NodeSet::empty());
         }
-        for (before, part) in parts.enumerate() {
+
+        for (position, part) in parts.enumerate() {
             let part = part?;
-            // With fewer parts than these, the rest is not enough.
-            let fewest = needed.saturating_sub(of - before - 1);
-            for count in (fewest.max(1)..=needed.min(before + 1)).rev() {
+            // Below this count, the remaining operands cannot reach the threshold.
+            let fewest = needed.saturating_sub(of - position - 1);
+            for count in (fewest.max(1)..=needed.min(position + 1)).rev() {
                 let fewer = taken.get(count - 1).map_or(&[][..], Vec::as_slice);
-                within(fewer.len().saturating_mul(part.len()))?;
-                let both = fewer.iter().flat_map(|one| part.iter().map(|other| one.with(other)));
-                let mut both: Vec<NodeSet> = both.collect();
+                check_count(fewer.len().saturating_mul(part.len()))?;
+                let unions = fewer.iter().flat_map(|one| part.iter().map(|other| one.union(other)));
+                let mut unions: Vec<NodeSet> = unions.collect();
                 if let Some(sets) = taken.get_mut(count) {
-                    sets.append(&mut both);
-                    within(sets.len())?;
-                    self.reduce(sets)?;
+                    sets.append(&mut unions);
+                    check_count(sets.len())?;
+                    self.remove_supersets(sets)?;
                 }
             }
+
             for sets in taken.iter_mut().take(fewest) {
                 sets.clear();
             }
         }
+
         Ok(taken.pop().unwrap_or_default())
     }
 
-    /// Keeps only the sets that contain no other.
-    fn reduce(&mut self, sets: &mut Vec<NodeSet>) -> Result<(), ExpressionError> {
+    /// Removes duplicates, and every set that contains another.
+    fn remove_supersets(&mut self, sets: &mut Vec<NodeSet>) -> Result<(), ExpressionError> {
         let Some(budget) = &mut self.budget else {
             return Ok(());
         };
+
+        // After sorting by size, every subset precedes its supersets.
         sets.sort_by_cached_key(|set| (set.len(), *set));
         sets.dedup();
+
         let mut kept: Vec<NodeSet> = Vec::new();
         for set in &*sets {
             let spent = budget.spend(kept.len() + SET_COST);
             spent.map_err(|_| ExpressionError::TooManyQuorums { most: QUORUMS_MAX })?;
-            if !kept.iter().any(|smaller| smaller.is_within(set)) {
+            if !kept.iter().any(|smaller| smaller.is_subset(set)) {
                 kept.push(*set);
             }
         }
@@ -195,7 +207,7 @@ impl Listing {
     }
 }
 
-const fn within(count: usize) -> Result<(), ExpressionError> {
+const fn check_count(count: usize) -> Result<(), ExpressionError> {
     match count > QUORUMS_MAX {
         true => Err(ExpressionError::TooManyQuorums { most: QUORUMS_MAX }),
         false => Ok(()),

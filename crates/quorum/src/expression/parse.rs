@@ -8,8 +8,8 @@
 //! part    = name | "(" sum ")" | "choose" "(" number "," sums ")"
 //!         | number "of" "(" sums ")" | "majority" "(" sums ")"
 //! sums    = sum { "," sum }
-//! name    = a letter, digit, "_", "-" or ".", and more of them
-//!         | a quotation mark, any characters but this mark, and the same mark
+//! name    = one or more letters, digits, "_", "-" or "."
+//!         | text in single or double quotes, without escapes
 //! ```
 //!
 //! Whitespace is allowed between tokens. `choose` and `majority` are keywords only before `(`, and
@@ -56,7 +56,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// What the parser expected at the position of a syntax error.
+/// The input that the parser expected at the position of a syntax error.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum Expected {
@@ -125,61 +125,63 @@ impl<N: Clone + Ord> Expression<N> {
         text: &str,
         node_of: impl FnMut(&str) -> Option<N>,
     ) -> Result<Self, ExpressionError> {
-        let mut reader = Reader {
+        let mut parser = Parser {
             text,
             at: 0,
             names: Vec::new(),
             steps: Vec::new(),
-            open: Vec::from([Open::new(Opened::Whole)]),
+            stack: Vec::from([Frame::new(Scope::Root)]),
         };
-        reader.read(node_of)?;
-        Self::named(reader.names, reader.steps)
+        parser.read(node_of)?;
+        Self::from_steps(parser.names, parser.steps)
     }
 }
 
 /// The construct that contains a sum.
 #[derive(Clone, Copy)]
-enum Opened {
-    Whole,
+enum Scope {
+    Root,
     Parenthesis,
-    /// Its position and threshold. No threshold means a majority.
+    /// A threshold gate that starts at byte `from`. Without `needed`, it is a majority.
     Choose {
         from: usize,
         needed: Option<u64>,
     },
 }
 
-/// A sum that is being read, and the parts read so far.
-struct Open {
-    opened: Opened,
+/// An unfinished scope, with the number of its arguments, of the products in the current sum, and
+/// of the parts in the current product.
+struct Frame {
+    scope: Scope,
     arguments: u16,
     products: u16,
     parts: u16,
 }
 
-impl Open {
-    const fn new(opened: Opened) -> Self {
-        Self { opened, arguments: 0, products: 0, parts: 0 }
+impl Frame {
+    const fn new(scope: Scope) -> Self {
+        Self { scope, arguments: 0, products: 0, parts: 0 }
     }
 }
 
-struct Reader<'a, N> {
+struct Parser<'a, N> {
     text: &'a str,
     at: usize,
     names: Vec<N>,
     steps: Vec<Step>,
-    open: Vec<Open>,
+    stack: Vec<Frame>,
 }
 
-impl<N> Reader<'_, N> {
+impl<N> Parser<'_, N> {
     fn read(&mut self, mut node_of: impl FnMut(&str) -> Option<N>) -> Result<(), ExpressionError> {
         loop {
             if !self.part(&mut node_of)? {
                 continue;
             }
+
             // After a part: close the sums that end here, up to the next operator.
             while !self.operator()? {
-                if self.open.is_empty() {
+                if self.stack.is_empty() {
                     return Ok(());
                 }
             }
@@ -191,48 +193,55 @@ impl<N> Reader<'_, N> {
         &mut self,
         node_of: &mut impl FnMut(&str) -> Option<N>,
     ) -> Result<bool, ExpressionError> {
-        if self.takes('(') {
-            self.opens(Opened::Parenthesis)?;
+        if self.consume('(') {
+            self.open_scope(Scope::Parenthesis)?;
             return Ok(false);
         }
-        self.skip();
+
+        self.skip_whitespace();
         let from = self.at;
         if let Some(name) = self.quoted()? {
             return self.node(from, name, node_of);
         }
+
         let name = self.word();
         if name.is_empty() {
             return Err(self.expected(Expected::Part));
         }
-        if name == "majority" && self.takes('(') {
-            self.opens(Opened::Choose { from, needed: None })?;
+
+        // Keywords are not reserved, so the next token decides between a gate and a node name.
+        if name == "majority" && self.consume('(') {
+            self.open_scope(Scope::Choose { from, needed: None })?;
             return Ok(false);
         }
+
         if let Ok(needed) = name.parse()
-            && self.takes_of()
+            && self.consume_of()
         {
             let needed = Some(needed);
-            self.opens(Opened::Choose { from, needed })?;
+            self.open_scope(Scope::Choose { from, needed })?;
             return Ok(false);
         }
-        if name == "choose" && self.takes('(') {
-            self.skip();
+
+        if name == "choose" && self.consume('(') {
+            self.skip_whitespace();
             let digits = self.at;
             let Ok(needed) = self.word().parse() else {
                 self.at = digits;
                 return Err(self.expected(Expected::Number));
             };
-            if !self.takes(',') {
+            if !self.consume(',') {
                 return Err(self.expected(Expected::Comma));
             }
             let needed = Some(needed);
-            self.opens(Opened::Choose { from, needed })?;
+            self.open_scope(Scope::Choose { from, needed })?;
             return Ok(false);
         }
+
         self.node(from, name, node_of)
     }
 
-    /// Adds the node of this name. The part is complete.
+    /// Resolves `name` and adds its node. Returns `true`, because this completes a part.
     fn node(
         &mut self,
         from: usize,
@@ -243,45 +252,50 @@ impl<N> Reader<'_, N> {
             let (at, name) = (Position::of(self.text, from), name.to_string());
             return Err(ExpressionError::UnknownNode { at, name });
         };
-        let place = self.names.len() as u16;
+
+        let index = self.names.len() as u16;
         self.names.push(node);
-        self.pushes(Step::Node(place))?;
+        self.push_step(Step::Node(index))?;
         Ok(true)
     }
 
     /// Reads the operator after a part, and returns whether another part must follow. `false` means
-    /// that a sum closed, which is a part itself, or that the whole did.
+    /// that the input ended, or that a scope closed and now counts as a part of its parent.
     fn operator(&mut self) -> Result<bool, ExpressionError> {
-        let Some(open) = self.open.last_mut() else {
+        let Some(frame) = self.stack.last_mut() else {
             return Ok(false);
         };
-        open.parts = open.parts.saturating_add(1);
-        if self.takes('*') {
+
+        frame.parts = frame.parts.saturating_add(1);
+        if self.consume('*') {
             return Ok(true);
         }
-        self.closes_product()?;
-        if self.takes('+') {
+
+        self.close_product()?;
+        if self.consume('+') {
             return Ok(true);
         }
-        self.closes_sum()?;
-        self.skip();
-        let expected = match self.open.last().map(|open| open.opened) {
-            None | Some(Opened::Whole) if self.at == self.text.len() => {
-                self.open.pop();
+
+        // The sum ends here, and its scope determines which delimiter may follow.
+        self.close_sum()?;
+        self.skip_whitespace();
+        let expected = match self.stack.last().map(|frame| frame.scope) {
+            None | Some(Scope::Root) if self.at == self.text.len() => {
+                self.stack.pop();
                 return Ok(false);
             }
-            None | Some(Opened::Whole) => Expected::OperatorOrEnd,
-            Some(Opened::Parenthesis) if self.takes(')') => {
-                self.open.pop();
+            None | Some(Scope::Root) => Expected::OperatorOrEnd,
+            Some(Scope::Parenthesis) if self.consume(')') => {
+                self.stack.pop();
                 return Ok(false);
             }
-            Some(Opened::Parenthesis) => Expected::OperatorOrClose,
-            Some(Opened::Choose { from, needed }) => {
-                if self.takes(',') {
+            Some(Scope::Parenthesis) => Expected::OperatorOrClose,
+            Some(Scope::Choose { from, needed }) => {
+                if self.consume(',') {
                     return Ok(true);
                 }
-                if self.takes(')') {
-                    self.closes_choose(from, needed)?;
+                if self.consume(')') {
+                    self.close_choose(from, needed)?;
                     return Ok(false);
                 }
                 Expected::OperatorCommaOrClose
@@ -290,35 +304,35 @@ impl<N> Reader<'_, N> {
         Err(self.expected(expected))
     }
 
-    fn opens(&mut self, opened: Opened) -> Result<(), ExpressionError> {
-        let depth = self.open.len();
+    fn open_scope(&mut self, scope: Scope) -> Result<(), ExpressionError> {
+        let depth = self.stack.len();
         if depth > EXPRESSION_DEPTH_MAX {
             return Err(ExpressionError::TooDeep { depth });
         }
-        self.open.push(Open::new(opened));
+        self.stack.push(Frame::new(scope));
         Ok(())
     }
 
-    fn closes_product(&mut self) -> Result<(), ExpressionError> {
-        let Some(open) = self.open.last_mut() else {
+    fn close_product(&mut self) -> Result<(), ExpressionError> {
+        let Some(frame) = self.stack.last_mut() else {
             return Ok(());
         };
-        let of = core::mem::take(&mut open.parts);
-        open.products = open.products.saturating_add(1);
+        let of = core::mem::take(&mut frame.parts);
+        frame.products = frame.products.saturating_add(1);
         self.gate(of, of)
     }
 
-    fn closes_sum(&mut self) -> Result<(), ExpressionError> {
-        let Some(open) = self.open.last_mut() else {
+    fn close_sum(&mut self) -> Result<(), ExpressionError> {
+        let Some(frame) = self.stack.last_mut() else {
             return Ok(());
         };
-        let of = core::mem::take(&mut open.products);
-        open.arguments = open.arguments.saturating_add(1);
+        let of = core::mem::take(&mut frame.products);
+        frame.arguments = frame.arguments.saturating_add(1);
         self.gate(1, of)
     }
 
-    fn closes_choose(&mut self, from: usize, needed: Option<u64>) -> Result<(), ExpressionError> {
-        let of = self.open.pop().map_or(0, |open| open.arguments);
+    fn close_choose(&mut self, from: usize, needed: Option<u64>) -> Result<(), ExpressionError> {
+        let of = self.stack.pop().map_or(0, |frame| frame.arguments);
         let needed = needed.unwrap_or_else(|| u64::from(of) / 2 + 1);
         match u16::try_from(needed) {
             Ok(needed) if (1..=of).contains(&needed) => self.gate(needed, of),
@@ -333,11 +347,11 @@ impl<N> Reader<'_, N> {
     fn gate(&mut self, needed: u16, of: u16) -> Result<(), ExpressionError> {
         match of {
             1 => Ok(()),
-            _ => self.pushes(Step::Choose { needed, of }),
+            _ => self.push_step(Step::Choose { needed, of }),
         }
     }
 
-    fn pushes(&mut self, step: Step) -> Result<(), ExpressionError> {
+    fn push_step(&mut self, step: Step) -> Result<(), ExpressionError> {
         self.steps.push(step);
         match self.steps.len() {
             size if size > EXPRESSION_SIZE_MAX => Err(ExpressionError::TooLarge { size }),
@@ -349,16 +363,16 @@ impl<N> Reader<'_, N> {
         self.text.get(self.at..).unwrap_or("")
     }
 
-    fn skip(&mut self) {
+    fn skip_whitespace(&mut self) {
         let rest = self.rest();
         self.at += rest.len() - rest.trim_start().len();
     }
 
-    /// Consumes the sign, if it comes next.
-    fn takes(&mut self, sign: char) -> bool {
-        self.skip();
-        let is_next = self.rest().starts_with(sign);
-        self.at += if is_next { sign.len_utf8() } else { 0 };
+    /// Consumes `symbol` if it is the next character after any whitespace.
+    fn consume(&mut self, symbol: char) -> bool {
+        self.skip_whitespace();
+        let is_next = self.rest().starts_with(symbol);
+        self.at += if is_next { symbol.len_utf8() } else { 0 };
         is_next
     }
 
@@ -371,42 +385,44 @@ impl<N> Reader<'_, N> {
     }
 }
 
-impl<'a, N> Reader<'a, N> {
-    /// The name in quotation marks that comes next, if one does.
+impl<'a, N> Parser<'a, N> {
+    /// Consumes a quoted name, if there is one.
     fn quoted(&mut self) -> Result<Option<&'a str>, ExpressionError> {
         let rest = self.text.get(self.at..).unwrap_or("");
-        let Some(mark) = rest.chars().next().filter(|one| ['"', '\''].contains(one)) else {
+        let Some(quote) = rest.chars().next().filter(|symbol| ['"', '\''].contains(symbol)) else {
             return Ok(None);
         };
-        self.at += mark.len_utf8();
-        let rest = rest.get(mark.len_utf8()..).unwrap_or("");
-        let Some(end) = rest.find(mark) else {
+
+        self.at += quote.len_utf8();
+        let rest = rest.get(quote.len_utf8()..).unwrap_or("");
+        let Some(end) = rest.find(quote) else {
             self.at = self.text.len();
             return Err(self.expected(Expected::Quote));
         };
         if end == 0 {
             return Err(self.expected(Expected::Part));
         }
-        self.at += end + mark.len_utf8();
+
+        self.at += end + quote.len_utf8();
         Ok(rest.get(..end))
     }
 
     /// Consumes `of` and an opening parenthesis, if both come next.
-    fn takes_of(&mut self) -> bool {
+    fn consume_of(&mut self) -> bool {
         let before = self.at;
-        self.skip();
-        let is_next = self.word() == "of" && self.takes('(');
+        self.skip_whitespace();
+        let is_next = self.word() == "of" && self.consume('(');
         if !is_next {
             self.at = before;
         }
         is_next
     }
 
-    /// The name or number that comes next; empty when there is none.
+    /// Consumes an unquoted name or a number. The result is empty if there is none.
     fn word(&mut self) -> &'a str {
         let rest = self.text.get(self.at..).unwrap_or("");
-        let is_outside = |sign: char| !(sign.is_alphanumeric() || "_-.".contains(sign));
-        let end = rest.find(is_outside).unwrap_or(rest.len());
+        let is_delimiter = |symbol: char| !(symbol.is_alphanumeric() || "_-.".contains(symbol));
+        let end = rest.find(is_delimiter).unwrap_or(rest.len());
         self.at += end;
         rest.get(..end).unwrap_or("")
     }

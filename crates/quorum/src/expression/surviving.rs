@@ -18,7 +18,7 @@ use super::Expression;
 use crate::ExpressionError;
 use crate::formula::{EXPRESSION_SIZE_MAX, Formula, Step};
 
-/// The steps that hold exactly for the sets of level 1, 2, …, as far as such sets exist.
+/// Element `i` is the formula for the sets of level `i + 1`, up to the highest attainable level.
 type Levels = Vec<Vec<Step>>;
 
 impl<N: Clone + Ord> Expression<N> {
@@ -51,8 +51,8 @@ impl<N: Clone + Ord> Expression<N> {
             return Ok(Some(self.clone()));
         }
         let formula = match self.formula.is_read_once() {
-            true => self.formula.surviving_parts(failures)?,
-            false => self.formula.surviving_each(failures)?,
+            true => self.formula.surviving_read_once(failures)?,
+            false => self.formula.surviving_by_removal(failures)?,
         };
         Ok(formula.map(|formula| self.with_formula(&formula)))
     }
@@ -71,8 +71,8 @@ impl<N: Clone + Ord> Expression<N> {
     #[must_use]
     pub fn restricted(&self, is_kept: impl FnMut(&N) -> bool) -> Option<Self> {
         let is_kept: Vec<bool> = self.nodes.iter().map(is_kept).collect();
-        let can_hold = |place: usize| is_kept.get(place) == Some(&true);
-        let steps = self.formula.among(can_hold)?;
+        let is_available = |index: usize| is_kept.get(index) == Some(&true);
+        let steps = self.formula.restrict(is_available)?;
         let formula = Formula::canonical(&steps).ok()?;
         Some(self.with_formula(&formula))
     }
@@ -84,17 +84,18 @@ impl<N: Clone + Ord> Expression<N> {
 }
 
 impl Formula {
-    /// The sets by rule 2.
-    fn surviving_parts(&self, failures: usize) -> Result<Option<Self>, ExpressionError> {
+    /// Builds the formula for the resilient quorums of a read-once formula (rule 2).
+    fn surviving_read_once(&self, failures: usize) -> Result<Option<Self>, ExpressionError> {
         // A set cannot survive more failures than it has nodes.
-        let most = failures.saturating_add(1).min(self.steps().len() + 1);
+        let level_max = failures.saturating_add(1).min(self.steps().len() + 1);
         let levels = self.fold(
-            |place| Ok(vec![vec![Step::Node(u16::try_from(place).unwrap_or(0))]]),
+            |index| Ok(vec![vec![Step::Node(u16::try_from(index).unwrap_or(0))]]),
             |needed, parts: &mut [Result<Levels, ExpressionError>]| {
                 let parts = parts.iter_mut().map(|part| core::mem::replace(part, Ok(Vec::new())));
-                gate_levels(needed, &parts.collect::<Result<Vec<_>, _>>()?, most)
+                gate_levels(needed, &parts.collect::<Result<Vec<_>, _>>()?, level_max)
             },
         );
+
         let mut levels = levels.unwrap_or(Err(ExpressionError::Malformed))?;
         match levels.len() == failures.saturating_add(1) {
             true => levels.pop().map(|steps| Self::canonical(&steps)).transpose(),
@@ -102,107 +103,121 @@ impl Formula {
         }
     }
 
-    /// The sets by rule 3.
-    fn surviving_each(&self, failures: usize) -> Result<Option<Self>, ExpressionError> {
+    /// Builds the formula for the resilient quorums by removing each node in turn (rule 3).
+    fn surviving_by_removal(&self, failures: usize) -> Result<Option<Self>, ExpressionError> {
         let mut formula = self.clone();
         for _ in 0..failures {
-            let mut all: Vec<Vec<Step>> = Vec::new();
+            let mut conjuncts: Vec<Vec<Step>> = Vec::new();
             let mut size = 0;
-            for failed in formula.places().iter() {
-                let Some(rest) = formula.among(|place| place != failed) else {
+            for failed in formula.node_set().iter() {
+                let Some(rest) = formula.restrict(|index| index != failed) else {
                     return Ok(None);
                 };
                 size += rest.len();
-                fits(size)?;
-                all.push(rest);
+                check_size(size)?;
+                conjuncts.push(rest);
             }
-            formula = Self::canonical(&gate(all.len(), all)?)?;
+
+            formula = Self::canonical(&gate(conjuncts.len(), conjuncts)?)?;
         }
         Ok(Some(formula))
     }
 
-    /// The formula restricted to the nodes that can hold.
-    fn among(&self, mut can_hold: impl FnMut(usize) -> bool) -> Option<Vec<Step>> {
+    /// Restricts the formula to the available nodes. Returns `None` if they contain no quorum.
+    fn restrict(&self, mut is_available: impl FnMut(usize) -> bool) -> Option<Vec<Step>> {
         let rest = self.fold(
-            |place| {
-                let node = u16::try_from(place).ok().filter(|_| can_hold(place));
+            |index| {
+                let node = u16::try_from(index).ok().filter(|_| is_available(index));
                 node.map(|node| vec![Step::Node(node)])
             },
             |needed, parts| {
-                let left: Vec<_> = parts.iter_mut().filter_map(Option::take).collect();
-                (left.len() >= needed).then(|| gate(needed, left).ok())?
+                let remaining: Vec<_> = parts.iter_mut().filter_map(Option::take).collect();
+                (remaining.len() >= needed).then(|| gate(needed, remaining).ok())?
             },
         );
         rest?
     }
 }
 
-/// The levels of a gate, from those of its parts.
-fn gate_levels(needed: usize, parts: &[Levels], most: usize) -> Result<Levels, ExpressionError> {
-    // At each level, the number of parts that can have it, beyond those that may be lost.
-    let spare = (0..most).map_while(|level| {
-        let able = parts.iter().filter(|part| part.len() > level).count();
-        (able + 1).checked_sub(needed).filter(|spare| *spare > 0)
+/// Computes the levels of a gate from those of its operands.
+fn gate_levels(
+    needed: usize,
+    parts: &[Levels],
+    level_max: usize,
+) -> Result<Levels, ExpressionError> {
+    // For each level `j`, the largest possible value of `c(j) - k + 1` in rule 2.
+    let spare = (0..level_max).map_while(|level| {
+        let eligible = parts.iter().filter(|part| part.len() > level).count();
+        (eligible + 1).checked_sub(needed).filter(|spare| *spare > 0)
     });
     let spare: Vec<usize> = spare.collect();
+
     let (mut levels, mut size) = (Levels::new(), 0);
-    for level in 1..=most {
-        let mut ways = Vec::new();
-        for numbers in partitions(level, &spare)? {
-            let mut all = Vec::new();
-            for (at, number) in numbers.iter().enumerate() {
-                // Parts with a higher level have this one too.
-                if numbers.get(at + 1) == Some(number) {
+    for level in 1..=level_max {
+        let mut alternatives = Vec::new();
+        for terms in partitions(level, &spare)? {
+            let mut conjuncts = Vec::new();
+            for (at, number) in terms.iter().enumerate() {
+                // An equal requirement at the next level implies this one.
+                if terms.get(at + 1) == Some(number) {
                     continue;
                 }
-                let able = parts.iter().filter_map(|part| part.get(at)).cloned();
-                all.push(gate(needed - 1 + number, able.collect())?);
+                let eligible = parts.iter().filter_map(|part| part.get(at)).cloned();
+                conjuncts.push(gate(needed - 1 + number, eligible.collect())?);
             }
-            ways.push(gate(all.len(), all)?);
+            alternatives.push(gate(conjuncts.len(), conjuncts)?);
         }
-        if ways.is_empty() {
+
+        if alternatives.is_empty() {
             break;
         }
-        let steps = gate(1, ways)?;
+        let steps = gate(1, alternatives)?;
         size += steps.len();
-        fits(size / (1 + levels.len()))?;
+        check_size(size / (1 + levels.len()))?;
         levels.push(steps);
     }
+
     Ok(levels)
 }
 
 /// The integer partitions of `number` whose `j`-th term is at most `bounds[j]`. Terms and bounds
 /// are non-increasing.
 fn partitions(number: usize, bounds: &[usize]) -> Result<Vec<Vec<usize>>, ExpressionError> {
-    let (mut found, mut open) = (Vec::new(), vec![(Vec::new(), number)]);
-    while let Some((numbers, left)) = open.pop() {
-        if left == 0 {
-            found.push(numbers);
-            fits(found.len())?;
+    let (mut found, mut stack) = (Vec::new(), vec![(Vec::new(), number)]);
+    while let Some((terms, remaining)) = stack.pop() {
+        if remaining == 0 {
+            found.push(terms);
+            check_size(found.len())?;
             continue;
         }
-        let Some((bound, later)) = bounds.get(numbers.len()..).and_then(<[_]>::split_first) else {
+
+        let Some((bound, later)) = bounds.get(terms.len()..).and_then(<[_]>::split_first) else {
             continue;
         };
-        let most = numbers.last().map_or(left, |last: &usize| left.min(*last)).min(*bound);
-        for next in 1..=most {
-            let reach: usize = later.iter().map(|bound| next.min(*bound)).sum();
-            if left - next <= reach {
-                let mut numbers = numbers.clone();
-                numbers.push(next);
-                open.push((numbers, left - next));
+        let term_max =
+            terms.last().map_or(remaining, |last: &usize| remaining.min(*last)).min(*bound);
+
+        // Skip terms that leave more than the later terms can add up to.
+        for next in 1..=term_max {
+            let rest_max: usize = later.iter().map(|bound| next.min(*bound)).sum();
+            if remaining - next <= rest_max {
+                let mut terms = terms.clone();
+                terms.push(next);
+                stack.push((terms, remaining - next));
             }
         }
     }
+
     Ok(found)
 }
 
 fn gate(needed: usize, parts: Vec<Vec<Step>>) -> Result<Vec<Step>, ExpressionError> {
     let size = parts.iter().map(Vec::len).sum::<usize>() + 1;
-    fits(size)?;
+    check_size(size)?;
     let (Ok(needed), Ok(of)) = (u16::try_from(needed), u16::try_from(parts.len())) else {
         return Err(ExpressionError::TooLarge { size });
     };
+
     let mut steps = Vec::with_capacity(size);
     steps.extend(parts.into_iter().flatten());
     if of > 1 {
@@ -211,7 +226,7 @@ fn gate(needed: usize, parts: Vec<Vec<Step>>) -> Result<Vec<Step>, ExpressionErr
     Ok(steps)
 }
 
-const fn fits(size: usize) -> Result<(), ExpressionError> {
+const fn check_size(size: usize) -> Result<(), ExpressionError> {
     match size > EXPRESSION_SIZE_MAX {
         true => Err(ExpressionError::TooLarge { size }),
         false => Ok(()),

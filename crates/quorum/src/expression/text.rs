@@ -7,10 +7,10 @@ use core::fmt;
 use super::Expression;
 use crate::formula::{Kind, Step};
 
-/// An item still to be written.
+/// An item on the stack of pending output.
 enum Piece {
     Text(&'static str),
-    /// The part that ends at this step, inside a gate of that kind.
+    /// The subexpression that ends at this step, and the kind of its parent gate.
     Part(usize, Option<Kind>),
 }
 
@@ -27,44 +27,48 @@ impl<N: fmt::Display> fmt::Display for Expression<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let steps = self.formula.steps();
         let starts = self.formula.starts();
+
         let mut pieces = Vec::from([Piece::Part(steps.len().saturating_sub(1), None)]);
         while let Some(piece) = pieces.pop() {
-            let (at, around) = match piece {
+            let (at, parent) = match piece {
                 Piece::Text(text) => {
                     f.write_str(text)?;
                     continue;
                 }
-                Piece::Part(at, around) => (at, around),
+                Piece::Part(at, parent) => (at, parent),
             };
+
             match steps.get(at) {
                 None => {}
-                Some(Step::Node(place)) => {
-                    if let Some(node) = self.nodes.get(usize::from(*place)) {
+                Some(Step::Node(index)) => {
+                    if let Some(node) = self.nodes.get(usize::from(*index)) {
                         name(f, &node.to_string())?;
                     }
                 }
                 Some(&Step::Choose { needed, of }) => {
                     let kind = Kind::of(needed, of);
-                    let is_enclosed = kind == Kind::Any && around == Some(Kind::All);
-                    let between = match kind {
+                    let needs_parentheses = kind == Kind::Any && parent == Some(Kind::All);
+                    let separator = match kind {
                         Kind::Any => " + ",
                         Kind::All => "*",
                         Kind::Choose => ", ",
                     };
+
                     if kind == Kind::Choose {
                         write!(f, "choose({needed}, ")?;
-                    } else if is_enclosed {
+                    } else if needs_parentheses {
                         f.write_str("(")?;
                     }
-                    if kind == Kind::Choose || is_enclosed {
+                    if kind == Kind::Choose || needs_parentheses {
                         pieces.push(Piece::Text(")"));
                     }
-                    // The last part is pushed first, and so written last.
+
+                    // Operands are pushed in reverse, so that they are popped in order.
                     let mut part = at.saturating_sub(1);
-                    for left in (0..of).rev() {
+                    for position in (0..of).rev() {
                         pieces.push(Piece::Part(part, Some(kind)));
-                        if left > 0 {
-                            pieces.push(Piece::Text(between));
+                        if position > 0 {
+                            pieces.push(Piece::Text(separator));
                         }
                         part = starts.get(part).map_or(0, |start| start.saturating_sub(1));
                     }
@@ -77,10 +81,10 @@ impl<N: fmt::Display> fmt::Display for Expression<N> {
 
 /// Writes a name, quoted if necessary with a quotation mark that it does not contain.
 fn name(f: &mut fmt::Formatter<'_>, name: &str) -> fmt::Result {
-    let is_plain = |sign: char| sign.is_alphanumeric() || "_-.".contains(sign);
+    let is_plain = |symbol: char| symbol.is_alphanumeric() || "_-.".contains(symbol);
     if !name.is_empty() && name.chars().all(is_plain) {
         return f.write_str(name);
     }
-    let mark = if name.contains('"') { '\'' } else { '"' };
-    write!(f, "{mark}{name}{mark}")
+    let quote = if name.contains('"') { '\'' } else { '"' };
+    write!(f, "{quote}{name}{quote}")
 }

@@ -9,12 +9,14 @@ fn rows(widths: &[u32]) -> Vec<Vec<u32>> {
     widths.iter().map(|&width| next.by_ref().take(width as usize).collect()).collect()
 }
 
-/// Reference values computed independently, as exact fractions over all subsets, rounded once.
+/// Reference unavailabilities for node failure probabilities of 0.01, 0.1 and 0.3. They were
+/// computed independently as exact fractions over all subsets, and rounded once.
 fn golden() -> Vec<(&'static str, System, Side, [f64; 3])> {
     let read = Side::Read;
     let write = Side::Write;
     let majority = |size: u32| System::majority(0..size).unwrap();
     let grid = |widths: &[u32]| System::grid(rows(widths)).unwrap();
+
     vec![
         ("majority 3", majority(3), read, [0.000298, 0.028, 0.216]),
         ("majority 5", majority(5), write, [9.8506e-06, 0.00856, 0.16308]),
@@ -75,7 +77,7 @@ fn golden() -> Vec<(&'static str, System, Side, [f64; 3])> {
 }
 
 #[test]
-fn the_probability_that_no_quorum_is_left_is_exact() {
+fn unavailability_matches_reference_values() {
     for (name, system, side, expected) in golden() {
         let expression = system.expression(side).unwrap();
         for (failure, expected) in [0.01, 0.1, 0.3].into_iter().zip(expected) {
@@ -91,7 +93,7 @@ fn the_probability_that_no_quorum_is_left_is_exact() {
 }
 
 #[test]
-fn symmetric_constructions_read_and_write_by_quorums_that_meet_one_another() {
+fn symmetric_constructions_are_self_intersecting() {
     for system in [
         System::maekawa(0..16).unwrap(),
         System::tree(0..15).unwrap(),
@@ -104,6 +106,7 @@ fn symmetric_constructions_read_and_write_by_quorums_that_meet_one_another() {
     ] {
         assert!(system.is_read_self_intersecting());
         assert_eq!(system.expression(Side::Read), system.expression(Side::Write));
+
         let quorums = system.expression(Side::Read).unwrap();
         let Ok(quorums) = quorums.minimal_quorums(10_000) else {
             continue;
@@ -112,11 +115,12 @@ fn symmetric_constructions_read_and_write_by_quorums_that_meet_one_another() {
             assert!(quorums.iter().all(|other| one.iter().any(|node| other.contains(node))));
         }
     }
+
     assert!(!System::grid(rows(&[2, 2])).unwrap().is_read_self_intersecting());
 }
 
 #[test]
-fn nodes_are_named_once_and_every_row_has_one() {
+fn empty_duplicate_or_oversized_input_is_rejected() {
     let none: [u32; 0] = [];
     assert_eq!(System::maekawa(none), Err(QuorumError::NoMembers));
     assert_eq!(System::grid([none]), Err(QuorumError::NoMembers));
@@ -125,8 +129,9 @@ fn nodes_are_named_once_and_every_row_has_one() {
     assert_eq!(System::wheel(1, []), Err(QuorumError::NoMembers));
     let rows: [[u32; 1]; 0] = [];
     assert_eq!(System::crumbling_wall(rows), Err(QuorumError::NoMembers));
+
     assert!(matches!(System::tree(0..), Err(QuorumError::TooManyMembers { .. })));
     assert!(matches!(System::grid([0..]), Err(QuorumError::TooManyMembers { .. })));
-    let endless = std::iter::repeat([1]);
-    assert!(matches!(System::grid(endless), Err(QuorumError::TooManyMembers { .. })));
+    let infinite = std::iter::repeat([1]);
+    assert!(matches!(System::grid(infinite), Err(QuorumError::TooManyMembers { .. })));
 }

@@ -7,7 +7,7 @@ mod allocations;
 mod availability;
 mod constructions;
 mod expression;
-mod laws;
+mod properties;
 mod serde;
 mod text;
 mod zones;

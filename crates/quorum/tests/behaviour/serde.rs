@@ -18,7 +18,7 @@ fn weighted(members: &Value, read_weight: u64, write_weight: u64) -> Value {
 }
 
 #[test]
-fn the_form_is_the_members_and_the_thresholds() {
+fn weighted_system_serializes_members_and_thresholds() {
     let system = QuorumSystem::flexible(["b", "a"], 2, 1).unwrap();
     let text = r#"{"weighted":{"members":[["a",1],["b",1]],"read_weight":2,"write_weight":1}}"#;
     assert_eq!(serde_json::to_string(&system).unwrap(), text);
@@ -28,7 +28,7 @@ fn the_form_is_the_members_and_the_thresholds() {
 }
 
 #[test]
-fn a_system_survives_a_round_trip() {
+fn weighted_system_round_trips() {
     for seed in 0..500 {
         let mut g = Gen::from_size_and_seed(50, seed);
         let size = 1 + u32::from(u8::arbitrary(&mut g) % 40);
@@ -42,11 +42,12 @@ fn a_system_survives_a_round_trip() {
 }
 
 #[test]
-fn the_form_of_an_expression_is_its_steps_in_postorder() {
+fn expression_serializes_as_postorder_steps() {
     let expression: Expression<String> = "a*b + choose(2, a, c, d)".parse().unwrap();
     let text = r#"[{"node":"a"},{"node":"b"},{"choose":{"needed":2,"of":2}},{"node":"a"},{"node":"c"},{"node":"d"},{"choose":{"needed":2,"of":3}},{"choose":{"needed":1,"of":2}}]"#;
     assert_eq!(serde_json::to_string(&expression).unwrap(), text);
     assert_eq!(serde_json::from_str::<Expression<String>>(text).unwrap(), expression);
+
     let system = QuorumSystem::from_reads("a*b".parse::<Expression<String>>().unwrap()).unwrap();
     let text = concat!(
         r#"{"expressions":{"reads":[{"node":"a"},{"node":"b"},{"choose":{"needed":2,"of":2}}],"#,
@@ -57,10 +58,10 @@ fn the_form_of_an_expression_is_its_steps_in_postorder() {
 }
 
 #[test]
-fn steps_that_are_no_expression_are_not_decoded() {
+fn invalid_expression_steps_are_rejected() {
     let node = |name: &str| json!({ "node": name });
     let choose = |needed: u32, of: u32| json!({ "choose": { "needed": needed, "of": of } });
-    for (steps, said) in [
+    for (steps, message) in [
         (json!([]), "do not form a single expression"),
         (json!([node("a"), node("b")]), "do not form a single expression"),
         (json!([node("a"), choose(1, 2)]), "do not form a single expression"),
@@ -73,13 +74,15 @@ fn steps_that_are_no_expression_are_not_decoded() {
         (json!("a*b"), "at most 65535 steps"),
     ] {
         let error = serde_json::from_value::<Expression<String>>(steps.clone()).unwrap_err();
-        assert!(error.to_string().contains(said), "{steps}: {error}");
+        assert!(error.to_string().contains(message), "{steps}: {error}");
         let both = json!({ "expressions": { "reads": steps, "writes": [node("a")] } });
         assert!(decode(both).is_err());
     }
+
     let too_long = format!("[{}]", vec![r#"{"node":1}"#; EXPRESSION_SIZE_MAX + 1].join(","));
     let error = serde_json::from_str::<Expression<u32>>(&too_long).unwrap_err();
     assert!(error.to_string().contains("invalid length 65536"), "{error}");
+
     // Two rows of a grid have no node in common.
     let rows =
         [node("a"), node("b"), choose(2, 2), node("c"), node("d"), choose(2, 2), choose(1, 2)];
@@ -88,7 +91,7 @@ fn steps_that_are_no_expression_are_not_decoded() {
 }
 
 #[test]
-fn a_system_whose_quorums_miss_each_other_is_not_decoded() {
+fn disjoint_quorums_are_rejected() {
     let members = json!([["a", 1], ["b", 1], ["c", 1]]);
     assert!(decode(weighted(&members, 2, 2)).is_ok());
     let error = decode(weighted(&members, 2, 1)).unwrap_err();
@@ -96,8 +99,8 @@ fn a_system_whose_quorums_miss_each_other_is_not_decoded() {
 }
 
 #[test]
-fn every_other_rule_is_checked_too() {
-    for (members, weight, said) in [
+fn invalid_members_or_thresholds_are_rejected() {
+    for (members, weight, message) in [
         (json!([]), 1, "at least one member"),
         (json!([["a", 1], ["a", 1]]), 2, "named twice"),
         (json!([["a", 1], ["b", 0]]), 1, "has no weight"),
@@ -108,28 +111,31 @@ fn every_other_rule_is_checked_too() {
         (json!("a"), 1, "at most 1024 members"),
     ] {
         let error = decode(weighted(&members, weight, weight)).unwrap_err();
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(message), "{error}");
     }
+
     assert!(decode(json!({ "grid": {} })).is_err());
     assert!(decode(json!({ "weighted": { "members": [["a", 1]] } })).is_err());
 }
 
 #[test]
-fn a_member_too_many_is_refused_while_decoding() {
+fn member_limit_is_enforced_while_decoding() {
     let members = |count: usize| Value::from_iter((0..count).map(|node| json!([node, 1])));
     let decode = |count: usize| {
         let value = weighted(&members(count), count as u64, count as u64);
-        // As text: the length is not known before.
+        // JSON text provides no size hint.
         serde_json::from_str::<QuorumSystem<usize>>(&value.to_string())
     };
+
     assert_eq!(decode(MEMBERS_MAX).unwrap().size(), MEMBERS_MAX);
     for count in [MEMBERS_MAX + 1, MEMBERS_MAX + 100] {
         let error = decode(count).unwrap_err().to_string();
         assert!(error.contains("invalid length 1025"), "{error}");
     }
-    let claimed = weighted(&members(5_000), 5_000, 5_000);
-    let error = serde_json::from_value::<QuorumSystem<usize>>(claimed).unwrap_err();
-    assert!(error.to_string().contains("invalid length 5000"), "refused by its claim");
+
+    let with_size_hint = weighted(&members(5_000), 5_000, 5_000);
+    let error = serde_json::from_value::<QuorumSystem<usize>>(with_size_hint).unwrap_err();
+    assert!(error.to_string().contains("invalid length 5000"), "the size hint was not checked");
 }
 
 #[test]
@@ -139,8 +145,8 @@ fn arbitrary_bytes_never_panic() {
         let mut g = Gen::from_size_and_seed(50, seed);
         let mut bytes = text.clone().into_bytes();
         for _ in 0..=u8::arbitrary(&mut g) % 4 {
-            let place = usize::arbitrary(&mut g) % bytes.len();
-            bytes[place] = u8::arbitrary(&mut g);
+            let index = usize::arbitrary(&mut g) % bytes.len();
+            bytes[index] = u8::arbitrary(&mut g);
         }
         let _ = serde_json::from_slice::<System>(&bytes);
     }

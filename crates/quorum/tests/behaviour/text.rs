@@ -4,22 +4,22 @@ use crate::common::for_each_expression;
 use quickcheck::{Arbitrary, Gen};
 use quorum::{EXPRESSION_SIZE_MAX, Expected, Expression, ExpressionError, MEMBERS_MAX};
 
-type Read = Expression<String>;
+type Parsed = Expression<String>;
 
-fn read(text: &str) -> Result<Read, ExpressionError> {
+fn parse(text: &str) -> Result<Parsed, ExpressionError> {
     text.parse()
 }
 
 #[test]
-fn what_is_written_reads_back_as_the_same() {
+fn display_output_parses_to_same_expression() {
     for_each_expression(1_000, 12, |expression, _| {
         let named = expression.map(|node| format!("n-{node}.x_"));
-        assert_eq!(read(&named.to_string()).unwrap(), named, "{named}");
+        assert_eq!(parse(&named.to_string()).unwrap(), named, "{named}");
     });
 }
 
 #[test]
-fn what_is_read_is_written_in_canonical_form() {
+fn display_prints_canonical_form() {
     for (text, canonical) in [
         ("a", "a"),
         (" ( (a ) )\n", "a"),
@@ -38,16 +38,16 @@ fn what_is_read_is_written_in_canonical_form() {
         ("a-1.eu_x + 7 + ähre", "a-1.eu_x + 7 + ähre"),
         ("a + a", "a + a"),
     ] {
-        let expression = read(text).unwrap();
+        let expression = parse(text).unwrap();
         assert_eq!(expression.to_string(), canonical);
-        assert_eq!(read(canonical).unwrap(), expression);
+        assert_eq!(parse(canonical).unwrap(), expression);
     }
 }
 
 #[test]
-fn a_text_that_is_no_expression_is_refused_where_it_stops_being_one() {
+fn syntax_error_reports_position_and_expected_token() {
     use Expected::{Comma, Number, OperatorCommaOrClose, OperatorOrClose, OperatorOrEnd, Part};
-    for (text, at, wanted, has) in [
+    for (text, at, expected_token, found_char) in [
         ("", (0, 1, 1), Part, None),
         ("  \n ", (4, 2, 2), Part, None),
         ("a +", (3, 1, 4), Part, None),
@@ -68,14 +68,15 @@ fn a_text_that_is_no_expression_is_refused_where_it_stops_being_one() {
         ("choose(2, a, )", (13, 1, 14), Part, Some(')')),
         ("ä +\n ü & b", (9, 2, 4), OperatorOrEnd, Some('&')),
     ] {
-        let error = read(text).unwrap_err();
-        let ExpressionError::Syntax { at: place, expected, found } = error else {
+        let error = parse(text).unwrap_err();
+        let ExpressionError::Syntax { at: position, expected, found } = error else {
             panic!("{text}: {error}");
         };
-        assert_eq!((place.byte, place.line, place.column), at, "{text}");
-        assert_eq!((expected, found), (wanted, has), "{text}");
+        assert_eq!((position.byte, position.line, position.column), at, "{text}");
+        assert_eq!((expected, found), (expected_token, found_char), "{text}");
     }
-    let error = read("a + \n(b ? c)").unwrap_err().to_string();
+
+    let error = parse("a + \n(b ? c)").unwrap_err().to_string();
     assert_eq!(
         error,
         "line 2, column 4: expected '+', '*' or a closing parenthesis, and found '?'"
@@ -83,18 +84,20 @@ fn a_text_that_is_no_expression_is_refused_where_it_stops_being_one() {
 }
 
 #[test]
-fn a_choose_out_of_reach_is_refused_with_its_place() {
+fn invalid_threshold_is_rejected_with_position() {
     for (text, needed, of) in [("a +\n choose(0, a, b)", 0, 2), ("a +\n choose(3, a, b)", 3, 2)] {
-        let error = read(text).unwrap_err();
-        let said = format!(
+        let error = parse(text).unwrap_err();
+        let message = format!(
             "line 2, column 2: cannot choose {needed} of {of}: the threshold must be between 1 and {of}"
         );
-        assert_eq!(error.to_string(), said);
+        assert_eq!(error.to_string(), message);
     }
-    let none: [Read; 0] = [];
+
+    let none: [Parsed; 0] = [];
     assert_eq!(Expression::any(none.clone()), Err(ExpressionError::Empty));
     assert_eq!(Expression::all(none.clone()), Err(ExpressionError::Empty));
     assert_eq!(Expression::choose(1, none), Err(ExpressionError::Empty));
+
     for needed in [0, 3, usize::MAX] {
         let error = Expression::choose(needed, ["a", "b"].map(Expression::node)).unwrap_err();
         assert!(matches!(error, ExpressionError::OutOfReach { at: None, of: 2, .. }));
@@ -102,7 +105,7 @@ fn a_choose_out_of_reach_is_refused_with_its_place() {
 }
 
 #[test]
-fn an_unknown_node_is_refused_with_its_place() {
+fn unknown_node_is_rejected_with_position() {
     let known = |name: &str| ["a", "b"].iter().position(|node| *node == name);
     assert!(Expression::parse_with("a*b", known).unwrap().nodes().eq(&[0, 1]));
     let error = Expression::parse_with("a*\n  bb", known).unwrap_err();
@@ -110,26 +113,28 @@ fn an_unknown_node_is_refused_with_its_place() {
 }
 
 #[test]
-fn size_is_bounded() {
+fn oversized_expression_is_rejected() {
     let wide = |size: usize| vec!["a"; size].join("+");
-    assert!(read(&wide(EXPRESSION_SIZE_MAX - 1)).is_ok());
-    let error = read(&wide(EXPRESSION_SIZE_MAX)).unwrap_err();
+    assert!(parse(&wide(EXPRESSION_SIZE_MAX - 1)).is_ok());
+    let error = parse(&wide(EXPRESSION_SIZE_MAX)).unwrap_err();
     let size = EXPRESSION_SIZE_MAX + 1;
     assert_eq!(error, ExpressionError::TooLarge { size });
-    assert!(read(&wide(10 * EXPRESSION_SIZE_MAX)).is_err());
-    let endless = Expression::any(std::iter::repeat(Expression::node("a")));
-    assert!(matches!(endless, Err(ExpressionError::TooLarge { .. })));
+    assert!(parse(&wide(10 * EXPRESSION_SIZE_MAX)).is_err());
+
+    let infinite = Expression::any(std::iter::repeat(Expression::node("a")));
+    assert!(matches!(infinite, Err(ExpressionError::TooLarge { .. })));
+
     let names =
         |count: usize| (0..count).map(|name| name.to_string()).collect::<Vec<_>>().join("*");
-    assert!(read(&names(MEMBERS_MAX)).is_ok());
-    let error = read(&names(MEMBERS_MAX + 1)).unwrap_err();
+    assert!(parse(&names(MEMBERS_MAX)).is_ok());
+    let error = parse(&names(MEMBERS_MAX + 1)).unwrap_err();
     let count = MEMBERS_MAX + 1;
     assert_eq!(error, ExpressionError::TooManyNodes { count });
 }
 
 #[test]
-fn hostile_text_is_an_expression_or_an_error() {
-    let signs: Vec<char> = "aab+*(),2 \nä-choose(".chars().collect();
+fn random_text_parses_or_returns_error() {
+    let alphabet: Vec<char> = "aab+*(),2 \nä-choose(".chars().collect();
     let (mut good, mut bad) = (0, 0);
     for seed in 0..20_000 {
         let mut g = Gen::from_size_and_seed(30, seed);
@@ -138,23 +143,24 @@ fn hostile_text_is_an_expression_or_an_error() {
             0 => text = String::arbitrary(&mut g),
             1 => {
                 for _ in 0..u8::arbitrary(&mut g) % 24 {
-                    match *g.choose(&signs).unwrap() {
+                    match *g.choose(&alphabet).unwrap() {
                         'c' => text.push_str("choose(2,"),
-                        sign => text.push(sign),
+                        symbol => text.push(symbol),
                     }
                 }
             }
             _ => {
                 text = crate::common::expression(&mut g, 5, 3).to_string();
-                let places: Vec<usize> = text.char_indices().map(|(at, _)| at).collect();
-                let at = *g.choose(&places).unwrap();
-                text.replace_range(at..=at, &g.choose(&signs).unwrap().to_string());
+                let offsets: Vec<usize> = text.char_indices().map(|(at, _)| at).collect();
+                let at = *g.choose(&offsets).unwrap();
+                text.replace_range(at..=at, &g.choose(&alphabet).unwrap().to_string());
             }
         }
-        match read(&text) {
+
+        match parse(&text) {
             Ok(expression) => {
                 good += 1;
-                assert_eq!(read(&expression.to_string()).unwrap(), expression, "{text:?}");
+                assert_eq!(parse(&expression.to_string()).unwrap(), expression, "{text:?}");
                 expression.is_quorum(|node| node.len() > 1);
             }
             Err(ExpressionError::Syntax { at, found, .. }) => {
@@ -164,5 +170,6 @@ fn hostile_text_is_an_expression_or_an_error() {
             Err(_) => bad += 1,
         }
     }
+
     assert!(good > 2_000 && bad > 2_000, "{good} {bad}");
 }

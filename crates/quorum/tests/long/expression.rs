@@ -1,4 +1,4 @@
-//! Expressions against their definitions, tried on every set of nodes.
+//! Checks expressions, and systems built from them, by brute force over all subsets of nodes.
 
 use crate::common::{bits, expression, for_each_expression, quorums};
 use quickcheck::{Arbitrary, Gen};
@@ -8,40 +8,41 @@ use transport::testing::times;
 const NODES: u32 = 10;
 
 #[test]
-fn a_set_is_a_quorum_of_the_dual_exactly_if_its_complement_is_none() {
+fn dual_quorums_are_complements_of_non_quorums() {
     for_each_expression(600, NODES, |expression, _| {
-        let (own, dual) = (quorums(expression, NODES), expression.dual());
+        let (table, dual) = (quorums(expression, NODES), expression.dual());
         let all = (1_usize << NODES) - 1;
         for (set, is_dual) in quorums(&dual, NODES).into_iter().enumerate() {
-            assert_eq!(is_dual, !own[all & !set], "{expression} {set:b}");
+            assert_eq!(is_dual, !table[all & !set], "{expression} {set:b}");
         }
     });
 }
 
 #[test]
-fn the_least_size_and_the_resilience_are_those_found_by_trying_every_set() {
+fn size_min_and_resilience_match_brute_force() {
     for_each_expression(400, 12, |expression, _| {
-        let own = quorums(expression, 12);
-        let sizes = (0_u32..).zip(&own).filter(|(_, is_quorum)| **is_quorum);
-        let least = sizes.map(|(set, _)| set.count_ones() as usize).min();
-        assert_eq!(Some(expression.size_min().unwrap()), least, "{expression}");
-        let all = own.len() - 1;
-        let fatal = (0..own.len()).filter(|&failed| !own[all & !failed]);
+        let table = quorums(expression, 12);
+        let sizes = (0_u32..).zip(&table).filter(|(_, is_quorum)| **is_quorum);
+        let smallest = sizes.map(|(set, _)| set.count_ones() as usize).min();
+        assert_eq!(Some(expression.size_min().unwrap()), smallest, "{expression}");
+
+        let all = table.len() - 1;
+        let fatal = (0..table.len()).filter(|&failed| !table[all & !failed]);
         let fewest = fatal.map(|failed| failed.count_ones() as usize).min();
         let resilience = expression.resilience().unwrap();
         assert_eq!(Some(resilience + 1), fewest, "{expression}");
     });
 }
 
-/// Whether each quorum of one meets each of the other, by trying every set.
-fn all_meet(one: &[bool], other: &[bool]) -> bool {
+/// Whether every quorum in one truth table intersects every quorum in the other.
+fn all_intersect(one: &[bool], other: &[bool]) -> bool {
     let all = one.len() - 1;
     (0..one.len()).all(|set| !(one[set] && other[all & !set]))
 }
 
 #[test]
-fn a_pair_is_a_system_exactly_if_every_read_quorum_meets_every_write_quorum() {
-    let (mut built, mut refused) = (0, 0);
+fn constructor_succeeds_iff_quorums_intersect() {
+    let (mut built, mut rejected) = (0, 0);
     for seed in 0..times(1_500) {
         let mut g = Gen::from_size_and_seed(100, seed);
         let (reads, writes) = match seed % 4 {
@@ -52,46 +53,49 @@ fn a_pair_is_a_system_exactly_if_every_read_quorum_meets_every_write_quorum() {
             1 => (expression(&mut g, NODES, 3), expression(&mut g, NODES, 2)),
             2 => {
                 let reads = expression(&mut g, NODES, 3);
-                let more = Expression::node(u32::arbitrary(&mut g) % NODES);
-                (reads.clone(), Expression::any([reads.dual(), more]).unwrap())
+                let extra = Expression::node(u32::arbitrary(&mut g) % NODES);
+                (reads.clone(), Expression::any([reads.dual(), extra]).unwrap())
             }
             _ => {
                 let reads = crate::common::read_once(&mut g, 0, NODES - 1);
-                let more = crate::common::read_once(&mut g, 0, NODES - 1);
-                (reads.clone(), Expression::all([more, reads.dual()]).unwrap())
+                let extra = crate::common::read_once(&mut g, 0, NODES - 1);
+                (reads.clone(), Expression::all([extra, reads.dual()]).unwrap())
             }
         };
+
         let (read, write) = (quorums(&reads, NODES), quorums(&writes, NODES));
-        let meet = all_meet(&read, &write);
+        let intersects = all_intersect(&read, &write);
         match QuorumSystem::new(reads.clone(), writes.clone()) {
             Ok(system) => {
-                assert!(meet, "seed {seed}: {reads} and {writes}");
+                assert!(intersects, "seed {seed}: {reads} and {writes}");
                 built += 1;
-                is_as_defined(&system, &read, &write);
+                assert_matches_definition(&system, &read, &write);
             }
             Err(QuorumError::Disjoint { read: one, write: other }) => {
-                refused += 1;
+                rejected += 1;
                 let (one, other) = (bits(&one), bits(&other));
                 assert_eq!(one & other, 0, "seed {seed}");
                 assert!(
                     read[one as usize] && write[other as usize],
                     "seed {seed}: {reads} and {writes}"
                 );
-                assert!(!meet);
+                assert!(!intersects);
             }
             Err(error) => panic!("seed {seed}: {error}"),
         }
     }
-    assert!(built > 400 && refused > 400, "{built} {refused}");
+
+    assert!(built > 400 && rejected > 400, "{built} {rejected}");
 }
 
-fn is_as_defined(system: &QuorumSystem<u32>, reads: &[bool], writes: &[bool]) {
+fn assert_matches_definition(system: &QuorumSystem<u32>, reads: &[bool], writes: &[bool]) {
     for set in 0..1_u32 << NODES {
         let has = |node: &u32| set >> node & 1 == 1;
         assert_eq!(system.is_read_quorum(has), reads[set as usize]);
         assert_eq!(system.is_write_quorum(has), writes[set as usize]);
     }
-    assert_eq!(system.is_read_self_intersecting(), all_meet(reads, reads));
+
+    assert_eq!(system.is_read_self_intersecting(), all_intersect(reads, reads));
     if let Some((one, other)) = system.disjoint_read_quorums() {
         let (one, other) = (bits(&one), bits(&other));
         assert_eq!(one & other, 0);
@@ -100,12 +104,14 @@ fn is_as_defined(system: &QuorumSystem<u32>, reads: &[bool], writes: &[bool]) {
     } else {
         assert!(system.is_read_self_intersecting());
     }
+
     for (side, quorums) in [(Side::Read, reads), (Side::Write, writes)] {
         let expression = system.expression(side).unwrap();
         assert_eq!(crate::common::quorums(&expression, NODES), quorums);
         assert_eq!(system.size_min(side), expression.size_min().unwrap());
         assert_eq!(system.resilience(side), expression.resilience().unwrap());
     }
+
     let value_of = |node: &u32| node * 7 % 5;
     let reached = |value: &u32| system.is_write_quorum(|node| value_of(node) >= *value);
     let expected = (0..5).rev().find(reached).unwrap();
@@ -113,24 +119,29 @@ fn is_as_defined(system: &QuorumSystem<u32>, reads: &[bool], writes: &[bool]) {
 }
 
 #[test]
-fn the_dual_is_the_default_for_the_other_side() {
+fn omitted_side_defaults_to_dual() {
     for_each_expression(300, NODES, |expression, _| {
         let one = QuorumSystem::from_reads(expression.clone()).unwrap();
         let other = QuorumSystem::new(expression.clone(), expression.dual()).unwrap();
         assert_eq!(one, other);
         let mirrored = QuorumSystem::from_writes(expression.dual()).unwrap();
         assert_eq!(one, mirrored);
-        is_as_defined(&one, &quorums(expression, NODES), &quorums(&expression.dual(), NODES));
+        assert_matches_definition(
+            &one,
+            &quorums(expression, NODES),
+            &quorums(&expression.dual(), NODES),
+        );
     });
 }
 
 #[test]
-fn the_expression_of_a_weighted_system_has_its_quorums() {
+fn weighted_system_converts_to_equivalent_expression() {
     for seed in 0..times(200) {
         let mut g = Gen::from_size_and_seed(100, seed);
         let size = 1 + u32::arbitrary(&mut g) % 8;
         let members = (0..size).map(|node| (node, 1 + u64::from(u8::arbitrary(&mut g) % 9)));
         let system = QuorumSystem::weighted(members).unwrap();
+
         for side in [Side::Read, Side::Write] {
             let expression = system.expression(side).unwrap();
             let same = QuorumSystem::new(expression.clone(), expression.clone()).unwrap();

@@ -1,11 +1,11 @@
-//! The serde form of every construction.
+//! Serde round trips of the classic constructions.
 
 #![cfg(feature = "serde")]
 
 use quorum::{Expression, QuorumSystem, Side};
 
 #[test]
-fn every_construction_survives_a_round_trip() {
+fn constructions_round_trip() {
     for system in [
         QuorumSystem::grid((0..10).map(|row| row * 10..row * 10 + 10)).unwrap(),
         QuorumSystem::maekawa(0..144).unwrap(),

@@ -1,55 +1,56 @@
-//! Seeded property tests, and tests of every error and limit.
+//! Seeded property tests of weighted quorum systems, and tests of their errors and limits.
 
 use quickcheck::{Arbitrary, Gen};
 use quorum::{MEMBERS_MAX, QuorumError, QuorumSystem, Side, WEIGHT_MAX};
 
-/// Members in no order, and two thresholds that may or may not fit.
+/// Constructor arguments: shuffled members, and thresholds whose quorums may or may not intersect.
 #[derive(Clone, Debug)]
-struct Parts {
+struct Arguments {
     members: Vec<(u16, u64)>,
     read_weight: u64,
     write_weight: u64,
 }
 
-impl Arbitrary for Parts {
+impl Arbitrary for Arguments {
     fn arbitrary(g: &mut Gen) -> Self {
         let size = 1 + usize::from(u8::arbitrary(g) % 12);
         let first = u16::arbitrary(g) >> 1;
         let mut members: Vec<(u16, u64)> = (0..size)
-            .map(|place| (first + 3 * place as u16, 1 + u64::from(u8::arbitrary(g) % 40)))
+            .map(|index| (first + 3 * index as u16, 1 + u64::from(u8::arbitrary(g) % 40)))
             .collect();
         shuffle(&mut members, g);
+
         let total: u64 = members.iter().map(|(_, weight)| weight).sum();
         let read_weight = 1 + u64::arbitrary(g) % total;
-        // Around the sum that decides.
+        // Keep the sum of the thresholds near the total weight, where validity changes.
         let write_weight = (total + 3).saturating_sub(read_weight + u64::arbitrary(g) % 6);
         Self { members, read_weight, write_weight: write_weight.clamp(1, total) }
     }
 }
 
 fn shuffle<T>(items: &mut [T], g: &mut Gen) {
-    for place in (1..items.len()).rev() {
-        items.swap(place, usize::arbitrary(g) % (place + 1));
+    for index in (1..items.len()).rev() {
+        items.swap(index, usize::arbitrary(g) % (index + 1));
     }
 }
 
-fn build(parts: &Parts) -> Result<QuorumSystem<u16>, QuorumError<u16>> {
-    let members = parts.members.iter().copied();
-    QuorumSystem::weighted_flexible(members, parts.read_weight, parts.write_weight)
+fn build(arguments: &Arguments) -> Result<QuorumSystem<u16>, QuorumError<u16>> {
+    let members = arguments.members.iter().copied();
+    QuorumSystem::weighted_flexible(members, arguments.read_weight, arguments.write_weight)
 }
 
-/// Checks `law` on every generated input that is a valid system.
-fn for_each_system(mut law: impl FnMut(QuorumSystem<u16>, Parts, &mut Gen)) {
+/// Checks `property` on every generated input that is a valid system.
+fn for_each_system(mut property: impl FnMut(QuorumSystem<u16>, Arguments, &mut Gen)) {
     let mut built = 0;
     for seed in 0..2_000 {
         let mut g = Gen::from_size_and_seed(100, seed);
-        let parts = Parts::arbitrary(&mut g);
-        if let Ok(system) = build(&parts) {
+        let arguments = Arguments::arbitrary(&mut g);
+        if let Ok(system) = build(&arguments) {
             built += 1;
-            law(system, parts, &mut g);
+            property(system, arguments, &mut g);
         }
     }
-    assert!(built > 800, "{built} of 2,000 seeds are systems");
+    assert!(built > 800, "only {built} of 2,000 seeds gave a valid system");
 }
 
 #[test]
@@ -60,6 +61,7 @@ fn quorums_are_upward_closed() {
         let (mut read, mut write) = (false, false);
         let mut order = nodes;
         shuffle(&mut order, g);
+
         assert!(!system.is_read_quorum(|_| false) && !system.is_write_quorum(|_| false));
         for node in order {
             set.push(node);
@@ -68,12 +70,12 @@ fn quorums_are_upward_closed() {
             assert!(now_read >= read && now_write >= write);
             (read, write) = (now_read, now_write);
         }
-        assert!(read && write, "all members together are a quorum");
+        assert!(read && write, "the set of all members must be a quorum");
     });
 }
 
 #[test]
-fn the_watermark_is_the_greatest_value_that_a_write_quorum_has_reached() {
+fn watermark_matches_brute_force() {
     for_each_system(|system, _, g| {
         let first = *system.members().next().unwrap();
         let values: Vec<u8> = (0..system.size()).map(|_| u8::arbitrary(g) % 7).collect();
@@ -85,7 +87,7 @@ fn the_watermark_is_the_greatest_value_that_a_write_quorum_has_reached() {
 }
 
 #[test]
-fn the_watermark_of_more_members_than_fit_on_the_stack_is_the_same() {
+fn watermark_is_correct_around_stack_buffer_limit() {
     for size in [63, 64, 65, 200] {
         for seed in 0..20 {
             let mut g = Gen::from_size_and_seed(100, seed);
@@ -93,6 +95,7 @@ fn the_watermark_of_more_members_than_fit_on_the_stack_is_the_same() {
             let total: u64 = members().map(|(_, weight)| weight).sum();
             let write_weight = total / 2 + 1 + u64::arbitrary(&mut g) % (total / 2);
             let system = QuorumSystem::weighted_flexible(members(), total, write_weight).unwrap();
+
             let values: Vec<u32> = (0..size).map(|_| u32::arbitrary(&mut g)).collect();
             let reached = |value: &&u32| system.is_write_quorum(|&node| values[node] >= **value);
             let expected = values.iter().filter(reached).max().unwrap();
@@ -102,48 +105,52 @@ fn the_watermark_of_more_members_than_fit_on_the_stack_is_the_same() {
 }
 
 #[test]
-fn the_order_in_which_members_are_named_changes_nothing() {
+fn member_order_does_not_affect_system() {
     for seed in 0..2_000 {
         let mut g = Gen::from_size_and_seed(100, seed);
-        let parts = Parts::arbitrary(&mut g);
-        let mut other = parts.clone();
+        let arguments = Arguments::arbitrary(&mut g);
+        let mut other = arguments.clone();
         shuffle(&mut other.members, &mut g);
-        assert_eq!(build(&parts), build(&other), "seed {seed}");
+        assert_eq!(build(&arguments), build(&other), "seed {seed}");
     }
 }
 
 #[test]
-fn members_are_asked_exactly_once_in_order() {
-    for_each_system(|system, parts, _| {
-        let mut names: Vec<u16> = parts.members.iter().map(|(node, _)| *node).collect();
+fn callbacks_visit_each_member_once_in_order() {
+    for_each_system(|system, arguments, _| {
+        let mut names: Vec<u16> = arguments.members.iter().map(|(node, _)| *node).collect();
         names.sort_unstable();
         assert!(system.members().eq(&names));
         assert_eq!(system.size(), names.len());
-        let mut asked = Vec::new();
+
+        let mut visited = Vec::new();
         system.is_read_quorum(|node| {
-            asked.push(*node);
+            visited.push(*node);
             true
         });
-        assert_eq!(asked, names);
-        asked.clear();
+        assert_eq!(visited, names);
+
+        visited.clear();
         system.is_write_quorum(|node| {
-            asked.push(*node);
+            visited.push(*node);
             false
         });
-        assert_eq!(asked, names);
-        asked.clear();
+        assert_eq!(visited, names);
+
+        visited.clear();
         system.write_watermark(|node| {
-            asked.push(*node);
+            visited.push(*node);
             *node
         });
-        assert_eq!(asked, names);
+        assert_eq!(visited, names);
+
         assert!(names.iter().all(|node| system.contains(node)));
         assert!(!system.contains(&(names[0] + 1)));
     });
 }
 
 #[test]
-fn a_majority_is_more_than_half_and_no_more() {
+fn majority_quorum_is_half_plus_one() {
     for size in 1..=MEMBERS_MAX {
         let system = QuorumSystem::majority(0..size).unwrap();
         assert!(system.is_read_self_intersecting());
@@ -157,13 +164,14 @@ fn a_majority_is_more_than_half_and_no_more() {
 }
 
 #[test]
-fn a_flexible_pair_needs_sizes_that_together_exceed_the_nodes() {
+fn flexible_sizes_must_sum_above_node_count() {
     for size in 1..=12 {
         for read_size in 0..=size + 1 {
             for write_size in 0..=size + 1 {
                 let built = QuorumSystem::flexible(0..size, read_size, write_size);
-                let within = (1..=size).contains(&read_size) && (1..=size).contains(&write_size);
-                assert_eq!(built.is_ok(), within && read_size + write_size > size);
+                let in_range = (1..=size).contains(&read_size) && (1..=size).contains(&write_size);
+                assert_eq!(built.is_ok(), in_range && read_size + write_size > size);
+
                 let Ok(system) = built else { continue };
                 assert_eq!(system.size_min(Side::Read), read_size);
                 assert_eq!(system.size_min(Side::Write), write_size);
@@ -174,17 +182,20 @@ fn a_flexible_pair_needs_sizes_that_together_exceed_the_nodes() {
 }
 
 #[test]
-fn each_error_says_what_is_wrong() {
+fn invalid_arguments_return_descriptive_errors() {
     let none: [&str; 0] = [];
     let error = QuorumSystem::majority(none).unwrap_err();
     assert_eq!(error, QuorumError::NoMembers);
     assert_eq!(error.to_string(), "a quorum system needs at least one member");
+
     let error = QuorumSystem::majority(["b", "a", "b"]).unwrap_err();
     assert_eq!(error, QuorumError::Repeated { node: "b" });
     assert_eq!(error.to_string(), r#"member "b" is named twice"#);
+
     let error = QuorumSystem::weighted([("a", 1), ("b", 0)]).unwrap_err();
     assert_eq!(error, QuorumError::NoWeight { node: "b" });
     assert_eq!(error.to_string(), r#"member "b" has no weight"#);
+
     let error = QuorumSystem::flexible(["a", "b"], 2, 3).unwrap_err();
     let (side, weight, total) = (Side::Write, 3, 2);
     assert_eq!(error, QuorumError::OutOfReach { side, weight, total });
@@ -192,6 +203,7 @@ fn each_error_says_what_is_wrong() {
         error.to_string(),
         "the write threshold must be between 1 and the total weight 2, but is 3"
     );
+
     let error = QuorumSystem::flexible(["a", "b"], 0, 2).unwrap_err();
     assert!(matches!(error, QuorumError::OutOfReach { side: Side::Read, weight: 0, .. }));
     let error = QuorumSystem::flexible(["a", "b"], usize::MAX, 1).unwrap_err();
@@ -199,7 +211,7 @@ fn each_error_says_what_is_wrong() {
 }
 
 #[test]
-fn the_limits_can_be_reached_and_not_passed() {
+fn member_and_weight_limits_are_inclusive() {
     assert!(QuorumSystem::majority(0..MEMBERS_MAX).is_ok());
     let count = MEMBERS_MAX + 1;
     let error = QuorumSystem::majority(0..count).unwrap_err();
@@ -208,6 +220,7 @@ fn the_limits_can_be_reached_and_not_passed() {
         error.to_string(),
         "there are at least 1025 members, and a quorum system has at most 1024"
     );
+
     assert!(QuorumSystem::weighted([(1, WEIGHT_MAX - 1), (2, 1)]).is_ok());
     let error = QuorumSystem::weighted([(1, WEIGHT_MAX), (2, 1), (3, 1)]).unwrap_err();
     let weight = WEIGHT_MAX + 1;
@@ -216,27 +229,29 @@ fn the_limits_can_be_reached_and_not_passed() {
         error.to_string(),
         "the total weight is at least 65537, which exceeds the limit of 65536"
     );
+
     let error = QuorumSystem::weighted([(1, u64::MAX), (2, u64::MAX)]).unwrap_err();
     assert_eq!(error, QuorumError::TooHeavy { weight: u64::MAX });
 }
 
 #[test]
-fn an_endless_iterator_is_refused() {
+fn infinite_iterator_is_rejected() {
     assert!(QuorumSystem::majority(0..).is_err());
     assert!(QuorumSystem::majority(std::iter::repeat(7)).is_err());
 }
 
 #[test]
-fn the_dearest_checks_end_soon_and_are_exact() {
-    // Even weights cannot make the one odd sum between the thresholds.
+fn intersection_check_is_exact_at_maximum_size() {
+    // Disjoint quorums would need a subset of odd weight `half + 1`, but all weights are even.
     let weight = WEIGHT_MAX / MEMBERS_MAX as u64;
     let members = || (0..MEMBERS_MAX).map(|node| (node, weight));
     let half = WEIGHT_MAX / 2;
     let system = QuorumSystem::weighted_flexible(members(), half + 1, half - 1);
     assert!(system.is_ok(), "no set weighs {half} + 1");
+
     let error = QuorumSystem::weighted_flexible(members(), half, half).unwrap_err();
     let QuorumError::Disjoint { read, write } = error else {
-        panic!("two halves do not meet");
+        panic!("expected two disjoint halves");
     };
     assert_eq!((read.len(), write.len()), (MEMBERS_MAX / 2, MEMBERS_MAX / 2));
     assert!(read.iter().all(|node| !write.contains(node)));
