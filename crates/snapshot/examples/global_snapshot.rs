@@ -1,4 +1,4 @@
-//! A Chandy-Lamport snapshot of three nodes whose state is a text, and a restore from it.
+//! Takes a Chandy-Lamport snapshot of three nodes that each hold a string, and restores it.
 //!
 //! Run it with `cargo run -p snapshot --example global_snapshot`.
 
@@ -10,7 +10,7 @@ use snapshot::transport::cluster::Cluster;
 use snapshot::transport::{Context, Input, NodeId, Process, Recover, RequestId, Stored, Time};
 use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
 
-/// A node that passes the last letter of its text to another node. It knows nothing of snapshots.
+/// A node that sends the last letter of its string to another node. It contains no snapshot code.
 #[derive(Clone, Debug)]
 struct Text(String);
 

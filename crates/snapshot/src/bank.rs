@@ -33,12 +33,6 @@ pub struct Bank {
 }
 
 /// A client's request: send money to another account.
-///
-/// ```
-/// use snapshot::bank::Transfer;
-/// use transport::{NodeId, RequestId};
-/// assert_eq!(Transfer { id: RequestId(1), to: NodeId(2), amount: 30 }.amount, 30);
-/// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Transfer {
@@ -51,13 +45,6 @@ pub struct Transfer {
 }
 
 /// The result of a [`Transfer`].
-///
-/// ```
-/// use snapshot::bank::BankEvent;
-/// use transport::RequestId;
-/// let refused = BankEvent::Refused { id: RequestId(1), balance: 20 };
-/// assert_ne!(refused, BankEvent::Sent { id: RequestId(1) });
-/// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum BankEvent {
@@ -193,7 +180,7 @@ impl<M: Money> Money for Stamped<M> {
 /// ```
 #[must_use]
 pub fn total<S: Money, M: Money>(snapshot: &GlobalSnapshot<S, M>) -> u64 {
-    let held = snapshot.states.values().map(Money::money);
-    let moving = snapshot.messages().map(|(_, _, message)| message.money());
-    held.chain(moving).fold(0, u64::saturating_add)
+    let in_accounts = snapshot.states.values().map(Money::money);
+    let in_transit = snapshot.messages().map(|(_, _, message)| message.money());
+    in_accounts.chain(in_transit).fold(0, u64::saturating_add)
 }

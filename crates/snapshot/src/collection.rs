@@ -29,7 +29,7 @@ pub(crate) struct Collections<S, M> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Collection<S, M> {
     requests: Vec<Pending>,
-    /// The nodes whose clients it serves too.
+    /// Other nodes that have joined this snapshot on behalf of their clients.
     joined: Vec<NodeId>,
     id: SnapshotId,
     deadline: Time,
@@ -44,11 +44,11 @@ struct Reported<S, M> {
     local: LocalState<S, M>,
 }
 
-/// A report for which no snapshot waits: it is late, a duplicate, or from a non-member.
+/// A report that is late, a duplicate, or from a non-member.
 pub(crate) struct UnexpectedReport;
 
 /// The result of a snapshot.
-pub(crate) struct Verdict<S, M> {
+pub(crate) struct Completion<S, M> {
     pub(crate) requests: Vec<Pending>,
     pub(crate) joined: Vec<NodeId>,
     pub(crate) id: SnapshotId,
@@ -64,7 +64,7 @@ impl<S, M> Collections<S, M> {
         self.active.len()
     }
 
-    pub(crate) fn holds(&self, request: RequestId) -> bool {
+    pub(crate) fn has_request(&self, request: RequestId) -> bool {
         let mut requests = self.active.iter().flat_map(|it| &it.requests);
         requests.any(|pending| pending.request == request)
     }
@@ -79,7 +79,8 @@ impl<S, M> Collections<S, M> {
         });
     }
 
-    /// Rule 4: `node` has joined a snapshot. Returns whether it is in progress.
+    /// Rule 4: records that `node` has joined a snapshot. Returns whether the snapshot is in
+    /// progress.
     pub(crate) fn join(&mut self, node: NodeId, id: SnapshotId) -> bool {
         let collection = self.active.iter_mut().find(|it| it.id == id);
         let Some(collection) = collection else {
@@ -96,7 +97,7 @@ impl<S, M> Collections<S, M> {
         &mut self,
         from: NodeId,
         report: Report<S, M>,
-    ) -> Result<Option<Verdict<S, M>>, UnexpectedReport> {
+    ) -> Result<Option<Completion<S, M>>, UnexpectedReport> {
         let Report { id, incarnation, outcome } = report;
         let index = self.active.iter().position(|it| it.id == id).ok_or(UnexpectedReport)?;
         let collection = self.active.get_mut(index).ok_or(UnexpectedReport)?;
@@ -126,8 +127,8 @@ impl<S, M> Collections<S, M> {
             return Ok(None);
         }
 
-        let verdict = collection.check().map(|()| collection.take());
-        Ok(self.end(index, verdict))
+        let result = collection.check().map(|()| collection.take());
+        Ok(self.end(index, result))
     }
 
     /// Aborts all snapshots, and returns the requests that they served.
@@ -137,7 +138,7 @@ impl<S, M> Collections<S, M> {
     }
 
     /// Rule 3: aborts the first snapshot that has timed out.
-    pub(crate) fn expire(&mut self, now: Time) -> Option<Verdict<S, M>> {
+    pub(crate) fn expire(&mut self, now: Time) -> Option<Completion<S, M>> {
         let index = self.active.iter().position(|it| it.deadline <= now)?;
         let reports = &self.active.get(index)?.reports;
         let missing = self.members.iter().copied();
@@ -154,12 +155,12 @@ impl<S, M> Collections<S, M> {
         &mut self,
         index: usize,
         outcome: Result<GlobalSnapshot<S, M>, AbortReason>,
-    ) -> Option<Verdict<S, M>> {
+    ) -> Option<Completion<S, M>> {
         if index >= self.active.len() {
             return None;
         }
         let Collection { requests, joined, id, .. } = self.active.remove(index);
-        Some(Verdict { requests, joined, id, outcome })
+        Some(Completion { requests, joined, id, outcome })
     }
 }
 

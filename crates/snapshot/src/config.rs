@@ -86,10 +86,10 @@ impl<C> SnapshotConfig<C> {
         self.check_for()
     }
 
-    /// The same check, for a caller whose process has errors of its own.
+    /// Like `check`, but generic over the error type of the inner process.
     pub(crate) fn check_for<E>(&self) -> Result<(), SnapshotError<E>> {
-        let ends = self.senders.iter().chain(&self.receivers);
-        for &node in ends.chain([&self.node]) {
+        let peers = self.senders.iter().chain(&self.receivers);
+        for &node in peers.chain([&self.node]) {
             if !self.members.contains(&node) {
                 return Err(SnapshotError::Stranger { node });
             }

@@ -119,10 +119,10 @@ where
         match event {
             SnapshotEvent::Process(event) => P::event(event),
             SnapshotEvent::Taken { id, snapshot } => {
-                let moving = snapshot.messages().count();
-                let messages = if moving == 1 { "message" } else { "messages" };
+                let in_transit = snapshot.messages().count();
+                let messages = if in_transit == 1 { "message" } else { "messages" };
                 Some(format!(
-                    "answers {id}: snapshot {}, {moving} {messages} on links",
+                    "answers {id}: snapshot {}, {in_transit} {messages} on links",
                     snapshot.id
                 ))
             }

@@ -10,8 +10,8 @@
 //! 3. *An incarnation number is durable before its first frame is sent*, and is partly random. So
 //!    incarnations do not share a number, even if the node lost its disk in between.
 //! 4. *A node that lost its disk can reconnect.* Its new incarnation number may be lower than the
-//!    one that a peer knows. The peer then replies `Outdated` with the higher number, and the node
-//!    starts an incarnation above it.
+//!    one that a peer last saw. The peer then replies `Outdated` with the higher number, and the
+//!    node starts an incarnation above it.
 
 mod config;
 pub use config::{FRAME_BYTES, FifoConfig};
@@ -41,7 +41,8 @@ use self::session::{Arrival, Outgoing, Position, Session};
 use crate::SnapshotError;
 use crate::config::sorted;
 use crate::incarnation::{
-    DRAWN, Incarnation, NUMBER_MAX, WRAP_BYTES_MAX, count_of, drawn_after, is_number,
+    Incarnation, NUMBER_MAX, RANDOM_RANGE, WRAP_BYTES_MAX, is_valid_number, next_randomized,
+    restart_count,
 };
 use crate::recovery::Order;
 
@@ -155,7 +156,7 @@ where
     /// The incarnation of the node, counted from 1.
     #[must_use]
     pub const fn incarnation(&self) -> u64 {
-        count_of(self.incarnation.number)
+        restart_count(self.incarnation.number)
     }
 
     /// The counts of dropped and retransmitted messages.
@@ -204,7 +205,7 @@ where
         self.effects = effects;
     }
 
-    /// Rules 2 and 3 of a session, for a message of the inner process.
+    /// Queues and sends a message of the inner process (rules 2 and 3 in `session.rs`).
     fn send(&mut self, to: NodeId, message: P::Message, after: Token, cx: &mut Context<'_, Self>) {
         let Some(index) = self.session_index(to) else {
             increment(&mut self.counts.messages_unroutable);
@@ -225,13 +226,13 @@ where
         // queue ends the session. An empty queue takes any message that passed the check above.
         let waiting = session.unacknowledged_len();
         let waiting_bytes = session.unacknowledged_bytes();
-        let is_heavy = waiting_bytes.saturating_add(bytes) > self.unacknowledged_bytes_max;
-        if waiting >= self.unacknowledged_max || is_heavy && waiting > 0 {
+        let exceeds_bytes = waiting_bytes.saturating_add(bytes) > self.unacknowledged_bytes_max;
+        if waiting >= self.unacknowledged_max || exceeds_bytes && waiting > 0 {
             let messages_dropped = session.end();
             let end = SessionEnd::Full;
             cx.emit_early(FifoEvent::SessionEnded { peer: to, end, messages_dropped });
         }
-        if session.is_over() {
+        if session.is_exhausted() {
             increment(&mut self.counts.messages_after_end);
             return;
         }
@@ -252,7 +253,7 @@ where
                 sequence,
                 message: outgoing.message,
             };
-            frame(
+            send_frame(
                 &self.incarnation,
                 session.peer,
                 session.peer_incarnation,
@@ -263,10 +264,10 @@ where
         }
 
         // A running timer is left alone, or a steady stream of new messages would postpone the
-        // retransmission of the oldest for ever.
-        if session.is_waiting() && session.repeat_at.is_none() {
+        // retransmission of the oldest forever.
+        if session.is_waiting() && session.retransmit_at.is_none() {
             let wait_ns = session.backoff.wait_ns(self.repeat_ns);
-            session.repeat_at = Some(cx.now().plus_nanos(wait_ns));
+            session.retransmit_at = Some(cx.now().plus_nanos(wait_ns));
         }
     }
 
@@ -280,7 +281,7 @@ where
         };
 
         let Frame { incarnation, peer_incarnation, body } = received;
-        if !is_number(incarnation) {
+        if !is_valid_number(incarnation) {
             increment(&mut self.counts.frames_refused);
             return;
         }
@@ -289,11 +290,11 @@ where
         }
 
         // The frame is either delayed or from a peer that lost its disk. In the second case the
-        // peer would be ignored for ever unless it learns which number to exceed (rule 4).
+        // peer would be ignored forever unless it learns which number to exceed (rule 4).
         if incarnation < session.peer_incarnation {
             increment(&mut self.counts.frames_stale);
             let known = session.peer_incarnation;
-            return frame(&self.incarnation, from, known, FrameBody::Outdated, gate, cx);
+            return send_frame(&self.incarnation, from, known, FrameBody::Outdated, gate, cx);
         }
 
         // A restarted peer has forgotten its sequence numbers, so no session can continue.
@@ -305,13 +306,13 @@ where
                     messages_dropped,
                 });
             }
-            self.progress(index, cx);
+            self.on_progress(index, cx);
         }
 
         if peer_incarnation != self.incarnation.number {
-            // The peer does not know this incarnation yet, or asks whether it is up.
+            // The peer has not seen this incarnation yet, or this is a liveness probe.
             let body = FrameBody::Hello;
-            frame(&self.incarnation, from, incarnation, body, gate, cx);
+            send_frame(&self.incarnation, from, incarnation, body, gate, cx);
             increment(&mut self.counts.frames_stale);
             self.transmit(index, cx);
             return;
@@ -327,10 +328,10 @@ where
             return;
         };
 
-        // The frame names this incarnation, which completes the handshake.
-        if !session.is_known {
-            session.is_known = true;
-            session.repeat_at = None;
+        // The frame is addressed to this incarnation, which completes the handshake.
+        if !session.is_established {
+            session.is_established = true;
+            session.retransmit_at = None;
         }
 
         match body {
@@ -339,7 +340,7 @@ where
                 session.backoff.on_reply();
                 match session.acknowledge(number, sequence) {
                     Some(0) => {}
-                    Some(_) => self.progress(index, cx),
+                    Some(_) => self.on_progress(index, cx),
                     None => increment(&mut self.counts.frames_refused),
                 }
             }
@@ -355,9 +356,9 @@ where
         if self.acknowledges_durable { cx.last_token() } else { Token::NONE }
     }
 
-    /// A peer knows a later incarnation of this node.
+    /// Handles `Outdated`: starts an incarnation above the one that the peer has seen.
     fn on_outdated(&mut self, known: u64, cx: &mut Context<'_, Self>) {
-        if !is_number(known) || known >= NUMBER_MAX {
+        if !is_valid_number(known) || known >= NUMBER_MAX {
             return increment(&mut self.counts.frames_refused);
         }
         if known <= self.incarnation.number {
@@ -365,7 +366,7 @@ where
         }
 
         // Rule 3: frames with the new number wait for this record.
-        let incarnation = drawn_after(known, cx.choose(DRAWN));
+        let incarnation = next_randomized(known, cx.choose(RANDOM_RANGE));
         self.incarnation.number = incarnation;
         self.incarnation.token = Some(cx.persist(FifoRecord { incarnation, record: None }));
 
@@ -384,13 +385,20 @@ where
                 messages_dropped,
             });
 
-            frame(&self.incarnation, peer, peer_incarnation, FrameBody::Hello, Token::NONE, cx);
-            self.progress(index, cx);
+            send_frame(
+                &self.incarnation,
+                peer,
+                peer_incarnation,
+                FrameBody::Hello,
+                Token::NONE,
+                cx,
+            );
+            self.on_progress(index, cx);
             self.transmit(index, cx);
         }
     }
 
-    /// Rules 1 and 4 of a session.
+    /// Delivers or buffers a received message, and acknowledges it (rules 1 and 4 in `session.rs`).
     fn on_message(
         &mut self,
         index: usize,
@@ -423,8 +431,8 @@ where
             next = session.and_then(Session::next_in_order);
         }
 
-        // The gate is read after the delivery, so that it covers what the process has just
-        // persisted. Duplicates are acknowledged too: the first acknowledgement may be lost.
+        // The gate is read after the delivery, so that it covers the records that the process just
+        // wrote. Duplicates are acknowledged too, because the first acknowledgement may be lost.
         let gate = self.reply_gate(cx);
         let Some(session) = self.sessions.get(index) else {
             return;
@@ -432,12 +440,12 @@ where
         let delivered = session.last_delivered();
         let body =
             FrameBody::Acknowledge { session: delivered.session, sequence: delivered.sequence };
-        frame(&self.incarnation, session.peer, session.peer_incarnation, body, gate, cx);
+        send_frame(&self.incarnation, session.peer, session.peer_incarnation, body, gate, cx);
     }
 }
 
 /// Sends a frame, but not before this incarnation is durable.
-fn frame<P, W>(
+fn send_frame<P, W>(
     incarnation: &Incarnation,
     to: NodeId,
     peer_incarnation: u64,
@@ -471,7 +479,7 @@ where
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if self.incarnation.token.is_none() {
-            self.incarnation.draw(cx.choose(DRAWN));
+            self.incarnation.randomize(cx.choose(RANDOM_RANGE));
             // This record precedes those of the inner process, so that tokens stay in order.
             self.incarnation.token =
                 Some(cx.persist(FifoRecord { incarnation: self.incarnation.number, record: None }));
@@ -480,11 +488,11 @@ where
         match input {
             Input::Start => {
                 // Peers keep sending to the previous incarnation until they learn of this one.
-                let repeat_at = cx.now().plus_nanos(self.repeat_ns);
+                let retransmit_at = cx.now().plus_nanos(self.repeat_ns);
                 for session in &mut self.sessions {
                     let peer = session.peer;
                     let peer_incarnation = session.peer_incarnation;
-                    frame(
+                    send_frame(
                         &self.incarnation,
                         peer,
                         peer_incarnation,
@@ -492,7 +500,7 @@ where
                         Token::NONE,
                         cx,
                     );
-                    session.repeat_at = Some(repeat_at);
+                    session.retransmit_at = Some(retransmit_at);
                 }
 
                 self.step_process(Input::Start, cx);
@@ -516,7 +524,7 @@ where
     }
 
     fn deadline(&self) -> Option<Time> {
-        let own = self.sessions.iter().filter_map(|it| it.repeat_at).min();
+        let own = self.sessions.iter().filter_map(|it| it.retransmit_at).min();
         own.into_iter().chain(self.process.deadline()).min()
     }
 
@@ -586,7 +594,7 @@ impl<P: Recover<Message: Clone>, W: Weigh<P::Message>> Fifo<P, W> {
 impl<P: Process + fmt::Debug, W> fmt::Debug for Fifo<P, W> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Fifo")
-            .field("incarnation", &count_of(self.incarnation.number))
+            .field("incarnation", &restart_count(self.incarnation.number))
             .field("counts", &self.counts)
             .field("process", &self.process)
             .finish_non_exhaustive()

@@ -8,44 +8,41 @@ use transport::Token;
 ///
 /// These numbers only increase, so a single corrupted huge value would make all later ones look
 /// stale. Messages with a larger number are therefore rejected and counted. A correct node would
-/// need nearly nine years at a million per second to reach the limit. This is no defence against a
+/// need nearly nine years at a million per second to reach the limit. This does not protect against a
 /// malicious peer.
-///
-/// ```
-/// assert_eq!(snapshot::NUMBER_MAX, 1 << 48);
-/// ```
 pub const NUMBER_MAX: u64 = 1 << 48;
 
 /// The maximum overhead that a wrapper adds to a message or record: six integers.
 pub(crate) const WRAP_BYTES_MAX: usize = 64;
 
 /// Whether the number is in the range from 1 to the maximum.
-pub(crate) const fn is_number(number: u64) -> bool {
+pub(crate) const fn is_valid_number(number: u64) -> bool {
     number > 0 && number <= NUMBER_MAX
 }
 
 /// The number of random low bits in a randomized incarnation. The higher bits count restarts.
-const DRAWN_BITS: u32 = 24;
+const RANDOM_BITS: u32 = 24;
 /// The range of the random part.
-pub(crate) const DRAWN: u64 = 1 << DRAWN_BITS;
+pub(crate) const RANDOM_RANGE: u64 = 1 << RANDOM_BITS;
 
-/// The incarnation that follows `former`, which is 0 if there was none.
+/// The incarnation that follows `previous`, which is 0 if there was none.
 ///
 /// A node that lost its disk restarts the count, but gets a different random part, so peers do not
 /// confuse it with an earlier incarnation.
-pub(crate) const fn drawn_after(former: u64, drawn: u64) -> u64 {
-    let next = if former == 0 { 1 } else { (former >> DRAWN_BITS).saturating_add(1) << DRAWN_BITS };
+pub(crate) const fn next_randomized(previous: u64, random: u64) -> u64 {
+    let next =
+        if previous == 0 { 1 } else { (previous >> RANDOM_BITS).saturating_add(1) << RANDOM_BITS };
 
     // The random part must not carry into the restart count.
-    let last = next | (DRAWN - 1);
-    let number = next.saturating_add(drawn);
+    let last = next | (RANDOM_RANGE - 1);
+    let number = next.saturating_add(random);
     let number = if number < last { number } else { last };
     if number < NUMBER_MAX { number } else { NUMBER_MAX }
 }
 
 /// The restart count of a randomized incarnation, starting at 1.
-pub(crate) const fn count_of(incarnation: u64) -> u64 {
-    (incarnation >> DRAWN_BITS).saturating_add(1)
+pub(crate) const fn restart_count(incarnation: u64) -> u64 {
+    (incarnation >> RANDOM_BITS).saturating_add(1)
 }
 
 /// The incarnation of a node. A new one begins with each recovery.
@@ -64,7 +61,8 @@ impl Incarnation {
         Self { number: 1, token: None, durable: Token::NONE }
     }
 
-    /// The incarnation after those in the records, of which `numbers` has one entry each.
+    /// The incarnation that follows those in the log. `numbers` has the token and incarnation of
+    /// each record. Fails with the token of the first invalid record.
     pub(crate) fn after(mut numbers: Vec<(Token, u64)>) -> Result<Self, Token> {
         // A checkpoint may precede the older records that it keeps.
         numbers.sort_by_key(|&(token, _)| token);
@@ -84,15 +82,15 @@ impl Incarnation {
     }
 
     /// Adds the random part, before the incarnation is persisted.
-    pub(crate) const fn draw(&mut self, drawn: u64) {
-        self.number = drawn_after(self.number.saturating_sub(1), drawn);
+    pub(crate) const fn randomize(&mut self, random: u64) {
+        self.number = next_randomized(self.number.saturating_sub(1), random);
     }
 
     pub(crate) fn on_durable(&mut self, token: Token) {
         self.durable = self.durable.max(token);
     }
 
-    /// The token for which every mention of this incarnation must wait.
+    /// The record that must be durable before this incarnation number is sent to a peer.
     pub(crate) fn gate(&self) -> Token {
         self.token.unwrap_or(Token::NONE)
     }
@@ -103,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_checkpoint_may_precede_the_records_of_an_earlier_incarnation() {
+    fn recovery_orders_records_by_token() {
         let entry = |(token, number)| (Token(token), number);
         let after = |log: [(u64, u64); 2]| Incarnation::after(log.map(entry).into());
         let next = Incarnation { number: 3, token: None, durable: Token(9) };
@@ -112,18 +110,19 @@ mod tests {
     }
 
     #[test]
-    fn drawn_incarnations_grow_and_are_counted() {
-        for drawn in [0, 7, DRAWN - 1, u64::MAX] {
-            let mut former = 0;
+    fn randomized_incarnations_increase_and_count_restarts() {
+        for random in [0, 7, RANDOM_RANGE - 1, u64::MAX] {
+            let mut previous = 0;
             for count in 1..100 {
-                let next = drawn_after(former, drawn);
-                assert!(next > former && is_number(next));
-                assert_eq!(count_of(next), count);
-                former = next;
+                let next = next_randomized(previous, random);
+                assert!(next > previous && is_valid_number(next));
+                assert_eq!(restart_count(next), count);
+                previous = next;
             }
-            // A version that did not draw counted 1, 2, 3.
-            assert!(drawn_after(3, drawn) >= DRAWN);
-            assert!(drawn_after(NUMBER_MAX - 1, drawn) == NUMBER_MAX);
+
+            // Earlier versions numbered incarnations 1, 2, 3, without a random part.
+            assert!(next_randomized(3, random) >= RANDOM_RANGE);
+            assert!(next_randomized(NUMBER_MAX - 1, random) == NUMBER_MAX);
         }
     }
 }

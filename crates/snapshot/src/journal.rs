@@ -11,7 +11,7 @@ use crate::Recorder;
 /// A wrapper that logs all messages that a process sends and receives. The journal is unbounded, so
 /// use it only in tests and simulations.
 ///
-/// It changes no message, no record and no order. Put it directly inside
+/// Messages and records pass through unchanged. Put it directly inside
 /// [`Snapshotting`](crate::Snapshotting), so that it sees the messages that the snapshots contain,
 /// and record with [`Paged`].
 ///
@@ -35,13 +35,6 @@ pub struct Journaled<P: Process> {
 }
 
 /// One message in a journal.
-///
-/// ```
-/// use snapshot::verify::{Direction, JournalEntry};
-/// use transport::NodeId;
-/// let entry = JournalEntry { direction: Direction::Sent, peer: NodeId(2), message: 30_u64 };
-/// assert_eq!(entry.peer, NodeId(2));
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct JournalEntry<M> {
     /// Whether it was sent or received.
@@ -53,10 +46,6 @@ pub struct JournalEntry<M> {
 }
 
 /// Whether a message was sent or received.
-///
-/// ```
-/// assert_ne!(snapshot::verify::Direction::Sent, snapshot::verify::Direction::Received);
-/// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Direction {
     /// This process sent it to the peer.
@@ -79,11 +68,6 @@ pub enum Direction {
 pub struct Paged<R>(core::marker::PhantomData<R>);
 
 /// A recorded state with the journal length at the time of recording.
-///
-/// ```
-/// use snapshot::verify::Page;
-/// assert_eq!(Page { entries: 3, state: 100_u64 }.entries, 3);
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Page<S> {
@@ -132,7 +116,7 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let input = match input {
             Input::Message { from, message } => {
-                self.note(Direction::Received, from, &message);
+                self.append(Direction::Received, from, &message);
                 Input::Message { from, message }
             }
             Input::Start => Input::Start,
@@ -145,7 +129,7 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
         cx.nested_sharing(&mut effects, |cx| self.process.step(input, cx));
         for effect in effects.drain() {
             if let Effect::Send { to, message, .. } = &effect {
-                self.note(Direction::Sent, *to, message);
+                self.append(Direction::Sent, *to, message);
             }
             cx.forward(effect.map(|message| message, |event| event, |record| record));
         }
@@ -158,7 +142,7 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
 }
 
 impl<P: Process<Message: Clone>> Journaled<P> {
-    fn note(&mut self, direction: Direction, peer: NodeId, message: &P::Message) {
+    fn append(&mut self, direction: Direction, peer: NodeId, message: &P::Message) {
         self.journal.push(JournalEntry { direction, peer, message: message.clone() });
     }
 }

@@ -9,12 +9,6 @@ use transport::{Ends, NodeId, RequestId};
 use crate::{GlobalSnapshot, SnapshotId};
 
 /// A message of the inner process or of the snapshot protocol. Both share one FIFO channel.
-///
-/// ```
-/// use snapshot::SnapshotMessage;
-/// let message = SnapshotMessage::<_, ()>::Process("hello");
-/// assert!(matches!(message, SnapshotMessage::Process("hello")));
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum SnapshotMessage<M, S> {
@@ -46,21 +40,12 @@ pub enum SnapshotMessage<M, S> {
     /// A reply to a stale marker: the sender has already taken part in a later snapshot of that
     /// initiator.
     Outdated {
-        /// The newest one.
+        /// The newest snapshot of that initiator that the sender has seen.
         newest: SnapshotId,
     },
 }
 
 /// A participant's local snapshot, or the reason why it was aborted.
-///
-/// ```
-/// use snapshot::{AbortReason, Report, SnapshotId};
-/// use transport::NodeId;
-/// let id = SnapshotId { initiator: NodeId(0), incarnation: 1, number: 1 };
-/// let outcome = Err(AbortReason::RecordingsMax { node: NodeId(1) });
-/// let report = Report::<(), ()> { id, incarnation: 1, outcome };
-/// assert!(report.outcome.is_err());
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Report<S, M> {
@@ -68,17 +53,11 @@ pub struct Report<S, M> {
     pub id: SnapshotId,
     /// The incarnation of the participant.
     pub incarnation: u64,
-    /// The recording, or the reason.
+    /// The local snapshot, or the reason for the abort.
     pub outcome: Result<LocalState<S, M>, AbortReason>,
 }
 
 /// A local snapshot: the state of one process and of its incoming channels.
-///
-/// ```
-/// use snapshot::LocalState;
-/// let local = LocalState::<u64, ()> { state: 70, channels: vec![] };
-/// assert_eq!(local.state, 70);
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct LocalState<S, M> {
@@ -89,13 +68,6 @@ pub struct LocalState<S, M> {
 }
 
 /// The messages that arrived on one channel between the recording of the state and the marker.
-///
-/// ```
-/// use snapshot::ChannelState;
-/// use transport::NodeId;
-/// let channel = ChannelState { from: NodeId(1), incarnation: 1, messages: vec!["late"] };
-/// assert_eq!(channel.messages, ["late"]);
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct ChannelState<M> {
@@ -108,13 +80,6 @@ pub struct ChannelState<M> {
 }
 
 /// A request to the inner process, or for a snapshot.
-///
-/// ```
-/// use snapshot::SnapshotRequest;
-/// use transport::RequestId;
-/// let request = SnapshotRequest::<()>::Take { id: RequestId(1) };
-/// assert_eq!(request, SnapshotRequest::Take { id: RequestId(1) });
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum SnapshotRequest<Q> {
@@ -129,15 +94,6 @@ pub enum SnapshotRequest<Q> {
 }
 
 /// An event of the inner process, or the result of a snapshot.
-///
-/// ```
-/// use snapshot::{AbortReason, SnapshotEvent};
-/// use transport::RequestId;
-/// let id = RequestId(1);
-/// let reason = AbortReason::RepeatedId;
-/// let event = SnapshotEvent::<(), (), ()>::Aborted { id, snapshot: None, reason };
-/// assert!(matches!(event, SnapshotEvent::Aborted { snapshot: None, .. }));
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum SnapshotEvent<E, S, M> {
@@ -154,7 +110,7 @@ pub enum SnapshotEvent<E, S, M> {
     Aborted {
         /// The request.
         id: RequestId,
-        /// The snapshot that was begun; `None` if it was rejected and no marker was sent.
+        /// The ID of the snapshot, or `None` if the request was rejected and no marker was sent.
         snapshot: Option<SnapshotId>,
         /// The reason.
         reason: AbortReason,
@@ -226,12 +182,6 @@ pub enum AbortReason {
 }
 
 /// A log record of the snapshot wrapper: the incarnation and an optional inner record.
-///
-/// ```
-/// use snapshot::SnapshotRecord;
-/// let born = SnapshotRecord::<u8> { incarnation: 1, record: None };
-/// assert!(born.record.is_none());
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct SnapshotRecord<R> {

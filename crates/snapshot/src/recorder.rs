@@ -9,7 +9,7 @@ use crate::Traced;
 ///
 /// Implement it on a separate type, not on the process. This lets a snapshot record only part of a
 /// large process, such as a digest, a commit index or a copy-on-write tree. It also works for a
-/// process from a crate that knows nothing about snapshots.
+/// process from a crate that does not depend on this one.
 ///
 /// `record` runs once for each snapshot, in the step that sends the markers.
 ///
@@ -26,7 +26,7 @@ use crate::Traced;
 /// #     fn deadline(&self) -> Option<Time> { None }
 /// # }
 ///
-/// /// Records how many pages there are, and none of them.
+/// /// Records only the number of pages.
 /// struct PageCount;
 ///
 /// impl Recorder<Archive> for PageCount {
@@ -90,14 +90,6 @@ impl<P: Process, R: Recorder<P>> Recorder<Traced<P>> for Clocked<R> {
 }
 
 /// A recorded state with the vector clock at which it was recorded.
-///
-/// ```
-/// use clocks::VectorClock;
-/// use snapshot::trace::Timed;
-/// let timed = Timed { clock: VectorClock::new(2)?, state: 100_u64 };
-/// assert_eq!(timed.state, 100);
-/// # Ok::<(), clocks::ClockError>(())
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Timed<S> {

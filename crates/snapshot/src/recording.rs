@@ -35,9 +35,9 @@ pub(crate) struct Recordings<S, M> {
     senders: Vec<NodeId>,
     recordings_max: usize,
     channel_messages_max: usize,
-    /// In the order in which they began.
+    /// The recordings in progress, oldest first.
     active: Vec<Recording<S, M>>,
-    /// For each initiator the newest incarnation and number that began here.
+    /// The newest snapshot of each initiator that has started on this node.
     begun: SortedMap<NodeId, Serial>,
 }
 
@@ -155,7 +155,7 @@ impl<S, M: Clone> Recordings<S, M> {
         });
 
         // A process without incoming channels has no marker to wait for.
-        self.finished(self.active.len().saturating_sub(1))
+        self.take_if_finished(self.active.len().saturating_sub(1))
     }
 
     /// Rule 2: a marker closes its channel. Returns the report if that was the last open one.
@@ -183,7 +183,7 @@ impl<S, M: Clone> Recordings<S, M> {
             .ok_or(UnexpectedMarker::Duplicate)?;
         channel.closed_by = Some(incarnation);
 
-        Ok(self.finished(index))
+        Ok(self.take_if_finished(index))
     }
 
     /// Rules 2 and 3: records a message that is delivered to the inner process.
@@ -196,8 +196,9 @@ impl<S, M: Clone> Recordings<S, M> {
             // On an open channel, the message was sent before its sender's cut and arrives after
             // the local one. Neither recorded state includes it, so the channel state must.
             let mut channels = recording.channels.iter_mut();
-            let goes_on = weakness("snapshot-records-after-marker");
-            let open = channels.find(|it| it.from == from && (it.closed_by.is_none() || goes_on));
+            let ignores_marker = weakness("snapshot-records-after-marker");
+            let open =
+                channels.find(|it| it.from == from && (it.closed_by.is_none() || ignores_marker));
             let is_own = recording.id.initiator == to;
             let open = open.filter(|_| !(is_own && weakness("snapshot-own-channels-not-recorded")));
             let Some(channel) = open else {
@@ -227,7 +228,7 @@ impl<S, M: Clone> Recordings<S, M> {
 
             let mut channels = recording.channels.iter();
             let open = channels.find(|channel| channel.closed_by.is_none());
-            debug_assert!(open.is_some(), "an active recording has an open channel");
+            debug_assert!(open.is_some(), "active recording without an open channel");
             let from = open.map_or(node, |channel| channel.from);
             ended.push((recording.id, Err(AbortReason::MarkerMissing { node, from })));
             false
@@ -239,8 +240,8 @@ impl<S, M: Clone> Recordings<S, M> {
         self.active.iter().map(|recording| recording.deadline).min()
     }
 
-    /// Takes out the recording at `index` if every channel is closed.
-    fn finished(&mut self, index: usize) -> Option<Ended<S, M>> {
+    /// Removes and returns the recording at `index` if all its channels are closed.
+    fn take_if_finished(&mut self, index: usize) -> Option<Ended<S, M>> {
         let recording = self.active.get_mut(index)?;
         let all_closed = recording.channels.iter().all(|it| it.closed_by.is_some());
         if !all_closed {
@@ -248,7 +249,7 @@ impl<S, M: Clone> Recordings<S, M> {
         }
 
         let closed = |Channel { from, closed_by, messages }: Channel<M>| {
-            debug_assert!(closed_by.is_some(), "every channel of a finished recording is closed");
+            debug_assert!(closed_by.is_some(), "finished recording with an open channel");
             ChannelState { from, incarnation: closed_by.unwrap_or(0), messages }
         };
         let channels = mem::take(&mut recording.channels).into_iter().map(closed).collect();

@@ -5,9 +5,9 @@ use transport::{Recover, Stored};
 /// The known order of a log's records.
 #[derive(Clone, Copy)]
 pub(crate) enum Order {
-    /// They may be in log order, which only [`Recover::recover`] accepts.
+    /// The records may be in log order, which only [`Recover::recover`] accepts.
     Any,
-    /// The latest checkpoint comes first, so they can be streamed.
+    /// The latest checkpoint comes first, so the records can be streamed.
     CheckpointFirst,
 }
 

@@ -29,10 +29,11 @@ use transport::{
 use crate::incarnation::WRAP_BYTES_MAX;
 use crate::recovery::Order;
 
-/// A wrapper that starts a process from its part of a snapshot, on a disk that must be empty.
+/// The predecessor of [`CheckedRestore`](crate::restore::CheckedRestore): a wrapper that starts a
+/// process from its part of a snapshot, without checking that the disk is empty.
 ///
-/// **Prefer [`CheckedRestore`](crate::restore::CheckedRestore).** On a disk with an earlier
-/// restore, this wrapper silently keeps the old state. It remains for the logs that it has written.
+/// **Prefer `CheckedRestore`.** On a disk with an earlier restore, this wrapper silently keeps the
+/// old state. It is retained so that existing logs stay readable.
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
@@ -52,7 +53,7 @@ use crate::recovery::Order;
 ///     panic!("one snapshot")
 /// };
 ///
-/// // The 30 were in transit. All nodes are lost, and new ones take their places.
+/// // The transfer was in transit. Now all nodes are replaced.
 /// assert_eq!(snapshot.channel(members[0], members[1]), [30]);
 /// // A bank holds its balance in its configuration, and has no records. So it would lose the 30
 /// // at a restart: the example of `CheckedRestore` has a durable process.
@@ -73,11 +74,12 @@ pub struct Restored<P: Process> {
     shift: Shift,
 }
 
-/// The difference between the tokens with which the inner process has recovered the recorded state,
-/// and those under which it is stored. An outer wrapper causes it by writing a record first.
+/// The offset between the tokens that the inner process saw when it recovered the recorded state,
+/// and the tokens under which that state is stored. It is nonzero if an outer wrapper writes a
+/// record first.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 struct Shift {
-    /// The token after the recorded state, as the inner process knows it.
+    /// The first token after the recorded state, before the shift.
     end: Token,
     distance: u64,
 }
@@ -123,9 +125,9 @@ pub struct RestoredConfig<C, R, M> {
 impl<C, R, M: Clone> RestoredConfig<C, R, M> {
     /// The configuration of `node`, with the messages that were in transit to it.
     ///
-    /// It sees one node, so it cannot check the membership: the state of a node that is left out is
-    /// lost, and an unknown node gets no messages. Prefer
-    /// [`GlobalSnapshot::restore`](crate::GlobalSnapshot::restore), which rejects both.
+    /// This cannot check the membership: the state of an omitted node is lost, and an unknown node
+    /// gets no messages. Prefer [`GlobalSnapshot::restore`](crate::GlobalSnapshot::restore), which
+    /// rejects both.
     pub fn new<S>(
         node: NodeId,
         snapshot: &crate::GlobalSnapshot<S, M>,
@@ -141,12 +143,6 @@ impl<C, R, M: Clone> RestoredConfig<C, R, M> {
 
 /// A log record of a restored node: an inner record, or a mark that tracks the progress of the
 /// restore.
-///
-/// ```
-/// use snapshot::restore::RestoredRecord;
-/// let begun = RestoredRecord::<u8> { is_complete: false, record: None };
-/// assert!(begun.record.is_none());
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct RestoredRecord<R> {
@@ -184,7 +180,7 @@ impl<P: Process> Restored<P> {
             self.process.step(input, cx);
         });
         for effect in self.effects.drain() {
-            cx.forward(lifted(effect, true, self.gate, self.shift));
+            cx.forward(wrap_effect(effect, true, self.gate, self.shift));
         }
     }
 
@@ -195,8 +191,8 @@ impl<P: Process> Restored<P> {
 
         // The checkpoint discards whatever an interrupted restore has written, which would
         // otherwise be applied twice.
-        let itself = cx.last_token().next();
-        cx.checkpoint(mark(false), itself);
+        let mark_token = cx.last_token().next();
+        cx.checkpoint(mark(false), mark_token);
         for record in start.records {
             cx.persist(RestoredRecord { is_complete: false, record: Some(record) });
         }
@@ -213,25 +209,25 @@ impl<P: Process> Restored<P> {
 
         // A crash before the completion mark repeats the restore. Output is held back until then,
         // or peers would receive it twice.
-        let mut others = Vec::new();
+        let mut outputs = Vec::new();
         for effect in self.effects.drain() {
             match effect {
                 Effect::Persist { .. } | Effect::Checkpoint { .. } => {
-                    cx.forward(lifted(effect, false, Token::NONE, self.shift));
+                    cx.forward(wrap_effect(effect, false, Token::NONE, self.shift));
                 }
-                Effect::Send { .. } | Effect::Emit { .. } => others.push(effect),
+                Effect::Send { .. } | Effect::Emit { .. } => outputs.push(effect),
             }
         }
 
         self.gate = cx.persist(mark(true));
-        for effect in others {
-            cx.forward(lifted(effect, true, self.gate, self.shift));
+        for effect in outputs {
+            cx.forward(wrap_effect(effect, true, self.gate, self.shift));
         }
     }
 }
 
-/// An effect of the inner process, which waits for `gate` too.
-fn lifted<M, E, R>(
+/// Wraps an effect of the inner process, and makes its output wait for `gate` too.
+fn wrap_effect<M, E, R>(
     effect: Effect<M, E, R>,
     is_complete: bool,
     gate: Token,
@@ -287,7 +283,7 @@ impl<P: Process> Process for Restored<P> {
     fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
         cx.nested(&mut self.effects, |cx| self.process.shut_down(queued, cx));
         for effect in self.effects.drain() {
-            cx.forward(lifted(effect, true, self.gate, self.shift));
+            cx.forward(wrap_effect(effect, true, self.gate, self.shift));
         }
     }
 }
@@ -326,7 +322,8 @@ where
 }
 
 impl<P: Recover<Message: Clone, Record: Clone>> Restored<P> {
-    /// `records` reach at least to the completion mark, if there is one, and `rest` follows them.
+    /// `records` is a prefix of the log that includes the completion mark, if there is one. `rest`
+    /// is the remainder.
     fn rebuild(
         config: &RestoredConfig<P::Config, P::Record, P::Message>,
         mut records: Vec<Stored<RestoredRecord<P::Record>>>,

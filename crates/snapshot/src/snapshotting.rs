@@ -40,9 +40,9 @@ use transport::{
     RequestId, Stored, Time, Token, weakness,
 };
 
-use crate::collection::{Collections, UnexpectedReport, Verdict};
+use crate::collection::{Collections, Completion, UnexpectedReport};
 use crate::config::sorted;
-use crate::incarnation::{Incarnation, NUMBER_MAX, WRAP_BYTES_MAX, is_number};
+use crate::incarnation::{Incarnation, NUMBER_MAX, WRAP_BYTES_MAX, is_valid_number};
 use crate::recording::{Ended, Recordings, UnexpectedMarker};
 use crate::recovery::Order;
 use crate::waiting::{Pending, Waiting};
@@ -53,7 +53,7 @@ use crate::{
 
 /// A snapshot that hit a concurrency limit is retried after a random delay of at most `timeout_ns`
 /// divided by this.
-const RETRIES: u64 = 16;
+const RETRY_DELAY_DIVISOR: u64 = 16;
 
 /// A wrapper that takes Chandy-Lamport snapshots of a running system.
 ///
@@ -71,7 +71,7 @@ const RETRIES: u64 = 16;
 /// use transport::cluster::Cluster;
 /// use transport::{NodeId, RequestId};
 ///
-/// // A node alone: the snapshot is complete at once.
+/// // With a single node, the snapshot completes immediately.
 /// let node = NodeId(0);
 /// let config = |node| SnapshotConfig::new(node, [node], 100);
 /// let mut cluster = Cluster::<Snapshotting<Bank>>::new([node], config).start()?;
@@ -107,11 +107,6 @@ pub struct Snapshotting<P: Process, R: Recorder<P> = Cloned> {
 }
 
 /// Counters of snapshots, markers and reports since the process was created.
-///
-/// ```
-/// use snapshot::SnapshotCounts;
-/// assert_eq!(SnapshotCounts::default().markers_sent, 0);
-/// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub struct SnapshotCounts {
     /// Snapshots that this node has begun. One may serve several requests.
@@ -238,12 +233,12 @@ where
         let mut effects = mem::take(&mut self.effects);
         cx.nested_wrapping(&mut effects, self.verifier, stored, |cx| self.process.step(input, cx));
         for effect in effects.drain() {
-            cx.forward(self.lifted(effect));
+            cx.forward(self.wrap_effect(effect));
         }
         self.effects = effects;
     }
 
-    fn lifted(&self, effect: EffectOf<P>) -> EffectOf<Self> {
+    fn wrap_effect(&self, effect: EffectOf<P>) -> EffectOf<Self> {
         let incarnation = self.incarnation.number;
         let record = |record| SnapshotRecord { incarnation, record: Some(record) };
         let mut effect = effect.map(SnapshotMessage::Process, SnapshotEvent::Process, record);
@@ -257,7 +252,7 @@ where
     }
 
     fn take(&mut self, request: RequestId, cx: &mut Context<'_, Self>) {
-        let reason = if self.collections.holds(request) || self.waiting.holds(request) {
+        let reason = if self.collections.has_request(request) || self.waiting.has_request(request) {
             AbortReason::RepeatedId
         } else if self.waiting.is_full() {
             AbortReason::RecordingsMax { node: self.node }
@@ -310,7 +305,7 @@ where
         self.marker_gate = cx.last_token();
 
         // Waiting requests can share this cut, because it was recorded after they arrived. `Join`
-        // precedes the report, so that the initiator knows of it when the snapshot is complete.
+        // precedes the report, so it reaches the initiator before the snapshot can complete.
         let is_recorded = !matches!(ended, Some((_, Err(_))));
         if is_recorded && id.initiator != self.node && self.waiting.join(id, deadline) {
             cx.send(id.initiator, SnapshotMessage::Join { id });
@@ -329,12 +324,12 @@ where
         let is_known = self.senders.binary_search(&from).is_ok()
             && self.members.binary_search(&id.initiator).is_ok();
         let numbers = [id.incarnation, id.number, incarnation];
-        if !is_known || !numbers.into_iter().all(is_number) {
+        if !is_known || !numbers.into_iter().all(is_valid_number) {
             self.counts.markers_refused = self.counts.markers_refused.saturating_add(1);
             return;
         }
 
-        // The collection was lost in the restart, so nobody waits for this snapshot.
+        // The restart discarded this snapshot's requests, so its result is no longer needed.
         if self.is_of_earlier_incarnation(id) {
             self.counts.markers_late = self.counts.markers_late.saturating_add(1);
             return;
@@ -369,12 +364,12 @@ where
         }
     }
 
-    /// A participant knows a later snapshot of this node, which has lost its disk and began to
-    /// count anew. It continues after that one.
+    /// Handles `Outdated`: a participant has seen a later snapshot ID of this node, so the node
+    /// lost its disk and restarted its numbering. Starts an incarnation above that ID.
     fn on_outdated(&mut self, newest: SnapshotId, cx: &mut Context<'_, Self>) {
         let SnapshotId { initiator, incarnation, number } = newest;
         let is_later = (incarnation, number) > (self.incarnation.number, self.number);
-        if initiator != self.node || !is_later || !is_number(incarnation.saturating_add(1)) {
+        if initiator != self.node || !is_later || !is_valid_number(incarnation.saturating_add(1)) {
             return;
         }
 
@@ -387,8 +382,8 @@ where
         self.waiting.retry(self.collections.abort_all(), cx.now());
     }
 
-    /// The node knows every snapshot of its current incarnation, so an unknown one belongs to an
-    /// earlier incarnation.
+    /// Whether this node initiated `id` before a restart. All snapshots of the current incarnation
+    /// have begun locally, so any other must be older.
     fn is_of_earlier_incarnation(&self, id: SnapshotId) -> bool {
         id.initiator == self.node && !self.recordings.has_begun(id)
     }
@@ -415,7 +410,7 @@ where
         cx: &mut Context<'_, Self>,
     ) {
         match self.collections.on_report(from, report) {
-            Ok(verdict) => self.publish(verdict, cx),
+            Ok(completion) => self.publish(completion, cx),
             Err(UnexpectedReport) => {
                 self.counts.reports_late = self.counts.reports_late.saturating_add(1)
             }
@@ -424,8 +419,8 @@ where
 
     fn expire(&mut self, cx: &mut Context<'_, Self>) {
         let now = cx.now();
-        while let Some(verdict) = self.collections.expire(now) {
-            self.publish(Some(verdict), cx);
+        while let Some(completion) = self.collections.expire(now) {
+            self.publish(Some(completion), cx);
         }
 
         while let Some((id, requests)) = self.waiting.expire(now) {
@@ -440,14 +435,14 @@ where
     /// Sends the result of a snapshot of this node to its clients, and to the nodes that joined it.
     fn publish(
         &mut self,
-        verdict: Option<Verdict<R::State, P::Message>>,
+        completion: Option<Completion<R::State, P::Message>>,
         cx: &mut Context<'_, Self>,
     ) {
-        let Some(verdict) = verdict else {
+        let Some(completion) = completion else {
             return;
         };
 
-        let Verdict { requests, joined, id, outcome } = verdict;
+        let Completion { requests, joined, id, outcome } = completion;
         for node in joined {
             let outcome = Box::new(outcome.clone());
             cx.send(node, SnapshotMessage::Outcome { id, outcome });
@@ -473,7 +468,7 @@ where
             requests.into_iter().partition(|it| it.deadline <= now);
         if !requests.is_empty() {
             // Initiators that collided would collide again after equal delays.
-            let wait_ns = cx.choose(self.timeout_ns / RETRIES + 1);
+            let wait_ns = cx.choose(self.timeout_ns / RETRY_DELAY_DIVISOR + 1);
             self.waiting.retry(requests, now.plus_nanos(wait_ns));
         }
         self.complete(late, id, outcome, cx);
@@ -482,7 +477,7 @@ where
     fn complete(
         &self,
         mut requests: Vec<Pending>,
-        begun: SnapshotId,
+        snapshot_id: SnapshotId,
         outcome: Outcome<P, R>,
         cx: &mut Context<'_, Self>,
     ) {
@@ -491,12 +486,12 @@ where
             return;
         };
         for pending in requests {
-            cx.emit(event::<P, R>(pending, begun, outcome.clone()));
+            cx.emit(event::<P, R>(pending, snapshot_id, outcome.clone()));
         }
-        cx.emit(event::<P, R>(last, begun, outcome));
+        cx.emit(event::<P, R>(last, snapshot_id, outcome));
     }
 
-    /// Clients of a peer wait for a snapshot of this node.
+    /// Handles a peer's request to share a snapshot that this node initiated.
     fn on_join(&mut self, from: NodeId, id: SnapshotId, cx: &mut Context<'_, Self>) {
         let is_member = self.members.binary_search(&from).is_ok();
         if is_member && !self.collections.join(from, id) {
@@ -507,7 +502,7 @@ where
         }
     }
 
-    /// A snapshot that clients of this node have joined is over.
+    /// Handles the result of a snapshot that this node has joined.
     fn on_outcome(
         &mut self,
         from: NodeId,
@@ -527,7 +522,7 @@ where
     }
 }
 
-fn event<P, R>(pending: Pending, begun: SnapshotId, outcome: Outcome<P, R>) -> Event<P, R>
+fn event<P, R>(pending: Pending, snapshot_id: SnapshotId, outcome: Outcome<P, R>) -> Event<P, R>
 where
     P: Process,
     R: Recorder<P>,
@@ -535,7 +530,7 @@ where
     let id = pending.request;
     match outcome {
         Ok(snapshot) => SnapshotEvent::Taken { id, snapshot: Box::new(snapshot) },
-        Err(reason) => SnapshotEvent::Aborted { id, snapshot: Some(begun), reason },
+        Err(reason) => SnapshotEvent::Aborted { id, snapshot: Some(snapshot_id), reason },
     }
 }
 

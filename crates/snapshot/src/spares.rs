@@ -17,7 +17,7 @@ impl Spares {
         Self { clocks: Vec::new(), clocks_max }
     }
 
-    pub(crate) fn give(&mut self, clock: VectorClock) {
+    pub(crate) fn recycle(&mut self, clock: VectorClock) {
         if self.clocks.len() < self.clocks_max {
             self.clocks.push(clock);
         }

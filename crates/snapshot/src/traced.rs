@@ -52,14 +52,6 @@ pub struct Traced<P: Process> {
 type VerifierOf<P> = Verifier<StampedRecord<<P as Process>::Record>>;
 
 /// The configuration of the tracer, and that of the inner process.
-///
-/// ```
-/// use snapshot::trace::TracedConfig;
-/// use transport::NodeId;
-/// let config =
-///     TracedConfig { events_max: 1_000, ..TracedConfig::new(NodeId(1), [NodeId(1)], ()) };
-/// assert_eq!(config.members, [NodeId(1)]);
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct TracedConfig<C> {
     /// The node to trace.

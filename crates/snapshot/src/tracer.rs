@@ -2,7 +2,7 @@
 //!
 //! # Rules
 //!
-//! For the node in slot `i` (Mattern 1989, with one event a step):
+//! For the node in slot `i` (Mattern 1989, with one event per step):
 //!
 //! 1. *A step is one event.* For any input but a message, entry `i` grows by one. For a message,
 //!    every entry becomes the maximum of the node's and the timestamp's, and then entry `i` grows
@@ -56,14 +56,14 @@ pub(crate) struct Tracer {
     spares: Spares,
 }
 
-/// Event numbers, and the part of them that survives a crash.
+/// The reservation of event numbers (rule 4).
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 struct Reserved {
-    /// The greatest number that a record allows.
+    /// The highest reserved number.
     number_max: u64,
-    /// The token of that record.
+    /// The token of the record that reserves it.
     token: Token,
-    /// The greatest number that a durable record allows.
+    /// The highest number whose reservation is durable.
     number_durable: u64,
 }
 
@@ -99,8 +99,8 @@ impl Tracer {
         record: &StampedRecord<R>,
     ) -> Result<(), TraceError<E>> {
         let foreign = TraceError::ForeignRecord { token };
-        let is_counted = record.number_max <= NUMBER_MAX && is_in_range(&record.clock);
-        if !is_counted || record.number_max < record.clock.get(self.slot) {
+        let is_valid = record.number_max <= NUMBER_MAX && is_in_range(&record.clock);
+        if !is_valid || record.number_max < record.clock.get(self.slot) {
             return Err(foreign);
         }
 
@@ -120,7 +120,7 @@ impl Tracer {
         Ok(())
     }
 
-    /// Rules 1 and 3 for a message. `None`: its timestamp is rejected.
+    /// Rules 1 and 3: merges the timestamp of a message. Returns `None` if it is rejected.
     pub(crate) fn receive(&mut self, from: NodeId, stamp: VectorClock) -> Option<TraceKind> {
         if self.accept(&stamp).is_err() {
             self.stamps_refused = self.stamps_refused.saturating_add(1);
@@ -131,7 +131,7 @@ impl Tracer {
         let number = slot.map_or(0, |slot| stamp.get(slot));
 
         if stamp.slots() == self.clock.slots() {
-            self.spares.give(stamp);
+            self.spares.recycle(stamp);
         }
         Some(TraceKind::Receive { from, number })
     }
@@ -184,7 +184,7 @@ impl Tracer {
         });
     }
 
-    /// Rules 2 and 4 for the effects of the inner process.
+    /// Rules 2 and 4: adds the clock to an effect of the inner process.
     pub(crate) fn stamped<P: Process>(&mut self, effect: EffectOf<P>) -> EffectOf<Traced<P>> {
         match effect {
             Effect::Send { to, message, after } => Effect::Send {

@@ -29,11 +29,11 @@ pub use crate::journal::{Direction, JournalEntry, Journaled, Page, Paged};
 /// ```
 /// use snapshot::verify::InvariantViolation;
 /// use transport::NodeId;
-/// let broken =
+/// let violation =
 ///     InvariantViolation::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
-/// assert_eq!(broken.rule(), "no-orphan");
+/// assert_eq!(violation.rule(), "no-orphan");
 /// let text = "n1's state knows step 5 of n0, whose state was recorded at step 4";
-/// assert_eq!(broken.to_string(), text);
+/// assert_eq!(violation.to_string(), text);
 /// ```
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]
@@ -156,14 +156,14 @@ impl InvariantViolation {
 /// let consistent = [(NodeId(0), clock(&[4, 1])?), (NodeId(1), clock(&[3, 2])?)];
 /// assert_eq!(verify_cut(&members, &consistent.into()), Ok(()));
 ///
-/// // n1 knows step 5 of n0, which n0 had not yet taken.
+/// // n1 depends on step 5 of n0, which n0 had not yet taken.
 /// let orphan = [(NodeId(0), clock(&[4, 1])?), (NodeId(1), clock(&[5, 2])?)];
-/// let broken =
+/// let violation =
 ///     InvariantViolation::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
-/// assert_eq!(verify_cut(&members, &orphan.into()), Err(broken));
+/// assert_eq!(verify_cut(&members, &orphan.into()), Err(violation));
 ///
-/// let broken = InvariantViolation::MemberMissing { node: NodeId(0) };
-/// assert_eq!(verify_cut(&members, &[].into()), Err(broken));
+/// let violation = InvariantViolation::MemberMissing { node: NodeId(0) };
+/// assert_eq!(verify_cut(&members, &[].into()), Err(violation));
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
 ///
@@ -204,14 +204,6 @@ pub fn verify_cut(
 }
 
 /// The message journal of one node, and the position of the cut in it.
-///
-/// ```
-/// use snapshot::verify::{Direction, JournalEntry, NodeCut};
-/// use transport::NodeId;
-/// let sent = [JournalEntry { direction: Direction::Sent, peer: NodeId(1), message: 'a' }];
-/// let cut = NodeCut { journal: &sent, entries: 1 };
-/// assert_eq!(cut.entries, 1);
-/// ```
 #[derive(Debug)]
 pub struct NodeCut<'a, M> {
     /// Every message it sent and received, in order.
@@ -257,8 +249,8 @@ impl<M> NodeCut<'_, M> {
 /// .into();
 ///
 /// assert_eq!(verify_channels(&[((n0, n1), vec!['b'])].into(), &cuts), Ok(()));
-/// let broken = InvariantViolation::Missing { from: n0, to: n1, place: 1 };
-/// assert_eq!(verify_channels(&[((n0, n1), vec![])].into(), &cuts), Err(broken));
+/// let violation = InvariantViolation::Missing { from: n0, to: n1, place: 1 };
+/// assert_eq!(verify_channels(&[((n0, n1), vec![])].into(), &cuts), Err(violation));
 /// ```
 ///
 /// # Errors
@@ -293,18 +285,19 @@ fn verify_channel<M: PartialEq>(
 ) -> Result<(), InvariantViolation> {
     let sent_before = sender.before().ok_or(InvariantViolation::NoEvidence { node: from })?;
     let received_before = receiver.before().ok_or(InvariantViolation::NoEvidence { node: to })?;
-    let all_sent: Vec<&M> = of(sender.journal, Direction::Sent, to).collect();
-    let sent_len = of(sent_before, Direction::Sent, to).count();
+    let all_sent: Vec<&M> = messages_with(sender.journal, Direction::Sent, to).collect();
+    let sent_len = messages_with(sent_before, Direction::Sent, to).count();
 
-    // Finds the sent messages that were received before the cut. Each received one is matched with
-    // the first equal one that is free. Any other match could only find more violations, so a
+    // Find the sent messages that were received before the cut, by matching each received message
+    // with the first equal unmatched one. Any other matching could only find more violations, so a
     // violation found here is real.
-    let mut is_taken: Vec<bool> = all_sent.iter().map(|_| false).collect();
-    let mut first_open = 0;
-    for (place, message) in of(received_before, Direction::Received, from).enumerate() {
-        let open = all_sent.iter().zip(&is_taken).enumerate().skip(first_open);
-        let mut fitting = open.filter(|(_, (sent, taken))| !**taken && **sent == message);
-        let Some((index, _)) = fitting.next() else {
+    let mut is_matched: Vec<bool> = all_sent.iter().map(|_| false).collect();
+    let mut first_unmatched = 0;
+    for (place, message) in messages_with(received_before, Direction::Received, from).enumerate() {
+        let candidates = all_sent.iter().zip(&is_matched).enumerate().skip(first_unmatched);
+        let mut matching =
+            candidates.filter(|(_, (sent, matched))| !**matched && **sent == message);
+        let Some((index, _)) = matching.next() else {
             return Err(InvariantViolation::NeverSent { from, to, place });
         };
 
@@ -314,18 +307,18 @@ fn verify_channel<M: PartialEq>(
             return Err(InvariantViolation::ReceivedBeforeSent { from, to, place });
         }
 
-        if let Some(taken) = is_taken.get_mut(index) {
-            *taken = true;
+        if let Some(matched) = is_matched.get_mut(index) {
+            *matched = true;
         }
-        while is_taken.get(first_open).is_some_and(|taken| *taken) {
-            first_open = first_open.saturating_add(1);
+        while is_matched.get(first_unmatched).is_some_and(|matched| *matched) {
+            first_unmatched = first_unmatched.saturating_add(1);
         }
     }
 
-    // Rule 3: if another one of them had been received, the verdict could be different.
-    let open = all_sent.iter().zip(&is_taken).enumerate();
-    for (place, (message, _)) in open.filter(|(_, (_, taken))| !**taken) {
-        let mut received = all_sent.iter().zip(&is_taken).filter(|(_, taken)| **taken);
+    // Rule 3: if an unmatched message equals a matched one, swapping them could change the verdict.
+    let candidates = all_sent.iter().zip(&is_matched).enumerate();
+    for (place, (message, _)) in candidates.filter(|(_, (_, matched))| !**matched) {
+        let mut received = all_sent.iter().zip(&is_matched).filter(|(_, matched)| **matched);
         if received.any(|(other, _)| other == message) {
             return Err(InvariantViolation::Ambiguous { from, to, place });
         }
@@ -333,8 +326,8 @@ fn verify_channel<M: PartialEq>(
 
     // Rule 2: whatever was sent before the cut and not received was in transit, and must equal the
     // recording, in order.
-    let sent = all_sent.iter().zip(&is_taken).take(sent_len).enumerate();
-    let mut in_transit = sent.filter(|(_, (_, taken))| !**taken);
+    let sent = all_sent.iter().zip(&is_matched).take(sent_len).enumerate();
+    let mut in_transit = sent.filter(|(_, (_, matched))| !**matched);
     let mut entries = recorded.iter().enumerate();
     loop {
         match (in_transit.next(), entries.next()) {
@@ -358,12 +351,12 @@ fn verify_channel<M: PartialEq>(
     }
 }
 
-fn of<M>(
+fn messages_with<M>(
     entries: &[JournalEntry<M>],
     direction: Direction,
     peer: NodeId,
 ) -> impl Iterator<Item = &M> {
-    let fitting =
+    let matching =
         move |entry: &&JournalEntry<M>| entry.direction == direction && entry.peer == peer;
-    entries.iter().filter(fitting).map(|entry| &entry.message)
+    entries.iter().filter(matching).map(|entry| &entry.message)
 }

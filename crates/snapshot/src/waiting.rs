@@ -64,7 +64,7 @@ impl Waiting {
         }
     }
 
-    pub(crate) fn holds(&self, request: RequestId) -> bool {
+    pub(crate) fn has_request(&self, request: RequestId) -> bool {
         let joined = self.joined.iter().flat_map(|joined| &joined.requests);
         let mut requests = self.requests.iter().chain(joined);
         requests.any(|pending| pending.request == request)
@@ -84,7 +84,7 @@ impl Waiting {
         self.requests.push_back(pending);
     }
 
-    /// Takes the requests that a snapshot begun now serves.
+    /// Takes all waiting requests for a new snapshot, unless a backoff is in progress.
     pub(crate) fn take(&mut self, now: Time) -> Option<Vec<Pending>> {
         if self.requests.is_empty() || self.begin_at.is_some_and(|at| now < at) {
             return None;
@@ -93,8 +93,8 @@ impl Waiting {
         Some(self.requests.drain(..).collect())
     }
 
-    /// A snapshot of another initiator has recorded this node. Returns whether requests have joined
-    /// it.
+    /// Attaches the waiting requests to another initiator's snapshot, which has just recorded this
+    /// node. Returns whether there were any.
     pub(crate) fn join(&mut self, id: SnapshotId, deadline: Time) -> bool {
         if self.requests.is_empty() {
             return false;
@@ -104,13 +104,13 @@ impl Waiting {
         true
     }
 
-    /// The requests that have joined a snapshot, which is over.
+    /// Removes and returns the requests that joined the finished snapshot `id`.
     pub(crate) fn end(&mut self, id: SnapshotId) -> Vec<Pending> {
         let index = self.joined.iter().position(|joined| joined.id == id);
         index.map_or(Vec::new(), |index| self.joined.remove(index).requests)
     }
 
-    /// A joined snapshot whose initiator did not respond in time.
+    /// Removes and returns a joined snapshot whose initiator did not respond in time.
     pub(crate) fn expire(&mut self, now: Time) -> Option<(SnapshotId, Vec<Pending>)> {
         self.begin_at = self.begin_at.filter(|&at| now < at);
         let late = self.joined.iter().find(|joined| joined.deadline <= now)?;
@@ -123,7 +123,7 @@ impl Waiting {
         self.requests.extend(requests);
 
         // A running delay is left alone. The requests meanwhile join the snapshots of others, and
-        // if those keep failing, this node would never begin one of its own.
+        // if those keep failing, this node would never initiate one.
         self.begin_at.get_or_insert(begin_at);
     }
 

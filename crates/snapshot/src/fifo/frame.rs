@@ -3,18 +3,12 @@
 use transport::{Ends, NodeId, RequestId};
 
 /// A message of the FIFO protocol.
-///
-/// ```
-/// use snapshot::fifo::{Frame, FrameBody};
-/// let frame = Frame::<u8> { incarnation: 1, peer_incarnation: 0, body: FrameBody::Hello };
-/// assert_eq!(frame.peer_incarnation, 0); // not yet known
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Frame<M> {
     /// The sender's incarnation. It increases with each start, and its lowest 24 bits are random.
     pub incarnation: u64,
-    /// The intended incarnation of the receiver, or 0 if the sender knows none. Any other
+    /// The intended incarnation of the receiver, or 0 if it is not yet known. Any other
     /// incarnation replies with `Hello`.
     pub peer_incarnation: u64,
     /// The content.
@@ -22,12 +16,6 @@ pub struct Frame<M> {
 }
 
 /// The content of a frame.
-///
-/// ```
-/// use snapshot::fifo::FrameBody;
-/// let body = FrameBody::Message { session: 1, sequence: 1, message: "hello" };
-/// assert!(matches!(body, FrameBody::Message { sequence: 1, .. }));
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum FrameBody<M> {
@@ -49,18 +37,12 @@ pub enum FrameBody<M> {
         /// The highest sequence number delivered.
         sequence: u64,
     },
-    /// A reply to an outdated incarnation. `peer_incarnation` is the later one that the sender of
-    /// this reply knows.
+    /// A reply to an outdated incarnation. `peer_incarnation` is the later incarnation that the
+    /// sender of this reply has seen.
     Outdated,
 }
 
 /// A log record of the FIFO wrapper: the incarnation and an optional inner record.
-///
-/// ```
-/// use snapshot::fifo::FifoRecord;
-/// let born = FifoRecord::<u8> { incarnation: 1, record: None };
-/// assert!(born.record.is_none());
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct FifoRecord<R> {
@@ -71,17 +53,6 @@ pub struct FifoRecord<R> {
 }
 
 /// An event of the inner process, or a change in the state of a link.
-///
-/// ```
-/// use snapshot::fifo::{FifoEvent, SessionEnd};
-/// use transport::NodeId;
-/// let event = FifoEvent::<()>::SessionEnded {
-///     peer: NodeId(1),
-///     end: SessionEnd::Full,
-///     messages_dropped: 4_096,
-/// };
-/// assert_ne!(event, FifoEvent::Process(()));
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum FifoEvent<E> {
@@ -123,10 +94,6 @@ impl<E: Ends> Ends for FifoEvent<E> {
 }
 
 /// The reason why a session ended.
-///
-/// ```
-/// assert_ne!(snapshot::fifo::SessionEnd::Full, snapshot::fifo::SessionEnd::PeerRestarted);
-/// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum SessionEnd {
@@ -143,17 +110,12 @@ pub enum SessionEnd {
     /// large for the network. Only that message is dropped, and later ones are sent in a new
     /// session.
     Refused,
-    /// The peer knows a later incarnation of this node, so this node has lost its disk. It has
-    /// started a new incarnation above that one.
+    /// The peer has seen a later incarnation of this node, so this node must have lost its disk.
+    /// The node has started a higher incarnation.
     DiskLost,
 }
 
 /// Counters of dropped and retransmitted messages since the process was created.
-///
-/// ```
-/// use snapshot::fifo::FifoCounts;
-/// assert_eq!(FifoCounts::default().frames_repeated, 0);
-/// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub struct FifoCounts {
     /// Retransmitted messages.

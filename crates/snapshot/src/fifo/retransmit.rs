@@ -6,12 +6,12 @@
 //!
 //! | round | condition | action |
 //! |---|---|---|
-//! | any | the peer does not know this incarnation | send `Hello` |
+//! | any | the handshake is incomplete | send `Hello` |
 //! | 1 | | retransmit every message in flight |
 //! | from 2 | | retransmit only the oldest, which blocks all others |
 //! | from [`PROBED_FROM`] | | also probe with a `Hello` for incarnation 0, to which a live peer replies |
 //! | from [`STALLED_AFTER`] | a message is waiting | notify the client once |
-//! | any | the peer replied without acknowledging in [`REFUSALS_MAX`] rounds | drop the oldest message, and start a new session |
+//! | any | the peer replied without acknowledging in [`UNACKED_ROUNDS_MAX`] rounds | drop the oldest message, and start a new session |
 //!
 //! A peer that is down costs two frames per 16 × `repeat_ns`, regardless of the queue length.
 //!
@@ -21,50 +21,52 @@
 
 use transport::{Context, Process, Time, Token};
 
-use super::{Fifo, FifoEvent, FrameBody, SessionEnd, Weigh, frame, increment};
+use super::{Fifo, FifoEvent, FrameBody, SessionEnd, Weigh, increment, send_frame};
 
 /// The number of rounds before the backoff starts.
 const ROUNDS_BEFORE_BACKOFF: u32 = 2;
 /// The maximum number of times that the timeout doubles.
-const DOUBLED_MAX: u32 = 4;
+const DOUBLINGS_MAX: u32 = 4;
 /// The first round that probes whether the peer is up.
 const PROBED_FROM: u32 = 3;
-/// 2.5 s with the default `repeat_ns`.
+/// The number of rounds after which a link is reported as stalled: 2.5 s with the default
+/// `repeat_ns`.
 const STALLED_AFTER: u32 = 8;
-/// 15 s with the default `repeat_ns`.
-const REFUSALS_MAX: u32 = 24;
+/// The number of rounds with a reply but no acknowledgement after which a message is dropped: 15 s
+/// with the default `repeat_ns`.
+const UNACKED_ROUNDS_MAX: u32 = 24;
 
 /// The backoff state of a session since its last progress.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Backoff {
-    /// Rounds that have ended.
+    /// The number of completed rounds.
     rounds: u32,
-    /// The peer has replied in this round.
+    /// Whether the peer has replied in this round.
     has_replied: bool,
-    /// Rounds in which it has replied, but not acknowledged.
-    refusals: u32,
-    /// The client knows that the link has stalled.
+    /// The number of rounds in which the peer replied without acknowledging.
+    unacked_rounds: u32,
+    /// Whether `LinkStalled` has been emitted.
     is_reported: bool,
 }
 
 impl Backoff {
     pub(super) const NEW: Self =
-        Self { rounds: 0, has_replied: false, refusals: 0, is_reported: false };
+        Self { rounds: 0, has_replied: false, unacked_rounds: 0, is_reported: false };
 
     pub(super) const fn on_reply(&mut self) {
         self.has_replied = true;
     }
 
-    /// The length of the present round.
+    /// The duration of the current round.
     pub(super) fn wait_ns(&self, repeat_ns: u64) -> u64 {
-        let doubled = self.rounds.saturating_sub(ROUNDS_BEFORE_BACKOFF).min(DOUBLED_MAX);
-        repeat_ns.saturating_mul(1 << doubled)
+        let doublings = self.rounds.saturating_sub(ROUNDS_BEFORE_BACKOFF).min(DOUBLINGS_MAX);
+        repeat_ns.saturating_mul(1 << doublings)
     }
 
     const fn end_round(&mut self) {
         self.rounds = self.rounds.saturating_add(1);
         if self.has_replied {
-            self.refusals = self.refusals.saturating_add(1);
+            self.unacked_rounds = self.unacked_rounds.saturating_add(1);
         }
         self.has_replied = false;
     }
@@ -79,7 +81,7 @@ where
         let now = cx.now();
         for index in 0..self.sessions.len() {
             let session = self.sessions.get(index);
-            let due = session.and_then(|session| session.repeat_at);
+            let due = session.and_then(|session| session.retransmit_at);
             if due.is_some_and(|due| due <= now) {
                 self.end_round(index, now, cx);
             }
@@ -94,25 +96,32 @@ where
         let peer_incarnation = session.peer_incarnation;
 
         // A peer that keeps replying without acknowledging is up, so the oldest message itself must
-        // be undeliverable. Retransmitting it for ever would block the link.
-        let is_repeatable = session.is_repeatable(self.incarnation.durable);
+        // be undeliverable. Retransmitting it forever would block the link.
+        let can_retransmit = session.can_retransmit(self.incarnation.durable);
         session.backoff.end_round();
-        if !is_repeatable {
+        if !can_retransmit {
             // The message waits for the disk of this node, and not for the peer.
-            session.backoff.refusals = 0;
+            session.backoff.unacked_rounds = 0;
         }
-        if session.backoff.refusals >= REFUSALS_MAX {
+        if session.backoff.unacked_rounds >= UNACKED_ROUNDS_MAX {
             return self.skip_undeliverable(index, cx);
         }
 
         let rounds = session.backoff.rounds;
-        session.repeat_at = Some(now.plus_nanos(session.backoff.wait_ns(self.repeat_ns)));
+        session.retransmit_at = Some(now.plus_nanos(session.backoff.wait_ns(self.repeat_ns)));
 
         // No peer has incarnation 0, so one that is up always replies to the probe.
-        if !session.is_known {
-            frame(&self.incarnation, peer, peer_incarnation, FrameBody::Hello, Token::NONE, cx);
-        } else if is_repeatable && rounds >= PROBED_FROM {
-            frame(&self.incarnation, peer, 0, FrameBody::Hello, Token::NONE, cx);
+        if !session.is_established {
+            send_frame(
+                &self.incarnation,
+                peer,
+                peer_incarnation,
+                FrameBody::Hello,
+                Token::NONE,
+                cx,
+            );
+        } else if can_retransmit && rounds >= PROBED_FROM {
+            send_frame(&self.incarnation, peer, 0, FrameBody::Hello, Token::NONE, cx);
         }
 
         // After one full retransmission the peer is probably down or overloaded, and more copies of
@@ -134,7 +143,7 @@ where
                 sequence,
                 message: outgoing.message,
             };
-            frame(&self.incarnation, peer, peer_incarnation, body, outgoing.after, cx);
+            send_frame(&self.incarnation, peer, peer_incarnation, body, outgoing.after, cx);
         }
 
         let messages_waiting = session.unacknowledged_len();
@@ -157,12 +166,12 @@ where
             messages_dropped: 1,
         });
 
-        self.progress(index, cx);
+        self.on_progress(index, cx);
         self.transmit(index, cx);
     }
 
-    /// A message was acknowledged, or a session begins: the first round follows.
-    pub(super) fn progress(&mut self, index: usize, cx: &mut Context<'_, Self>) {
+    /// Resets the backoff after an acknowledgement or at the start of a session.
+    pub(super) fn on_progress(&mut self, index: usize, cx: &mut Context<'_, Self>) {
         let Some(session) = self.sessions.get_mut(index) else {
             return;
         };
@@ -171,6 +180,6 @@ where
             cx.emit_early(FifoEvent::LinkResumed { peer });
         }
         session.backoff = Backoff::NEW;
-        session.repeat_at = None;
+        session.retransmit_at = None;
     }
 }

@@ -19,7 +19,7 @@
 //!    with its buffered messages, and ignore its late frames.
 //! 5. *Handshake*: an incarnation sends `Hello` to each incarnation of a peer until that peer
 //!    addresses it, so that peers soon stop sending to its predecessor. A frame for another
-//!    incarnation is no confirmation, because it was sent before the `Hello` arrived.
+//!    incarnation does not count, because it was sent before the `Hello` arrived.
 //!
 //! An acknowledged message was delivered to the process in that incarnation. With
 //! `acknowledges_durable` the records that the process wrote for it are durable too.
@@ -29,29 +29,29 @@ use alloc::collections::{BTreeMap, VecDeque};
 use transport::{NodeId, Time, Token};
 
 use super::retransmit::Backoff;
-use crate::incarnation::{NUMBER_MAX, is_number};
+use crate::incarnation::{NUMBER_MAX, is_valid_number};
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Session<M> {
     pub(crate) peer: NodeId,
     /// 0 if it is not yet known.
     pub(crate) peer_incarnation: u64,
-    /// Rule 5: the peer has named this incarnation.
-    pub(crate) is_known: bool,
-    /// The time to repeat the messages in transit, or the hello.
-    pub(crate) repeat_at: Option<Time>,
+    /// Rule 5: whether the peer has addressed this incarnation, which completes the handshake.
+    pub(crate) is_established: bool,
+    /// When to retransmit the in-flight messages or the `Hello`.
+    pub(crate) retransmit_at: Option<Time>,
     pub(super) backoff: Backoff,
     unacknowledged: VecDeque<Outgoing<M>>,
     unacknowledged_bytes: usize,
-    /// Rule 3: the number of the session in which these are sent.
+    /// The number of the outgoing session.
     outgoing: u64,
-    /// The number of them, from the front, that are in transit.
+    /// The number of messages at the front of `unacknowledged` that are in flight.
     sent: usize,
-    /// The number of the newest acknowledged message.
+    /// The highest acknowledged sequence number.
     acknowledged: u64,
     /// The number of the incoming session; 0 if there is none yet.
     incoming: u64,
-    /// The number of its newest delivered message.
+    /// The highest sequence number delivered in the incoming session.
     delivered: u64,
     /// The reorder buffer: messages that arrived before their predecessors.
     early: BTreeMap<u64, M>,
@@ -74,13 +74,13 @@ pub(crate) struct Position {
 /// The result of receiving a message.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Arrival<M> {
-    /// It is the next one, and counts as delivered.
+    /// The message is next in sequence, and counts as delivered.
     InOrder(M),
     Early,
     Duplicate,
-    /// It belongs to a session that is over.
+    /// The message belongs to an earlier session.
     Stale,
-    /// It is beyond the window, or belongs to a session that cannot exist.
+    /// The message is beyond the window, or has an invalid session number.
     Rejected,
 }
 
@@ -89,8 +89,8 @@ impl<M: Clone> Session<M> {
         Self {
             peer,
             peer_incarnation: 0,
-            is_known: false,
-            repeat_at: None,
+            is_established: false,
+            retransmit_at: None,
             backoff: Backoff::NEW,
             unacknowledged: VecDeque::new(),
             unacknowledged_bytes: 0,
@@ -121,8 +121,8 @@ impl<M: Clone> Session<M> {
         Position { session: self.incoming, sequence: self.delivered }
     }
 
-    /// Rule 3: no number is left for a session.
-    pub(crate) const fn is_over(&self) -> bool {
+    /// Whether the session numbers are exhausted.
+    pub(crate) const fn is_exhausted(&self) -> bool {
         self.outgoing > NUMBER_MAX
     }
 
@@ -141,8 +141,8 @@ impl<M: Clone> Session<M> {
         dropped
     }
 
-    /// Rule 3: drops the first message, which the peer does not take. The others are those of the
-    /// next session. The peer has delivered none of them, because it waits for the first.
+    /// Rule 3: drops the undeliverable first message, and moves the rest to the next session. The
+    /// peer cannot have delivered any of them, because it is waiting for the first.
     pub(super) fn skip_first(&mut self) {
         if let Some(first) = self.unacknowledged.pop_front() {
             self.unacknowledged_bytes = self.unacknowledged_bytes.saturating_sub(first.bytes);
@@ -156,17 +156,17 @@ impl<M: Clone> Session<M> {
         self.outgoing = self.outgoing.saturating_add(1);
     }
 
-    /// This node has a new incarnation, which the peer does not know yet. Returns the number of
-    /// dropped messages. Those for a peer that did not know the earlier incarnation either are
-    /// kept, because it has delivered none.
+    /// Resets the session for a new incarnation of this node, and returns the number of dropped
+    /// messages. If the handshake never completed, the peer has delivered nothing, so the queue is
+    /// kept.
     pub(crate) fn begin_incarnation(&mut self) -> usize {
-        let dropped = if self.is_known { self.end() } else { 0 };
+        let dropped = if self.is_established { self.end() } else { 0 };
 
         self.sent = 0;
         self.acknowledged = 0;
         self.outgoing = 1;
         self.forget_incoming();
-        self.is_known = false;
+        self.is_established = false;
         dropped
     }
 
@@ -176,12 +176,12 @@ impl<M: Clone> Session<M> {
         self.early.clear();
     }
 
-    /// Rule 4: the peer has a new incarnation. Returns the number of dropped messages; `None` for
-    /// the first session.
+    /// Rule 4: handles a new incarnation of the peer. Returns the number of dropped messages, or
+    /// `None` on first contact.
     pub(crate) fn on_peer_incarnation(&mut self, peer_incarnation: u64) -> Option<usize> {
         let is_first = self.peer_incarnation == 0;
         self.peer_incarnation = peer_incarnation;
-        self.is_known = false;
+        self.is_established = false;
 
         // Messages that were queued before the first contact have not been sent, so they stay.
         if is_first {
@@ -196,7 +196,7 @@ impl<M: Clone> Session<M> {
         Some(dropped)
     }
 
-    /// Rule 2: the next message that may leave now, with its number.
+    /// Rule 2: the next message that fits in the send window, with its sequence number.
     pub(crate) fn next_outgoing(&mut self, window: usize) -> Option<(u64, Outgoing<M>)> {
         if self.peer_incarnation == 0 || self.sent >= window {
             return None;
@@ -206,8 +206,8 @@ impl<M: Clone> Session<M> {
         Some(next)
     }
 
-    /// Rule 2: whether a message is in transit, and may be repeated once `durable` is.
-    pub(super) fn is_repeatable(&self, durable: Token) -> bool {
+    /// Rule 2: whether the oldest message is in flight and depends only on records up to `durable`.
+    pub(super) fn can_retransmit(&self, durable: Token) -> bool {
         let first = self.unacknowledged.front();
         self.sent > 0 && first.is_some_and(|first| first.after <= durable)
     }
@@ -226,11 +226,11 @@ impl<M: Clone> Session<M> {
         Some((self.acknowledged.checked_add(number)?, outgoing))
     }
 
-    /// Rule 2: everything up to `sequence` is acknowledged. Returns the number of newly
-    /// acknowledged messages; `None` if one was never sent.
+    /// Rule 2: handles a cumulative acknowledgement. Returns the number of newly acknowledged
+    /// messages, or `None` if it covers a message that was never sent.
     pub(crate) fn acknowledge(&mut self, session: u64, sequence: u64) -> Option<usize> {
         if session != self.outgoing {
-            // It belongs to a session that is over, or to none.
+            // An earlier session is merely stale, but a later one cannot exist.
             return (session < self.outgoing).then_some(0);
         }
 
@@ -260,7 +260,7 @@ impl<M: Clone> Session<M> {
         message: M,
         window: usize,
     ) -> Arrival<M> {
-        if !is_number(session) {
+        if !is_valid_number(session) {
             return Arrival::Rejected;
         }
 
@@ -295,7 +295,7 @@ impl<M: Clone> Session<M> {
         Arrival::Early
     }
 
-    /// Rule 1: the next message to deliver among the early ones.
+    /// Rule 1: takes the next message in sequence from the reorder buffer.
     pub(crate) fn next_in_order(&mut self) -> Option<M> {
         let next = self.delivered.checked_add(1)?;
         let message = self.early.remove(&next)?;
@@ -303,9 +303,9 @@ impl<M: Clone> Session<M> {
         Some(message)
     }
 
-    /// Whether a message or the hello must be repeated.
+    /// Whether a message or the `Hello` is still unacknowledged.
     pub(crate) fn is_waiting(&self) -> bool {
-        !self.is_known || !self.unacknowledged.is_empty()
+        !self.is_established || !self.unacknowledged.is_empty()
     }
 }
 
@@ -313,14 +313,14 @@ impl<M: Clone> Session<M> {
 mod tests {
     use super::*;
 
-    /// The receiver rejects greater numbers, so no message could follow in order.
+    /// The receiver would reject any higher session number.
     #[test]
-    fn after_the_last_session_nothing_more_is_sent() {
+    fn session_numbers_are_exhausted_after_maximum() {
         let mut session = Session::new(NodeId(1));
         session.outgoing = NUMBER_MAX;
         session.push(Outgoing { message: 'a', after: Token::NONE, bytes: 1 });
-        assert!(!session.is_over());
+        assert!(!session.is_exhausted());
         assert_eq!(session.end(), 1);
-        assert!(session.is_over());
+        assert!(session.is_exhausted());
     }
 }

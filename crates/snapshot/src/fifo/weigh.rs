@@ -6,7 +6,7 @@
 /// ```
 /// use snapshot::fifo::Weigh;
 ///
-/// /// The length of a text, and of its length.
+/// /// The length of a string plus its length prefix.
 /// struct Encoded;
 ///
 /// impl Weigh<String> for Encoded {

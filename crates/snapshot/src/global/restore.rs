@@ -41,8 +41,8 @@ impl<S, M> GlobalSnapshot<S, M> {
     /// Returns the configuration of a [`Restored`](crate::Restored) process for each of `members`.
     /// Prefer [`restore_checked`](Self::restore_checked), whose nodes reject a used disk.
     ///
-    /// `convert` turns the recorded state of a node into what its process recovers from: a
-    /// configuration and records.
+    /// `convert` turns the recorded state of a node into the configuration and records from which
+    /// its process recovers.
     ///
     /// # Errors
     ///

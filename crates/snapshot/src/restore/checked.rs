@@ -1,12 +1,13 @@
-//! A restore that rejects the disk of another restore.
+//! Checked restore: starts a node from a snapshot, and rejects a disk used by another restore.
 //!
-//! | the log has | the node |
+//! | log contents | behaviour at startup |
 //! |---|---|
 //! | no record | restores |
 //! | only records of this restore | repeats an interrupted restore, or recovers as usual |
 //! | a record of another restore | does not start |
 //!
-//! Invariant: every record names its restore, because a checkpoint may delete all earlier ones.
+//! Invariant: every record carries the restore ID, because a checkpoint may delete all earlier
+//! records.
 
 use alloc::vec::Vec;
 use core::fmt;

@@ -1,4 +1,4 @@
-//! The algorithm of Chandy and Lamport (1985) over FIFO links, and without them.
+//! Tests of the Chandy-Lamport algorithm (1985), on FIFO links and on links that reorder.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -12,69 +12,72 @@ use transport::{
     Choose, Context, Input, NodeId, Process, Recover, RequestId, Seeded, Stored, Time, Token,
 };
 
-use crate::world::{
-    Config, Node, Route, Watched, World, in_order, mesh, money, names, out_of_order, ring, send,
-    take, taken, verify, verify_all,
+use crate::sim::{
+    Config, Instrumented, Node, Route, Sim, in_order, mesh, money, node_ids, out_of_order, ring,
+    send, take, taken, verify, verify_all,
 };
 
 const TRANSFERS: u64 = 120;
 
 type Link = (NodeId, NodeId);
 
-/// Random transfers along the channels, and snapshots by random initiators, several at once.
-fn busy(
+/// Runs random transfers, with concurrent snapshots from random initiators.
+fn run_workload(
     configs: &[Config],
     seed: u64,
     snapshots: u64,
     route: Route<<Node as Process>::Message>,
-) -> World<Node> {
-    let mut world = World::<Node>::new(configs, route);
+) -> Sim<Node> {
+    let mut sim = Sim::<Node>::new(configs, route);
     let mut random = Seeded::new(seed ^ 0xbad);
     let nodes = configs.len() as u64;
+
     for id in 0..TRANSFERS {
         let node = random.choose(nodes) as usize;
         let receivers = &configs[node].receivers;
         let to = receivers[random.choose(receivers.len() as u64) as usize];
-        world.ask_at(random.choose(400), node, send(id, to.0, 1 + random.choose(300)));
+        sim.request_at(random.choose(400), node, send(id, to.0, 1 + random.choose(300)));
     }
     for id in 0..snapshots {
         let node = random.choose(nodes) as usize;
-        world.ask_at(random.choose(400), node, take(TRANSFERS + id));
+        sim.request_at(random.choose(400), node, take(TRANSFERS + id));
     }
-    world.run(1_000_000);
-    world
+
+    sim.run(1_000_000);
+    sim
 }
 
 #[test]
-fn a_node_alone_is_its_own_global_state() {
-    let mut world = World::<Node>::new(&mesh(1), in_order(1, 10));
-    world.ask_at(1, 0, take(1));
-    world.run(10);
-    let snapshots = taken(&world);
+fn single_node_snapshot_needs_no_messages() {
+    let mut sim = Sim::<Node>::new(&mesh(1), in_order(1, 10));
+    sim.request_at(1, 0, take(1));
+    sim.run(10);
+    let snapshots = taken(&sim);
     assert_eq!(snapshots.len(), 1);
     assert_eq!(money(snapshots[0]), 1_000);
-    assert_eq!(world.messages, 0);
+    assert_eq!(sim.messages, 0);
 }
 
 #[test]
-fn concurrent_snapshots_of_several_initiators_are_all_right() {
-    let mut on_the_way = 0;
+fn concurrent_snapshots_are_consistent() {
+    let mut in_transit = 0;
     for seed in 0..300 {
         let nodes = 2 + (seed % 4) as u32;
-        let world = busy(&mesh(nodes), seed, 6, in_order(seed, 60));
-        assert_eq!(taken(&world).len(), 6, "seed {seed}");
-        verify_all(&world);
-        let snapshots = taken(&world).into_iter();
-        on_the_way += snapshots.map(|snapshot| snapshot.messages().count()).sum::<usize>();
+        let sim = run_workload(&mesh(nodes), seed, 6, in_order(seed, 60));
+        assert_eq!(taken(&sim).len(), 6, "seed {seed}");
+        verify_all(&sim);
+        let snapshots = taken(&sim).into_iter();
+        in_transit += snapshots.map(|snapshot| snapshot.messages().count()).sum::<usize>();
     }
-    // The channels were not simply empty.
-    assert!(on_the_way > 1_000, "{on_the_way} messages recorded");
+
+    // The test would be vacuous if the channels were always empty.
+    assert!(in_transit > 1_000, "{in_transit} messages recorded");
 }
 
-/// How many markers of each snapshot went out on each channel.
+/// The number of markers sent, per snapshot and channel.
 type Markers = Rc<RefCell<BTreeMap<(SnapshotId, Link), u64>>>;
 
-fn counting<M: 'static, S: 'static>(
+fn count_markers<M: 'static, S: 'static>(
     mut route: Route<SnapshotMessage<M, S>>,
 ) -> (Route<SnapshotMessage<M, S>>, Markers) {
     let markers = Markers::default();
@@ -89,14 +92,15 @@ fn counting<M: 'static, S: 'static>(
 }
 
 #[test]
-fn a_snapshot_puts_exactly_one_marker_on_each_channel() {
+fn snapshot_sends_one_marker_per_channel() {
     for nodes in 2..=6 {
         for configs in [mesh(nodes), ring(nodes)] {
             for snapshots in [1, 4] {
-                let (route, markers) = counting(in_order(7, 30));
-                let world = busy(&configs, 7, snapshots, route);
-                let taken = taken(&world);
+                let (route, markers) = count_markers(in_order(7, 30));
+                let sim = run_workload(&configs, 7, snapshots, route);
+                let taken = taken(&sim);
                 assert_eq!(taken.len() as u64, snapshots);
+
                 let channels = configs.iter().flat_map(|config| {
                     let receivers = config.receivers.iter();
                     receivers.map(|&receiver| (config.node, receiver))
@@ -106,155 +110,159 @@ fn a_snapshot_puts_exactly_one_marker_on_each_channel() {
                     ids.map(move |id| ((id, channel), 1))
                 });
                 assert_eq!(*markers.borrow(), one_each.collect());
-                let counts: Vec<_> = world.nodes().map(Snapshotting::counts).collect();
+
+                let counts: Vec<_> = sim.nodes().map(Snapshotting::counts).collect();
                 let sent: u64 = counts.iter().map(|counts| counts.markers_sent).sum();
                 assert_eq!(sent, markers.borrow().values().sum::<u64>());
                 assert!(counts.iter().all(|it| it.markers_late + it.markers_refused == 0));
-                // And one report for each member but the initiator.
-                let transfers = world.events.iter().filter(|(_, event)| {
+
+                // The only other overhead is one report from each member except the initiator.
+                let transfers = sim.events.iter().filter(|(_, event)| {
                     let sent = |event| matches!(event, snapshot::bank::BankEvent::Sent { .. });
                     matches!(event, SnapshotEvent::Process(event) if sent(*event))
                 });
                 let reports = snapshots * u64::from(nodes - 1);
-                assert_eq!(world.messages, transfers.count() as u64 + sent + reports);
+                assert_eq!(sim.messages, transfers.count() as u64 + sent + reports);
             }
         }
     }
 }
 
 #[test]
-fn a_directed_ring_is_enough() {
+fn snapshots_complete_on_directed_ring() {
     for seed in 0..100 {
         let nodes = 2 + (seed % 5) as u32;
-        let world = busy(&ring(nodes), seed, 4, in_order(seed, 40));
-        assert_eq!(taken(&world).len(), 4, "seed {seed}");
-        verify_all(&world);
-        for snapshot in taken(&world) {
+        let sim = run_workload(&ring(nodes), seed, 4, in_order(seed, 40));
+        assert_eq!(taken(&sim).len(), 4, "seed {seed}");
+        verify_all(&sim);
+        for snapshot in taken(&sim) {
             assert_eq!(snapshot.channels.len(), nodes as usize);
         }
     }
 }
 
 #[test]
-fn no_memory_is_held_after_the_last_snapshot() {
-    let world = busy(&mesh(4), 3, 8, in_order(3, 50));
-    for node in world.nodes() {
+fn completed_snapshots_release_their_recordings() {
+    let sim = run_workload(&mesh(4), 3, 8, in_order(3, 50));
+    for node in sim.nodes() {
         let held = (node.recordings_len(), node.messages_recorded(), node.snapshots_pending());
         assert_eq!(held, (0, 0, 0));
     }
 }
 
 /// Chandy and Lamport 1985, section 2.1: "channels ... deliver messages in the order sent". Without
-/// that the algorithm must fail, and the verifier must say so: else it would prove nothing.
+/// that assumption the algorithm must fail, which shows that the verifier can detect failures.
 #[test]
-fn on_links_that_reorder_the_algorithm_fails_and_the_verifier_says_so() {
-    let (mut right, mut wrong) = (0, BTreeMap::new());
+fn verifier_detects_violations_on_reordering_links() {
+    let (mut consistent, mut violations) = (0, BTreeMap::new());
     for seed in 0..200 {
-        let world = busy(&mesh(3), seed, 3, out_of_order(seed, 120));
-        for snapshot in taken(&world) {
-            match verify(world.nodes().map(Snapshotting::process), snapshot) {
+        let sim = run_workload(&mesh(3), seed, 3, out_of_order(seed, 120));
+        for snapshot in taken(&sim) {
+            match verify(sim.nodes().map(Snapshotting::process), snapshot) {
                 Ok(()) => {
                     assert_eq!(money(snapshot), 3_000);
-                    right += 1;
+                    consistent += 1;
                 }
-                Err(broken) => *wrong.entry(broken.rule()).or_insert(0) += 1,
+                Err(violation) => *violations.entry(violation.rule()).or_insert(0) += 1,
             }
         }
     }
-    assert!(right > 0, "some cuts are right by luck");
-    assert!(wrong["no-orphan"] > 20, "{wrong:?}");
-    assert!(wrong["channel-exact"] > 20, "{wrong:?}");
+
+    assert!(consistent > 0, "some cuts should be consistent by chance");
+    assert!(violations["no-orphan"] > 20, "{violations:?}");
+    assert!(violations["channel-exact"] > 20, "{violations:?}");
 }
 
-/// How long a marker or a report takes at most, and a message of the application at least.
-const ROOM: u64 = 10;
+/// The maximum delay of a marker or report, which is also the minimum delay of an application
+/// message.
+const MARKER_DELAY_MAX: u64 = 10;
 
-/// FIFO links on which no marker moves a message of the application: how long one takes depends on
-/// its link and its number there, and a marker sent before it always fits in before it.
-fn marker_blind<M: 'static, S: 'static>(seed: u64) -> Route<SnapshotMessage<M, S>> {
-    let mut pace = Seeded::new(!seed);
+/// FIFO links on which markers never delay application messages. The delay of an application
+/// message depends only on its link and sequence number, and an earlier marker is never slower.
+fn marker_independent_delays<M: 'static, S: 'static>(seed: u64) -> Route<SnapshotMessage<M, S>> {
+    let mut random = Seeded::new(!seed);
     let mut links = BTreeMap::new();
     Box::new(move |link: Link, now, message| {
-        let (number, latest_own, latest) = links.entry(link).or_insert((0, 0, 0));
+        let (number, latest_app, latest) = links.entry(link).or_insert((0, 0, 0));
         if let SnapshotMessage::Process(_) = message {
             *number += 1;
-            let place = u64::from(link.0.0) << 8 | u64::from(link.1.0);
-            let delay = ROOM + Seeded::new(seed ^ place << 32 ^ *number).choose(60);
-            *latest_own = (now + delay).max(*latest_own);
-            assert!(*latest_own >= *latest, "{link:?} is FIFO");
-            *latest = *latest_own;
+            let link_id = u64::from(link.0.0) << 8 | u64::from(link.1.0);
+            let delay = MARKER_DELAY_MAX + Seeded::new(seed ^ link_id << 32 ^ *number).choose(60);
+            *latest_app = (now + delay).max(*latest_app);
+            assert!(*latest_app >= *latest, "{link:?} reordered a message");
+            *latest = *latest_app;
         } else {
-            *latest = (now + 1 + pace.choose(ROOM)).max(*latest);
+            *latest = (now + 1 + random.choose(MARKER_DELAY_MAX)).max(*latest);
         }
         vec![*latest]
     })
 }
 
-/// A message of the application on its way.
+/// An application message with its send and arrival times.
 #[derive(Clone, Debug, PartialEq)]
-struct Journey<M> {
+struct Transmission<M> {
     link: Link,
-    left: u64,
-    arrives: Vec<u64>,
+    sent_at: u64,
+    arrivals: Vec<u64>,
     message: M,
 }
 
 type Log<T> = Rc<RefCell<Vec<T>>>;
 
-/// Notes the journeys of the application's messages, and where and when markers leave.
+/// A log of all application messages, and of the link and send time of each marker.
 #[derive(Debug)]
-struct Notes<M> {
-    own: Log<Journey<M>>,
+struct Traffic<M> {
+    application: Log<Transmission<M>>,
     markers: Log<(Link, u64)>,
 }
 
-impl<M: Clone + 'static> Notes<M> {
-    fn of<S: 'static>(
+impl<M: Clone + 'static> Traffic<M> {
+    fn capture<S: 'static>(
         mut route: Route<SnapshotMessage<M, S>>,
     ) -> (Self, Route<SnapshotMessage<M, S>>) {
-        let (own, markers) = (Log::default(), Log::default());
-        let notes = Self { own: Rc::clone(&own), markers: Rc::clone(&markers) };
-        let route = Box::new(move |link, left, message: &SnapshotMessage<M, S>| {
-            let arrives = route(link, left, message);
+        let (application, markers) = (Log::default(), Log::default());
+        let traffic = Self { application: Rc::clone(&application), markers: Rc::clone(&markers) };
+        let route = Box::new(move |link, sent_at, message: &SnapshotMessage<M, S>| {
+            let arrivals = route(link, sent_at, message);
             match message {
-                SnapshotMessage::Process(message) => own.borrow_mut().push(Journey {
+                SnapshotMessage::Process(message) => application.borrow_mut().push(Transmission {
                     link,
-                    left,
-                    arrives: arrives.clone(),
+                    sent_at,
+                    arrivals: arrivals.clone(),
                     message: message.clone(),
                 }),
-                SnapshotMessage::Marker { .. } => markers.borrow_mut().push((link, left)),
+                SnapshotMessage::Marker { .. } => markers.borrow_mut().push((link, sent_at)),
                 SnapshotMessage::Report(_)
                 | SnapshotMessage::Join { .. }
                 | SnapshotMessage::Outcome { .. }
                 | SnapshotMessage::Outdated { .. } => {}
             }
-            arrives
+            arrivals
         });
-        (notes, route)
+        (traffic, route)
     }
 }
 
 /// The events of the application.
-fn own_events<P>(world: &World<Watched<P>>) -> Vec<(NodeId, P::Event)>
+fn application_events<P>(sim: &Sim<Instrumented<P>>) -> Vec<(NodeId, P::Event)>
 where
     P: Recover<Message: Clone, Event: Clone> + Clone,
 {
-    let own = world.events.iter().filter_map(|(node, event)| match event {
+    let application = sim.events.iter().filter_map(|(node, event)| match event {
         SnapshotEvent::Process(event) => Some((*node, event.clone())),
         _ => None,
     });
-    own.collect()
+    application.collect()
 }
 
-/// How many messages were on their way in all the snapshots, which are all right.
-fn on_the_way<P>(world: &World<Watched<P>>) -> usize
+/// Verifies all snapshots, and returns the total number of in-transit messages in them.
+fn verify_and_count_in_transit<P>(sim: &Sim<Instrumented<P>>) -> usize
 where
     P: Recover<Message: Clone + PartialEq, Record: Clone, Config: Clone> + Clone,
 {
     let mut messages = 0;
-    for snapshot in taken(world) {
-        let nodes = world.nodes().map(Snapshotting::process);
+    for snapshot in taken(sim) {
+        let nodes = sim.nodes().map(Snapshotting::process);
         assert_eq!(verify(nodes, snapshot), Ok(()), "{}", snapshot.id);
         messages += snapshot.messages().count();
     }
@@ -264,29 +272,30 @@ where
 /// Chandy and Lamport 1985, section 1: the algorithm "must run concurrently with, but not alter,
 /// this underlying computation".
 #[test]
-fn a_run_with_snapshots_and_one_without_have_the_same_application_trace() {
+fn snapshots_do_not_change_application_trace() {
     let mut recorded = 0;
     for seed in 0..100 {
-        let (plain_notes, route) = Notes::of(marker_blind(seed));
-        let plain = busy(&mesh(3), seed, 0, route);
-        let (watched_notes, route) = Notes::of(marker_blind(seed));
-        let watched = busy(&mesh(3), seed, 5, route);
-        assert_eq!(taken(&watched).len(), 5);
-        verify_all(&watched);
-        recorded += on_the_way(&watched);
-        assert_eq!(plain_notes.own, watched_notes.own);
-        for (plain, watched) in plain.nodes().zip(watched.nodes()) {
-            assert_eq!(plain.process().journal(), watched.process().journal());
+        let (baseline_traffic, route) = Traffic::capture(marker_independent_delays(seed));
+        let baseline = run_workload(&mesh(3), seed, 0, route);
+        let (snapshotted_traffic, route) = Traffic::capture(marker_independent_delays(seed));
+        let snapshotted = run_workload(&mesh(3), seed, 5, route);
+        assert_eq!(taken(&snapshotted).len(), 5);
+        verify_all(&snapshotted);
+        recorded += verify_and_count_in_transit(&snapshotted);
+
+        assert_eq!(baseline_traffic.application, snapshotted_traffic.application);
+        for (baseline, snapshotted) in baseline.nodes().zip(snapshotted.nodes()) {
+            assert_eq!(baseline.process().journal(), snapshotted.process().journal());
         }
-        assert_eq!(own_events(&plain), own_events(&watched));
+        assert_eq!(application_events(&baseline), application_events(&snapshotted));
     }
     assert!(recorded > 1_000, "{recorded} messages recorded");
 }
 
-/// Writes, has timers, and notes all it sees with the moment.
+/// A process that persists records, sets timers, and logs each input with its time.
 #[derive(Clone, Debug)]
-struct Teller {
-    config: TellerConfig,
+struct Worker {
+    config: WorkerConfig,
     number: u64,
     alarms: u64,
     alarm: Option<Time>,
@@ -294,10 +303,11 @@ struct Teller {
 }
 
 #[derive(Clone, Debug)]
-struct TellerConfig {
-    /// Its messages wait for its records.
-    safe_to: NodeId,
-    /// Its messages do not; without one, what comes in is answered.
+struct WorkerConfig {
+    /// The recipient of messages that wait for fsync.
+    synced_to: NodeId,
+    /// The recipient of messages sent with `send_early`. If `None`, the process replies to incoming
+    /// messages instead.
     early_to: Option<NodeId>,
 }
 
@@ -307,30 +317,30 @@ enum Seen {
     Durable(Token),
     Request,
     Wake,
-    Message(NodeId, Parcel),
+    Message(NodeId, Payload),
 }
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum Parcel {
-    Safe(u64),
+enum Payload {
+    Synced(u64),
     Early(u64),
-    Answer(u64),
+    Reply(u64),
 }
 
-impl Teller {
-    fn tell(&mut self, cx: &mut Context<'_, Self>) {
+impl Worker {
+    fn persist_and_send(&mut self, cx: &mut Context<'_, Self>) {
         self.number += 1;
         cx.persist(self.number);
-        cx.send(self.config.safe_to, Parcel::Safe(self.number));
+        cx.send(self.config.synced_to, Payload::Synced(self.number));
         if let Some(to) = self.config.early_to {
-            cx.send_early(to, Parcel::Early(self.number));
+            cx.send_early(to, Payload::Early(self.number));
         }
         cx.emit(self.number);
     }
 }
 
-impl Process for Teller {
-    type Message = Parcel;
+impl Process for Worker {
+    type Message = Payload;
     type Request = ();
     type Event = u64;
     type Record = u64;
@@ -340,21 +350,21 @@ impl Process for Teller {
             Input::Start => Seen::Start,
             Input::Durable(token) => Seen::Durable(token),
             Input::Request(()) => {
-                self.tell(cx);
+                self.persist_and_send(cx);
                 self.alarms += 2;
                 self.alarm = Some(cx.now().plus_nanos(17));
                 Seen::Request
             }
             Input::Wake => {
-                self.tell(cx);
+                self.persist_and_send(cx);
                 self.alarms -= 1;
                 self.alarm = (self.alarms > 0).then(|| cx.now().plus_nanos(17));
                 Seen::Wake
             }
             Input::Message { from, message } => {
-                if let (Parcel::Safe(number), None) = (message, self.config.early_to) {
+                if let (Payload::Synced(number), None) = (message, self.config.early_to) {
                     cx.persist(number);
-                    cx.send(from, Parcel::Answer(number));
+                    cx.send(from, Payload::Reply(number));
                 }
                 Seen::Message(from, message)
             }
@@ -367,115 +377,125 @@ impl Process for Teller {
     }
 }
 
-impl Recover for Teller {
-    type Config = TellerConfig;
+impl Recover for Worker {
+    type Config = WorkerConfig;
     type Error = std::convert::Infallible;
 
-    fn recover(config: &TellerConfig, _: Vec<Stored<u64>>) -> Result<Self, Self::Error> {
+    fn recover(config: &WorkerConfig, _: Vec<Stored<u64>>) -> Result<Self, Self::Error> {
         Ok(Self { config: config.clone(), number: 0, alarms: 0, alarm: None, seen: Vec::new() })
     }
 }
 
-/// Three tellers whose syncs take time.
-fn tellers(
+/// Runs three workers with the given fsync delay.
+fn run_workers(
     seed: u64,
     has_early: bool,
     snapshots: u64,
-    sync: u64,
-) -> (World<Watched<Teller>>, Notes<Stamped<Parcel>>) {
+    sync_delay: u64,
+) -> (Sim<Instrumented<Worker>>, Traffic<Stamped<Payload>>) {
     let config = |node: NodeId| {
-        let teller = TellerConfig {
-            safe_to: NodeId((node.0 + 1) % 3),
+        let worker = WorkerConfig {
+            synced_to: NodeId((node.0 + 1) % 3),
             early_to: has_early.then(|| NodeId((node.0 + 2) % 3)),
         };
-        SnapshotConfig::new(node, names(3), TracedConfig::new(node, names(3), teller))
+        SnapshotConfig::new(node, node_ids(3), TracedConfig::new(node, node_ids(3), worker))
     };
-    let configs: Vec<_> = names(3).into_iter().map(config).collect();
-    let (notes, route) = Notes::of(marker_blind(seed));
-    let mut world = World::<Watched<Teller>>::new(&configs, route);
-    world.sync = sync;
+    let configs: Vec<_> = node_ids(3).into_iter().map(config).collect();
+    let (traffic, route) = Traffic::capture(marker_independent_delays(seed));
+    let mut sim = Sim::<Instrumented<Worker>>::new(&configs, route);
+    sim.sync_delay = sync_delay;
+
     let mut random = Seeded::new(seed ^ 0xbad);
     for _ in 0..40 {
         let request = SnapshotRequest::Process(());
-        world.ask_at(random.choose(400), random.choose(3) as usize, request);
+        sim.request_at(random.choose(400), random.choose(3) as usize, request);
     }
     for id in 0..snapshots {
         let id = RequestId(id);
         let node = random.choose(3) as usize;
-        world.ask_at(random.choose(400), node, SnapshotRequest::Take { id });
+        sim.request_at(random.choose(400), node, SnapshotRequest::Take { id });
     }
-    world.run(1_000_000);
-    assert_eq!(taken(&world).len() as u64, snapshots);
-    (world, notes)
+
+    sim.run(1_000_000);
+    assert_eq!(taken(&sim).len() as u64, snapshots);
+    (sim, traffic)
 }
 
-fn seen(node: &Watched<Teller>) -> &[(Time, Seen)] {
+fn seen(node: &Instrumented<Worker>) -> &[(Time, Seen)] {
     &node.process().process().process().seen
 }
 
 #[test]
-fn a_process_that_writes_and_has_timers_runs_the_same_with_snapshots_and_without() {
+fn snapshots_do_not_affect_writes_or_timers() {
     let mut recorded = 0;
     for seed in 0..100 {
-        let sync = 1 + seed % 40;
-        let (plain, plain_notes) = tellers(seed, false, 0, sync);
-        let (watched, watched_notes) = tellers(seed, false, 5, sync);
-        recorded += on_the_way(&watched);
-        assert_eq!(plain_notes.own, watched_notes.own);
-        for (plain, watched) in plain.nodes().zip(watched.nodes()) {
-            assert_eq!(seen(plain), seen(watched));
-            assert_eq!(plain.process().journal(), watched.process().journal());
+        let sync_delay = 1 + seed % 40;
+        let (baseline, baseline_traffic) = run_workers(seed, false, 0, sync_delay);
+        let (snapshotted, snapshotted_traffic) = run_workers(seed, false, 5, sync_delay);
+        recorded += verify_and_count_in_transit(&snapshotted);
+
+        assert_eq!(baseline_traffic.application, snapshotted_traffic.application);
+        for (baseline, snapshotted) in baseline.nodes().zip(snapshotted.nodes()) {
+            assert_eq!(seen(baseline), seen(snapshotted));
+            assert_eq!(baseline.process().journal(), snapshotted.process().journal());
         }
-        assert_eq!(own_events(&plain), own_events(&watched));
+        assert_eq!(application_events(&baseline), application_events(&snapshotted));
     }
     assert!(recorded > 1_000, "{recorded} messages recorded");
 }
 
-/// What a snapshot does cost: a message sent early, after a marker that still waits for records,
-/// waits with it, else it would overtake it.
+/// The only effect of a snapshot on the application: a `send_early` message must not overtake a
+/// marker that is still waiting for fsync.
 #[test]
-fn an_early_message_waits_with_the_marker_before_it_and_nothing_else_changes() {
-    let (mut recorded, mut held, mut free) = (0, 0, 0);
+fn send_early_waits_only_behind_pending_marker() {
+    let (mut recorded, mut delayed, mut undelayed) = (0, 0, 0);
     for seed in 0..100 {
-        let sync = 1 + seed % 40;
-        let (plain, plain_notes) = tellers(seed, true, 0, sync);
-        let (watched, watched_notes) = tellers(seed, true, 5, sync);
-        recorded += on_the_way(&watched);
-        let markers = watched_notes.markers.borrow();
-        let (alone, among) = (by_parcel(&plain_notes), by_parcel(&watched_notes));
-        assert!(alone.keys().eq(among.keys()));
-        for (&(link, parcel), &left) in &alone {
-            let left_among = among[&(link, parcel)];
-            if left_among == left {
-                free += usize::from(matches!(parcel, Parcel::Early(_)));
+        let sync_delay = 1 + seed % 40;
+        let (baseline, baseline_traffic) = run_workers(seed, true, 0, sync_delay);
+        let (snapshotted, snapshotted_traffic) = run_workers(seed, true, 5, sync_delay);
+        recorded += verify_and_count_in_transit(&snapshotted);
+
+        let markers = snapshotted_traffic.markers.borrow();
+        let (expected, actual) = (send_times(&baseline_traffic), send_times(&snapshotted_traffic));
+        assert!(expected.keys().eq(actual.keys()));
+        for (&(link, payload), &sent_at) in &expected {
+            let actual_sent_at = actual[&(link, payload)];
+            if actual_sent_at == sent_at {
+                undelayed += usize::from(matches!(payload, Payload::Early(_)));
                 continue;
             }
-            assert!(matches!(parcel, Parcel::Early(_)), "{parcel:?}");
-            assert!((left..=left + sync).contains(&left_among));
-            assert!(markers.contains(&(link, left_among)), "{parcel:?} alone");
-            held += 1;
+            assert!(matches!(payload, Payload::Early(_)), "{payload:?}");
+            assert!((sent_at..=sent_at + sync_delay).contains(&actual_sent_at));
+            assert!(
+                markers.contains(&(link, actual_sent_at)),
+                "{payload:?} was delayed without a marker"
+            );
+            delayed += 1;
         }
-        for (plain, watched) in plain.nodes().zip(watched.nodes()) {
-            let (alone, among) = (by_kind(seen(plain)), by_kind(seen(watched)));
-            assert_eq!(alone, among);
+
+        for (baseline, snapshotted) in baseline.nodes().zip(snapshotted.nodes()) {
+            let (expected, actual) = (split_early(seen(baseline)), split_early(seen(snapshotted)));
+            assert_eq!(expected, actual);
         }
-        assert_eq!(own_events(&plain), own_events(&watched));
+        assert_eq!(application_events(&baseline), application_events(&snapshotted));
     }
+
     assert!(recorded > 1_000, "{recorded} messages recorded");
-    assert!(held > 100, "{held} held");
-    assert!(free > 1_000, "{free} free");
+    assert!(delayed > 100, "only {delayed} early messages were delayed");
+    assert!(undelayed > 1_000, "only {undelayed} early messages were not delayed");
 }
 
-/// When each message left.
-fn by_parcel(notes: &Notes<Stamped<Parcel>>) -> BTreeMap<(Link, Parcel), u64> {
-    let own = notes.own.borrow();
-    let left = own.iter().map(|it| ((it.link, it.message.message), it.left));
-    left.collect()
+/// The send time of each application message.
+fn send_times(traffic: &Traffic<Stamped<Payload>>) -> BTreeMap<(Link, Payload), u64> {
+    let application = traffic.application.borrow();
+    let sent_at = application.iter().map(|it| ((it.link, it.message.message), it.sent_at));
+    sent_at.collect()
 }
 
-/// All but early messages with their moments, and the early messages in their order.
-fn by_kind(seen: &[(Time, Seen)]) -> (Vec<&(Time, Seen)>, Vec<&Seen>) {
-    let is_early = |seen: &Seen| matches!(seen, Seen::Message(_, Parcel::Early(_)));
+/// Splits the inputs into those other than early messages, with their times, and the early
+/// messages, in order.
+fn split_early(seen: &[(Time, Seen)]) -> (Vec<&(Time, Seen)>, Vec<&Seen>) {
+    let is_early = |seen: &Seen| matches!(seen, Seen::Message(_, Payload::Early(_)));
     let others = seen.iter().filter(|(_, seen)| !is_early(seen));
     let early = seen.iter().map(|(_, seen)| seen);
     (others.collect(), early.filter(|seen| is_early(seen)).collect())

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Scripted, Time};
 
-/// Sends back each number as often as the number says; persists it if it is odd.
+/// Echoes each number `number / 2` times, and persists it if it is odd.
 #[derive(Clone)]
 struct Pinger;
 
@@ -38,8 +38,8 @@ impl Process for Pinger {
     }
 }
 
-/// Two traced nodes of `members` that send `number` back and forth 1,000 times; allocations per
-/// step.
+/// Returns the allocations per step while two traced nodes, in a cluster of `members`, exchange
+/// `number` 1,000 times.
 fn ping_pong(members: u32, number: u64, events_max: usize) -> f64 {
     let all = (1..=members).map(NodeId);
     let members = [NodeId(1), NodeId(2)];
@@ -51,30 +51,33 @@ fn ping_pong(members: u32, number: u64, events_max: usize) -> f64 {
     let mut outboxes = [Effects::new(), Effects::new()];
     let mut choices = Scripted::default();
     let mut next = Input::Request(number);
+
     let mut rounds = |count: u64| {
         for round in 0..count {
-            let at = usize::from(round % 2 == 1);
+            let index = usize::from(round % 2 == 1);
             let input = core::mem::replace(&mut next, Input::Wake);
-            let outbox = &mut outboxes[at];
-            nodes[at].step(input, &mut Context::new(Time::ZERO, Time::ZERO, &mut choices, outbox));
+            let outbox = &mut outboxes[index];
+            nodes[index]
+                .step(input, &mut Context::new(Time::ZERO, Time::ZERO, &mut choices, outbox));
             for effect in outbox.drain() {
                 if let Effect::Send { message, .. } = effect {
-                    next = Input::Message { from: members[at], message };
+                    next = Input::Message { from: members[index], message };
                 }
             }
         }
     };
+
     rounds(100);
     measure(|| rounds(1_000)).count_total as f64 / 1_000.0
 }
 
 #[test]
-fn a_step_that_sends_as_much_as_it_receives_allocates_nothing() {
+fn traced_echo_does_not_allocate() {
     assert_eq!(ping_pong(9, 2, 0), 0.0);
 }
 
 #[test]
-fn each_further_message_and_each_record_allocates_one_clock_of_more_than_eight_nodes() {
+fn extra_timestamps_allocate_only_above_eight_nodes() {
     for (members, each) in [(9, 1.0), (8, 0.0)] {
         assert_eq!(ping_pong(members, 4, 0), each);
         assert_eq!(ping_pong(members, 6, 0), 2.0 * each);
@@ -83,47 +86,49 @@ fn each_further_message_and_each_record_allocates_one_clock_of_more_than_eight_n
 }
 
 #[test]
-fn a_full_trace_allocates_nothing() {
+fn full_trace_buffer_does_not_allocate() {
     assert_eq!(ping_pong(9, 2, 16), 0.0);
 }
 
-/// Two nodes that talk until they fall silent, or forever; allocations in 1,000 steps.
-fn conversation<P: Process>(mut nodes: [P; 2], request: P::Request) -> u64 {
+/// Returns the allocations in 1,000 steps of a message exchange between two nodes, after a warm-up.
+fn exchange_allocations<P: Process>(mut nodes: [P; 2], request: P::Request) -> u64 {
     let mut outboxes = [Effects::new(), Effects::new()];
     let mut choices = Scripted::default();
     let mut inputs = VecDeque::from([(0, Input::Start), (1, Input::Start)]);
     inputs.push_back((0, Input::Request(request)));
+
     let mut steps = |count: u64| {
         for _ in 0..count {
-            let (at, input) = inputs.pop_front().expect("they go on");
-            let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut outboxes[at]);
-            nodes[at].step(input, &mut cx);
-            for effect in outboxes[at].drain() {
+            let (index, input) = inputs.pop_front().expect("the exchange ended early");
+            let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut outboxes[index]);
+            nodes[index].step(input, &mut cx);
+            for effect in outboxes[index].drain() {
                 if let Effect::Send { to, message, .. } = effect {
-                    let from = NodeId(at as u32 + 1);
+                    let from = NodeId(index as u32 + 1);
                     inputs.push_back((to.0 as usize - 1, Input::Message { from, message }));
                 }
             }
         }
     };
+
     steps(500);
     measure(|| steps(1_000)).count_total
 }
 
 #[test]
-fn between_snapshots_the_wrapper_allocates_nothing() {
+fn idle_snapshot_wrapper_does_not_allocate() {
     let members = [NodeId(1), NodeId(2)];
     let nodes = members.map(|node| {
         let config = SnapshotConfig::new(node, members, ());
         Snapshotting::<Pinger>::new(Pinger, &config).expect("valid")
     });
-    assert_eq!(conversation(nodes, SnapshotRequest::Process(2)), 0);
+    assert_eq!(exchange_allocations(nodes, SnapshotRequest::Process(2)), 0);
 }
 
 #[test]
-fn a_fifo_link_in_order_allocates_nothing() {
+fn in_order_fifo_delivery_does_not_allocate() {
     let members = [NodeId(1), NodeId(2)];
     let nodes =
         members.map(|node| Fifo::new(Pinger, &FifoConfig::new(node, members, ())).expect("valid"));
-    assert_eq!(conversation(nodes, 2), 0);
+    assert_eq!(exchange_allocations(nodes, 2), 0);
 }

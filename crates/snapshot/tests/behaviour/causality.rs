@@ -14,21 +14,22 @@ use crate::gossip::{Gossip, NODES};
 
 type Message = Stamped<u8>;
 
-/// One step, and the steps it can have learned from.
+/// One step of a node, with its direct causal predecessors.
 struct Step {
     node: usize,
     incarnation: usize,
     number: u64,
     clock: VectorClock,
-    /// By messages, surviving records, and memory.
+    /// Predecessors through a message, a recovered record, or the node's in-memory state.
     causes: Vec<usize>,
-    /// The same, and every earlier step of the node.
+    /// `causes` plus the node's previous step, even across a crash.
     causes_and_past: Vec<usize>,
-    seen: bool,
+    is_sent: bool,
     stored: bool,
 }
 
-/// Its messages and records carry the step that made them, so they have no `Cluster` and no `Gate`.
+/// A traced node. It is driven without `Cluster` or `Gate`, because each message and record is
+/// tagged with the step that produced it.
 struct Node {
     process: Traced<Gossip>,
     effects: Effects<Traced<Gossip>>,
@@ -36,7 +37,7 @@ struct Node {
     held: Vec<(Token, NodeId, Message, usize)>,
     incarnation: usize,
     last_step: Option<usize>,
-    last_past: Option<usize>,
+    last_step_ever: Option<usize>,
 }
 
 struct InFlight {
@@ -47,7 +48,7 @@ struct InFlight {
 }
 
 #[derive(Default)]
-struct World {
+struct Sim {
     nodes: Vec<Node>,
     network: Vec<InFlight>,
     steps: Vec<Step>,
@@ -55,82 +56,85 @@ struct World {
 }
 
 fn config(node: usize) -> TracedConfig<()> {
-    TracedConfig::new(name(node), (0..NODES).map(NodeId), ())
+    TracedConfig::new(node_id(node), (0..NODES).map(NodeId), ())
 }
 
-fn name(node: usize) -> NodeId {
-    NodeId(u32::try_from(node).expect("small"))
+fn node_id(node: usize) -> NodeId {
+    NodeId(u32::try_from(node).expect("node index fits in u32"))
 }
 
-/// A record as its node wrote it, and the step that did.
-fn own(stored: Stored<(StampedRecord<u8>, usize)>) -> (Stored<StampedRecord<u8>>, usize) {
+/// Splits a tagged record into the original record and the step that wrote it.
+fn untag(stored: Stored<(StampedRecord<u8>, usize)>) -> (Stored<StampedRecord<u8>>, usize) {
     let (token, (record, step)) = (stored.token, stored.record);
     (Stored { token, record }, step)
 }
 
-impl World {
+impl Sim {
     fn new() -> Self {
-        let mut world = Self::default();
+        let mut sim = Self::default();
         for node in 0..NODES as usize {
-            world.nodes.push(Node {
+            sim.nodes.push(Node {
                 process: Traced::new(Gossip::new(), &config(node)).expect("a member"),
                 effects: Effects::new(),
                 disk: Disk::new(),
                 held: Vec::new(),
                 incarnation: 0,
                 last_step: None,
-                last_past: None,
+                last_step_ever: None,
             });
         }
+
         for node in 0..NODES as usize {
-            world.step(node, Input::Start, Vec::new());
+            sim.step(node, Input::Start, Vec::new());
         }
-        world
+        sim
     }
 
     fn run(schedule: &[(u8, u8)]) -> Self {
-        let mut world = Self::new();
+        let mut sim = Self::new();
         for &(kind, value) in schedule {
             let node = usize::from(value) % NODES as usize;
             match kind % 8 {
-                0 | 1 => world.step(node, Input::Request(value), Vec::new()),
-                2 | 3 => world.deliver(value, true),
-                4 => world.deliver(value, false),
-                5 => drop(world.take(value)),
-                6 => world.sync(node),
-                _ => world.crash(node, usize::from(value / 3)),
+                0 | 1 => sim.step(node, Input::Request(value), Vec::new()),
+                2 | 3 => sim.deliver(value, true),
+                4 => sim.deliver(value, false),
+                5 => drop(sim.take(value)),
+                6 => sim.sync(node),
+                _ => sim.crash(node, usize::from(value / 3)),
             }
         }
-        world
+        sim
     }
 
     fn step(&mut self, node: usize, input: Input<Traced<Gossip>>, mut causes: Vec<usize>) {
         let index = self.steps.len();
-        let at = &mut self.nodes[node];
+        let state = &mut self.nodes[node];
         let mut choices = Scripted::default();
-        let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut at.effects);
-        at.process.step(input, &mut cx);
-        assert_eq!(at.process.stamps_refused(), 0, "every stamp here is true");
-        let clock = at.process.clock().clone();
-        causes.extend(at.last_step);
-        let causes_and_past = causes.iter().copied().chain(at.last_past).collect();
+        let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut state.effects);
+        state.process.step(input, &mut cx);
+        assert_eq!(state.process.stamps_refused(), 0, "a valid timestamp was rejected");
+
+        let clock = state.process.clock().clone();
+        causes.extend(state.last_step);
+        let causes_and_past = causes.iter().copied().chain(state.last_step_ever).collect();
         self.steps.push(Step {
             node,
-            incarnation: at.incarnation,
+            incarnation: state.incarnation,
             number: clock.get(node),
             clock,
             causes,
             causes_and_past,
-            seen: false,
+            is_sent: false,
             stored: false,
         });
-        (at.last_step, at.last_past) = (Some(index), Some(index));
-        for effect in at.effects.drain() {
+        (state.last_step, state.last_step_ever) = (Some(index), Some(index));
+
+        for effect in state.effects.drain() {
             match effect {
-                Effect::Send { to, message, after } => at.held.push((after, to, message, index)),
+                Effect::Send { to, message, after } => state.held.push((after, to, message, index)),
                 Effect::Persist { token, record } => {
-                    let written = at.disk.append(token, (record, index), None);
-                    written.expect("tokens grow");
+                    let written = state.disk.append(token, (record, index), None);
+                    written.expect("tokens increase");
                 }
                 _ => {}
             }
@@ -139,15 +143,18 @@ impl World {
     }
 
     fn release(&mut self, node: usize) {
-        let at = &mut self.nodes[node];
-        for (after, to, message, step) in std::mem::take(&mut at.held) {
-            if after <= at.disk.durable_to() {
-                assert_eq!(message.clock, self.steps[step].clock, "a stamp names its step");
-                self.steps[step].seen = true;
-                let from = name(node);
+        let state = &mut self.nodes[node];
+        for (after, to, message, step) in std::mem::take(&mut state.held) {
+            if after <= state.disk.durable_to() {
+                assert_eq!(
+                    message.clock, self.steps[step].clock,
+                    "timestamp differs from its step's clock"
+                );
+                self.steps[step].is_sent = true;
+                let from = node_id(node);
                 self.network.push(InFlight { from, to, message, step });
             } else {
-                at.held.push((after, to, message, step));
+                state.held.push((after, to, message, step));
             }
         }
     }
@@ -175,20 +182,26 @@ impl World {
         self.step(node, Input::Durable(durable), Vec::new());
     }
 
-    fn crash(&mut self, node: usize, more: usize) {
-        let at = &mut self.nodes[node];
-        let unsynced = at.disk.unsynced();
-        at.disk.crash(unsynced - more % (unsynced + 1));
-        at.held.clear();
-        at.incarnation += 1;
-        at.last_step = None;
-        at.effects = Effects::resume(at.disk.durable_to());
+    fn crash(&mut self, node: usize, keep: usize) {
+        let state = &mut self.nodes[node];
+        let unsynced = state.disk.unsynced();
+        state.disk.crash(unsynced - keep % (unsynced + 1));
+        state.held.clear();
+        state.incarnation += 1;
+        state.last_step = None;
+        state.effects = Effects::resume(state.disk.durable_to());
+
         let (records, causes): (Vec<_>, Vec<usize>) =
-            at.disk.durable().iter().cloned().map(own).unzip();
+            state.disk.durable().iter().cloned().map(untag).unzip();
         let expected = records.iter().filter_map(|stored| stored.record.record);
         let expected: Vec<u8> = expected.collect();
-        at.process = Traced::recover(&config(node), records).expect("its own records");
-        assert_eq!(at.process.process().log, expected, "the process gets its own records back");
+        state.process = Traced::recover(&config(node), records).expect("valid records");
+        assert_eq!(
+            state.process.process().log,
+            expected,
+            "the inner process recovered different records"
+        );
+
         for &step in &causes {
             self.steps[step].stored = true;
         }
@@ -196,24 +209,24 @@ impl World {
         self.step(node, Input::Start, causes);
     }
 
-    /// For each step, every step before it along the given causes.
+    /// The transitive closure of `causes`: element `[b][a]` is true if step `a` precedes step `b`.
     fn ancestors(&self, causes: impl Fn(&Step) -> &[usize]) -> Vec<Vec<bool>> {
         let mut all: Vec<Vec<bool>> = Vec::new();
         for step in &self.steps {
-            let mut own = vec![false; self.steps.len()];
+            let mut reachable = vec![false; self.steps.len()];
             for &cause in causes(step) {
-                own[cause] = true;
-                for (mine, &theirs) in own.iter_mut().zip(&all[cause]) {
+                reachable[cause] = true;
+                for (mine, &theirs) in reachable.iter_mut().zip(&all[cause]) {
                     *mine |= theirs;
                 }
             }
-            all.push(own);
+            all.push(reachable);
         }
         all
     }
 
-    /// Steps whose number was used again by a later incarnation.
-    fn forgotten(&self) -> Vec<bool> {
+    /// For each step, whether a later incarnation reused its event number.
+    fn reused_numbers(&self) -> Vec<bool> {
         let reused = |step: &Step| {
             self.steps.iter().any(|later| {
                 later.node == step.node
@@ -224,20 +237,26 @@ impl World {
         self.steps.iter().map(reused).collect()
     }
 
-    /// How many pairs of steps were ordered, and how many concurrent.
+    /// Checks the timestamp order against causality. Returns the numbers of ordered and concurrent
+    /// pairs of steps.
     fn check(&self) -> (usize, usize) {
         let causes = self.ancestors(|step| &step.causes);
         let causes_and_past = self.ancestors(|step| &step.causes_and_past);
-        let forgotten = self.forgotten();
+        let reused_numbers = self.reused_numbers();
+
         let (mut ordered, mut concurrent) = (0, 0);
         for (b, later) in self.steps.iter().enumerate() {
-            assert!(!(forgotten[b] && (later.seen || later.stored)), "{b} cannot be forgotten");
+            assert!(
+                !(reused_numbers[b] && (later.is_sent || later.stored)),
+                "number of visible step {b} was reused"
+            );
             for (a, earlier) in self.steps.iter().enumerate() {
-                if a == b || forgotten[a] || forgotten[b] {
+                if a == b || reused_numbers[a] || reused_numbers[b] {
                     continue;
                 }
+
                 let order = earlier.clock.compare(&later.clock).expect("one epoch");
-                assert_ne!(order, Causality::Equal, "{a} and {b} have one stamp");
+                assert_ne!(order, Causality::Equal, "{a} and {b} have equal timestamps");
                 if causes[b][a] {
                     assert_eq!(order, Causality::Before, "{a} influenced {b}");
                 }
@@ -251,66 +270,66 @@ impl World {
         (ordered, concurrent)
     }
 
-    /// Every timestamp that left a node names one step.
+    /// Checks that no two steps that sent a message share an event number.
     fn check_numbers(&self) {
         let mut owners = BTreeMap::new();
-        for (index, step) in self.steps.iter().enumerate().filter(|(_, step)| step.seen) {
+        for (index, step) in self.steps.iter().enumerate().filter(|(_, step)| step.is_sent) {
             let other = owners.insert((step.node, step.number), index);
-            assert_eq!(other, None, "steps {other:?} and {index} have one number");
+            assert_eq!(other, None, "steps {other:?} and {index} have the same number");
         }
     }
 }
 
-/// A schedule long enough for everything to happen.
+/// A fixed schedule of 1,000 actions. With `kinds` = 8 it includes crashes.
 fn long_schedule(kinds: u64) -> Vec<(u8, u8)> {
     let mut random = Seeded::new(1);
     let mut next = |n| random.choose(n) as u8;
     (0..1_000).map(|_| (next(kinds), next(256))).collect()
 }
 
-// Mattern 1989: happened-before and the order of the clocks are the same.
+// Mattern 1989: the order of vector clocks equals the happened-before relation.
 #[test]
-fn without_crashes_the_order_of_stamps_is_causality() {
-    let world = World::run(&long_schedule(7));
-    assert_eq!(world.crashes, 0);
-    let (ordered, concurrent) = world.check();
+fn timestamp_order_matches_causality() {
+    let sim = Sim::run(&long_schedule(7));
+    assert_eq!(sim.crashes, 0);
+    let (ordered, concurrent) = sim.check();
     assert!(ordered > 1_000 && concurrent > 1_000, "{ordered} {concurrent}");
 }
 
 #[test]
-fn with_crashes_no_seen_number_is_used_again_and_what_survived_is_known() {
-    let world = World::run(&long_schedule(8));
-    assert!(world.crashes > 50);
-    world.check_numbers();
-    let (ordered, concurrent) = world.check();
+fn crashes_preserve_causality_and_sent_numbers() {
+    let sim = Sim::run(&long_schedule(8));
+    assert!(sim.crashes > 50);
+    sim.check_numbers();
+    let (ordered, concurrent) = sim.check();
     assert!(ordered > 1_000 && concurrent > 1_000, "{ordered} {concurrent}");
 }
 
 #[test]
-fn an_early_message_of_a_new_node_waits_until_its_numbers_are_reserved() {
-    let mut world = World::new();
-    world.step(0, Input::Request(2 + 8), Vec::new());
-    assert_eq!(world.network.len(), 0, "a crash now would use its number again");
-    world.sync(0);
-    assert_eq!(world.network.len(), 1);
-    world.step(0, Input::Request(2 + 8), Vec::new());
-    assert_eq!(world.network.len(), 2, "later ones leave at once");
+fn first_early_message_waits_for_reservation() {
+    let mut sim = Sim::new();
+    sim.step(0, Input::Request(2 + 8), Vec::new());
+    assert_eq!(sim.network.len(), 0, "sent before the reservation was durable");
+    sim.sync(0);
+    assert_eq!(sim.network.len(), 1);
+    sim.step(0, Input::Request(2 + 8), Vec::new());
+    assert_eq!(sim.network.len(), 2, "later messages must not wait");
 }
 
 quickcheck! {
-    fn stamps_order_steps_as_causality_does(schedule: Vec<(u8, u8)>) -> bool {
+    fn timestamps_match_causality_on_random_schedules(schedule: Vec<(u8, u8)>) -> bool {
         let schedule: Vec<(u8, u8)> = schedule.iter().map(|(kind, value)| (kind % 7, *value)).collect();
-        World::run(&schedule).check();
+        Sim::run(&schedule).check();
         true
     }
 }
 
 #[test]
-fn stamps_stay_true_across_crashes() {
+fn timestamps_match_causality_with_random_crashes() {
     fn property(schedule: Vec<(u8, u8)>) -> bool {
-        let world = World::run(&schedule);
-        world.check_numbers();
-        world.check();
+        let sim = Sim::run(&schedule);
+        sim.check_numbers();
+        sim.check();
         true
     }
     QuickCheck::new().tests(300).quickcheck(property as fn(Vec<(u8, u8)>) -> bool);

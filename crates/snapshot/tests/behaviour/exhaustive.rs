@@ -4,24 +4,24 @@ use explorer::{Clients, Explorer, Network};
 use snapshot::{SnapshotEvent, Snapshotting};
 use transport::{NodeId, Process};
 
-use crate::world::{Config, Node, mesh, money, names, ring, send, take, verify};
+use crate::sim::{Config, Node, mesh, money, node_ids, ring, send, take, verify};
 
 type Request = <Node as Process>::Request;
 
-/// The open requests of the clients, in any order, and the number of snapshots that they have.
+/// The requests still to be submitted, in any order, and the number of completed snapshots.
 #[derive(Clone, Eq, Hash, PartialEq)]
-struct Wishes {
-    open: Vec<(NodeId, Request)>,
+struct Workload {
+    remaining: Vec<(NodeId, Request)>,
     taken: usize,
 }
 
-impl Clients<Node> for Wishes {
+impl Clients<Node> for Workload {
     fn offers(&self) -> Vec<(NodeId, Request)> {
-        self.open.clone()
+        self.remaining.clone()
     }
 
-    fn asked(&mut self, place: usize) {
-        self.open.remove(place);
+    fn asked(&mut self, index: usize) {
+        self.remaining.remove(index);
     }
 
     fn heard(&mut self, _: NodeId, event: &<Node as Process>::Event) {
@@ -29,17 +29,18 @@ impl Clients<Node> for Wishes {
     }
 }
 
-/// How many states there are. `pays`: from, to, amount.
-fn explore(configs: &[Config], pays: &[(u32, u32, u64)], initiators: &[u32]) -> usize {
-    let pays = (0..).zip(pays);
-    let pays = pays.map(|(id, &(from, to, amount))| (NodeId(from), send(id, to, amount)));
+/// Checks all interleavings, and returns the number of states. A transfer is `(from, to, amount)`.
+fn explore(configs: &[Config], transfers: &[(u32, u32, u64)], initiators: &[u32]) -> usize {
+    let transfers = (0..).zip(transfers);
+    let transfers = transfers.map(|(id, &(from, to, amount))| (NodeId(from), send(id, to, amount)));
     let takes = initiators.iter().map(|node| (NodeId(*node), take(100)));
-    let wishes = Wishes { open: pays.chain(takes).collect(), taken: 0 };
+    let workload = Workload { remaining: transfers.chain(takes).collect(), taken: 0 };
     let config = |node: NodeId| configs[node.0 as usize].clone();
     let (nodes, snapshots) = (configs.len(), initiators.len());
-    let explored = Explorer::<Node, _>::new(names(nodes as u32), config, wishes)
+
+    let explored = Explorer::<Node, _>::new(node_ids(nodes as u32), config, workload)
         .with_network(Network::Fifo)
-        // A pause triples the states, and changes no verdict.
+        // Allowing a pause triples the state count without changing the result.
         .with_pauses(0)
         .every_event("a snapshot is a consistent cut with all money", move |view, _, event| {
             let nodes_now = view.nodes().map(|(_, node)| Snapshotting::process(node));
@@ -57,39 +58,41 @@ fn explore(configs: &[Config], pays: &[(u32, u32, u64)], initiators: &[u32]) -> 
         })
         .run()
         .expect("valid");
+
     assert!(explored.holds(), "{:?}", explored.violation);
     explored.counts.states
 }
 
-/// For each set of initiators, the exact number of states.
-fn explore_all(configs: &[Config], pays: &[(u32, u32, u64)], expected: &[(&[u32], usize)]) {
+/// Asserts the exact number of states for each set of initiators.
+fn explore_all(configs: &[Config], transfers: &[(u32, u32, u64)], expected: &[(&[u32], usize)]) {
     let found = expected.iter();
-    let found = found.map(|&(initiators, _)| (initiators, explore(configs, pays, initiators)));
+    let found = found.map(|&(initiators, _)| (initiators, explore(configs, transfers, initiators)));
     let found: Vec<(&[u32], usize)> = found.collect();
     assert_eq!(found, expected);
 }
 
 #[test]
-fn every_interleaving_of_two_nodes_and_three_messages() {
-    let pays = [(0, 1, 5), (1, 0, 7), (0, 1, 11)];
+fn two_node_snapshots_are_always_consistent() {
+    let transfers = [(0, 1, 5), (1, 0, 7), (0, 1, 11)];
     let expected: [(&[u32], usize); 4] = [(&[], 69), (&[0], 593), (&[1], 630), (&[0, 1], 5_455)];
-    explore_all(&mesh(2), &pays, &expected);
+    explore_all(&mesh(2), &transfers, &expected);
 }
 
 #[test]
-fn every_interleaving_of_three_nodes_in_a_ring_and_three_messages() {
-    let pays = [(0, 1, 5), (1, 2, 7), (2, 0, 11)];
+fn ring_snapshots_are_always_consistent() {
+    let transfers = [(0, 1, 5), (1, 2, 7), (2, 0, 11)];
     let expected: [(&[u32], usize); 3] = [(&[], 51), (&[0], 1_034), (&[0, 1], 20_739)];
-    explore_all(&ring(3), &pays, &expected);
-    explore_all(&ring(3), &pays[..1], &[(&[0, 1, 2], 7_496)]);
+    explore_all(&ring(3), &transfers, &expected);
+    explore_all(&ring(3), &transfers[..1], &[(&[0, 1, 2], 7_496)]);
 }
 
 #[test]
-fn every_interleaving_of_three_nodes_that_all_talk() {
-    let pays = [(0, 1, 5), (1, 2, 7), (2, 1, 11)];
+fn mesh_snapshots_are_always_consistent() {
+    let transfers = [(0, 1, 5), (1, 2, 7), (2, 1, 11)];
     let expected: [(&[u32], usize); 4] = [(&[], 55), (&[0], 9_186), (&[1], 11_402), (&[2], 10_087)];
-    explore_all(&mesh(3), &pays, &expected);
+    explore_all(&mesh(3), &transfers, &expected);
+
     // Two initiators at once.
     explore_all(&mesh(3), &[], &[(&[0, 1], 2_460)]);
-    explore_all(&mesh(3), &pays[..1], &[(&[0, 1], 16_644)]);
+    explore_all(&mesh(3), &transfers[..1], &[(&[0, 1], 16_644)]);
 }

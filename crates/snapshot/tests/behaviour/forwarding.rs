@@ -24,7 +24,7 @@ use transport::{
 
 const ID: NodeId = NodeId(1);
 
-/// What has reached the inner process.
+/// The arguments and results of the calls that reached the inner process.
 #[derive(Default)]
 struct Calls {
     limits: Cell<Option<Limits<u8>>>,
@@ -33,7 +33,7 @@ struct Calls {
     streamed: Cell<Vec<u8>>,
 }
 
-/// A process in which no provided item has its default.
+/// A process that overrides every provided trait item.
 #[derive(Clone, Default)]
 struct Probe(Rc<Calls>);
 

@@ -1,4 +1,4 @@
-//! Golden cuts: scripts with fixed delays, and the global states expected of them.
+//! Golden tests: scripts with fixed delays and their expected snapshots, in this format:
 //!
 //! ```text
 //! node NODE BALANCE
@@ -8,15 +8,15 @@
 //! expect INITIATOR#NUMBER NODE=BALANCE ... FROM>TO=AMOUNT,AMOUNT ...
 //! ```
 //!
-//! Things happen in the order of their times; a report takes 1. A channel that is not expected is
-//! empty.
+//! Actions run in time order. A report between nodes without a channel has a delay of 1. Channels
+//! omitted from an `expect` line must be empty.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use transport::NodeId;
 
-use crate::world::{Node, Route, Snapshot, World, mesh, money, send, take, taken, verify};
+use crate::sim::{Node, Route, Sim, Snapshot, mesh, money, send, take, taken, verify};
 use snapshot::Snapshotting;
 
 fn node(word: &str) -> NodeId {
@@ -27,7 +27,7 @@ fn number(word: &str) -> u64 {
     word.parse().expect("a number")
 }
 
-fn shown(snapshot: &Snapshot) -> String {
+fn format_snapshot(snapshot: &Snapshot) -> String {
     let id = snapshot.id;
     let mut line = format!("expect {}#{}", id.initiator, id.number);
     for (node, page) in &snapshot.states {
@@ -43,18 +43,19 @@ fn shown(snapshot: &Snapshot) -> String {
     line
 }
 
-fn play(script: &str) {
+fn run_script(script: &str) {
     let lines = script.lines().filter(|line| !line.starts_with('#'));
     let lines: Vec<Vec<&str>> = lines.map(|line| line.split(' ').collect()).collect();
     let nodes = lines.iter().filter(|line| line[0] == "node").count();
     let mut configs = mesh(nodes as u32);
     let mut delays = BTreeMap::new();
     let mut expected = Vec::new();
-    let mut asked = Vec::new();
+    let mut requests = Vec::new();
     for config in &mut configs {
         config.senders.clear();
         config.receivers.clear();
     }
+
     for (id, line) in (0..).zip(&lines) {
         match line[..] {
             ["node", name, balance] => {
@@ -68,59 +69,63 @@ fn play(script: &str) {
             }
             ["at", time, from, "pays", to, amount] => {
                 let request = send(id, node(to).0, number(amount));
-                asked.push((number(time), node(from).0 as usize, request));
+                requests.push((number(time), node(from).0 as usize, request));
             }
             ["at", time, from, "snapshots"] => {
-                asked.push((number(time), node(from).0 as usize, take(id)));
+                requests.push((number(time), node(from).0 as usize, take(id)));
             }
             ["expect", ..] => expected.push(line.join(" ")),
-            _ => panic!("not a line of a script: {line:?}"),
+            _ => panic!("invalid script line: {line:?}"),
         }
     }
+
     let mut latest = BTreeMap::new();
     let route: Route<<Node as transport::Process>::Message> = Box::new(move |link, now, _| {
         let latest = latest.entry(link).or_insert(0);
         *latest = (now + delays.get(&link).copied().unwrap_or(1)).max(*latest);
         vec![*latest]
     });
+
     let total: u64 = configs.iter().map(|config| config.process.process).sum();
-    let mut world = World::<Node>::new(&configs, route);
-    for (time, node, request) in asked {
-        world.ask_at(time, node, request);
+    let mut sim = Sim::<Node>::new(&configs, route);
+    for (time, node, request) in requests {
+        sim.request_at(time, node, request);
     }
-    world.run(1_000_000);
-    let mut cuts: Vec<String> = taken(&world).into_iter().map(shown).collect();
+    sim.run(1_000_000);
+
+    let mut cuts: Vec<String> = taken(&sim).into_iter().map(format_snapshot).collect();
     expected.sort();
     cuts.sort();
     assert_eq!(cuts, expected);
-    for snapshot in taken(&world) {
-        let nodes = world.nodes().map(Snapshotting::process);
+
+    for snapshot in taken(&sim) {
+        let nodes = sim.nodes().map(Snapshotting::process);
         assert_eq!(verify(nodes, snapshot), Ok(()));
         assert_eq!(money(snapshot), total);
     }
 }
 
 #[test]
-fn a_message_on_its_way_is_in_the_channel_and_one_after_the_marker_is_not() {
-    play(include_str!("goldens/message_on_its_way.txt"));
+fn channel_records_only_messages_before_marker() {
+    run_script(include_str!("goldens/message_on_its_way.txt"));
 }
 
 #[test]
-fn two_initiators_have_two_cuts() {
-    play(include_str!("goldens/two_initiators.txt"));
+fn two_initiators_record_separate_cuts() {
+    run_script(include_str!("goldens/two_initiators.txt"));
 }
 
 #[test]
-fn a_marker_goes_round_a_directed_ring() {
-    play(include_str!("goldens/directed_ring.txt"));
+fn marker_traverses_directed_ring() {
+    run_script(include_str!("goldens/directed_ring.txt"));
 }
 
 #[test]
-fn a_single_token_is_in_exactly_one_place() {
-    play(include_str!("goldens/single_token.txt"));
+fn single_token_is_recorded_exactly_once() {
+    run_script(include_str!("goldens/single_token.txt"));
 }
 
 #[test]
-fn a_cut_may_be_a_state_that_never_was() {
-    play(include_str!("goldens/never_so.txt"));
+fn cut_includes_transfer_sent_before_marker_arrives() {
+    run_script(include_str!("goldens/never_so.txt"));
 }

@@ -6,20 +6,21 @@ use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 pub(crate) const NODES: u32 = 3;
 
-/// Does what a plan says, and passes on what is left of it.
+/// Interprets each input byte as a plan of actions, and forwards it shifted right by one bit.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Gossip {
     pub(crate) log: Vec<u8>,
-    pub(crate) heard: Vec<(NodeId, u8)>,
+    pub(crate) received: Vec<(NodeId, u8)>,
     pub(crate) durable: Token,
 }
 
 impl Gossip {
     pub(crate) const fn new() -> Self {
-        Self { log: Vec::new(), heard: Vec::new(), durable: Token::NONE }
+        Self { log: Vec::new(), received: Vec::new(), durable: Token::NONE }
     }
 
-    /// Bit 0: persist. Bits 1 and 2: send early, late, both. The rest: to whom, and what.
+    /// Bit 0 persists the plan, bit 1 calls `send_early`, and bit 2 calls `send`. The higher bits
+    /// select the recipient.
     fn act(&mut self, plan: u8, cx: &mut Context<'_, Self>) {
         let to = NodeId(u32::from(plan / 8) % NODES);
         if plan & 1 != 0 {
@@ -45,7 +46,7 @@ impl Process for Gossip {
         match input {
             Input::Request(plan) => self.act(plan, cx),
             Input::Message { from, message } => {
-                self.heard.push((from, message));
+                self.received.push((from, message));
                 cx.emit(message);
                 self.act(message, cx);
             }

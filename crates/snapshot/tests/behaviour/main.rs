@@ -1,6 +1,6 @@
 //! The crate's tests, in a single binary so that the generic code is compiled once.
 //!
-//! Each module covers one topic. `world` has the shared test cluster.
+//! Each module covers one topic. `sim` has the shared test cluster.
 
 mod algorithm;
 mod allocation;
@@ -15,8 +15,8 @@ mod limits;
 mod links;
 mod order;
 mod restored;
+mod sim;
 mod stored;
 mod traced;
 mod verifier;
-mod world;
 mod wrappers;

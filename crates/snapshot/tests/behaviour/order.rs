@@ -1,4 +1,5 @@
-//! Markers, gates and the order of a channel.
+//! Ordering of markers, messages and reports relative to fsync. The *gate* of an effect is the
+//! token of the record that must be durable before the effect is released.
 
 use snapshot::{
     ChannelState, Cloned, LocalState, Report, SnapshotConfig, SnapshotEvent, SnapshotId,
@@ -8,7 +9,7 @@ use transport::{
     Context, Effect, Effects, Input, NodeId, Process, RequestId, Scripted, Time, Token,
 };
 
-/// Persists, then sends one message that waits and one that does not.
+/// Persists a record, and then sends one message with `send` and one with `send_early`.
 #[derive(Clone, Debug)]
 struct Writer;
 
@@ -31,30 +32,32 @@ impl Process for Writer {
     }
 }
 
-/// One node whose effects show their gates. A `Cluster` would apply them.
-struct Bench {
+/// Drives one node and exposes the gates of its effects, which `Cluster` would hide.
+struct Harness {
     node: Snapshotting<Writer>,
     effects: Effects<Snapshotting<Writer>>,
 }
 
-impl Bench {
+impl Harness {
     fn new() -> Self {
-        Self::among(&[NodeId(0), NodeId(1)])
+        Self::with_members(&[NodeId(0), NodeId(1)])
     }
 
-    /// Node 0 of these.
-    fn among(members: &[NodeId]) -> Self {
+    /// Creates node 0 of a cluster with these members.
+    fn with_members(members: &[NodeId]) -> Self {
         let config = SnapshotConfig::new(NodeId(0), members.iter().copied(), ());
         let node = Snapshotting::<Writer, Cloned>::new(Writer, &config);
         Self { node: node.expect("valid"), effects: Effects::new() }
     }
 
-    /// What is sent and what is taken, with its gate.
+    /// Steps the node, and returns a label and the gate for each sent message and completed
+    /// snapshot.
     fn step(&mut self, input: Input<Snapshotting<Writer>>) -> Vec<(&'static str, Token)> {
         let mut choices = Scripted::default();
         let now = Time::from_nanos(10);
         let mut cx = Context::new(now, now, &mut choices, &mut self.effects);
         self.node.step(input, &mut cx);
+
         let sent = self.effects.drain().filter_map(|effect| match effect {
             Effect::Send { message, after, .. } => Some(match message {
                 SnapshotMessage::Process(text) => (text, after),
@@ -68,28 +71,28 @@ impl Bench {
         sent.collect()
     }
 
-    /// The newest record: what a state recorded now depends on.
+    /// The token of the newest record, on which the current state depends.
     fn newest(&self) -> Token {
         self.effects.last_token()
     }
 }
 
-const fn first_of(initiator: NodeId) -> SnapshotId {
+const fn first_snapshot_of(initiator: NodeId) -> SnapshotId {
     SnapshotId { initiator, incarnation: 1, number: 1 }
 }
 
 const fn marker(from: NodeId, initiator: NodeId) -> Input<Snapshotting<Writer>> {
     Input::Message {
         from,
-        message: SnapshotMessage::Marker { id: first_of(initiator), incarnation: 1 },
+        message: SnapshotMessage::Marker { id: first_snapshot_of(initiator), incarnation: 1 },
     }
 }
 
-/// The gate of the only thing of this name.
+/// The gate of the only effect with this label.
 fn gate(name: &str, effects: &[(&str, Token)]) -> Token {
-    let mut fitting = effects.iter().filter(|(other, _)| *other == name);
-    let found = fitting.next().expect(name).1;
-    assert_eq!(fitting.next(), None, "{effects:?}");
+    let mut matching = effects.iter().filter(|(other, _)| *other == name);
+    let found = matching.next().expect(name).1;
+    assert_eq!(matching.next(), None, "{effects:?}");
     found
 }
 
@@ -98,67 +101,68 @@ const TAKE: Input<Snapshotting<Writer>> =
 const WRITE: Input<Snapshotting<Writer>> = Input::Request(SnapshotRequest::Process(()));
 
 #[test]
-fn no_message_is_released_after_a_marker_that_follows_it() {
-    let mut bench = Bench::new();
-    bench.step(Input::Start);
-    let before = bench.step(WRITE);
-    let marker = bench.step(TAKE)[0].1;
+fn marker_does_not_overtake_earlier_messages() {
+    let mut harness = Harness::new();
+    harness.step(Input::Start);
+    let before = harness.step(WRITE);
+    let marker = harness.step(TAKE)[0].1;
     assert!(before.iter().all(|&(_, after)| after <= marker));
-    assert_eq!(before[0], ("late", marker), "the record of the message");
+    assert_eq!(before[0], ("late", marker), "both must wait for the same record");
 }
 
 #[test]
-fn no_message_is_released_before_a_marker_that_it_follows() {
-    let mut bench = Bench::new();
-    bench.step(Input::Start);
-    assert_eq!(bench.step(WRITE)[1], ("early", Token::NONE));
-    let marker = bench.step(TAKE)[0].1;
-    let after = bench.step(WRITE);
+fn later_messages_do_not_overtake_marker() {
+    let mut harness = Harness::new();
+    harness.step(Input::Start);
+    assert_eq!(harness.step(WRITE)[1], ("early", Token::NONE));
+    let marker = harness.step(TAKE)[0].1;
+    let after = harness.step(WRITE);
     assert!(after.iter().all(|&(_, after)| after >= marker), "{after:?}");
 }
 
-/// Rule 2 of the wrapper: a crash could take back what the reported state holds.
+/// Rule 2 in `snapshotting.rs`: a crash must not be able to undo a reported state.
 #[test]
-fn a_report_waits_for_what_was_persisted_before_the_recorded_state() {
-    let mut bench = Bench::new();
-    bench.step(Input::Start);
-    bench.step(WRITE);
-    let newest = bench.newest();
-    let effects = bench.step(marker(NodeId(1), NodeId(1)));
+fn report_waits_for_fsync() {
+    let mut harness = Harness::new();
+    harness.step(Input::Start);
+    harness.step(WRITE);
+    let newest = harness.newest();
+    let effects = harness.step(marker(NodeId(1), NodeId(1)));
     assert_eq!(effects.len(), 2, "a marker and a report: {effects:?}");
     assert!(gate("report", &effects) >= newest, "{effects:?}");
 }
 
 #[test]
-fn a_report_that_a_later_marker_completes_waits_as_well() {
-    let mut bench = Bench::among(&[NodeId(0), NodeId(1), NodeId(2)]);
-    bench.step(Input::Start);
-    bench.step(WRITE);
-    let newest = bench.newest();
-    let first = bench.step(marker(NodeId(1), NodeId(1)));
+fn report_completed_by_later_marker_waits_for_fsync() {
+    let mut harness = Harness::with_members(&[NodeId(0), NodeId(1), NodeId(2)]);
+    harness.step(Input::Start);
+    harness.step(WRITE);
+    let newest = harness.newest();
+
+    let first = harness.step(marker(NodeId(1), NodeId(1)));
     assert!(first.iter().all(|&(name, _)| name == "marker"), "{first:?}");
-    let second = bench.step(marker(NodeId(2), NodeId(1)));
+    let second = harness.step(marker(NodeId(2), NodeId(1)));
     assert!(gate("report", &second) >= newest, "{second:?}");
-    // It does not overtake the markers of its own snapshot either.
+    // The report must not overtake the markers of its snapshot either.
     assert!(gate("report", &second) >= first[0].1);
 }
 
 #[test]
-fn a_snapshot_of_a_node_alone_is_taken_when_its_state_is_durable() {
-    let mut bench = Bench::among(&[NodeId(0)]);
-    bench.step(Input::Start);
-    bench.step(WRITE);
-    let newest = bench.newest();
-    let effects = bench.step(TAKE);
+fn single_node_result_waits_for_fsync() {
+    let mut harness = Harness::with_members(&[NodeId(0)]);
+    harness.step(Input::Start);
+    harness.step(WRITE);
+    let newest = harness.newest();
+    let effects = harness.step(TAKE);
     assert!(gate("taken", &effects) >= newest, "{effects:?}");
 }
 
 #[test]
-fn a_snapshot_is_taken_when_the_initiators_state_is_durable() {
+fn result_waits_for_initiator_fsync() {
     let report = Input::Message {
         from: NodeId(1),
         message: SnapshotMessage::Report(Box::new(Report {
-            id: first_of(NodeId(0)),
+            id: first_snapshot_of(NodeId(0)),
             incarnation: 1,
             outcome: Ok(LocalState {
                 state: Writer,
@@ -170,29 +174,32 @@ fn a_snapshot_is_taken_when_the_initiators_state_is_durable() {
             }),
         })),
     };
-    let mut bench = Bench::new();
-    bench.step(Input::Start);
-    bench.step(WRITE);
-    let newest = bench.newest();
-    bench.step(TAKE);
-    assert_eq!(bench.step(marker(NodeId(1), NodeId(0))), []);
-    let effects = bench.step(report);
+
+    let mut harness = Harness::new();
+    harness.step(Input::Start);
+    harness.step(WRITE);
+    let newest = harness.newest();
+
+    harness.step(TAKE);
+    assert_eq!(harness.step(marker(NodeId(1), NodeId(0))), []);
+    let effects = harness.step(report);
     assert!(gate("taken", &effects) >= newest, "{effects:?}");
 }
 
 #[test]
-fn between_snapshots_gates_are_those_of_the_process() {
-    let mut bench = Bench::new();
-    bench.step(Input::Start);
-    let own = bench.effects.last_token();
-    assert_eq!(bench.step(WRITE), [("late", own.next()), ("early", Token::NONE)]);
+fn gates_are_unchanged_between_snapshots() {
+    let mut harness = Harness::new();
+    harness.step(Input::Start);
+    let own = harness.effects.last_token();
+    assert_eq!(harness.step(WRITE), [("late", own.next()), ("early", Token::NONE)]);
 }
 
 #[test]
-fn the_process_inside_is_woken_only_when_it_asked() {
-    /// Counts its wakes.
+fn inner_process_wakes_only_at_its_deadline() {
+    /// Counts its wake-ups.
     #[derive(Clone)]
     struct Sleeper(u32);
+
     impl Process for Sleeper {
         type Message = ();
         type Request = ();
@@ -207,6 +214,7 @@ fn the_process_inside_is_woken_only_when_it_asked() {
             Some(Time::from_nanos(1_000))
         }
     }
+
     let config = SnapshotConfig {
         timeout_ns: 100,
         ..SnapshotConfig::new(NodeId(0), [NodeId(0), NodeId(1)], ())
@@ -219,6 +227,7 @@ fn the_process_inside_is_woken_only_when_it_asked() {
         node.step(input, &mut cx);
         (node.deadline(), node.process().0)
     };
+
     let take = Input::Request(SnapshotRequest::Take { id: RequestId(1) });
     assert_eq!(step(0, take), (Some(Time::from_nanos(100)), 0));
     assert_eq!(step(100, Input::Wake), (Some(Time::from_nanos(1_000)), 0));

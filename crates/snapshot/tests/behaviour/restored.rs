@@ -14,11 +14,12 @@ use transport::{
     Time, Token,
 };
 
-use crate::world::{World, in_order, names};
+use crate::sim::{Sim, in_order, node_ids};
 
 const NODES: u32 = 4;
 
-/// An account that is stored. Once one is sealed, all will be: a stable property.
+/// A durable account. Sealing one vault eventually seals all, so "some vault is sealed" is a stable
+/// property.
 #[derive(Clone, Debug, PartialEq)]
 struct Vault {
     balance: u64,
@@ -47,7 +48,7 @@ impl Vault {
 
 impl Process for Vault {
     type Message = Message;
-    /// A payment, or a seal.
+    /// A payment, or `None` to seal the vault.
     type Request = Option<(NodeId, u64)>;
     type Event = ();
     type Record = (u64, bool);
@@ -90,21 +91,23 @@ fn payment(random: &mut Seeded) -> (usize, Option<(NodeId, u64)>) {
     (from, Some((NodeId(to as u32), random.choose(50))))
 }
 
-/// A snapshot of vaults that pay each other. One of them may be sealed meanwhile.
+/// Takes a snapshot during random payments. A vault may be sealed before the cut.
 fn snapshot(seed: u64) -> GlobalSnapshot<Vault, Message> {
-    let config = |node| SnapshotConfig::new(node, names(NODES), 1_000);
-    let configs: Vec<_> = names(NODES).into_iter().map(config).collect();
-    let mut world = World::<Snapshotting<Vault>>::new(&configs, in_order(seed, 100));
+    let config = |node| SnapshotConfig::new(node, node_ids(NODES), 1_000);
+    let configs: Vec<_> = node_ids(NODES).into_iter().map(config).collect();
+    let mut sim = Sim::<Snapshotting<Vault>>::new(&configs, in_order(seed, 100));
+
     let mut random = Seeded::new(seed);
     for time in 0..200 {
         let (from, payment) = payment(&mut random);
-        world.ask_at(time, from, SnapshotRequest::Process(payment));
+        sim.request_at(time, from, SnapshotRequest::Process(payment));
     }
-    world.ask_at(random.choose(400), 1, SnapshotRequest::Process(None));
+    sim.request_at(random.choose(400), 1, SnapshotRequest::Process(None));
     let id = RequestId(1);
-    world.ask_at(150, 0, SnapshotRequest::Take { id });
-    world.run(10_000);
-    let taken = world.events.into_iter().find_map(|(_, event)| match event {
+    sim.request_at(150, 0, SnapshotRequest::Take { id });
+    sim.run(10_000);
+
+    let taken = sim.events.into_iter().find_map(|(_, event)| match event {
         SnapshotEvent::Taken { snapshot, .. } => Some(*snapshot),
         _ => None,
     });
@@ -112,31 +115,34 @@ fn snapshot(seed: u64) -> GlobalSnapshot<Vault, Message> {
 }
 
 #[test]
-fn money_and_stable_properties_survive_a_restore_and_crashes_during_it() {
+fn interrupted_restore_preserves_money_and_stable_properties() {
     let (mut in_transit, mut sealed, mut open) = (0, 0, 0);
     for seed in 0..100 {
         let snapshot = snapshot(seed);
         let is_sealed = snapshot.states.values().any(|vault| vault.is_sealed);
         in_transit += snapshot.messages().count();
+
         let config = |node| {
             let Vault { balance, is_sealed } = snapshot.states[&node];
             RestoredConfig::new(node, &snapshot, 0, vec![(balance, is_sealed)])
         };
-        let configs: Vec<_> = names(NODES).into_iter().map(config).collect();
-        let mut world = World::<Restored<Vault>>::new(&configs, in_order(seed, 100));
+        let configs: Vec<_> = node_ids(NODES).into_iter().map(config).collect();
+        let mut sim = Sim::<Restored<Vault>>::new(&configs, in_order(seed, 100));
         let mut random = Seeded::new(seed);
-        // Nothing is durable before the time 20, so each start that crashes begins anew.
-        world.sync = 20;
+
+        // Nothing is durable before time 20, so each crash restarts the restore.
+        sim.sync_delay = 20;
         for crash in 0..random.choose(4) {
             let node = random.choose(u64::from(NODES)) as usize;
-            world.crash_at(1 + 3 * crash, node, 2 + 3 * crash);
+            sim.crash_at(1 + 3 * crash, node, 2 + 3 * crash);
         }
         for time in 0..100 {
             let (from, payment) = payment(&mut random);
-            world.ask_at(1_000 + time, from, payment);
+            sim.request_at(1_000 + time, from, payment);
         }
-        world.run(100_000);
-        let vaults: Vec<&Vault> = world.nodes().map(Restored::process).collect();
+        sim.run(100_000);
+
+        let vaults: Vec<&Vault> = sim.nodes().map(Restored::process).collect();
         let money: u64 = vaults.iter().map(|vault| vault.balance).sum();
         assert_eq!(money, 1_000 * u64::from(NODES), "seed {seed}");
         let all = vaults.iter().all(|vault| vault.is_sealed);
@@ -144,19 +150,21 @@ fn money_and_stable_properties_survive_a_restore_and_crashes_during_it() {
         assert_eq!((all, any), (is_sealed, is_sealed), "seed {seed}");
         sealed += usize::from(is_sealed);
         open += usize::from(!is_sealed);
-        // A restored node is like any other: it recovers from its own records.
+
+        // After the restore, a node recovers from its own records.
         let before: Vec<Vault> = vaults.into_iter().cloned().collect();
         for node in 0..NODES as usize {
-            world.crash_at(200_000, node, 200_001);
+            sim.crash_at(200_000, node, 200_001);
         }
-        world.run(300_000);
-        assert!(world.nodes().map(Restored::process).eq(&before), "seed {seed}");
+        sim.run(300_000);
+        assert!(sim.nodes().map(Restored::process).eq(&before), "seed {seed}");
     }
+
     assert!(in_transit > 1_000 && sealed > 20 && open > 20, "{in_transit} {sealed} {open}");
 }
 
 #[test]
-fn nothing_leaves_before_the_start_is_complete_and_durable() {
+fn output_waits_for_durable_completion_mark() {
     let config = RestoredConfig {
         process: 0,
         records: vec![(70, false)],
@@ -166,7 +174,8 @@ fn nothing_leaves_before_the_start_is_complete_and_durable() {
     let (mut effects, mut choices) = (Effects::new(), Seeded::new(1));
     let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
     node.step(Input::Start, &mut cx);
-    // The mark of the start, the balance, the seal, and the mark of its end.
+
+    // The four records are the start mark, the balance, the seal and the completion mark.
     assert_eq!(effects.last_token(), Token(4));
     let sent = effects.drain().filter_map(|effect| match effect {
         Effect::Send { after, .. } => Some(after),
@@ -176,7 +185,7 @@ fn nothing_leaves_before_the_start_is_complete_and_durable() {
 }
 
 #[test]
-fn a_second_restore_on_a_used_disk_is_rejected() {
+fn second_restore_on_used_disk_is_rejected() {
     let nodes @ [a, b] = [0, 1].map(NodeId);
     let plan = |generation, number| {
         let snapshot = GlobalSnapshot {
@@ -187,6 +196,7 @@ fn a_second_restore_on_a_used_disk_is_rejected() {
         let convert = |_, &balance: &u64| (0, vec![(balance, false)]);
         snapshot.restore_checked(generation, nodes, convert).unwrap()
     };
+
     let first = plan(1, 1);
     let cluster = Cluster::<CheckedRestore<Vault>>::new(nodes, |node| first[&node].clone());
     let mut cluster = cluster.start().unwrap();
@@ -205,13 +215,14 @@ fn a_second_restore_on_a_used_disk_is_rejected() {
             );
         }
     }
+
     let restarted = CheckedRestore::<Vault>::recover(&first[&b], disk).unwrap();
     assert_eq!(restarted.process().balance, 125);
 }
 
 #[test]
-fn the_records_of_an_interrupted_restore_do_not_count_in_log_order() {
-    /// Its state is the number of its records.
+fn recovery_ignores_records_of_interrupted_restore() {
+    /// Counts the records from which it recovered.
     struct Count(usize);
 
     impl Process for Count {
@@ -244,7 +255,7 @@ fn the_records_of_an_interrupted_restore_do_not_count_in_log_order() {
     assert_eq!(Restored::<Count>::recover(&config, log.collect()).unwrap().process().0, 1);
 }
 
-/// A sum with one record for each term. A request replaces that many of them by a checkpoint.
+/// A sum with one record per term. A request `n` replaces the first `n` records with a checkpoint.
 struct Sum(Vec<Stored<u64>>);
 
 impl Process for Sum {
@@ -274,7 +285,8 @@ impl Recover for Sum {
     }
 }
 
-/// `Fifo` writes a record first, so the restored records get later tokens than the process knows.
+/// `Fifo` writes a record first, so the restored records are stored under later tokens than the
+/// process saw in recovery.
 #[test]
 fn checkpoint_replaces_restored_records_inside_a_wrapper() {
     let node = NodeId(0);

@@ -1,4 +1,4 @@
-//! A stored snapshot: its serialized forms, and a restore on other members.
+//! Snapshot serialization formats, and restores with a different membership.
 
 use snapshot::bank::Bank;
 use snapshot::{GlobalSnapshot, RestoreError, Restored, SnapshotId};
@@ -7,7 +7,7 @@ use transport::cluster::Cluster;
 
 type Snapshot = GlobalSnapshot<u64, u64>;
 
-/// Three banks hold 300, of which 30 are in transit.
+/// Three accounts with a total of 300, of which 30 is in transit.
 fn banks() -> Snapshot {
     let [a, b, c] = [0, 1, 2].map(NodeId);
     GlobalSnapshot {
@@ -29,24 +29,25 @@ fn balances(snapshot: &Snapshot, ids: &[u32]) -> Result<Vec<u64>, RestoreError> 
     Ok(configs.keys().map(balance).collect())
 }
 
-// A restore after an operator was removed must fail: apache/flink, pull requests 2712 and 4083.
+// As in Flink, a restore that would drop recorded state must fail (apache/flink, pull requests 2712
+// and 4083).
 #[test]
-fn a_restore_on_other_members_names_the_missing_and_the_unknown() {
-    let differ = |missing, unknown| RestoreError::Members {
+fn restore_reports_missing_and_unknown_members() {
+    let mismatch = |missing, unknown| RestoreError::Members {
         missing: nodes(missing),
         unknown: nodes(unknown),
     };
     assert_eq!(balances(&banks(), &[2, 1, 0, 1]), Ok(vec![70, 100, 130]));
-    assert_eq!(balances(&banks(), &[0, 1]), Err(differ(&[2], &[])));
-    assert_eq!(balances(&banks(), &[0, 1, 2, 3]), Err(differ(&[], &[3])));
-    assert_eq!(balances(&banks(), &[5, 6, 7]), Err(differ(&[0, 1, 2], &[5, 6, 7])));
-    assert_eq!(balances(&banks(), &[]), Err(differ(&[0, 1, 2], &[])));
+    assert_eq!(balances(&banks(), &[0, 1]), Err(mismatch(&[2], &[])));
+    assert_eq!(balances(&banks(), &[0, 1, 2, 3]), Err(mismatch(&[], &[3])));
+    assert_eq!(balances(&banks(), &[5, 6, 7]), Err(mismatch(&[0, 1, 2], &[5, 6, 7])));
+    assert_eq!(balances(&banks(), &[]), Err(mismatch(&[0, 1, 2], &[])));
     let message = "the members differ from the snapshot: missing [n1, n2], unknown []";
-    assert_eq!(differ(&[1, 2], &[]).to_string(), message);
+    assert_eq!(mismatch(&[1, 2], &[]).to_string(), message);
 }
 
 #[test]
-fn a_message_from_or_to_a_node_without_a_state_is_an_error() {
+fn restore_rejects_channel_without_endpoint_state() {
     for (removed, members) in [(0, [1, 2]), (2, [0, 1])] {
         let mut snapshot = banks();
         snapshot.states.remove(&NodeId(removed));
@@ -66,7 +67,7 @@ fn renamed_nodes_keep_their_states_and_messages() {
 }
 
 #[test]
-fn a_rename_never_overwrites_a_node() {
+fn rename_rejects_existing_or_unknown_node() {
     let mut snapshot = banks();
     let [a, b, c, unknown] = [0, 1, 2, 9].map(NodeId);
     assert_eq!(snapshot.rename(a, b), Err(RestoreError::NodeExists { node: b }));
@@ -90,27 +91,27 @@ mod formats {
 
     // A map with compound keys cannot be saved as JSON: qdrant/qdrant, pull request 3590.
     #[test]
-    fn a_snapshot_round_trips_through_json() {
+    fn snapshot_round_trips_through_json() {
         assert_eq!(serde_json::to_string(&banks()).unwrap(), JSON);
         assert_eq!(serde_json::from_str::<Snapshot>(JSON).unwrap(), banks());
     }
 
     #[test]
-    fn a_duplicate_channel_is_rejected() {
+    fn duplicate_channel_is_rejected() {
         let twice = JSON.replace(r#""from":2,"to":1"#, r#""from":0,"to":2"#);
         let error = serde_json::from_str::<Snapshot>(&twice).unwrap_err().to_string();
         assert!(error.starts_with("duplicate channel from n0 to n2"), "{error}");
     }
 
     #[test]
-    fn channels_written_as_a_map_stay_readable() {
-        let alone =
+    fn json_channel_map_still_decodes() {
+        let single_node =
             r#"{"id":{"initiator":0,"incarnation":1,"number":7},"states":{"0":70},"channels":{}}"#;
-        assert!(serde_json::from_str::<Snapshot>(alone).unwrap().channels.is_empty());
+        assert!(serde_json::from_str::<Snapshot>(single_node).unwrap().channels.is_empty());
     }
 
     #[test]
-    fn the_bincode_bytes_are_those_of_a_plain_map() {
+    fn bincode_encodes_channels_as_map() {
         let framing = Framing::new(Bincode, 1_024);
         let (mut frame, mut plain) = (Vec::new(), Vec::new());
         framing.encode(&banks(), &mut frame).unwrap();
@@ -122,7 +123,7 @@ mod formats {
     }
 
     #[test]
-    fn the_bytes_of_a_checked_record_never_change() {
+    fn checked_record_format_is_unchanged() {
         use snapshot::restore::{CheckedRecord, RestoreId, RestoredRecord};
         use transport::codec::Codec;
 

@@ -1,4 +1,4 @@
-//! The effect of `Traced` on a single process.
+//! Tests of `Traced` on a single process: timestamps, reservation of event numbers, and recovery.
 
 use clocks::{ClockError, VectorClock};
 use quickcheck::quickcheck;
@@ -29,17 +29,18 @@ fn step<P: Process>(
 }
 
 fn message(counters: &[u64], message: u8) -> Input<Traced<Gossip>> {
-    let clock = VectorClock::from_counters(counters).expect("narrow");
+    let clock = VectorClock::from_counters(counters).expect("valid counters");
     Input::Message { from: NodeId(1), message: Stamped { clock, message } }
 }
 
 #[test]
-fn each_input_is_one_event_and_its_messages_carry_it() {
+fn each_input_ticks_clock_and_stamps_messages() {
     let (mut node, mut effects) = (traced(0), Effects::new());
     step(&mut node, &mut effects, Input::Start);
-    // Early and late, to n1.
-    let list = step(&mut node, &mut effects, Input::Request(2 + 4 + 8));
-    let stamps: Vec<&[u64]> = list
+
+    // Sends to n1 with both `send_early` and `send`.
+    let output = step(&mut node, &mut effects, Input::Request(2 + 4 + 8));
+    let stamps: Vec<&[u64]> = output
         .iter()
         .filter_map(|effect| match effect {
             Effect::Send { message, .. } => Some(message.clock.as_slice()),
@@ -47,6 +48,7 @@ fn each_input_is_one_event_and_its_messages_carry_it() {
         })
         .collect();
     assert_eq!(stamps, [[2, 0, 0], [2, 0, 0]]);
+
     step(&mut node, &mut effects, message(&[1, 7, 3], 0));
     assert_eq!(node.clock().as_slice(), [3, 7, 3]);
     step(&mut node, &mut effects, Input::Wake);
@@ -55,36 +57,38 @@ fn each_input_is_one_event_and_its_messages_carry_it() {
 }
 
 #[test]
-fn a_stamp_that_cannot_be_true_drops_the_message_and_nothing_else() {
+fn invalid_timestamp_drops_only_its_message() {
     let (mut node, mut effects) = (traced(0), Effects::new());
     step(&mut node, &mut effects, Input::Start);
     let before = node.clone();
-    let untrue = [
+
+    let invalid = [
         message(&[0, 1, 0, 4], 9),
         message(&[2, 1, 0], 9),
         message(&[u64::MAX, 1, 0], 9),
-        // Believed, it would make each later stamp of n1 look old.
+        // Accepting this would make every later timestamp of n1 look stale.
         message(&[0, NUMBER_MAX + 1, 0], 9),
         message(&[0, 0, u64::MAX], 9),
     ];
-    for (input, refused) in untrue.into_iter().zip(1..) {
+    for (input, refused) in invalid.into_iter().zip(1..) {
         assert!(step(&mut node, &mut effects, input).is_empty());
         assert_eq!(node.stamps_refused(), refused);
         assert_eq!((node.clock(), node.process()), (before.clock(), before.process()));
     }
-    // Wider, but without an event there; and narrower.
+
+    // A clock of a different width is valid if its extra slots are zero.
     for counters in [&[0, 1, 0, 0][..], &[0, 2], &[]] {
         step(&mut node, &mut effects, message(counters, 0));
     }
-    assert_eq!((node.stamps_refused(), node.process().heard.len()), (5, 3));
+    assert_eq!((node.stamps_refused(), node.process().received.len()), (5, 3));
     assert_eq!(node.clock().as_slice(), [4, 2, 0]);
 }
 
 #[test]
-fn numbers_are_reserved_before_they_are_used_and_again_when_half_are_left() {
+fn reservation_is_renewed_when_half_used() {
     let (mut node, mut effects) = (traced(0), Effects::new());
-    let list = step(&mut node, &mut effects, Input::Start);
-    let reserved = match &list[..] {
+    let output = step(&mut node, &mut effects, Input::Start);
+    let reserved = match &output[..] {
         [
             Effect::Persist {
                 token: Token(1),
@@ -93,28 +97,30 @@ fn numbers_are_reserved_before_they_are_used_and_again_when_half_are_left() {
         ] => *number_max,
         other => panic!("{other:?}"),
     };
+
     step(&mut node, &mut effects, Input::Durable(Token(1)));
-    let mut again = Vec::new();
+    let mut renewal = Vec::new();
     for _ in 0..reserved {
-        if !again.is_empty() {
+        if !renewal.is_empty() {
             break;
         }
-        again = step(&mut node, &mut effects, Input::Wake);
+        renewal = step(&mut node, &mut effects, Input::Wake);
     }
     let number = node.clock().get(0);
     assert!(number < reserved && number > reserved / 2 - 2, "{number} of {reserved}");
+
     let early = step(&mut node, &mut effects, Input::Request(2));
     assert!(matches!(early[..], [Effect::Send { after: Token::NONE, .. }]), "{early:?}");
 }
 
 #[test]
-fn a_late_message_still_waits_for_the_records_before_it() {
+fn send_still_waits_for_earlier_records() {
     let (mut node, mut effects) = (traced(0), Effects::new());
     step(&mut node, &mut effects, Input::Start);
     step(&mut node, &mut effects, Input::Durable(Token(1)));
-    // Persist, send early, send late.
-    let list = step(&mut node, &mut effects, Input::Request(1 + 2 + 4));
-    let gates: Vec<Token> = list
+    // Calls `persist`, `send_early` and `send`.
+    let output = step(&mut node, &mut effects, Input::Request(1 + 2 + 4));
+    let gates: Vec<Token> = output
         .iter()
         .filter_map(|effect| match effect {
             Effect::Send { after, .. } => Some(*after),
@@ -125,23 +131,24 @@ fn a_late_message_still_waits_for_the_records_before_it() {
 }
 
 #[test]
-fn the_reservation_comes_first_and_only_its_own_durability_counts() {
+fn early_send_waits_only_for_reservation_record() {
     let (mut node, mut effects) = (traced(0), Effects::new());
     // Persist and send early, in the very first step.
-    let list = step(&mut node, &mut effects, Input::Request(1 + 2));
-    let [Effect::Persist { token: Token(1), record: first }, second, third] = &list[..] else {
-        panic!("{list:?}");
+    let output = step(&mut node, &mut effects, Input::Request(1 + 2));
+    let [Effect::Persist { token: Token(1), record: first }, second, third] = &output[..] else {
+        panic!("{output:?}");
     };
     assert_eq!(first.record, None);
     assert!(matches!(second, Effect::Persist { token: Token(2), .. }), "{second:?}");
     assert!(matches!(third, Effect::Send { after: Token(1), .. }), "{third:?}");
+
     step(&mut node, &mut effects, Input::Durable(Token::NONE));
     let early = step(&mut node, &mut effects, Input::Request(2));
     assert!(matches!(early[..], [Effect::Send { after: Token(1), .. }]), "{early:?}");
 }
 
 #[test]
-fn the_reservation_outlives_a_checkpoint() {
+fn checkpoint_preserves_reservation() {
     struct Checkpointer;
     impl Process for Checkpointer {
         type Message = ();
@@ -158,12 +165,16 @@ fn the_reservation_outlives_a_checkpoint() {
             None
         }
     }
+
     let mut node = Traced::new(Checkpointer, &config(0)).expect("a member");
     let mut effects = Effects::new();
     let first = step(&mut node, &mut effects, Input::Start);
-    let list = step(&mut node, &mut effects, Input::Request(()));
+    let output = step(&mut node, &mut effects, Input::Request(()));
+
     let [Effect::Persist { record: reservation, .. }] = &first[..] else { panic!("{first:?}") };
-    let [Effect::Checkpoint { record, keep_from, token }] = &list[..] else { panic!("{list:?}") };
+    let [Effect::Checkpoint { record, keep_from, token }] = &output[..] else {
+        panic!("{output:?}")
+    };
     assert_eq!((*token, *keep_from), (Token(2), Token(2)));
     assert_eq!(record.number_max, reservation.number_max);
     assert_eq!((record.record, record.clock.as_slice()), (Some(1), &[2, 0, 0][..]));
@@ -175,30 +186,32 @@ fn stored(
     number_max: u64,
     record: Option<u8>,
 ) -> Stored<StampedRecord<u8>> {
-    let clock = VectorClock::from_counters(counters).expect("narrow");
+    let clock = VectorClock::from_counters(counters).expect("valid counters");
     Stored { token: Token(token), record: StampedRecord { clock, number_max, record } }
 }
 
 #[test]
-fn a_recovered_node_starts_after_all_it_may_have_told_and_all_its_records_knew() {
+fn recovery_joins_clocks_and_skips_reserved_numbers() {
     let records = vec![
         stored(1, &[1, 0, 0], 500, None),
         stored(2, &[7, 3, 0], 500, Some(4)),
         stored(5, &[9, 2, 6], 500, Some(5)),
     ];
-    let mut node = Traced::<Gossip>::recover(&config(0), records).expect("its own");
+    let mut node = Traced::<Gossip>::recover(&config(0), records).expect("valid records");
     assert_eq!(node.process().log, [4, 5]);
     assert_eq!(node.clock().as_slice(), [500, 3, 6]);
+
     let mut effects = Effects::resume(Token(5));
-    let list = step(&mut node, &mut effects, Input::Start);
+    let output = step(&mut node, &mut effects, Input::Start);
     assert_eq!(node.clock().as_slice(), [501, 3, 6]);
-    assert!(matches!(list[..], [Effect::Persist { token: Token(6), .. }]), "{list:?}");
+    assert!(matches!(output[..], [Effect::Persist { token: Token(6), .. }]), "{output:?}");
+
     step(&mut node, &mut effects, message(&[499, 9, 0], 0));
-    assert_eq!(node.stamps_refused(), 0, "a peer may know what a crash made this node forget");
+    assert_eq!(node.stamps_refused(), 0, "a peer may have seen steps that the crash erased");
 }
 
 #[test]
-fn records_of_another_system_are_refused() {
+fn foreign_records_fail_recovery() {
     let recover = |record| {
         Traced::<Gossip>::recover(&config(0), vec![record]).map(|node| node.clock().clone())
     };
@@ -210,28 +223,28 @@ fn records_of_another_system_are_refused() {
 }
 
 #[test]
-fn a_node_without_a_slot_is_not_traced() {
-    let stranger = Traced::new(Gossip::new(), &config(NODES)).map(|_| ());
-    assert_eq!(stranger, Err(TraceError::NotAMember { node: NodeId(NODES) }));
-    let crowd = TracedConfig::new(NodeId(0), (0..=65_536).map(NodeId), ());
-    let error = Traced::new(Gossip::new(), &crowd).map(|_| ());
+fn non_member_or_oversized_membership_is_rejected() {
+    let non_member = Traced::new(Gossip::new(), &config(NODES)).map(|_| ());
+    assert_eq!(non_member, Err(TraceError::NotAMember { node: NodeId(NODES) }));
+    let oversized = TracedConfig::new(NodeId(0), (0..=65_536).map(NodeId), ());
+    let error = Traced::new(Gossip::new(), &oversized).map(|_| ());
     assert!(matches!(error, Err(TraceError::Members(ClockError::TooManySlots { .. }))));
 }
 
 #[test]
-fn the_last_number_is_reached_without_panic() {
+fn exhausted_event_numbers_do_not_panic() {
     let records = vec![stored(1, &[1, 0, 0], NUMBER_MAX, None)];
-    let mut node = Traced::<Gossip>::recover(&config(0), records).expect("its own");
+    let mut node = Traced::<Gossip>::recover(&config(0), records).expect("valid records");
     let mut effects = Effects::resume(Token(1));
     step(&mut node, &mut effects, Input::Start);
     step(&mut node, &mut effects, message(&[0, 5, 0], 8));
     assert_eq!(node.clock().as_slice(), [NUMBER_MAX, 5, 0]);
     assert_eq!(node.events_uncounted(), 2);
-    assert_eq!(node.process().heard, [(NodeId(1), 8)], "the process works on");
+    assert_eq!(node.process().received, [(NodeId(1), 8)], "the message must still be delivered");
 }
 
 #[test]
-fn the_newest_events_are_kept_and_name_the_steps_they_come_from() {
+fn trace_keeps_newest_events() {
     let config = TracedConfig { events_max: 3, ..config(0) };
     let mut node = Traced::new(Gossip::new(), &config).expect("a member");
     let mut effects = Effects::new();
@@ -240,6 +253,7 @@ fn the_newest_events_are_kept_and_name_the_steps_they_come_from() {
     step(&mut node, &mut effects, message(&[1, 7, 3], 0));
     step(&mut node, &mut effects, Input::Durable(Token(1)));
     step(&mut node, &mut effects, Input::Wake);
+
     assert_eq!(node.events_forgotten(), 2);
     let events: Vec<_> = node.drain_events().collect();
     assert_eq!(events[0].kind, TraceKind::Receive { from: NodeId(1), number: 7 });
@@ -250,7 +264,7 @@ fn the_newest_events_are_kept_and_name_the_steps_they_come_from() {
 }
 
 #[test]
-fn two_nodes_in_the_same_state_are_equal_whatever_memory_they_hold() {
+fn equality_ignores_pooled_clocks() {
     let (mut node, mut effects) = (traced(0), Effects::new());
     step(&mut node, &mut effects, Input::Start);
     step(&mut node, &mut effects, message(&[0, 1, 0], 0));
@@ -258,9 +272,11 @@ fn two_nodes_in_the_same_state_are_equal_whatever_memory_they_hold() {
     assert_ne!(node, traced(0));
 }
 
-/// Runs three processes on a disk that is durable at once. What they told and were told.
+/// Runs the processes as if every write were instantly durable, and returns their events and final
+/// states.
 ///
-/// Not a `Cluster`: it acknowledges every record, also those that only a traced process has.
+/// `Cluster` is unsuitable, because it would also acknowledge the extra records of a traced
+/// process.
 fn run<P>(mut nodes: Vec<P>, schedule: &[(u8, u8)]) -> (Vec<(usize, u8)>, Vec<P>)
 where
     P: Process<Request = u8, Event = u8>,
@@ -281,7 +297,8 @@ where
                 (to.0 as usize, Input::Message { from, message })
             }
         };
-        let from = NodeId(u32::try_from(node).expect("small"));
+
+        let from = NodeId(u32::try_from(node).expect("node index fits in u32"));
         for effect in step(&mut nodes[node], &mut outboxes[node], input) {
             match effect {
                 Effect::Send { to, message, .. } => network.push((from, to, message)),
@@ -294,7 +311,7 @@ where
 }
 
 quickcheck! {
-    fn a_traced_process_does_what_it_does_untraced(schedule: Vec<(u8, u8)>) -> bool {
+    fn tracing_does_not_change_process_behaviour(schedule: Vec<(u8, u8)>) -> bool {
         let (events, nodes) = run((0..NODES).map(|_| Gossip::new()).collect(), &schedule);
         let (traced_events, traced_nodes) = run((0..NODES).map(traced).collect(), &schedule);
         let unwrapped: Vec<Gossip> = traced_nodes.into_iter().map(Traced::into_process).collect();

@@ -1,10 +1,10 @@
-//! A wrapper keeps the limits of the environment itself.
+//! The wrappers enforce the size limits of the environment.
 
 use snapshot::fifo::{FRAME_BYTES, Fifo, FifoConfig, FifoEvent, SessionEnd};
 use transport::{Context, Driver, Effects, Input, Limits, NodeId, Process, Time};
 
 #[test]
-fn a_fifo_link_rejects_a_message_beyond_the_limit_of_the_environment() {
+fn fifo_rejects_message_above_environment_limit() {
     /// Sends 2,000 bytes when it starts.
     struct Sender;
 

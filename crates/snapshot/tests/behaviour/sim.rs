@@ -1,4 +1,5 @@
-//! A [`Cluster`] with configurable message and disk delays.
+//! The test harness: a discrete-event simulation of a [`Cluster`] with configurable message and
+//! disk delays.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -13,27 +14,27 @@ use snapshot::{
 use transport::cluster::{self, Cluster, ClusterError};
 use transport::{Choose, Envelope, Input, NodeId, Process, Recover, RequestId, Seeded};
 
-/// A process with all the evidence: clocks and journals.
-pub(crate) type Watched<P> = Snapshotting<Journaled<Traced<P>>, Paged<Clocked<Cloned>>>;
+/// A snapshotting process with the vector clocks and journals that the verifier needs.
+pub(crate) type Instrumented<P> = Snapshotting<Journaled<Traced<P>>, Paged<Clocked<Cloned>>>;
 pub(crate) type SnapshotOf<P> = GlobalSnapshot<Page<Timed<P>>, Stamped<<P as Process>::Message>>;
-pub(crate) type Node = Watched<Bank>;
+pub(crate) type Node = Instrumented<Bank>;
 pub(crate) type Snapshot = SnapshotOf<Bank>;
 pub(crate) type Config = SnapshotConfig<TracedConfig<u64>>;
 
-pub(crate) fn names(nodes: u32) -> Vec<NodeId> {
+pub(crate) fn node_ids(nodes: u32) -> Vec<NodeId> {
     (0..nodes).map(NodeId).collect()
 }
 
-/// A full mesh of banks with 1,000 each.
+/// Configures a full mesh of accounts with a balance of 1,000 each.
 pub(crate) fn mesh(nodes: u32) -> Vec<Config> {
     let config = |node| {
-        let traced = TracedConfig::new(node, names(nodes), 1_000);
-        SnapshotConfig::new(node, names(nodes), traced)
+        let traced = TracedConfig::new(node, node_ids(nodes), 1_000);
+        SnapshotConfig::new(node, node_ids(nodes), traced)
     };
-    names(nodes).into_iter().map(config).collect()
+    node_ids(nodes).into_iter().map(config).collect()
 }
 
-/// The same, each with a channel to the next one only.
+/// Like `mesh`, but as a directed ring.
 pub(crate) fn ring(nodes: u32) -> Vec<Config> {
     let mut configs = mesh(nodes);
     for (config, node) in configs.iter_mut().zip(0..) {
@@ -51,10 +52,10 @@ pub(crate) const fn send(id: u64, to: u32, amount: u64) -> SnapshotRequest<Trans
     SnapshotRequest::Process(Transfer { id: RequestId(id), to: NodeId(to), amount })
 }
 
-/// When the copies of a message sent now arrive: its link, the time, the message.
+/// A network model. Maps a link, the send time and a message to the arrival time of each copy.
 pub(crate) type Route<M> = Box<dyn FnMut((NodeId, NodeId), u64, &M) -> Vec<u64>>;
 
-/// Each message takes up to `delay_max`, and none overtakes another of its link.
+/// FIFO links with random delays of up to `delay_max`.
 pub(crate) fn in_order<M>(seed: u64, delay_max: u64) -> Route<M> {
     let mut random = Seeded::new(seed);
     let mut latest = BTreeMap::new();
@@ -66,13 +67,13 @@ pub(crate) fn in_order<M>(seed: u64, delay_max: u64) -> Route<M> {
     })
 }
 
-/// Each message takes its own time.
+/// Links with independent random delays, which reorder messages.
 pub(crate) fn out_of_order<M>(seed: u64, delay_max: u64) -> Route<M> {
     let mut random = Seeded::new(seed);
     Box::new(move |_, now, _| vec![now + 1 + random.choose(delay_max)])
 }
 
-enum Happening<P: Process> {
+enum Action<P: Process> {
     Arrival(Envelope<P::Message>),
     Request(P::Request),
     /// The oldest buffered record becomes durable.
@@ -82,80 +83,83 @@ enum Happening<P: Process> {
     Restart,
 }
 
-pub(crate) struct World<P: Recover> {
+pub(crate) struct Sim<P: Recover> {
     cluster: Cluster<P>,
-    /// By time and order: the node, and what happens there.
-    queue: BTreeMap<(u64, u64), (NodeId, Happening<P>)>,
-    /// How many syncs of each node are in the queue.
+    /// The scheduled actions and their nodes, keyed by time and insertion order.
+    queue: BTreeMap<(u64, u64), (NodeId, Action<P>)>,
+    /// The number of queued fsyncs of each node.
     syncs: BTreeMap<NodeId, usize>,
     route: Route<P::Message>,
     next: u64,
-    /// How long a sync takes.
-    pub(crate) sync: u64,
+    /// The duration of an fsync.
+    pub(crate) sync_delay: u64,
     pub(crate) events: Vec<(NodeId, P::Event)>,
     pub(crate) messages: u64,
 }
 
-const fn name(node: usize) -> NodeId {
+const fn node_id(node: usize) -> NodeId {
     NodeId(node as u32)
 }
 
-impl<P> World<P>
+impl<P> Sim<P>
 where
     P: Recover<Message: Clone, Record: Clone, Config: Clone>,
 {
     pub(crate) fn new(configs: &[P::Config], route: Route<P::Message>) -> Self {
-        let members = names(configs.len() as u32);
+        let members = node_ids(configs.len() as u32);
         let config = |node: NodeId| configs[node.0 as usize].clone();
         let mut cluster = Cluster::new(members.iter().copied(), config);
         cluster.sync_at_once(false);
-        let mut world = Self {
+
+        let mut sim = Self {
             cluster: cluster.start().expect("valid configurations"),
             queue: BTreeMap::new(),
             syncs: BTreeMap::new(),
             route,
             next: 0,
-            sync: 0,
+            sync_delay: 0,
             events: Vec::new(),
             messages: 0,
         };
+
         for node in members {
-            world.schedule(node);
+            sim.schedule(node);
         }
-        world
+        sim
     }
 
     fn now(&self) -> u64 {
         self.cluster.now().as_nanos()
     }
 
-    fn at(&mut self, at: u64, node: NodeId, happening: Happening<P>) {
+    fn enqueue(&mut self, at: u64, node: NodeId, action: Action<P>) {
         self.next += 1;
-        self.queue.insert((at, self.next), (node, happening));
+        self.queue.insert((at, self.next), (node, action));
     }
 
-    pub(crate) fn ask_at(&mut self, at: u64, node: usize, request: P::Request) {
-        self.at(at, name(node), Happening::Request(request));
+    pub(crate) fn request_at(&mut self, at: u64, node: usize, request: P::Request) {
+        self.enqueue(at, node_id(node), Action::Request(request));
     }
 
     pub(crate) fn crash_at(&mut self, at: u64, node: usize, until: u64) {
-        self.at(at, name(node), Happening::Crash);
-        self.at(until, name(node), Happening::Restart);
+        self.enqueue(at, node_id(node), Action::Crash);
+        self.enqueue(until, node_id(node), Action::Restart);
     }
 
-    /// Until nothing is left to happen, or `until`.
+    /// Executes all actions scheduled up to time `until`.
     pub(crate) fn run(&mut self, until: u64) {
         while let Some(entry) = self.queue.first_entry()
             && entry.key().0 <= until
         {
-            let ((at, _), (node, happening)) = entry.remove_entry();
-            let passed = at.saturating_sub(self.now());
-            self.cluster.advance(Duration::from_nanos(passed));
-            if matches!(happening, Happening::Wake) && !self.is_due(node) {
+            let ((at, _), (node, action)) = entry.remove_entry();
+            let elapsed = at.saturating_sub(self.now());
+            self.cluster.advance(Duration::from_nanos(elapsed));
+
+            if matches!(action, Action::Wake) && !self.is_due(node) {
                 continue;
             }
-            match self.happen(node, happening) {
-                // What reaches a node that is down is lost.
+            match self.execute(node, action) {
+                // Input to a crashed node is lost.
                 Ok(()) | Err(ClusterError::Down { .. }) => self.schedule(node),
                 Err(error) => panic!("{error}"),
             }
@@ -167,58 +171,61 @@ where
         deadline.is_some_and(|deadline| deadline <= self.cluster.now())
     }
 
-    fn happen(&mut self, node: NodeId, happening: Happening<P>) -> Result<(), ClusterError> {
-        match happening {
-            Happening::Arrival(envelope) => {
+    fn execute(&mut self, node: NodeId, action: Action<P>) -> Result<(), ClusterError> {
+        match action {
+            Action::Arrival(envelope) => {
                 self.cluster.wire.push_back(envelope);
                 self.cluster.deliver(0)
             }
-            Happening::Request(request) => self.cluster.request(node, request),
-            Happening::Sync => {
+            Action::Request(request) => self.cluster.request(node, request),
+            Action::Sync => {
                 *self.syncs.entry(node).or_default() -= 1;
                 self.cluster.sync_first(node, 1)
             }
-            Happening::Wake => self.cluster.step(node, Input::Wake),
-            Happening::Crash => {
-                self.queue.retain(|_, (at, it)| *at != node || !matches!(it, Happening::Sync));
+            Action::Wake => self.cluster.step(node, Input::Wake),
+            Action::Crash => {
+                self.queue.retain(|_, (at, it)| *at != node || !matches!(it, Action::Sync));
                 self.syncs.remove(&node);
                 self.cluster.crash(node, 0)
             }
-            Happening::Restart => self.cluster.restart(node),
+            Action::Restart => self.cluster.restart(node),
         }
     }
 
-    /// Schedules what follows from the node's last step.
+    /// Collects the events of the node's last step, and schedules its fsyncs, messages and timer.
     fn schedule(&mut self, node: NodeId) {
         let now = self.now();
         let events = self.cluster.take_events(node).into_iter();
         self.events.extend(events.map(|event| (node, event)));
+
         let state = &self.cluster.nodes()[&node];
         let (unsynced, deadline) = (state.disk().unsynced(), state.deadline());
         let syncs = self.syncs.insert(node, unsynced).unwrap_or_default();
         for _ in syncs..unsynced {
-            self.at(now + self.sync, node, Happening::Sync);
+            self.enqueue(now + self.sync_delay, node, Action::Sync);
         }
+
         for envelope in mem::take(&mut self.cluster.wire) {
             self.messages += 1;
             let link = (envelope.source, envelope.target);
             for at in (self.route)(link, now, &envelope.message) {
-                self.at(at, envelope.target, Happening::Arrival(envelope.clone()));
+                self.enqueue(at, envelope.target, Action::Arrival(envelope.clone()));
             }
         }
+
         if let Some(deadline) = deadline {
-            self.at(deadline.as_nanos().max(now), node, Happening::Wake);
+            self.enqueue(deadline.as_nanos().max(now), node, Action::Wake);
         }
     }
 
-    /// The node takes an input that the schedule does not have.
+    /// Gives the node an input immediately, bypassing the queue.
     pub(crate) fn step(&mut self, node: usize, input: Input<P>) {
-        self.cluster.step(name(node), input).expect("up");
-        self.schedule(name(node));
+        self.cluster.step(node_id(node), input).expect("node is up");
+        self.schedule(node_id(node));
     }
 
     pub(crate) fn node(&self, node: usize) -> &P {
-        self.cluster.process(name(node)).expect("up")
+        self.cluster.process(node_id(node)).expect("node is up")
     }
 
     pub(crate) fn nodes(&self) -> impl Iterator<Item = &P> {
@@ -227,19 +234,19 @@ where
     }
 }
 
-/// The snapshots taken, in order, with their initiators.
-pub(crate) fn taken<P>(world: &World<Watched<P>>) -> Vec<&SnapshotOf<P>>
+/// The completed snapshots, in order.
+pub(crate) fn taken<P>(sim: &Sim<Instrumented<P>>) -> Vec<&SnapshotOf<P>>
 where
     P: Recover<Message: Clone> + Clone,
 {
-    let taken = world.events.iter().filter_map(|(_, event)| match event {
+    let taken = sim.events.iter().filter_map(|(_, event)| match event {
         SnapshotEvent::Taken { snapshot, .. } => Some(&**snapshot),
         _ => None,
     });
     taken.collect()
 }
 
-/// Every rule of the verifier, for a snapshot of nodes that are all up.
+/// Checks a snapshot against all rules of the verifier. Every node must be up.
 pub(crate) fn verify<'a, P>(
     nodes: impl Iterator<Item = &'a Journaled<Traced<P>>>,
     snapshot: &SnapshotOf<P>,
@@ -250,8 +257,9 @@ where
     let clocks = snapshot.states.iter();
     let clocks = clocks.map(|(&node, page)| (node, page.state.clock.clone()));
     let members: Vec<&_> = nodes.collect();
-    let names = names(u32::try_from(members.len()).expect("a small world"));
-    verify_cut(&names, &clocks.collect())?;
+    let node_ids = node_ids(u32::try_from(members.len()).expect("node count fits in u32"));
+    verify_cut(&node_ids, &clocks.collect())?;
+
     let mut cuts = BTreeMap::new();
     for (process, (&node, page)) in members.into_iter().zip(&snapshot.states) {
         let journal = process.journal();
@@ -261,7 +269,7 @@ where
     verify_channels(&snapshot.channels, &cuts)
 }
 
-/// The money in a snapshot; every bank begins with 1,000.
+/// The total money in a snapshot, including transfers in transit.
 pub(crate) fn money(snapshot: &Snapshot) -> u64 {
     let states = snapshot.states.iter();
     total(&GlobalSnapshot {
@@ -271,10 +279,10 @@ pub(crate) fn money(snapshot: &Snapshot) -> u64 {
     })
 }
 
-/// Every snapshot taken is right, whatever else happened.
-pub(crate) fn verify_all(world: &World<Node>) {
-    for snapshot in taken(world) {
-        let nodes = world.nodes().map(Snapshotting::process);
+/// Asserts that every completed snapshot is consistent and conserves money.
+pub(crate) fn verify_all(sim: &Sim<Node>) {
+    for snapshot in taken(sim) {
+        let nodes = sim.nodes().map(Snapshotting::process);
         assert_eq!(verify(nodes, snapshot), Ok(()), "{}", snapshot.id);
         assert_eq!(money(snapshot), 1_000 * snapshot.states.len() as u64);
     }
