@@ -20,6 +20,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Err("usage: DATA-DIRECTORY NODE FIRST-PORT NODES".into());
     };
     let (id, port, count): (u32, u16, u32) = (id.parse()?, port.parse()?, count.parse()?);
+
     let address =
         |port: u16, id: u32| SocketAddr::from((Ipv4Addr::LOCALHOST, port + id as u16 - 1));
     let member = |id| Member {
@@ -30,6 +31,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let members: Vec<Member> = (1..=count).map(member).collect();
     let own = member(id);
     let directory = format!("{directory}/{id}");
+
     // Processes that share a machine and its disk may be paused for a while.
     let raft = raft_core::Config::new(own.id, members.iter().map(|member| member.id))?
         .election_timeout(Duration::from_millis(500))?
@@ -48,6 +50,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         password: None,
         clients_max: 10_000,
     })?;
+
     println!("redis-cli -p {}", server.address().port());
     Ok(server.wait()?)
 }

@@ -19,6 +19,8 @@ pub mod compatibility {}
 #[doc = include_str!("../docs/costs.md")]
 pub mod costs {}
 
+/// [shared]: replica::comparison
+///
 #[doc = include_str!("../docs/divergence.md")]
 pub mod divergence {}
 
@@ -46,6 +48,7 @@ pub mod pubsub {}
 
 /// [costs]: crate::docs::costs
 /// [transactions]: crate::docs::transactions
+/// [upgrades]: crate::docs::upgrades
 ///
 #[doc = include_str!("../docs/scripts.md")]
 pub mod scripts {}

@@ -56,8 +56,8 @@ pub(crate) const ANNOUNCEMENT: RequestId = RequestId(u64::MAX - 2);
 
 impl Request {
     /// Creates a request that announces this node's addresses to the other members, which report
-    /// [`Event::Address`]. A member whose address has changed can still dial its peers, and tells
-    /// them this way. The request takes no log entry and completes without replies.
+    /// [`Event::Address`]. A member whose address has changed can still dial its peers, and uses
+    /// this request to notify them. It creates no log entry and completes without replies.
     ///
     /// ```
     /// use redis_machine::{Member, Request};
@@ -83,7 +83,7 @@ pub enum Event {
     Done {
         /// The request.
         id: RequestId,
-        /// The replies to its calls, in the RESP version that it asked for.
+        /// The replies to its calls, in the requested RESP version.
         replies: Bytes,
     },
     /// The request was rejected: it was not executed and never will be.
@@ -117,8 +117,8 @@ pub enum Event {
     Ready {
         /// The key.
         key: Box<[u8]>,
-        /// The clients whose turn it is, each as the random number that its node drew after
-        /// starting, and its number at that node.
+        /// The clients whose turn it is. Each is identified by a random number that its node chose
+        /// after starting, and by its number at that node.
         clients: Vec<(u64, u64)>,
     },
     /// This node has installed a snapshot and missed the messages of the entries that it replaces,
@@ -126,13 +126,15 @@ pub enum Event {
     Missed,
     /// A member has announced its addresses: see [`Request::announcement`].
     Address(Member),
-    /// The same for addresses with a host name.
+    /// Like [`Event::Address`], for addresses with a host name.
     NamedAddress(Endpoint),
-    /// The addresses with a host name that the log records. [`Event::Members`] follows, with the others.
+    /// The addresses with a host name that the log records. It is followed by [`Event::Members`],
+    /// which lists the numeric addresses.
     LoggedNames(Vec<Endpoint>),
     /// Commands that scripts have called, while a client of this node runs `MONITOR`. Long arguments are truncated.
     ScriptCalls(Calls),
-    /// Another server has sent a command for this one, or the reply to such a command (`CLUSTER RELAY`).
+    /// A peer has relayed a command to this server, or has replied to a relayed command
+    /// (`CLUSTER RELAY`).
     Relayed {
         /// The other node.
         node: NodeId,
@@ -205,7 +207,7 @@ pub type Answer = replica::Answer<Bytes>;
 pub struct Node {
     routed: Routed<Service>,
     blocked: blocked::Blocked,
-    /// The fingerprint of the addresses that it has reported.
+    /// The fingerprint of the addresses that were last reported.
     reported_addresses: u64,
     statistics: Collector,
     subscribers: Subscribers,
@@ -261,14 +263,14 @@ impl Node {
         self.routed.open_len()
     }
 
-    /// Returns whether the node can serve, apart from its disk and a
+    /// Returns whether the node can serve requests. The result does not cover disk errors or
     /// [divergence](Self::is_diverged).
     #[must_use]
     pub fn readiness(&self) -> Readiness {
         self.routed.readiness()
     }
 
-    /// Returns whether a [handover](Request::handover) is under way.
+    /// Returns whether a [handover](Request::handover) is in progress.
     #[must_use]
     pub const fn is_handing_over(&self) -> bool {
         self.routed.is_handing_over()
@@ -306,8 +308,8 @@ impl Node {
 
     /// Emits the notifications of the entries applied in a step.
     fn emit_notifications(&mut self, cx: &mut Context<'_, Self>) {
-        let heard = &self.routed.machine().heard;
-        let Notifications { news, ready, served, has_missed } = heard.take();
+        let notifications = &self.routed.machine().notifications;
+        let Notifications { news, ready, served, has_missed } = notifications.take();
         if has_missed {
             cx.emit_early(Event::Missed);
             self.blocked.on_snapshot(cx.now());
@@ -315,6 +317,7 @@ impl Node {
         if self.is_diverged() {
             return;
         }
+
         for (number, replies) in served {
             self.blocked.on_read(number, replies);
         }
@@ -346,7 +349,7 @@ impl Node {
     pub fn endpoints(&self) -> Vec<Endpoint> {
         let mut book = self.machine().address_book().clone();
 
-        // The first command of a snapshot has its addresses.
+        // The first command of a snapshot contains the address book.
         let snapshot = self.raft().snapshot();
         let unloaded = snapshot.filter(|it| it.position().index > self.machine().applied());
         let first = unloaded.and_then(|it| it.commands().batches().first()?.entries().first());
@@ -356,8 +359,9 @@ impl Node {
         book.endpoints()
     }
 
-    /// The calls that record this node's addresses, if the log needs them: it has others, or it has
-    /// none and `is_unlisted` says that the peers' options do not either.
+    /// Returns the calls that record this node's addresses, if the log needs them: either it has
+    /// different addresses for the node, or it has none and the peers' options do not list the node
+    /// either (`is_unlisted`).
     #[doc(hidden)]
     #[must_use]
     pub fn address_entry(&self, own: &Endpoint, is_unlisted: bool) -> Option<Calls> {
@@ -367,8 +371,8 @@ impl Node {
         (is_needed && is_possible).then(|| own.call())
     }
 
-    /// Whether the input is an announcement of an address, by this node or to it.
-    fn announces(&self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
+    /// Handles an outgoing or incoming address announcement. Returns `false` for any other input.
+    fn handle_announcement(&self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
         match input {
             Input::Request(Request { id: ANNOUNCEMENT, calls, .. }) => {
                 for peer in self.other_members() {
@@ -392,8 +396,12 @@ impl Node {
         }
     }
 
-    /// Passes an input to the exchange of subscriber counts, and returns whether it is for that alone.
-    fn counts_subscribers(&mut self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
+    /// Passes an input to the exchange of subscriber counts. Returns `true` if it was consumed.
+    fn handle_subscriber_counts(
+        &mut self,
+        input: &Input<Self>,
+        cx: &mut Context<'_, Self>,
+    ) -> bool {
         match input {
             Input::Request(request) if Subscribers::owns(&request.calls) => {
                 self.subscribers.on_request(request, &self.other_members(), cx);
@@ -418,7 +426,7 @@ impl Node {
         false
     }
 
-    /// The other members, with or without a vote.
+    /// The other voters and learners.
     fn other_members(&self) -> Vec<NodeId> {
         let mut ids = self.raft().members().map_or(Vec::new(), Members::ids);
         ids.retain(|&id| id != self.raft().config().id());
@@ -428,11 +436,13 @@ impl Node {
     fn report_members(&mut self, cx: &mut Context<'_, Self>) {
         let joined = self.addresses();
         self.reported_addresses = self.machine().address_book().fingerprint;
+
         let mut named = self.endpoints();
         named.retain(|endpoint| endpoint.member().is_none());
         if !named.is_empty() {
             cx.emit_early(Event::LoggedNames(named));
         }
+
         let ids = self.raft().members().map_or(Vec::new(), Members::ids);
         cx.emit_early(Event::Members { ids, joined });
     }
@@ -450,7 +460,7 @@ impl Process for Node {
     );
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        if Self::relays(&input, cx) {
+        if Self::handle_relay(&input, cx) {
             return;
         }
         if let Input::Request(Request { id, ref calls, .. }) = input
@@ -459,19 +469,21 @@ impl Process for Node {
             self.routed.hand_over();
             return cx.emit_early(Event::Done { id, replies: Bytes::default() });
         }
-        if self.hears_table(&input, cx)
-            || self.counts_subscribers(&input, cx)
-            || self.announces(&input, cx)
-            || self.is_diverged() && self.fences(&input, cx)
+        if self.handle_digests(&input, cx)
+            || self.handle_subscriber_counts(&input, cx)
+            || self.handle_announcement(&input, cx)
+            || self.is_diverged() && self.apply_fence(&input, cx)
         {
             return;
         }
+
         let is_start = matches!(input, Input::Start);
         if is_start {
             self.comparisons.start(self.raft().log().last().index > Index(0), cx.now());
         }
-        let life = is_start.then(|| cx.wall());
-        self.routed.machine().long.borrow_mut().pass(life, cx.now(), cx.step_limit());
+        let started_at = is_start.then(|| cx.wall());
+        self.routed.machine().long.borrow_mut().advance(started_at, cx.now(), cx.step_limit());
+
         self.step_with_blocked(input, cx);
         self.advance_comparisons(cx);
         self.statistics.collect(&self.routed.machine().machine, self.routed.raft().applied(), cx);
@@ -490,7 +502,7 @@ impl Process for Node {
         self.shut_down_with_blocked(queued, cx);
     }
 
-    /// The cluster ID of the log is compared as well: it is the only one that nodes of earlier releases know.
+    /// Includes the cluster ID of the log, because nodes of earlier releases have no other.
     fn standing(&self) -> Standing {
         Standing { cluster: self.machine().rules().1, ..self.routed.standing() }
     }
@@ -544,10 +556,12 @@ impl Recover for Node {
         let config = config.0.clone().machine(Service::new(config.1, config.2, config.id().0));
         let routed =
             Routed::recover_from(&config.wait_for_initial_members().track_health(), records)?;
+
         let raft = routed.raft();
         comparisons.recall(raft.config().id(), routed.stored_divergence(), crate::Digest(0));
         let statistics = Collector::new(raft.log().last().index);
         routed.machine().progress.borrow_mut().recovered_to = raft.log().last().index;
+
         Ok(Self {
             routed,
             reported_addresses: 0,

@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | the first request of a key | `DEL` before it, on a repeated attempt | an interrupted attempt left a part of the value |
 //! | `PEXPIREAT` after each part of a value | once, after the last part | a past deadline deletes the key that later requests need |
-//! | `XCLAIM` of an entry that left its stream | a placeholder entry, removed afterwards | `XCLAIM` ignores absent entries: see `stream.rs` |
+//! | `XCLAIM` of an entry that was removed from its stream | a placeholder entry, removed afterwards | `XCLAIM` ignores absent entries: see `stream.rs` |
 //! | a request over the size limit | several requests | see `oversized.rs` |
 //! | the keys of an unfinished restore | nothing | they would replace the marker of this restore |
 //!
@@ -43,7 +43,8 @@ impl RestoreScan {
         self.stream.read(request);
     }
 
-    /// Starts the second pass. `is_repeated`: an earlier attempt may have written a part of the backup.
+    /// Starts the second pass. Set `is_repeated` if an earlier attempt may have written part of the
+    /// backup.
     #[must_use]
     pub fn finish(mut self, is_repeated: bool) -> Restore {
         self.end_key();
@@ -116,6 +117,7 @@ impl Restore {
         if key == Self::MARKER.as_bytes() || key == STAGING {
             return Ok(());
         }
+
         if let Some(previous) = self.current.take_if(|current| current.key != key) {
             previous.finish(send)?;
         }
@@ -127,6 +129,7 @@ impl Restore {
             deadline: None,
             stream: StreamRestore::new(self.orphans.remove(key).unwrap_or_default()),
         });
+
         if let [b"PEXPIREAT", _, deadline] = request {
             current.deadline = Some(deadline.to_vec());
             return Ok(());

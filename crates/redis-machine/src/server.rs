@@ -1,13 +1,13 @@
-//! The RESP server: one thread serves all client connections, beside the node's own threads.
+//! The RESP server: one thread, separate from the node's threads, serves all client connections.
 //!
 //! A connection has at most one open request at the node. Pipelined commands that arrive together
 //! form one request and take one log entry.
 //!
-//! Imports point down this list:
+//! Each layer depends only on the layers below it:
 //!
 //! 1. `event_loop`: sockets, requests to the node, and its responses.
 //! 2. `pipeline` and `pause`: batching of a connection's commands.
-//! 3. `commands`: the handlers of the commands that a node answers locally.
+//! 3. `commands`: the handlers of the commands that a node executes locally.
 //! 4. `shared` and its parts: the state that all connections share.
 //! 5. `connection`, `parser` and `socket`: the state of one connection.
 
@@ -18,10 +18,10 @@ mod command_stats;
 mod commands;
 mod connection;
 mod counters;
-mod errands;
 mod event_loop;
 mod http;
 mod inline;
+mod internal_requests;
 mod liveness;
 mod mailbox;
 mod monitor;
@@ -86,11 +86,11 @@ pub struct Server {
     event_loop: Option<JoinHandle<()>>,
 }
 
-/// How often a server that stops looks at its handover.
-const PAUSE: Duration = Duration::from_millis(5);
+/// How often a stopping server checks whether its leadership transfer has finished.
+const HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 impl Server {
-    /// Starts the node, then listens to clients.
+    /// Starts the node, then accepts clients.
     ///
     /// # Errors
     ///
@@ -114,7 +114,7 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// Those of [`start`](Self::start).
+    /// See [`start`](Self::start).
     pub fn start_with_tls(config: ServerConfig, tls: Tls) -> Result<Self, Error> {
         Self::start_with_names(config, Some(tls), Naming::default())
     }
@@ -124,7 +124,7 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// Those of [`start`](Self::start).
+    /// See [`start`](Self::start).
     pub fn start_with_names(
         config: ServerConfig,
         tls: Option<Tls>,
@@ -135,12 +135,15 @@ impl Server {
             reason: error.to_string(),
         };
         let address = config.listener.local_addr().map_err(io)?;
-        // Clients of a failed node come together, and one that finds the queue full tries again after a second.
+        // Use the largest backlog: the clients of a failed node reconnect together, and a client
+        // that finds the backlog full retries only after a second.
         socket2::SockRef::from(&config.listener).listen(i32::MAX).map_err(io)?;
+
         let poll = mio::Poll::new().map_err(io)?;
         let alarm = Some(Alarm::new(&poll, WAKER).map_err(io)?);
         let mailbox = Arc::new(Mailbox { alarm, ..Mailbox::default() });
         let writer = MailboxWriter { mailbox: Arc::clone(&mailbox), events: Vec::new() };
+
         naming.complete(&config.members);
         let peers = naming.endpoints.iter().filter(|peer| peer.ports().1 != 0);
         let runtime = peers.fold(config.runtime, |runtime, peer| match peer.id() {
@@ -150,6 +153,7 @@ impl Server {
         let runtime =
             Runtime::start_with_bulk(runtime, &config.node, writer, crate::Message::is_bulk)?;
         let runtime = Arc::new(runtime);
+
         let event_loop = SocketLoop::new(
             poll,
             config.listener,
@@ -235,7 +239,7 @@ impl Server {
         Ok(())
     }
 
-    /// Stops the server gracefully: transfers leadership if possible, answers the open requests,
+    /// Stops the server gracefully: transfers leadership if possible, completes the open requests,
     /// and stops the node. Acknowledged writes are durable. If a connection closes without a reply,
     /// its request was not executed and can be retried at another node.
     ///
@@ -247,10 +251,11 @@ impl Server {
         self.end()
     }
 
-    /// Hands the leadership over, if this node has it. Clients continue meanwhile, and their
+    /// Transfers leadership, if this node is the leader. Clients are still served, and their
     /// requests go to the next leader.
     fn hand_over(&self) {
-        // Other nodes may not take the request, for example while they await the initial members.
+        // A non-leader might not accept the request, for example while it awaits the initial
+        // members.
         let leads = |node: &Node| node.raft().leader() == Some(node.raft().config().id());
         if self.runtime.inspect(leads) != Some(true) || !self.has_peers() {
             return;
@@ -258,9 +263,9 @@ impl Server {
 
         let Request { calls, is_read, .. } = Request::handover(RequestId(0));
         let timeout = self.runtime.step_limit().saturating_mul(2);
-        self.mailbox.errands.run(&self.runtime, (calls, is_read), timeout);
+        self.mailbox.internal_requests.run(&self.runtime, (calls, is_read), timeout);
         while self.runtime.inspect(Node::is_handing_over) == Some(true) && self.has_peers() {
-            thread::sleep(PAUSE);
+            thread::sleep(HANDOVER_POLL_INTERVAL);
         }
     }
 

@@ -23,25 +23,26 @@ use transport::{Bytes, Ends, NodeId, RequestId};
 use super::comparison::COMPARE;
 use crate::{Calls, CallsBuilder, Command, Endpoint, Event, Request};
 
-/// The ID of the one request with which the environment admits nodes.
+/// The ID of the request with which the environment admits nodes. Only one is open at a time.
 const ADMISSION: RequestId = RequestId(u64::MAX - 17);
 
 /// The internal command that begins a handover.
 pub(super) const HANDOVER: &str = "HANDOVER";
 
-/// The addresses of a node that the log cannot record.
-const NOWHERE: &str = "0.0.0.0:0";
+/// The placeholder for an address that the log cannot record.
+const UNSPECIFIED_ADDRESS: &str = "0.0.0.0:0";
 
 impl Request {
-    /// Creates a request that begins to hand the leadership over, before a stop. It ends at once,
-    /// and [`Node::is_handing_over`](crate::Node::is_handing_over) tells when the handover is over.
+    /// Creates a request that starts a leadership transfer before shutdown. It completes
+    /// immediately; [`Node::is_handing_over`](crate::Node::is_handing_over) returns `false` once
+    /// the transfer has finished.
     #[must_use]
     pub fn handover(id: RequestId) -> Self {
         Self { id, calls: Calls::new([&[HANDOVER][..]]), is_read: false }
     }
 }
 
-/// Parses an administrative command. `None`: it is another request.
+/// Parses an administrative command. Returns `None` for any other request.
 pub(super) fn change(calls: &Calls) -> Option<ClusterChange> {
     let name = calls.first_name()?;
     if !matches!(name, b"FAILOVER" | b"LEARN" | b"VOTE" | b"FORGET") {
@@ -58,8 +59,8 @@ pub(super) fn change(calls: &Calls) -> Option<ClusterChange> {
     })
 }
 
-/// Whether a request is about the cluster and not about its keys.
-pub(super) fn is_order(calls: &Calls) -> bool {
+/// Whether a request administers the cluster, as opposed to accessing keys.
+pub(super) fn is_admin_command(calls: &Calls) -> bool {
     let name = calls.first_name().unwrap_or_default();
     change(calls).is_some() || name == b"MEET" || name == COMPARE.as_bytes()
 }
@@ -68,12 +69,14 @@ pub(super) fn is_order(calls: &Calls) -> bool {
 pub(super) fn reply(result: Result<(), Rejection>) -> Bytes {
     match result {
         Ok(()) => "+OK\r\n".into(),
-        Err(why @ Rejection::NotCaughtUp(_)) => format!("-TRYAGAIN {why}\r\n").as_str().into(),
-        Err(why) => format!("-ERR {why}\r\n").as_str().into(),
+        Err(reason @ Rejection::NotCaughtUp(_)) => {
+            format!("-TRYAGAIN {reason}\r\n").as_str().into()
+        }
+        Err(reason) => format!("-ERR {reason}\r\n").as_str().into(),
     }
 }
 
-/// The reply to a command that Raft has rejected. `None`: the next leader may accept it.
+/// The reply to a command that Raft has rejected, or `None` if the next leader may accept it.
 pub(super) fn refused(calls: &Calls, refusal: Refusal) -> Option<Bytes> {
     change(calls)?;
     let code = match refusal {
@@ -96,30 +99,32 @@ pub(super) fn meet(calls: &Calls, raft: &Raft<Command>) -> Option<Calls> {
     Some(builder.finish(2))
 }
 
-/// The request for a step of the bootstrap by name, under the cluster version `version`.
+/// Builds the request for one step of name-based bootstrap, for cluster version `version`.
 pub(super) fn admission(change: &Change, version: u32) -> Request {
-    let order = |name: &str, nodes: &[&NodeId]| -> Vec<String> {
+    let command = |name: &str, nodes: &[&NodeId]| -> Vec<String> {
         [name.to_owned()].into_iter().chain(nodes.iter().map(|node| node.0.to_string())).collect()
     };
-    let words = match change {
+    let arguments = match change {
         Change::Reserve(address) => {
-            // The log takes names from cluster version 5 on, which a lost member can hold back.
-            // The new node dials the others, and records its name later.
+            // Host names in the log require cluster version 5, and a lost member can delay that
+            // upgrade. Until then the new node dials the others; it records its name later.
             let endpoint = Endpoint::parse(NodeId(0), address);
             let endpoint = endpoint.filter(|it| version >= V5 || it.member().is_some());
-            let addresses = endpoint.as_ref().map_or([NOWHERE; 2], |it| [it.client(), it.peer()]);
+            let addresses =
+                endpoint.as_ref().map_or([UNSPECIFIED_ADDRESS; 2], |it| [it.client(), it.peer()]);
             ["MEET"].into_iter().chain(addresses).map(str::to_owned).collect()
         }
-        Change::Learn(node, _) => order("LEARN", &[node]),
-        Change::Replace { old, new, .. } => order("LEARN", &[new, old]),
-        Change::Remove(node) => order("FORGET", &[node]),
-        Change::Promote(node, _) => order("VOTE", &[node]),
+        Change::Learn(node, _) => command("LEARN", &[node]),
+        Change::Replace { old, new, .. } => command("LEARN", &[new, old]),
+        Change::Remove(node) => command("FORGET", &[node]),
+        Change::Promote(node, _) => command("VOTE", &[node]),
     };
-    let call: Vec<&str> = words.iter().map(String::as_str).collect();
+
+    let call: Vec<&str> = arguments.iter().map(String::as_str).collect();
     Request { id: ADMISSION, calls: Calls::new([&call[..]]), is_read: false }
 }
 
-/// The outcome of such a step, if the event ends it.
+/// The outcome of an admission request, if the event completes one.
 pub(super) fn admission_outcome(event: &Event) -> Option<Result<NodeId, String>> {
     event.ends().filter(|id| *id == ADMISSION)?;
     let Event::Done { replies, .. } = event else {
@@ -128,7 +133,7 @@ pub(super) fn admission_outcome(event: &Event) -> Option<Result<NodeId, String>>
     let reply = String::from_utf8_lossy(replies);
     Some(match reply.trim_end().split_at_checked(1) {
         Some(("+", _)) => Ok(NodeId(0)),
-        Some((":", id)) => id.parse().map(NodeId).map_err(|_| format!("`{id}` is no node ID")),
+        Some((":", id)) => id.parse().map(NodeId).map_err(|_| format!("`{id}` is not a node ID")),
         _ => Err(reply.trim_start_matches('-').trim_end().to_owned()),
     })
 }

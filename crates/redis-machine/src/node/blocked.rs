@@ -1,4 +1,4 @@
-//! Blocked clients: `BLPOP` and its relatives, and `XREAD` and `XREADGROUP` with `BLOCK`.
+//! Blocked clients: `BLPOP` and related commands, and `XREAD` and `XREADGROUP` with `BLOCK`.
 //!
 //! A blocking command is a series of attempts, each a log entry. The wait queues
 //! (`machine/waits.rs` of `redis-commands`) give clients *turns*, which reserve elements. A
@@ -8,10 +8,10 @@
 //! |---|---|---|
 //! | | the request arrives | *trying* |
 //! | trying | the attempt takes elements, or fails | ended with that reply |
-//! | trying | it finds nothing | *waiting*; *trying* if it got a turn meanwhile; ended if its time is over |
+//! | trying | it finds nothing | *waiting*; *trying* if it got a turn meanwhile; ended if it has timed out |
 //! | waiting | it gets a turn, or the node loads a snapshot | *trying* |
-//! | waiting | a scan finds that its element has stayed for the length of a turn | *trying* |
-//! | waiting | its time is over, or it is unblocked | ended with nil |
+//! | waiting | a scan finds that its element has been available for a whole turn | *trying* |
+//! | waiting | it times out or is unblocked | ended with nil |
 //! | waiting | the node has diverged | rejected |
 //! | any | the machine has executed its `XREAD` | ended with that reply |
 //! | any | it is abandoned | ended; elements that an attempt took are returned |
@@ -19,9 +19,10 @@
 //! # Invariants
 //!
 //! - *One attempt*: a wait has at most one request in flight.
-//! - *No element is taken ahead*: an element leaves its key only by an attempt of a connected client. A node that fails while its clients
-//!   wait takes none with it.
-//! - *Progress*: the scan relies on the keys alone, so no client stays blocked while its element is there, whatever the queues have lost.
+//! - *No prefetching*: only an attempt of a connected client removes an element from its key, so
+//!   no element is lost if a node fails while its clients wait.
+//! - *Progress*: the scan depends only on the keys, so no client stays blocked while its element is
+//!   available, even if the queues have lost the client.
 
 mod process;
 mod returns;
@@ -37,20 +38,21 @@ use super::{Event, Refusal, Request};
 use crate::{Calls, CallsBuilder, Machine, Replies};
 use returns::{Popped, Returns};
 
-/// The IDs of the requests that a node makes for its blocked clients begin here.
+/// The first ID of the internal requests that a node makes for its blocked clients.
 const OWN_IDS: u64 = 0xFFFE << 48;
 
-/// The most blocked clients of a node.
+/// The maximum number of blocked clients per node.
 const WAITS_MAX: usize = 1 << 20;
 
-/// The time between two scans, while entries are applied or an element lies unused.
+/// The interval between scans, while entries are being applied or an element is unclaimed.
 const SCAN_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Default)]
 pub(super) struct Blocked {
-    /// A random number that tells these clients from those of other nodes, and from those before a restart.
+    /// A random number that distinguishes these clients from those of other nodes, and from those
+    /// before a restart.
     node: Option<u64>,
-    /// The last number of a wait.
+    /// The most recently assigned wait number.
     last: u64,
     waits: BTreeMap<u64, Wait>,
     numbers: BTreeMap<RequestId, u64>,
@@ -58,20 +60,20 @@ pub(super) struct Blocked {
     returns: Returns,
     scan_at: Option<Time>,
     scanned: Index,
-    /// By how much turns are longer, and until when.
+    /// The time that is added to each turn, and when that extension expires.
     extension: (Duration, Time),
     /// The time that the cluster has spent in long steps.
     stalled: Duration,
     /// Requests for the replica.
     outbox: VecDeque<Request>,
-    /// How many of them have no response yet.
+    /// The number of submitted requests that have no response yet.
     in_flight: usize,
     events: Vec<Event>,
 }
 
 #[derive(Debug)]
 struct Wait {
-    /// `None`: the request has ended, and only its attempt is left.
+    /// `None` if the request has ended, but its attempt is still in flight.
     id: Option<RequestId>,
     command: Calls,
     timeout: Option<Time>,
@@ -86,7 +88,7 @@ enum State {
         is_over: bool,
     },
     Waiting {
-        /// Since when scans have found an element for it, and the key's revision then.
+        /// When a scan first found an element for the client, and the key's revision at that time.
         offered: Option<(Time, Option<i64>)>,
     },
 }
@@ -97,6 +99,7 @@ impl Blocked {
         if self.waits.len() >= WAITS_MAX {
             return self.events.push(Event::Refused { id, refusal: Refusal::Overloaded });
         }
+
         self.last += 1;
         let state = State::Waiting { offered: None };
         self.waits.insert(self.last, Wait { id: Some(id), command, timeout, state });
@@ -112,7 +115,8 @@ impl Blocked {
             return;
         }
         wait.state = State::Trying { is_first, has_turn: false, is_over: false };
-        // Zero means for ever.
+
+        // Zero means no timeout.
         let left_ms = wait.timeout.map_or(0, |timeout| {
             timeout.as_nanos().saturating_sub(now.as_nanos()).div_ceil(1_000_000).max(1)
         });
@@ -129,13 +133,13 @@ impl Blocked {
         self.outbox.push_back(Request { id: RequestId(OWN_IDS + number), calls, is_read: false });
     }
 
-    /// Submits a request whose response nobody needs.
+    /// Submits an internal request whose response is ignored.
     pub(super) fn submit_own(&mut self, calls: Calls) {
         self.last += 1;
         self.submit(self.last, calls);
     }
 
-    /// Tells all nodes that a client has left the queues. If that fails, the client misses its turn.
+    /// Removes a client from the queues of all nodes. If that fails, its turn expires unused.
     fn leave(&mut self, client: u64) {
         let (node, client) = (self.node.unwrap_or(0).to_string(), client.to_string());
         self.submit_own(Calls::new([&["LEAVE", &node, &client][..]]));
@@ -176,7 +180,7 @@ impl Blocked {
         }
         let mut nil = Vec::new();
         Replies::new(&mut nil, wait.command.protocol()).null_array();
-        // The queues know its timeout.
+        // The queues drop a client that has timed out, so it needs no `LEAVE`.
         if wait.timeout.is_none_or(|timeout| now < timeout) {
             self.leave(number);
         }
@@ -199,13 +203,14 @@ impl Blocked {
         }
     }
 
-    /// The end of a request of this module.
+    /// Handles the response to an internal request.
     fn on_response(&mut self, number: u64, response: Event, now: Time) {
         let Some(wait) = self.waits.get_mut(&number) else {
             return self.returns.on_response(number, &response, now);
         };
         let State::Trying { is_first, has_turn, is_over } = wait.state else { return };
         wait.state = State::Waiting { offered: None };
+
         let replies = match response {
             Event::Done { replies, .. } => replies,
             Event::Refused { refusal, .. } => {
@@ -219,6 +224,7 @@ impl Blocked {
                 return self.end(number, |id| Event::Unknown { id });
             }
         };
+
         // A leader of an earlier release replies to `AWAIT`, too.
         let reply = &replies[..first_len(&replies).unwrap_or(replies.len())];
         let ids = reply.strip_prefix(b"-").and_then(|text| text.strip_prefix(READ_FROM.as_bytes()));
@@ -228,6 +234,7 @@ impl Blocked {
             let replies = if reply.len() < replies.len() { reply.into() } else { replies };
             return self.deliver(number, replies, is_first, now);
         }
+
         match () {
             () if wait.id.is_none() => self.give_up(number, now),
             () if has_turn => {
@@ -267,25 +274,27 @@ impl Blocked {
             if self.waits.contains_key(&number) {
                 self.attempt(number, false, now);
             } else {
-                // Its time ended a moment before the queues knew: the next client need not wait for it.
+                // The client timed out just before the queues dropped it. Release its turn, so that
+                // the next client need not wait.
                 self.leave(number);
             }
         }
     }
 
-    /// The machine has executed the `XREAD` of a client.
+    /// Completes a client's `XREAD`, which the machine has executed.
     pub(super) fn on_read(&mut self, number: u64, replies: Bytes) {
         self.end(number, |id| Event::Done { id, replies });
     }
 
-    /// The node has loaded a snapshot, and so lost its queues: all clients join them again.
+    /// Enqueues all clients again, because loading a snapshot discards the queues.
     pub(super) fn on_snapshot(&mut self, now: Time) {
         for number in self.waits.keys().copied().collect::<Vec<u64>>() {
             self.attempt(number, false, now);
         }
     }
 
-    /// Extends turns by twice the recent long steps, because followers apply an entry after the leader.
+    /// Extends turns by twice the duration of recent long steps, because followers apply an entry
+    /// after the leader.
     fn on_stall(&mut self, stalled: Duration, step_limit: Duration, now: Time) {
         let growth = stalled.saturating_sub(std::mem::replace(&mut self.stalled, stalled));
         if !growth.is_zero() {
@@ -302,7 +311,7 @@ impl Blocked {
         LocalNode { number: self.node, extension_ms: self.extension(now).as_millis() as u64 }
     }
 
-    /// Does what is due.
+    /// Processes the timeouts, returns and scans that are due.
     fn advance(&mut self, machine: &Machine, now: Time) {
         while let Some(&(timeout, number)) = self.timeouts.first()
             && timeout <= now
@@ -310,9 +319,11 @@ impl Blocked {
             self.timeouts.pop_first();
             self.give_up(number, now);
         }
+
         while let Some((number, calls)) = self.returns.next(self.node, now) {
             self.submit(number, calls);
         }
+
         if self.waits.is_empty() {
             self.scan_at = None;
         } else if self.scan_at.is_some_and(|at| at <= now) {
@@ -322,10 +333,12 @@ impl Blocked {
         }
     }
 
-    /// Lets clients try whose element has stayed for the length of a turn: it is reserved for a client of a failed node, or the queues lack them.
+    /// Retries the clients whose element has been available for a whole turn. Either the element is
+    /// reserved for a client of a failed node, or the clients are missing from the queues.
     fn scan(&mut self, machine: &Machine, now: Time) {
         (self.scan_at, self.scanned) = (None, machine.applied());
         let turn = Duration::from_millis(TURN_MS) + self.extension(now);
+
         let (mut due, mut takers) = (Vec::new(), BTreeMap::new());
         for (&number, wait) in &mut self.waits {
             let State::Waiting { offered } = &mut wait.state else { continue };
@@ -334,6 +347,7 @@ impl Blocked {
                 *offered = None;
                 continue;
             };
+
             self.scan_at = Some(now + SCAN_INTERVAL);
             let since = offered.filter(|it| it.1 == offer.revision).map_or(now, |it| it.0);
             *offered = Some((since, offer.revision));
@@ -343,6 +357,7 @@ impl Blocked {
                 due.push(number);
             }
         }
+
         for number in due {
             self.attempt(number, false, now);
         }
@@ -355,7 +370,7 @@ impl Blocked {
 }
 
 impl Wait {
-    /// Puts the IDs of the last entries in the place of `$`.
+    /// Replaces each `$` with the ID of the stream's last entry.
     fn read_from(&mut self, ids: &[u8]) {
         let mut call = self.command.iter().next().unwrap_or_default();
         let ids: Vec<&[u8]> = ids.split(|&byte| byte == b' ').collect();

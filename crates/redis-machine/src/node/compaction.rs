@@ -6,8 +6,8 @@
 //! | case | condition, since the last snapshot began |
 //! |---|---|
 //! | the store has shrunk | the weight is at most half of its peak, and [`SHRUNK_BYTES_MIN`] below it |
-//! | the memory limit is near | the keys and the log exceed the limit by a tenth, and the log has a sixteenth of it |
-//! | an operator asks | [`Node::compact`] names an entry that the snapshot does not cover |
+//! | the memory limit is near | the keys and the log exceed the limit by a tenth, and the log takes a sixteenth of it |
+//! | an operator requests it | [`Node::compact`] names an entry that the snapshot does not cover |
 //!
 //! The weight counts two snapshots, the complete one and the one that is being written. While it is
 //! written, the log grows by a fraction of its size, which the [pace](Compaction::applied) sets.
@@ -16,7 +16,7 @@
 //! # Invariants
 //!
 //! - Each decision is local, and changes no result and no command of a snapshot.
-//! - A snapshot that has begun ends every condition, so a rejected one is not repeated at once.
+//! - Starting a snapshot resets every condition, so a rejected snapshot is not retried immediately.
 
 use std::cell::Cell;
 
@@ -26,28 +26,28 @@ use redis_commands::internal::Layout;
 use super::Node;
 use crate::{Command, Machine, Snapshot};
 
-/// A smaller loss of weight is not worth a snapshot: it frees no segment of the log.
+/// A smaller decrease in weight is not worth a snapshot, because it frees no log segment.
 const SHRUNK_BYTES_MIN: usize = 16 << 20;
 
-/// Under any limit the log may grow by so much between snapshots.
+/// The log may always grow by this much between snapshots, regardless of the limit.
 const LOG_BYTES_MIN: usize = 4 << 20;
 
-/// The memory of a log entry besides its calls: the command, its batch, and their allocations.
+/// The memory overhead of a log entry: the command, its batch, and their allocations.
 const ENTRY_BYTES: usize = 128;
 
-/// The memory of a key that its weight omits: its share of a leaf, and of the copies of leaves
+/// The per-key overhead that the weight omits: the key's share of a leaf, and of the leaf copies
 /// that a snapshot causes.
 const KEY_BYTES: usize = 24;
 
-/// Bytes of a snapshot that are written for a byte of the log, without and with a memory limit.
+/// Snapshot bytes written per log byte, without and with a memory limit.
 const PACE: usize = 2;
 const LIMITED_PACE: usize = 12;
 
-/// One step writes at most so much of a snapshot, in some tens of milliseconds.
+/// The limits on the snapshot data written in one step, which takes tens of milliseconds.
 const STEP_BYTES_MAX: usize = 8 << 20;
 const STEP_CALLS_MAX: usize = 1 << 15;
 
-/// How far a node is with [`Node::compact`].
+/// The progress of [`Node::compact`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Compacting {
@@ -63,24 +63,24 @@ pub enum Compacting {
 pub(super) struct Compaction {
     /// The last entry of the newest snapshot that was begun or loaded.
     begun: Index,
-    /// The memory of the entries after it.
+    /// The memory used by the entries after `begun`.
     log_bytes: usize,
-    /// The greatest weight since then.
+    /// The peak weight since `begun`.
     peak_bytes: usize,
-    /// By how much the snapshot is behind its pace.
+    /// The number of bytes by which the snapshot lags behind its pace.
     owed_bytes: usize,
     /// The entry that an operator wants a snapshot to cover.
     requested: Cell<Index>,
 }
 
 impl Compaction {
-    /// Notes that a snapshot of the machine's state has begun, or was loaded.
+    /// Records that a snapshot of the machine's state has begun, or was loaded.
     pub(super) fn begin(&mut self, machine: &Machine) {
         (self.begun, self.peak_bytes) = (machine.applied(), machine.weight_bytes());
         (self.log_bytes, self.owed_bytes) = (0, 0);
     }
 
-    /// Notes an entry that the machine has applied. A limit of zero is none.
+    /// Records an applied entry. A `limit_bytes` of zero means no limit.
     pub(super) fn applied(&mut self, command: &Command, machine: &Machine, limit_bytes: usize) {
         let bytes = command.calls.bytes_len();
         let pace = if limit_bytes == 0 { PACE } else { LIMITED_PACE };
@@ -89,7 +89,7 @@ impl Compaction {
         self.peak_bytes = self.peak_bytes.max(machine.weight_bytes());
     }
 
-    /// The commands of the snapshot for one step; none at its end.
+    /// Returns the snapshot commands for one step. The result is empty at the end of the snapshot.
     pub(super) fn part(&mut self, snapshot: &mut Snapshot) -> Vec<Command> {
         const COMMAND_BYTES: usize = Layout::STANDARD.command_bytes;
         let (mut part, mut bytes, mut calls) = (Vec::new(), 0, 0);
@@ -112,19 +112,21 @@ impl Compaction {
     pub(super) fn is_due(&self, machine: &Machine, limit_bytes: usize) -> bool {
         let weight = machine.weight_bytes();
         let has_shrunk = self.peak_bytes.saturating_sub(weight) >= weight.max(SHRUNK_BYTES_MIN);
+
         let used = weight + KEY_BYTES * machine.keys_len();
-        let room = limit_bytes.saturating_add(limit_bytes / 10).saturating_sub(used);
+        let headroom = limit_bytes.saturating_add(limit_bytes / 10).saturating_sub(used);
         // The share grows with the weight, or snapshots would never pause above a lowered limit.
         let share = (limit_bytes.max(weight) / 16).max(LOG_BYTES_MIN);
-        let is_crowded = limit_bytes > 0 && self.log_bytes >= room.max(share);
+        let is_near_limit = limit_bytes > 0 && self.log_bytes >= headroom.max(share);
+
         let is_requested = self.requested.get() > self.begun;
         // The applied index is zero while a snapshot is loaded.
-        machine.applied() > self.begun && (has_shrunk || is_crowded || is_requested)
+        machine.applied() > self.begun && (has_shrunk || is_near_limit || is_requested)
     }
 }
 
 impl Node {
-    /// Asks for a snapshot that covers the entry `index`, or the last applied one if that is
+    /// Requests a snapshot that covers the entry `index`, or the last applied one if that is
     /// earlier, and reports the progress. The snapshot begins in the next step. Call it again with
     /// the same index until the result is not [`Compacting::Pending`].
     ///

@@ -2,12 +2,12 @@
 //!
 //! The entry `COMPARE` exists from cluster version 5 on, and changes no key. The leader proposes it
 //! periodically, and for a [request](Request::comparison). Each node then hashes a copy-on-write
-//! snapshot, one part in a step.
+//! snapshot, one part per step.
 //!
-//! A note is one call: `DIGESTS`, the digest version (4 bytes, little-endian), and an argument for
-//! each row.
+//! Nodes exchange their results in notes (one-way messages). A note is one call: `DIGESTS`, the
+//! digest version (4 bytes, little-endian), and an argument for each row.
 //!
-//! | what | at a diverged node, besides the fence around Raft |
+//! | input | handling at a diverged node, in addition to the fencing of Raft |
 //! |---|---|
 //! | a client's command, blocked or new | rejected; administrative commands pass |
 //! | a forwarded request | waits for the next leader (`service`) |
@@ -16,7 +16,7 @@
 //! # Invariants
 //!
 //! - *No false alarm*: only digests of one digest version are compared.
-//! - *Bounded cost*: periodic scans run a twentieth of the time at most.
+//! - *Bounded cost*: periodic scans run at most 5 % of the time.
 
 use std::time::Duration;
 
@@ -29,12 +29,12 @@ use super::service::Ask;
 use super::{Event, Forward, Message, Node, Refusal, Request, admin};
 use crate::{Calls, CallsBuilder, Digest, Machine};
 
-/// The name of the log entry, and that of a note.
+/// The command names of the log entry and of a note.
 pub(super) const COMPARE: &str = "COMPARE";
 const DIGESTS: &[u8] = b"DIGESTS";
 
-/// The least idle time after a scan, for each of its steps.
-const REST_PER_STEP: Duration = Duration::from_millis(20);
+/// The minimum idle time after a scan, per step of the scan.
+const IDLE_PER_STEP: Duration = Duration::from_millis(20);
 
 /// The latest digest of a member, and its verdict.
 pub type Comparison = comparison::Comparison<Digest>;
@@ -91,7 +91,7 @@ impl comparison::Scan for Scan {
 
     fn step(&mut self, _: Duration) -> Option<Scanned<Digest>> {
         self.steps = self.steps.saturating_add(1);
-        Some(Scanned::new(Some(self.digest.step()?), REST_PER_STEP * self.steps))
+        Some(Scanned::new(Some(self.digest.step()?), IDLE_PER_STEP * self.steps))
     }
 }
 
@@ -116,8 +116,12 @@ impl Node {
         self.routed.machine().progress.borrow().scanning().is_some()
     }
 
-    /// Merges the table of another node, if the input is one.
-    pub(super) fn hears_table(&mut self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
+    /// Merges a peer's table of digests. Returns `false` for any other input.
+    pub(super) fn handle_digests(
+        &mut self,
+        input: &Input<Self>,
+        cx: &mut Context<'_, Self>,
+    ) -> bool {
         let Input::Message { from, message: Message::Forward(forward) } = input else {
             return false;
         };
@@ -132,7 +136,7 @@ impl Node {
         true
     }
 
-    /// Does what is due, after each step.
+    /// Runs the comparison work that is due. Called after each step.
     #[inline]
     pub(super) fn advance_comparisons(&mut self, cx: &mut Context<'_, Self>) {
         if self.comparisons.is_due(self.is_comparing(), cx.now()) {
@@ -145,6 +149,7 @@ impl Node {
         let (raft, progress) = (self.routed.raft(), &self.routed.machine().progress);
         let actions = self.comparisons.advance(&mut progress.borrow_mut(), raft, cx);
         self.routed.store_divergence(self.comparisons.diverged_at(), cx);
+
         if actions.is_newly_fenced {
             // Subscribers reconnect to another node, as after any gap in their messages.
             cx.emit_early(Event::Missed);
@@ -155,6 +160,7 @@ impl Node {
                 cx.send_early(peer, Message::Forward(Forward::note(ask.clone())));
             }
         }
+
         if actions.compares && self.machine().rules().0 >= V5 {
             self.blocked.submit_own(calls());
         }
@@ -170,11 +176,12 @@ impl Node {
         self.comparisons.schedule(self.is_comparing(), cx.now());
     }
 
-    /// Whether a diverged node must not act on this input. A request is then rejected.
+    /// Returns `true` if a diverged node must not act on this input, and rejects it if it is a
+    /// request.
     #[cold]
-    pub(super) fn fences(&self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
+    pub(super) fn apply_fence(&self, input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
         match input {
-            Input::Request(request) if !passes(&request.calls) => {
+            Input::Request(request) if !bypasses_fence(&request.calls) => {
                 cx.emit_early(Event::Refused { id: request.id, refusal: Refusal::Diverged });
                 true
             }
@@ -187,9 +194,9 @@ impl Node {
 }
 
 /// Whether a request neither reads nor changes keys.
-fn passes(calls: &Calls) -> bool {
+fn bypasses_fence(calls: &Calls) -> bool {
     let name = calls.first_name();
-    admin::is_order(calls) || matches!(name, Some(b"UNBLOCK" | b"ABANDON" | b"PART"))
+    admin::is_admin_command(calls) || matches!(name, Some(b"UNBLOCK" | b"ABANDON" | b"PART"))
 }
 
 fn encode_note(rows: &[Comparison]) -> Calls {
@@ -202,7 +209,7 @@ fn encode_note(rows: &[Comparison]) -> Calls {
     calls.finish(2)
 }
 
-/// `None`: the note is malformed, or has another digest version.
+/// Returns `None` if the note is malformed or has a different digest version.
 fn decode_note(calls: &Calls) -> Option<Vec<Comparison>> {
     let call = calls.iter().next()?;
     let [DIGESTS, version, ref rows @ ..] = call[..] else { return None };
@@ -219,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_note_of_another_digest_version_or_length_is_ignored() {
+    fn note_with_wrong_version_or_length_is_ignored() {
         let version = Digest::VERSION.to_le_bytes();
         let row = [3, 9, u64::MAX, 2, 4, 5].map(u64::to_le_bytes);
         let call = vec![&b"DIGESTS"[..], &version, row.as_flattened()];

@@ -11,7 +11,7 @@ use crate::Eviction;
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct NodeConfig(pub(super) replica::Config<()>, pub(super) Memory, pub(super) Options);
 
-/// The options that programs without the server, and simulations, need.
+/// Options for simulations, and for programs that use a node without the server.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Options {
     pub(super) reports_messages: bool,
@@ -101,14 +101,14 @@ impl NodeConfig {
         Self(self.0, Memory { eviction, ..self.1 }, self.2)
     }
 
-    /// Lets the node report every published message as [`Event::News`](crate::Event::News). The server does so while it has subscribers.
+    /// Makes the node report every published message as [`Event::News`](crate::Event::News). The server does so while it has subscribers.
     #[must_use]
     pub const fn report_messages(mut self) -> Self {
         self.2.reports_messages = true;
         self
     }
 
-    /// Sets the pause between two [comparisons of the replicas](crate::docs::divergence) while this
+    /// Sets the interval between [comparisons of the replicas](crate::docs::divergence) while this
     /// node leads: 60 s by default, a year at most, and longer for a large state. With zero, they
     /// are compared only on [request](crate::Request::comparison).
     #[must_use]

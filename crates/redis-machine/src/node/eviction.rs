@@ -1,61 +1,63 @@
 //! Approximate LRU: the leader's choice of keys to evict.
 //!
-//! Like Redis, the leader samples a few keys and takes the least recently used one. A new leader
-//! knows the writes and scripts that it has applied, but only the reads since its election. Its
-//! choice is written to the log, so all nodes evict the same keys: see `machine/keyspace/memory.rs`
-//! of `redis-commands`.
+//! Like Redis, the leader samples a few keys and picks the least recently used one. Its access
+//! times cover all writes and scripts that it has applied, but only the reads since its election.
+//! Its choice is written to the log, so all nodes evict the same keys: see
+//! `machine/keyspace/memory.rs` of `redis-commands`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use crate::{Eviction, Machine, find_command};
 
-/// An entry of the log names so many keys at most, and no further one after so many bytes.
+/// The limits on the keys in one log entry: their number, and the size after which none is added.
 const CHOSEN_MAX: usize = 4_096;
 const CHOSEN_BYTES_MAX: usize = 1 << 18;
-/// The leader looks at so many keys for each that leaves.
+/// The number of keys sampled per evicted key.
 const SAMPLES: usize = 8;
-/// Keys with the same place here look as if they were used together.
-const PLACES: usize = 1 << 20;
+/// The size of the table of access times. Keys that hash to the same slot share an access time.
+const SLOTS: usize = 1 << 20;
 
-/// When keys were used, counted in uses.
+/// The last access time of each key, on a logical clock that counts accesses.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AccessTimes {
     last: Vec<u32>,
     count: u32,
-    draws: u64,
+    rng_state: u64,
 }
 
 impl AccessTimes {
-    /// Takes note of the keys of some calls.
-    pub(super) fn note<'a>(&mut self, calls: impl Iterator<Item = Vec<&'a [u8]>>) {
+    /// Records an access to each key of `calls`.
+    pub(super) fn record<'a>(&mut self, calls: impl Iterator<Item = Vec<&'a [u8]>>) {
         for call in calls {
             let Some(spec) = find_command(call[0]) else { continue };
-            for place in spec.keys_of(&call) {
-                self.note_hash(redis_commands::internal::hash(call[place]));
+            for index in spec.keys_of(&call) {
+                self.record_hash(redis_commands::internal::hash(call[index]));
             }
         }
     }
 
-    pub(super) fn note_hash(&mut self, hash: u64) {
-        self.last.resize(PLACES, 0);
+    pub(super) fn record_hash(&mut self, hash: u64) {
+        self.last.resize(SLOTS, 0);
         self.count = self.count.wrapping_add(1);
-        self.last[hash as usize % PLACES] = self.count;
+        self.last[hash as usize % SLOTS] = self.count;
     }
 
     fn age(&self, key: &[u8]) -> u32 {
-        let last = self.last.get(redis_commands::internal::hash(key) as usize % PLACES);
+        let last = self.last.get(redis_commands::internal::hash(key) as usize % SLOTS);
         self.count.wrapping_sub(last.copied().unwrap_or_default())
     }
 
-    /// A number that is not the same each time. The log has the keys, so other nodes need not draw it.
-    fn draw(&mut self) -> u64 {
-        self.draws = self.draws.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.draws ^ self.draws >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    /// Returns a pseudorandom number. Other nodes need not reproduce it, because the log records
+    /// the chosen keys.
+    fn next_random(&mut self) -> u64 {
+        self.rng_state = self.rng_state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.rng_state ^ self.rng_state >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         mixed ^ mixed >> 31
     }
 
-    /// Chooses keys of this weight, or as many as one entry may name. Returns them with their weight.
+    /// Chooses keys with a total weight of `wanted_bytes`, or as many as fit into one entry.
+    /// Returns them with their weight.
     pub(super) fn choose<'a>(
         &mut self,
         machine: &'a Machine,
@@ -69,7 +71,7 @@ impl AccessTimes {
             && key_bytes < CHOSEN_BYTES_MAX
             && failures < SAMPLES
         {
-            let found = machine.some_keys(policy, self.draw(), SAMPLES);
+            let found = machine.some_keys(policy, self.next_random(), SAMPLES);
             let mut new = found.into_iter().filter(|(key, _)| !chosen.contains(key));
             let best = match policy.is_lru() {
                 true => new.max_by_key(|(key, _)| self.age(key)),
@@ -84,6 +86,7 @@ impl AccessTimes {
                 None => failures += 1,
             }
         }
+
         let mut chosen = Vec::from_iter(chosen);
         chosen.sort_by_cached_key(|key| Reverse(self.age(key)));
         (chosen, weight_bytes)

@@ -16,88 +16,93 @@ use transport::{Bytes, Time};
 
 use crate::Calls;
 
-/// A message between nodes has 16 MiB at most, and some bytes besides the reply.
-const PASSED_ON_MAX: usize = (16 << 20) - 1_024;
-/// So many bytes travel at once: others wait behind them.
+/// The largest reply that is forwarded whole: the message limit of 16 MiB, minus overhead.
+const FORWARDED_BYTES_MAX: usize = (16 << 20) - 1_024;
+/// The size of a part. It is limited because other messages queue behind it.
 const PART_BYTES: usize = 4 << 20;
-/// The last reply is kept however long it is; those before it only if all have this size at most.
+/// Older replies are dropped when the total size exceeds this limit. The latest is always kept.
 const KEPT_BYTES_MAX: usize = 1 << 30;
-/// How long a reply waits for the node that has asked for it, besides long steps of both nodes.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long an unfetched reply is kept, not counting long steps of either node.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How the error begins that stands for a reply too long for a link. The command was executed.
+/// The prefix of the error that replaces an oversized reply. The command was executed.
 const LONG_REPLY: &str = "-ERR the command was executed, but its reply has ";
 
 /// The replies that a leader keeps.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LongReplies {
-    kept: VecDeque<Kept>,
+    kept: VecDeque<StoredReply>,
     /// A counter, and the wall clock at the node's start. Together they name a reply.
     count: u64,
-    life: Time,
+    started_at: Time,
     /// The time of the last step.
     now: Time,
 }
 
 #[derive(Clone, Debug)]
-struct Kept {
+struct StoredReply {
     /// Unique across nodes and restarts.
     name: String,
     reply: Bytes,
-    asked: Time,
+    last_access: Time,
 }
 
 impl LongReplies {
-    /// Drops the replies that nobody fetches, whether or not the node still leads. `life` is the
-    /// wall clock at the node's start, and is given only then.
-    pub(super) fn pass(&mut self, life: Option<Time>, now: Time, step_limit: Duration) {
-        self.life = life.unwrap_or(self.life);
+    /// Drops the replies whose fetch has timed out, whether or not the node still leads.
+    /// `started_at` is the wall clock at startup, and is passed only in the first step.
+    pub(super) fn advance(&mut self, started_at: Option<Time>, now: Time, step_limit: Duration) {
+        self.started_at = started_at.unwrap_or(self.started_at);
         self.now = now;
         if !self.kept.is_empty() {
-            self.kept.retain(|kept| now < kept.asked + PATIENCE + 2 * step_limit);
+            self.kept.retain(|kept| now < kept.last_access + FETCH_TIMEOUT + 2 * step_limit);
         }
     }
 
-    /// The reply itself, or an error in its place. `count`: so many errors are replies for a node that knows no parts.
+    /// Returns the reply if it fits into a message. Otherwise stores it and returns `count` errors,
+    /// one per expected reply, which a node that cannot fetch parts sends to its client.
     pub(super) fn pass_on(
         &mut self,
         reply: Bytes,
         node: u32,
         count: impl FnOnce() -> usize,
     ) -> Bytes {
-        if reply.len() <= PASSED_ON_MAX {
+        if reply.len() <= FORWARDED_BYTES_MAX {
             return reply;
         }
+
         self.count += 1;
-        let (len, life) = (reply.len(), self.life.as_nanos());
-        let name = format!("{node}-{life}-{}", self.count);
+        let (len, started_at) = (reply.len(), self.started_at.as_nanos());
+        let name = format!("{node}-{started_at}-{}", self.count);
         let error = format!(
-            "{LONG_REPLY}{len} bytes (PART {name}), and members pass on {PASSED_ON_MAX}: ask the leader\r\n"
+            "{LONG_REPLY}{len} bytes (PART {name}), and members pass on {FORWARDED_BYTES_MAX}: ask the leader\r\n"
         );
-        self.kept.push_back(Kept { name, reply, asked: self.now });
+        self.kept.push_back(StoredReply { name, reply, last_access: self.now });
+
         let mut bytes = 0;
-        let mut is_kept = |kept: &Kept| {
+        let mut is_kept = |kept: &StoredReply| {
             bytes += kept.reply.len();
             bytes <= KEPT_BYTES_MAX
         };
         let kept = self.kept.iter().rev().take_while(|kept| is_kept(kept)).count().max(1);
         self.kept.drain(..self.kept.len() - kept);
+
         error.repeat(count()).as_str().into()
     }
 
-    /// The answer to `PART`.
+    /// Returns the response to `PART`.
     pub(super) fn part(&mut self, calls: &Calls) -> Bytes {
         let call = calls.iter().next().unwrap_or_default();
-        let word = |at: usize| std::str::from_utf8(call.get(at)?).ok();
-        let (name, offset) = (word(1), word(2).and_then(|offset| offset.parse().ok()));
+        let argument = |at: usize| std::str::from_utf8(call.get(at)?).ok();
+        let (name, offset) = (argument(1), argument(2).and_then(|offset| offset.parse().ok()));
         let known = self.kept.iter().position(|kept| Some(&*kept.name) == name);
         let found = known.and_then(|at| {
             let kept = &mut self.kept[at];
-            kept.asked = self.now;
+            kept.last_access = self.now;
             let rest = kept.reply.get(offset?..)?;
             let part = &rest[..rest.len().min(PART_BYTES)];
             Some((at, [b"$", part].concat(), part.len() == rest.len()))
         });
+
         match found {
             Some((at, part, is_last)) => {
                 if is_last {
@@ -110,11 +115,11 @@ impl LongReplies {
     }
 }
 
-/// A reply that comes in parts, at the node that has asked for it.
+/// An oversized reply that the forwarding node is fetching in parts.
 #[cfg(feature = "server")]
 #[derive(Debug)]
 pub(crate) struct LongReply {
-    /// The error that stands for it.
+    /// The error that replaces the reply if it cannot be fetched.
     error: String,
     name: String,
     len: usize,
@@ -123,13 +128,13 @@ pub(crate) struct LongReply {
 
 #[cfg(feature = "server")]
 impl LongReply {
-    /// The reply for which these ones stand, if they do.
+    /// Parses the error that announces an oversized reply. Returns `None` for any other replies.
     pub(crate) fn announced(replies: &[u8]) -> Option<Self> {
         let text = replies.strip_prefix(LONG_REPLY.as_bytes())?;
         let end = text.iter().position(|&byte| byte == b'\r')?;
         let text = std::str::from_utf8(&text[..end]).ok()?;
         let len = text.split(' ').next()?.parse().ok()?;
-        // A leader of an earlier build has no parts.
+        // A leader of an earlier release does not support `PART`.
         let name = text.split_once("(PART ").and_then(|(_, rest)| rest.split_once(')'));
         let (name, hint) = name.unwrap_or(("", text));
         let hint = hint.trim_start_matches(|first: char| first != ',');
@@ -137,13 +142,13 @@ impl LongReply {
         Some(Self { error, name: name.to_owned(), len, bytes: Vec::new() })
     }
 
-    /// The question for the next part. `None`: there is none.
-    pub(crate) fn question(&self) -> Option<Calls> {
+    /// The request for the next part, or `None` if the leader does not support `PART`.
+    pub(crate) fn next_request(&self) -> Option<Calls> {
         let offset = self.bytes.len().to_string();
         (!self.name.is_empty()).then(|| Calls::new([&["PART", &self.name, &offset][..]]))
     }
 
-    /// Takes the next part. `false`: the leader does not have it.
+    /// Appends the next part. Returns `false` if the leader does not have it.
     pub(crate) fn add(&mut self, part: &[u8]) -> bool {
         let part = part.strip_prefix(b"$").filter(|part| !part.is_empty());
         let Some(part) = part.filter(|part| part.len() <= self.len - self.bytes.len()) else {
@@ -153,17 +158,18 @@ impl LongReply {
         true
     }
 
-    /// Whether all parts have come.
-    pub(crate) const fn is_whole(&self) -> bool {
+    /// Whether all parts have arrived.
+    pub(crate) const fn is_complete(&self) -> bool {
         self.bytes.len() == self.len
     }
 
-    /// The parts that have come.
+    /// The bytes received so far.
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// The error for a client that cannot get its reply: the address of the leader follows.
+    /// The error for a client whose reply cannot be fetched. The caller appends the leader's
+    /// address.
     pub(crate) fn error(&self) -> &str {
         &self.error
     }
@@ -183,8 +189,8 @@ mod tests {
 
     fn fetch(leader: &mut LongReplies, announced: &[u8]) -> Option<Vec<u8>> {
         let mut long = LongReply::announced(announced).unwrap();
-        while !long.is_whole() {
-            let part = leader.part(&long.question().unwrap());
+        while !long.is_complete() {
+            let part = leader.part(&long.next_request().unwrap());
             if !long.add(&part) {
                 return None;
             }
@@ -193,39 +199,41 @@ mod tests {
     }
 
     #[test]
-    fn a_reply_of_any_length_arrives_in_parts() {
+    fn oversized_reply_is_fetched_in_parts() {
         let mut leader = LongReplies::default();
-        let short = reply(PASSED_ON_MAX);
+        let short = reply(FORWARDED_BYTES_MAX);
         assert_eq!(leader.pass_on(short.clone(), 1, || 1).as_ptr(), short.as_ptr());
-        let long = [reply(PASSED_ON_MAX + 1), reply(5 * PART_BYTES)];
+
+        let long = [reply(FORWARDED_BYTES_MAX + 1), reply(5 * PART_BYTES)];
         let announced = long.clone().map(|reply| leader.pass_on(reply, 1, || 3));
         for (reply, announced) in long.iter().zip(&announced).rev() {
-            assert!(announced.len() < PASSED_ON_MAX);
+            assert!(announced.len() < FORWARDED_BYTES_MAX);
             assert_eq!(fetch(&mut leader, announced).as_deref(), Some(&**reply));
         }
-        assert!(leader.kept.is_empty(), "a reply that was fetched costs nothing");
+        assert!(leader.kept.is_empty(), "fetched replies must be freed");
         assert_eq!(fetch(&mut leader, &announced[0]), None);
     }
 
     #[test]
-    fn a_leader_forgets_replies_that_nobody_fetches() {
+    fn stored_replies_are_limited_by_age_and_size() {
         let mut leader = LongReplies::default();
-        let announced = leader.pass_on(reply(PASSED_ON_MAX + 1), 1, || 1);
-        leader.pass(None, Time::from_millis(11_999), Duration::from_secs(1));
+        let announced = leader.pass_on(reply(FORWARDED_BYTES_MAX + 1), 1, || 1);
+        leader.advance(None, Time::from_millis(11_999), Duration::from_secs(1));
         assert_eq!(leader.kept.len(), 1);
-        leader.pass(None, Time::from_millis(12_000), Duration::from_secs(1));
+        leader.advance(None, Time::from_millis(12_000), Duration::from_secs(1));
         assert_eq!(fetch(&mut leader, &announced), None);
-        // They share their memory here.
-        let long = reply(PASSED_ON_MAX + 1);
+
+        // The clones share one allocation.
+        let long = reply(FORWARDED_BYTES_MAX + 1);
         (0..100).for_each(|_| drop(leader.pass_on(long.clone(), 1, || 1)));
         assert_eq!(leader.kept.len(), KEPT_BYTES_MAX / long.len());
     }
 
     #[test]
-    fn a_reply_that_nobody_fetches_goes_without_another_request() {
+    fn unfetched_reply_expires_on_idle_node() {
         let raft = raft_core::Config::new(NodeId(1), [NodeId(1)]).unwrap();
         let mut node = Node::recover(&NodeConfig::new(raft), vec![]).unwrap();
-        node.routed.machine().long.borrow_mut().pass_on(reply(PASSED_ON_MAX + 1), 1, || 1);
+        node.routed.machine().long.borrow_mut().pass_on(reply(FORWARDED_BYTES_MAX + 1), 1, || 1);
         for (now_ms, kept) in [(9_999, 1), (10_000, 0)] {
             let (mut choices, mut effects) = (Seeded::new(1), Effects::new());
             let now = Time::from_millis(now_ms);
@@ -235,13 +243,14 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_of_an_earlier_build_has_no_parts() {
+    fn announcement_from_older_leader_yields_error() {
         let text = "-ERR the command was executed, but its reply has 20 bytes, and members pass on 10: ask the leader";
         let long = LongReply::announced(format!("{text}\r\n{text}\r\n").as_bytes()).unwrap();
-        assert!(long.question().is_none());
+        assert!(long.next_request().is_none());
         assert_eq!(long.error(), &text[1..]);
+
         let mut leader = LongReplies::default();
-        let announced = leader.pass_on(reply(PASSED_ON_MAX + 1), 1, || 1);
+        let announced = leader.pass_on(reply(FORWARDED_BYTES_MAX + 1), 1, || 1);
         let error = LongReply::announced(&announced).unwrap().error;
         assert!(error.ends_with(" bytes, and members pass on 16776192: ask the leader"), "{error}");
         assert!(LongReply::announced(b"-ERR another error\r\n").is_none());

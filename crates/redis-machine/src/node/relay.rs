@@ -1,7 +1,9 @@
-//! Relayed commands: notes with which one server queries another, for an operator who can reach only one node.
+//! Relayed commands: one server queries another on behalf of an operator who can reach only one
+//! node.
 //!
-//! The first call of a note is its verb, the receiver and a ticket. `server/event_loop/relay.rs` interprets the rest. A note takes
-//! no log entry, needs no leader, and can be lost. Earlier releases ignore it.
+//! Commands and replies travel as notes (one-way messages). The first call of a note holds its
+//! verb, the receiver and a ticket; `server/event_loop/relay.rs` interprets the rest. A note
+//! creates no log entry, needs no leader, and can be lost. Earlier releases ignore it.
 
 use transport::{Bytes, Context, Input, NodeId, RequestId};
 
@@ -9,7 +11,7 @@ use super::service::Ask;
 use super::{Event, Forward, Message, Node, Request};
 use crate::Calls;
 
-/// The request ID of all such notes.
+/// The request ID of all relay notes.
 pub(crate) const RELAY: RequestId = RequestId(u64::MAX - 96);
 /// The verb of a command.
 pub(crate) const COMMAND: &[u8] = b"RELAY";
@@ -17,12 +19,12 @@ pub(crate) const COMMAND: &[u8] = b"RELAY";
 pub(crate) const REPLY: &[u8] = b"RELAYED";
 
 impl Node {
-    /// Whether the input is such a note, from this node or to it.
-    pub(super) fn relays(input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
+    /// Handles an outgoing or incoming relay note. Returns `false` for any other input.
+    pub(super) fn handle_relay(input: &Input<Self>, cx: &mut Context<'_, Self>) -> bool {
         match input {
             Input::Request(Request { id: RELAY, calls, .. }) => {
                 if let Some(peer) = receiver(calls) {
-                    // A node with a full disk must still report that.
+                    // Do not wait for fsync: a node with a full disk must still be able to respond.
                     let note = Forward::note(Ask { calls: calls.clone(), is_read: false });
                     cx.send_early(peer, Message::Forward(note));
                 }

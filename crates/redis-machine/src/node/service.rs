@@ -38,26 +38,28 @@ impl raft_core::Command for Ask {
 /// Cluster version 2: timestamps are log time and not wall-clock time.
 const V2: u32 = 2;
 
-/// Without writes, the leader adds an entry so often while keys have deadlines: a node that restarts counts on from the
-/// last one.
+/// The interval at which an idle leader appends an entry while keys have deadlines, because a
+/// restarted node resumes log time from the last entry.
 const TICK_MS: u64 = 10_000;
 
-/// How far the wall clock may be from what the log says about it, before cluster version 5.
+/// The maximum difference between the wall clock and the log's wall clock, before cluster
+/// version 5.
 const CLOCK_ERROR_MS: u64 = 1_000;
 
-/// From then on the log's wall clock never lags, so that no key outlives its Unix time. It may be ahead by so much.
+/// The maximum lead of the log's wall clock from cluster version 5 on. It never lags, so that no
+/// key outlives its Unix expiry time.
 const CLOCK_LEAD_MAX_MS: i64 = 50;
 
-/// By how much `TTL` may be too long, and an idle time too short.
+/// The maximum amount by which a TTL is overstated, or an idle time understated.
 const TTL_ERROR_MS: u64 = 10;
 
-/// The commands that tell how much time is left, and how much has passed.
-const LEFT: [&str; 2] = ["TTL", "PTTL"];
-const PASSED: [&str; 2] = ["XINFO", "XPENDING"];
+/// The commands that report a remaining time, and those that report an elapsed time.
+const TTL_COMMANDS: [&str; 2] = ["TTL", "PTTL"];
+const IDLE_TIME_COMMANDS: [&str; 2] = ["XINFO", "XPENDING"];
 
 fn has_any(calls: &Calls, names: &[&str]) -> bool {
-    let is_one = |name: &[u8]| names.iter().any(|it| name.eq_ignore_ascii_case(it.as_bytes()));
-    calls.names().any(is_one)
+    let is_listed = |name: &[u8]| names.iter().any(|it| name.eq_ignore_ascii_case(it.as_bytes()));
+    calls.names().any(is_listed)
 }
 
 /// One `OOM` error for each reply of a request.
@@ -94,19 +96,19 @@ pub(super) struct Service {
     pub(super) memory: Cell<Memory>,
     /// The times at which keys were used, for LRU eviction.
     uses: RefCell<AccessTimes>,
-    /// Since when an `EVICT` is in the log: other commands need not evict more.
+    /// When the pending `EVICT` was proposed. While it is pending, other commands need not evict.
     evicting: Cell<Option<Time>>,
     /// How long one step of a node may take.
     step_limit: Duration,
-    /// Whether clients of this node want messages, and events of keys.
+    /// Whether clients of this node subscribe to messages, and to keyspace events.
     pub(super) listening: Cell<(bool, bool)>,
-    /// What the wait queues need to know about this node.
+    /// This node's parameters for the wait queues.
     pub(super) local: Cell<LocalNode>,
-    pub(super) heard: RefCell<Notifications>,
-    /// This node, in the names of long replies.
+    pub(super) notifications: RefCell<Notifications>,
+    /// This node's ID, which is part of the names of oversized replies.
     node: u32,
     options: Options,
-    /// The excess that this leader last left to later entries, and the limit then.
+    /// The limit under which this leader last deferred eviction, and the bytes that it deferred.
     backlog: Cell<(Memory, usize)>,
     pub(super) long: RefCell<LongReplies>,
     pub(super) progress: RefCell<Progress>,
@@ -119,14 +121,14 @@ pub(super) struct Notifications {
     pub(super) ready: Vec<Ready>,
     /// Replies for blocked readers of this node, by their numbers.
     pub(super) served: Vec<(u64, Bytes)>,
-    /// A snapshot has come in place of entries.
+    /// Whether a snapshot was installed, so that entries were skipped.
     pub(super) has_missed: bool,
 }
 
-/// How long an `EVICT` may take, besides long steps. Its entry can be lost with its leader.
+/// The timeout of an `EVICT`, not counting long steps. A leader change can lose its entry.
 const EVICTION_MAX: Duration = Duration::from_secs(1);
 
-/// More than the weight of a key besides its bytes.
+/// An upper bound on the weight of a key, excluding its bytes.
 const KEY_BYTES: usize = 256;
 
 impl Service {
@@ -146,41 +148,45 @@ impl Service {
         self.machine.set_local_node(self.local.get());
         let is_lru = self.limit().eviction.is_lru();
         self.machine.take_uses(is_lru);
+
         self.machine.apply(index, command, replies.as_deref_mut());
         if command.calls.first_name() == Some(COMPARE.as_bytes()) && self.machine.rules().0 >= V5 {
             self.progress.get_mut().begin(index, || Scan::new(&self.machine));
             // The machine has no such command: for it the entry only advances the time.
             replies.into_iter().for_each(|replies| *replies = index_reply(index).to_vec());
         }
+
         let (news, ready) = self.machine.take_news();
         if is_lru {
             let uses = self.uses.get_mut();
-            uses.note(command.calls.iter());
-            self.machine.take_uses(false).into_iter().for_each(|hash| uses.note_hash(hash));
+            uses.record(command.calls.iter());
+            self.machine.take_uses(false).into_iter().for_each(|hash| uses.record_hash(hash));
         }
         if self.evicting.get().is_some() && command.calls.first_name() == Some(b"EVICT") {
             self.evicting.set(None);
         }
         let limit_bytes = self.limit().bytes_max;
         self.compaction.applied(command, &self.machine, limit_bytes);
-        let heard = self.heard.get_mut();
-        heard.news.extend(news);
-        heard.ready.extend(ready);
-        heard.served.extend(self.machine.take_served());
+
+        let notifications = self.notifications.get_mut();
+        notifications.news.extend(news);
+        notifications.ready.extend(ready);
+        notifications.served.extend(self.machine.take_served());
     }
 
     /// Whether a read must go through the log to advance the machine's clock: a key has expired
     /// since the last entry, or the reply contains a duration and the last entry is not recent.
     fn needs_clock(&self, calls: &Calls, time_ms: u64) -> bool {
         let is_old = time_ms > self.machine.time_ms() + TTL_ERROR_MS;
-        let has_ttl = || self.machine.next_expiry_ms().is_some() && has_any(calls, &LEFT);
-        is_old && (has_ttl() || has_any(calls, &PASSED)) || self.machine.expires_by(time_ms)
+        let has_ttl = || self.machine.next_expiry_ms().is_some() && has_any(calls, &TTL_COMMANDS);
+        is_old && (has_ttl() || has_any(calls, &IDLE_TIME_COMMANDS))
+            || self.machine.expires_by(time_ms)
     }
 
     /// The reply to an internal command that takes no log entry: `PART`, which fetches part of a
     /// long reply, `COMPARE` during a comparison, or a command that the cluster version does not
     /// have yet.
-    fn answer_internal(&self, calls: &Calls) -> Option<Bytes> {
+    fn reply_to_internal(&self, calls: &Calls) -> Option<Bytes> {
         match calls.first_name()? {
             b"PART" => Some(self.long.borrow_mut().part(calls)),
             SETTINGS | b"RETURN" if self.machine.rules().0 < V5 => {
@@ -202,11 +208,13 @@ impl Service {
         blocking.or_else(|| admin::meet(calls, raft)).unwrap_or_else(|| calls.clone())
     }
 
-    /// The calls that must stand before a request because of the memory limit, often none. `None`: all its calls are rejected.
+    /// Returns the calls, often none, that must precede a request to enforce the memory limit.
+    /// Returns `None` if the whole request is rejected.
     fn make_room(&self, calls: &Calls, now: Time) -> Option<CallsBuilder> {
         if self.machine.rules().0 < V5 {
-            return self.make_room_alone(calls, now);
+            return self.make_room_before_v5(calls, now);
         }
+
         let (limit, weight) = (self.limit(), self.machine.weight_bytes());
         let is_in_force = limit == self.machine.settings().memory_in_force();
         let mut first = CallsBuilder::default();
@@ -214,6 +222,7 @@ impl Service {
         if is_in_force && limit.bytes_max == 0 || !specs().flatten().any(needs_memory) {
             return Some(first);
         }
+
         let is_full = limit.bytes_max > 0 && weight > limit.bytes_max;
         // The machine would reject them too, but the log would grow.
         if is_full
@@ -222,6 +231,7 @@ impl Service {
         {
             return None;
         }
+
         if !is_in_force {
             Settings::write_limit(self.memory.get(), &mut first);
         }
@@ -231,7 +241,8 @@ impl Service {
         Some(first)
     }
 
-    /// Offers the machine keys to evict. It takes only those that it needs, so the estimate is generous.
+    /// Proposes eviction candidates. The machine evicts only as many as it needs, so the estimate
+    /// can be generous.
     fn write_candidates(&self, limit: Memory, calls: &Calls, first: &mut CallsBuilder) {
         let weight = self.machine.weight_bytes();
         let growth = 4 * calls.bytes_len() + KEY_BYTES * calls.names().count();
@@ -239,39 +250,44 @@ impl Service {
         if weight + growth < limit.bytes_max - limit.bytes_max / 8 {
             return self.backlog.set((limit, 0));
         }
+
         let excess = weight.saturating_sub(limit.bytes_max);
         let wanted = 2 * excess + growth;
         let (keys, covered) = self.uses.borrow_mut().choose(&self.machine, limit.eviction, wanted);
+
         // Without a backlog, a limit that was lowered would be reached at once, by evicting random keys.
         let backlog = if covered < wanted { excess.saturating_sub(covered) } else { 0 };
-        // It only shrinks under one limit, or large writes would raise it.
+        // The backlog must not grow while the limit is unchanged, or large writes would raise it.
         let (last_limit, last_backlog) = self.backlog.get();
         let backlog = if last_limit == limit { backlog.min(last_backlog) } else { backlog };
         self.backlog.set((limit, backlog));
+
         let (index, backlog) = (self.machine.applied().0.to_string(), backlog.to_string());
         first.push(
             [&[&b"CANDIDATES"[..], index.as_bytes(), backlog.as_bytes()], &keys[..]].concat(),
         );
     }
 
-    /// The same before cluster version 5, where the machine does not know the limit.
-    fn make_room_alone(&self, calls: &Calls, now: Time) -> Option<CallsBuilder> {
+    /// Like `make_room`, for cluster versions before 5, in which the machine has no limit.
+    fn make_room_before_v5(&self, calls: &Calls, now: Time) -> Option<CallsBuilder> {
         let Memory { bytes_max, eviction } = self.limit();
         let excess = self.machine.weight_bytes().saturating_sub(bytes_max);
         let mut first = CallsBuilder::default();
         if bytes_max == 0 || excess == 0 {
             return Some(first);
         }
+
         let specs = || calls.names().filter_map(find_command);
         let (grows, has_scripts) =
             (specs().any(CommandSpec::grows), specs().any(CommandSpec::runs_scripts));
         if !grows && !has_scripts {
             return Some(first);
         }
-        let knows_how = self.machine.rules().0 >= V4;
-        if knows_how && eviction != Eviction::None {
-            let is_under_way = |since: Time| now < since + EVICTION_MAX + 2 * self.step_limit;
-            if self.evicting.get().is_some_and(is_under_way) {
+
+        let supports_eviction = self.machine.rules().0 >= V4;
+        if supports_eviction && eviction != Eviction::None {
+            let is_pending = |since: Time| now < since + EVICTION_MAX + 2 * self.step_limit;
+            if self.evicting.get().is_some_and(is_pending) {
                 return Some(first);
             }
             let (keys, _) = self.uses.borrow_mut().choose(&self.machine, eviction, excess);
@@ -281,11 +297,12 @@ impl Service {
                 return Some(first);
             }
         }
+
         if grows {
             return None;
         }
-        // Locks are released all the same.
-        if knows_how {
+        // Scripts still run, so that locks can be released.
+        if supports_eviction {
             first.push([&b"FULL"[..]]);
         }
         Some(first)
@@ -297,18 +314,18 @@ impl replica::Machine for Service {
     type Command = Command;
     type Reply = Bytes;
 
-    /// The README lists what each cluster version adds.
+    /// `docs/upgrades.md` lists the changes of each cluster version.
     const RULES: u32 = NEWEST;
 
     fn plan(&self, ask: &Ask, now: Time, raft: &Raft<Command>) -> Plan<Self> {
-        if self.has_diverged(NodeId(self.node)) && !admin::is_order(&ask.calls) {
+        if self.has_diverged(NodeId(self.node)) && !admin::is_admin_command(&ask.calls) {
             // The request goes to the next leader.
             return Plan::Wait;
         }
         if ask.is_read && !self.needs_clock(&ask.calls, ms(now)) {
             return Plan::Read;
         }
-        if let Some(reply) = self.answer_internal(&ask.calls) {
+        if let Some(reply) = self.reply_to_internal(&ask.calls) {
             return Plan::Answer(reply);
         }
         let Some(first) = self.make_room(&ask.calls, now) else {
@@ -353,7 +370,7 @@ impl replica::Machine for Service {
     fn read(&self, ask: &Ask) -> Bytes {
         let mut replies = Vec::new();
         if self.limit().eviction.is_lru() {
-            self.uses.borrow_mut().note(ask.calls.iter());
+            self.uses.borrow_mut().record(ask.calls.iter());
         }
         self.machine.read(&ask.calls, &mut replies);
         replies.into()
@@ -403,7 +420,7 @@ impl replica::Machine for Service {
         Some(tick.map_or(expiry, |tick| tick.min(expiry)))
     }
 
-    /// Keys expire by an entry of the log.
+    /// Returns an empty entry, which advances log time and so expires keys.
     fn alarm(&self, now: Time) -> Option<Command> {
         let calls = CallsBuilder::default().finish(2);
         Some(Command { time_ms: ms(now), calls })
@@ -438,8 +455,8 @@ impl replica::Machine for Service {
     fn clear(&mut self) {
         self.machine = Machine::default();
         self.progress.get_mut().on_load();
-        self.heard.get_mut().has_missed = true;
-        // It is abandoned, and would keep the whole former state in memory.
+        self.notifications.get_mut().has_missed = true;
+        // Drop the unfinished snapshot, which would keep the whole previous state in memory.
         self.snapshot = None;
     }
 

@@ -14,7 +14,7 @@ use transport::{Context, Time, Warning};
 use super::{Event, Node};
 use crate::Machine;
 
-/// The least time between two warnings.
+/// The minimum interval between warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Counts since the node started.
@@ -62,7 +62,7 @@ pub(super) struct Collector {
 }
 
 impl Collector {
-    /// For a node whose recovered log ends at this index.
+    /// Creates a collector for a node whose recovered log ends at `last`.
     pub(super) fn new(last: Index) -> Self {
         Self {
             totals: Totals::default(),
@@ -72,7 +72,8 @@ impl Collector {
         }
     }
 
-    /// Collects what the machine has counted in a step, at whose end the log is applied up to `applied`.
+    /// Collects the machine's counters after a step. `applied` is the applied index after that
+    /// step.
     pub(super) fn collect(
         &mut self,
         machine: &Machine,
@@ -82,6 +83,7 @@ impl Collector {
         let counted = machine.statistics();
         // Loading a snapshot replaces the machine.
         counted.trace_scripts(self.is_monitored.get());
+
         let (scripts, transactions) =
             (counted.rejected_scripts.take(), counted.rejected_transactions.take());
         let keys = [&counted.hits, &counted.misses, &counted.evicted_keys, &counted.expired_keys];
@@ -91,6 +93,7 @@ impl Collector {
             counted.take_script_calls(|_, _| {});
             return;
         }
+
         let totals = &mut self.totals;
         totals.hits += hits;
         totals.misses += misses;
@@ -98,6 +101,7 @@ impl Collector {
         totals.expired_keys += expired;
         totals.rejected_scripts += scripts;
         totals.rejected_transactions += transactions;
+
         let trace = counted.take_script_calls(|name, count| {
             let total = totals.script_calls.entry(name).or_default();
             total.calls += count.calls;
@@ -106,6 +110,7 @@ impl Collector {
         if let Some(calls) = trace {
             cx.emit_early(Event::ScriptCalls(calls));
         }
+
         if scripts + transactions > 0 && self.next_warning <= cx.now() {
             self.next_warning = cx.now() + WARNING_INTERVAL;
             let subject = if transactions > 0 { "transaction" } else { "script" };

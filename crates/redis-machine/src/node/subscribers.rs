@@ -1,30 +1,33 @@
-//! Subscriber counts: each node streams the counts of its own subscriptions to the other members, so that `PUBSUB` and `PUBLISH`
-//! count the cluster without a round trip. The counts are soft state: no log entry and no snapshot contains them.
+//! Subscriber counts: each node streams the counts of its own subscriptions to the other members,
+//! so that `PUBSUB` and `PUBLISH` report cluster-wide counts without a round trip. The counts are
+//! soft state, and appear in neither the log nor snapshots.
 //!
-//! A stream is a *session* of numbered updates, one in flight at a time. The first updates carry the sender's whole table, and later
-//! ones its changes, or nothing. Time is counted in ticks of [`TICK`], so a long step of this node counts as one.
+//! A stream is a *session* of numbered updates, with one in flight at a time. The first updates
+//! carry the sender's whole table; later updates carry changes, or are empty. Time is counted in
+//! ticks of [`TICK`], so a long step of this node counts as a single tick.
 //!
-//! | the sender is | it receives | then |
+//! | sender state | input | result |
 //! |---|---|---|
 //! | probing: it repeats update 0 | `Reject` with a challenge | streaming, in a new session |
 //! | streaming | `Ack` of the update in flight | the next update; with an empty table the session ends |
 //! | streaming | `Reject` of that update | streaming, in a new session |
-//! | streaming | nothing for [`PATIENCE_TICKS`] | probing, and requests do not wait for this peer until it responds |
+//! | streaming | nothing for [`TIMEOUT_TICKS`] | probing, and requests do not wait for this peer until it responds |
 //! | any | `Poll` of a session that it does not have | it responds `Gone` |
 //!
-//! | the receiver gets | then |
+//! | input at the receiver | result |
 //! |---|---|
 //! | update 1 with its current challenge | the session replaces the earlier one, and the challenge changes |
 //! | the next update of the session, or a duplicate | it reports the counts if they are new, and responds `Ack` |
 //! | any other update | `Reject` |
-//! | no update for [`PATIENCE_TICKS`] | `Poll`: the sender may have restarted, or be in a long step |
+//! | no update for [`TIMEOUT_TICKS`] | `Poll`: the sender may have restarted, or be in a long step |
 //! | `Gone`; no message at all for [`LEASE_TICKS`]; no update for [`SILENCE_TICKS_MAX`]; the sender's removal | it drops the counts |
 //!
 //! Invariants:
 //!
 //! 1. A request ends only after each responsive peer has reported its counts as [`Event::Subscribers`].
-//! 2. A challenge starts one session at most, so a delayed or duplicated message never brings older counts back.
-//! 3. A node without subscribers whose peers have no counts of it sends nothing.
+//! 2. A challenge starts at most one session, so a delayed or duplicated message never restores
+//!    stale counts.
+//! 3. A node sends nothing if it has no subscribers and its peers hold no counts for it.
 //!
 //! The messages travel as [notes](super::Forward::note), which earlier releases drop: such a peer stays unresponsive.
 
@@ -41,25 +44,20 @@ use crate::Calls;
 use note::{Note, Verb};
 
 const TICK: Duration = Duration::from_millis(100);
-const PATIENCE_TICKS: u32 = 10;
+const TIMEOUT_TICKS: u32 = 10;
 const LEASE_TICKS: u32 = 30;
 const SILENCE_TICKS_MAX: u32 = 300;
 
-/// Longer names, and names beyond the size of the table, are not shared.
+/// A name is not shared with peers if it is longer than this, or if the table is full.
 const NAME_BYTES_MAX: usize = 64 << 10;
 const TABLE_BYTES_MAX: usize = 64 << 20;
-/// An update ends with the count that fills this size.
+/// Counts are added to an update until it reaches this size.
 const UPDATE_BYTES: usize = 32 << 10;
-/// What a count weighs besides its name.
+/// The size that is charged for a count, in addition to its name.
 const COUNT_BYTES: usize = 64;
 const REQUESTS_MAX: usize = 1_024;
 
 /// The kind of a Pub/Sub subscription.
-///
-/// ```
-/// use redis_machine::SubscriptionKind;
-/// assert_ne!(SubscriptionKind::Channel, SubscriptionKind::Shard);
-/// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[non_exhaustive]
 pub enum SubscriptionKind {
@@ -79,7 +77,7 @@ pub struct SubscriberCount {
     pub kind: SubscriptionKind,
     /// The channel or pattern.
     pub name: Bytes,
-    /// The number of clients. Zero: the last one has left.
+    /// The number of clients, or zero if the last one has unsubscribed.
     pub count: u32,
 }
 
@@ -120,7 +118,7 @@ struct Sender {
     update: Note,
     /// The unacknowledged counts, each with the number of its request.
     queue: VecDeque<(u64, SubscriberCount)>,
-    /// How many of them the update in flight has. `None`: it was acknowledged.
+    /// The number of queued counts in the in-flight update, or `None` once it is acknowledged.
     in_flight: Option<usize>,
     silent_ticks: u32,
 }
@@ -160,6 +158,7 @@ impl Subscribers {
         if self.requests.len() == REQUESTS_MAX {
             return cx.emit_early(Event::Refused { id: request.id, refusal: Refusal::Overloaded });
         }
+
         self.version += 1;
         self.requests.push_back((self.version, request.id));
         for count in note::counts(&request.calls) {
@@ -168,6 +167,7 @@ impl Subscribers {
                 streams.for_each(|sender| sender.queue.push_back((self.version, count.clone())));
             }
         }
+
         for (&peer, sender) in self.senders.iter_mut() {
             if sender.in_flight.is_none() && !sender.queue.is_empty() {
                 sender.send_next(peer, cx);
@@ -177,7 +177,7 @@ impl Subscribers {
         self.end_step(cx);
     }
 
-    /// Handles a message of a peer.
+    /// Handles a message from a peer.
     pub(super) fn on_note(&mut self, peer: NodeId, calls: &Calls, cx: &mut Context<'_, Node>) {
         let Some(note) = Note::decode(calls) else { return };
         match note.verb {
@@ -199,7 +199,7 @@ impl Subscribers {
         self.end_step(cx);
     }
 
-    /// Notes that a peer is alive: in a long step it repeats only the messages of Raft.
+    /// Records that a peer is alive. During a long step, a peer resends only Raft messages.
     pub(super) fn on_other_message(&mut self, peer: NodeId) {
         if let Some(session) = self.receivers.get_mut(&peer).and_then(|it| it.session.as_mut()) {
             session.ticks_since_message = 0;
@@ -234,6 +234,7 @@ impl Subscribers {
             self.has_warned &= !self.table.is_empty();
             return was_shared;
         }
+
         if !self.table.contains_key(&key) {
             if count.name.len() > NAME_BYTES_MAX || self.table_bytes + bytes > TABLE_BYTES_MAX {
                 if !std::mem::replace(&mut self.has_warned, true) {
@@ -270,6 +271,7 @@ impl Subscribers {
             receiver.challenge = receiver.challenge.wrapping_add(1);
             receiver.session = Some(Session::new(note.session, 0));
         }
+
         let Some(session) = receiver.session.as_mut().filter(|it| it.id == note.session) else {
             let challenge = receiver.challenge;
             return Note { verb: Verb::Reject, challenge, ..note }.send(peer, [], cx);
@@ -291,6 +293,7 @@ impl Subscribers {
         }
         let Some(sent) = sender.in_flight.take() else { return };
         sender.silent_ticks = 0;
+
         if note.verb == Verb::Reject {
             let session = cx.choose(u64::MAX);
             sender.update =
@@ -301,6 +304,7 @@ impl Subscribers {
             sender.queue = counts.collect();
             return sender.send_next(peer, cx);
         }
+
         sender.queue.drain(..sent);
         if !sender.queue.is_empty() {
             sender.send_next(peer, cx);
@@ -319,6 +323,7 @@ impl Subscribers {
             self.requests.pop_front();
             cx.emit_early(Event::Done { id, replies: Bytes::default() });
         }
+
         let is_active = !self.table.is_empty()
             || !self.senders.is_empty()
             || self.receivers.values().any(|receiver| receiver.session.is_some());
@@ -327,7 +332,7 @@ impl Subscribers {
 }
 
 impl Sender {
-    /// Asks a peer for a challenge.
+    /// Requests a challenge from a peer.
     fn probe(peer: NodeId, silent_ticks: u32, cx: &mut Context<'_, Node>) -> Self {
         let update = Note::new(Verb::Update, cx.choose(u64::MAX), 0);
         update.send(peer, [], cx);
@@ -338,9 +343,9 @@ impl Sender {
         let Some(sent) = self.in_flight else {
             return self.send_next(peer, cx);
         };
-        self.silent_ticks = PATIENCE_TICKS.min(self.silent_ticks + 1);
-        if self.silent_ticks == PATIENCE_TICKS && !self.is_probing() {
-            *self = Self::probe(peer, PATIENCE_TICKS, cx);
+        self.silent_ticks = TIMEOUT_TICKS.min(self.silent_ticks + 1);
+        if self.silent_ticks == TIMEOUT_TICKS && !self.is_probing() {
+            *self = Self::probe(peer, TIMEOUT_TICKS, cx);
         } else {
             self.send(peer, sent, cx);
         }
@@ -371,7 +376,7 @@ impl Sender {
     fn holds_up(&self, version: u64) -> bool {
         let is_starting = self.update.sequence <= 1 && self.in_flight.is_some();
         let is_behind = self.queue.front().is_some_and(|&(oldest, _)| oldest <= version);
-        self.silent_ticks < PATIENCE_TICKS && (is_starting || is_behind)
+        self.silent_ticks < TIMEOUT_TICKS && (is_starting || is_behind)
     }
 }
 
@@ -384,7 +389,7 @@ impl Receiver {
             || session.ticks_since_update >= SILENCE_TICKS_MAX
         {
             self.drop_counts(peer, cx);
-        } else if session.ticks_since_update >= PATIENCE_TICKS {
+        } else if session.ticks_since_update >= TIMEOUT_TICKS {
             Note::new(Verb::Poll, session.id, 0).send(peer, [], cx);
         }
     }

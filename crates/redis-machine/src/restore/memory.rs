@@ -1,4 +1,5 @@
-//! A restore under a memory limit: a dry run that decides whether the backup fits, and in which order.
+//! Restore under a memory limit: a dry run decides whether the backup fits, and in which order to
+//! send its requests.
 //!
 //! A cluster checks its limit before each command or transaction, so its keys can exceed the limit by one of them, and so can its
 //! backup. A restore reaches the same state in the same way: it defers the requests that would exceed the limit to one last
@@ -21,14 +22,16 @@ use super::key;
 use super::oversized::STAGING;
 use crate::{Calls, CallsBuilder, Command, Machine, Restore, VALUE_BYTES_MAX};
 
-/// The server queues another command while a transaction has this size. It allows 32 KiB more, which are left to the caller.
+/// The size up to which another command is added to a transaction. The server allows 32 KiB more,
+/// which is reserved for the caller.
 const QUEUED_BYTES_MAX: usize = VALUE_BYTES_MAX + (32 << 10);
-/// The size of a log entry, less room for the candidates of an eviction.
+/// The maximum size of a log entry, minus room for eviction candidates.
 const ENTRY_BYTES_MAX: usize = 15 << 20;
-/// The clock of the dry run. Streams store times, so it has as many bytes as a real one.
+/// The time of the dry run. Streams store timestamps, so it must encode to as many bytes as a real
+/// time.
 const TIME_MS: u64 = 4_000_000_000_000;
 
-/// Weighs the requests of a [`Restore`], without sending them.
+/// Measures the memory that the requests of a [`Restore`] need, without sending them.
 ///
 /// ```
 /// use redis_machine::RestoreDryRun;
@@ -58,7 +61,7 @@ pub struct RestoreDryRun {
     sent_bytes: usize,
     peak_bytes: usize,
     heaviest_request_bytes: usize,
-    /// `None`: the deferred requests do not fit into a transaction.
+    /// `None` if the deferred requests do not fit into a transaction.
     deferred: Option<Deferred>,
 }
 
@@ -80,12 +83,13 @@ pub struct RestorePlan {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct RestoreTooLarge {
-    /// The least limit that the restore never exceeds.
+    /// The smallest limit that the restore never exceeds.
     pub needed_bytes: usize,
 }
 
 impl RestoreDryRun {
-    /// Begins with a cluster that has only [`Restore::MARKER`], with this value.
+    /// Creates a dry run for a cluster whose only key is [`Restore::MARKER`], with the value
+    /// `marker`.
     #[must_use]
     pub fn new(limit_bytes: usize, marker: &[u8]) -> Self {
         let mut machine = Machine::newest();
@@ -143,11 +147,11 @@ impl RestoreDryRun {
     /// The backup exceeds the limit by more than a cluster would.
     pub fn finish(self) -> Result<RestorePlan, RestoreTooLarge> {
         let excess_bytes = self.total_bytes.saturating_sub(self.limit_bytes);
-        let is_usual = excess_bytes <= self.heaviest_request_bytes.max(self.limit_bytes / 10)
+        let is_acceptable = excess_bytes <= self.heaviest_request_bytes.max(self.limit_bytes / 10)
             || self.original_limit_bytes.is_some_and(|original| original <= self.limit_bytes);
 
         match self.deferred {
-            Some(Deferred { positions, mut calls }) if is_usual => {
+            Some(Deferred { positions, mut calls }) if is_acceptable => {
                 let calls = (!calls.is_empty()).then(|| calls.finish(2));
                 Ok(RestorePlan { positions, calls })
             }
@@ -155,7 +159,7 @@ impl RestoreDryRun {
         }
     }
 
-    /// Executes a request, and returns the change of the weight.
+    /// Executes a request, and returns the change in weight.
     fn weigh(&mut self, request: &[&[u8]]) -> isize {
         // A deadline has no weight, and whether it has passed depends on the cluster's clock.
         if request[0] == b"PEXPIREAT" {
@@ -174,7 +178,7 @@ impl RestoreDryRun {
 }
 
 impl Deferred {
-    /// Adds a request. `None`: the transaction would be too long.
+    /// Adds a request. Returns `None` if the transaction would be too long.
     fn with(mut self, position: u64, request: &[&[u8]]) -> Option<Self> {
         let is_open = self.calls.bytes_len() <= QUEUED_BYTES_MAX;
         self.positions.push(position);
@@ -184,7 +188,8 @@ impl Deferred {
 }
 
 impl RestorePlan {
-    /// Returns `true` if the request at this position, counted from 0, must not be sent in its turn.
+    /// Returns `true` if the request at this zero-based position is deferred to the last
+    /// transaction.
     #[must_use]
     pub fn defers(&self, position: u64) -> bool {
         self.positions.binary_search(&position).is_ok()
@@ -203,7 +208,7 @@ fn apply(machine: &mut Machine, request: &[&[u8]]) {
     machine.apply(machine.applied().next(), &command, None);
 }
 
-/// Reads the note with which the backup of a full cluster begins.
+/// Parses the memory limit that is recorded at the start of a full cluster's backup.
 fn original_limit(request: &[&[u8]]) -> Option<usize> {
     let [b"PING", note] = request else { return None };
     let digits = str::from_utf8(note).ok()?.strip_prefix(redis_commands::internal::LIMIT_NOTE)?;

@@ -27,6 +27,7 @@ pub(super) fn send_in_parts<E>(request: &[&[u8]], send: Sink<'_, E>) -> Result<(
     if fits(request) {
         return send(request);
     }
+
     let width = match request[0] {
         b"RPUSH" | b"SADD" => 1,
         b"HSET" | b"ZADD" => 2,
@@ -36,6 +37,7 @@ pub(super) fn send_in_parts<E>(request: &[&[u8]], send: Sink<'_, E>) -> Result<(
     if elements_len < 2 {
         return send_by_script(request, send);
     }
+
     let (first, rest) = request.split_at(2 + elements_len / 2 * width);
     send_in_parts(first, send)?;
     send_in_parts(&[&request[..2], rest].concat(), send)
@@ -44,23 +46,26 @@ pub(super) fn send_in_parts<E>(request: &[&[u8]], send: Sink<'_, E>) -> Result<(
 fn fits(request: &[&[u8]]) -> bool {
     // A type byte, the digits, and a line ending.
     let header_bytes = |len: usize| 4 + len.checked_ilog10().unwrap_or(0) as usize;
-    let arguments = request.iter().map(|word| header_bytes(word.len()) + word.len() + 2);
+    let arguments =
+        request.iter().map(|argument| header_bytes(argument.len()) + argument.len() + 2);
     request.len() <= ARGUMENTS_MAX
-        && request.iter().all(|word| word.len() <= VALUE_BYTES_MAX)
+        && request.iter().all(|argument| argument.len() <= VALUE_BYTES_MAX)
         && header_bytes(request.len()) + arguments.sum::<usize>() <= REQUEST_BYTES_MAX
 }
 
 fn send_by_script<E>(request: &[&[u8]], send: Sink<'_, E>) -> Result<(), E> {
     // An interrupted attempt may have left chunks.
     send(&[b"DEL", STAGING])?;
+
     let mut counts = Vec::new();
-    for word in request {
-        let count = word.len().div_ceil(CHUNK_BYTES).max(1);
+    for argument in request {
+        let count = argument.len().div_ceil(CHUNK_BYTES).max(1);
         for start in (0..count).map(|chunk| chunk * CHUNK_BYTES) {
-            send(&[b"RPUSH", STAGING, &word[start..word.len().min(start + CHUNK_BYTES)]])?;
+            send(&[b"RPUSH", STAGING, &argument[start..argument.len().min(start + CHUNK_BYTES)]])?;
         }
         counts.push(count.to_string());
     }
+
     let counts = counts.iter().map(String::as_bytes);
     send(&[b"EVAL", ASSEMBLE, b"1", STAGING].into_iter().chain(counts).collect::<Vec<_>>())
 }

@@ -1,4 +1,4 @@
-//! Streams in a restore.
+//! Restoring streams, including pending entries that are no longer in the stream.
 //!
 //! An *orphan* is a pending entry that was trimmed or deleted from its stream. No command creates one directly, so a stream is
 //! restored in this order:
@@ -62,7 +62,8 @@ impl StreamRestore {
 
     pub(super) fn read<E>(&mut self, request: &[&[u8]], send: Sink<'_, E>) -> Result<(), E> {
         match *request {
-            // This creates an empty stream. So do the placeholders, and their IDs may be as low as this one.
+            // Skip the request that creates an empty stream. The placeholders create the stream
+            // instead, and their IDs may be as low as the ID in this request.
             [b"XADD", _, b"MAXLEN", ..] if !self.orphans.is_empty() => Ok(()),
             [b"XADD", key, id, ..] => {
                 if let Some(id) = parse(id) {
@@ -96,6 +97,7 @@ impl StreamRestore {
         if leading_len > 0 {
             send(&[b"XTRIM", key, b"MAXLEN", self.entries_len.to_string().as_bytes()])?;
         }
+
         let Some([last, added, deleted]) = &self.state else { return Ok(()) };
         // The last ID can be below the greatest deleted ID, but one `XSETID` cannot set both that way.
         let greatest = if parse(deleted) > parse(last) { deleted } else { last };
@@ -114,7 +116,8 @@ impl StreamRestore {
     }
 }
 
-/// Limits a counter to the greatest value that commands accept. It can have been set to that value and then incremented.
+/// Clamps a counter to the maximum that commands accept. It may have been set to that maximum and
+/// then incremented.
 fn counter(text: &[u8]) -> &[u8] {
     let is_accepted = std::str::from_utf8(text).is_ok_and(|text| text.parse::<i64>().is_ok());
     if is_accepted { text } else { b"9223372036854775807" }

@@ -1,15 +1,15 @@
-//! The addresses of the members: where to dial them, and what clients are told.
+//! Member addresses: those that this node dials, and those that it advertises to clients.
 //!
 //! A node's options take precedence over its log, so a copy of a cluster never dials an address
 //! that its options have replaced. A node records its own addresses in the log if they have a host
-//! name, if no `--member` list has them, or if they differ from those there.
+//! name, if no `--member` list has them, or if they differ from the logged ones.
 //!
 //! # Announcements
 //!
-//! The runtime finds a member that has moved, but knows only its peer address. So each node
+//! The runtime finds a member that has moved, but learns only its peer address. So each node
 //! announces both of its addresses every second over its own, authenticated links. The receiver
-//! adopts them once its link is up at the announced one: a host may know itself by a name that
-//! others cannot use.
+//! adopts them only once its link to the announced address is up, because a host may announce a
+//! name that others cannot use.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::PoisonError;
@@ -23,7 +23,7 @@ use super::warning::Warning;
 use crate::node::ANNOUNCEMENT;
 use crate::{Endpoint, Member, Node, Request};
 
-const PAUSE: Duration = Duration::from_secs(1);
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Host names for the members of a [`Server`](crate::Server).
 #[derive(Clone, Debug, Default)]
@@ -32,7 +32,7 @@ pub struct Naming {
     /// Addresses that replace those in [`ServerConfig::members`](crate::ServerConfig::members). A
     /// name is resolved at each dial, and the peer's certificate is verified for it.
     pub endpoints: Vec<Endpoint>,
-    /// Whether clients are told names. Otherwise they are told the IP addresses of the names.
+    /// Whether host names are advertised to clients. Otherwise their IP addresses are.
     pub shows_names: bool,
     /// Whether the addresses in the log are ignored, because the program
     /// [introduces](crate::Server::introduce_endpoint) every member.
@@ -41,10 +41,10 @@ pub struct Naming {
 
 #[derive(Debug, Default)]
 pub(super) struct Addresses {
-    /// Its endpoints are all that the options name.
+    /// Includes the endpoints of all configured members.
     naming: Naming,
     logged: Vec<Endpoint>,
-    /// Members that were found elsewhere: where they were said to be, and where they are.
+    /// Members that have moved: the configured or logged endpoint, and the actual one.
     moved: Vec<(Endpoint, Endpoint)>,
     /// When this node last announced its addresses.
     announced: Option<Instant>,
@@ -66,25 +66,25 @@ impl Addresses {
         Self { naming, ..Self::default() }
     }
 
-    /// When to announce this node's addresses next. `None`: there are no others.
+    /// When to announce this node's addresses next, or `None` if it has no peers.
     pub(super) fn next_announcement(&self, members: &[Member]) -> Option<Instant> {
         let is_alone = members.len() < 2;
         let last = self.announced.filter(|_| !is_alone)?;
-        Some(last + PAUSE)
+        Some(last + ANNOUNCE_INTERVAL)
     }
 
-    /// Takes an address of the log.
+    /// Stores an endpoint that the log records.
     pub(super) fn log(&mut self, endpoint: Endpoint) {
         put(&mut self.logged, endpoint);
     }
 
-    /// Where a member is.
+    /// The current endpoint of a member.
     pub(super) fn of(&self, id: NodeId) -> Option<&Endpoint> {
         let stated = self.stated(id)?;
         Some(self.moved.iter().find(|(before, _)| before == stated).map_or(stated, |(_, now)| now))
     }
 
-    /// Where the options or the log place a member.
+    /// The endpoint of a member according to the options or the log.
     fn stated(&self, id: NodeId) -> Option<&Endpoint> {
         let configured = find(&self.naming.endpoints, id);
         let logged = find(&self.logged, id).filter(|_| !self.naming.ignores_log);
@@ -93,8 +93,9 @@ impl Addresses {
 }
 
 impl Shared {
-    /// Takes the members of the log, and the addresses that the program has introduced.
-    pub(super) fn renew_members(&mut self, ids: &[NodeId], joined: Vec<Member>) {
+    /// Updates the members from the log, and applies the addresses that the application has
+    /// introduced.
+    pub(super) fn update_members(&mut self, ids: &[NodeId], joined: Vec<Member>) {
         if !ids.is_empty() {
             self.ids = ids.to_vec();
         }
@@ -115,8 +116,8 @@ impl Shared {
         }
     }
 
-    /// The host and port at which clients are told to reach a member.
-    pub(super) fn shown(&self, member: &Member) -> (String, u16) {
+    /// The host and port of a member, as advertised to clients.
+    pub(super) fn advertised_address(&self, member: &Member) -> (String, u16) {
         let (ip, port) = (member.client_address.ip(), member.client_address.port());
         let shows_name = self.addresses.naming.shows_names || ip.is_unspecified();
         let endpoint = self.addresses.of(member.id).filter(|_| shows_name);
@@ -124,20 +125,21 @@ impl Shared {
     }
 
     /// The `HOST:PORT` of a member, for an error message.
-    pub(super) fn located(&self, member: &Member) -> String {
+    pub(super) fn display_address(&self, member: &Member) -> String {
         let endpoint = self.addresses.of(member.id);
         endpoint.map_or_else(|| member.client_address.to_string(), |it| it.client().to_owned())
     }
 
-    /// Announces this node's addresses if that is due, and renews those of the others.
+    /// If an announcement is due, sends it and refreshes the IP addresses of the peers.
     pub(super) fn announce(&mut self, now: Instant) {
-        if self.addresses.announced.is_some_and(|last| last + PAUSE > now) {
+        if self.addresses.announced.is_some_and(|last| last + ANNOUNCE_INTERVAL > now) {
             return;
         }
         self.addresses.announced = Some(now);
         if !self.runtime.has_begun() || self.settings.members.len() < 2 {
             return;
         }
+
         let is_named = |id| self.addresses.of(id).is_some_and(|it| it.member().is_none());
         if self.settings.members.iter().any(|member| is_named(member.id))
             && let Ok(status) = self.runtime.status_within(INSPECTION_MAX)
@@ -148,17 +150,19 @@ impl Shared {
                 self.resolve(link.peer, Some(link.address.ip()));
             }
         }
+
         let Some(own) = self.addresses.of(self.settings.id) else { return };
-        let is_anywhere = own.member().is_some_and(|it| it.peer_address.ip().is_unspecified());
-        if own.ports().1 == 0 || is_anywhere {
+        let is_wildcard = own.member().is_some_and(|it| it.peer_address.ip().is_unspecified());
+        if own.ports().1 == 0 || is_wildcard {
             return;
         }
+
         // Earlier releases read only IP addresses.
         let resolved = self.own();
         let is_named =
             self.addresses.naming.shows_names || resolved.peer_address.ip().is_unspecified();
         let calls = if is_named { own.call() } else { Endpoint::from(resolved).call() };
-        // The next one comes soon.
+        // Ignore a failure: the announcement is repeated soon.
         let _ = self.runtime.request(Request { id: ANNOUNCEMENT, calls, is_read: false });
         self.record(own);
     }
@@ -178,38 +182,42 @@ impl Shared {
         if let Ok(Some(calls)) = self.runtime.inspect_within(INSPECTION_MAX, entry)
             && let Some(runtime) = self.runtime.runtime()
         {
-            self.mailbox.errands.run(runtime, (calls, false), Duration::ZERO);
+            self.mailbox.internal_requests.run(runtime, (calls, false), Duration::ZERO);
         }
     }
 
-    /// Takes the announcement of a member.
-    pub(super) fn hear_address(&mut self, told: Endpoint) {
-        let id = told.id();
-        self.liveness.hear(id);
-        let Some(known) = self.addresses.of(id).filter(|known| **known != told) else { return };
+    /// Handles a member's address announcement.
+    pub(super) fn on_address(&mut self, announced: Endpoint) {
+        let id = announced.id();
+        self.liveness.on_announcement(id);
+        let Some(known) = self.addresses.of(id).filter(|known| **known != announced) else {
+            return;
+        };
 
-        // The next announcement finds a busy node free again.
+        // If the node is busy, try again at the next announcement.
         let Ok(status) = self.runtime.status_within(INSPECTION_MAX) else { return };
         let Some(link) = status.links.iter().find(|it| it.peer == id && it.down.is_none()) else {
             return;
         };
 
-        // A member may announce the IP address of its name. That is no move if the name is known.
+        // A member may announce the IP address of its known host name. It has not moved in that
+        // case.
         let name = link.name.as_deref();
-        let is_new_ip = name != Some(known.peer()) && link.address.to_string() == told.peer();
-        if name != Some(told.peer()) && !is_new_ip {
+        let is_new_ip = name != Some(known.peer()) && link.address.to_string() == announced.peer();
+        if name != Some(announced.peer()) && !is_new_ip {
             return;
         }
 
         let stated = self.addresses.stated(id).cloned();
         self.addresses.moved.retain(|(before, _)| before.id() != id);
-        self.addresses.moved.extend(stated.map(|stated| (stated, told)));
+        self.addresses.moved.extend(stated.map(|stated| (stated, announced)));
         if let Some(member) = self.resolve(id, Some(link.address.ip())) {
             self.mailbox.warn(Warning::Moved { node: id, address: member.client_address });
         }
     }
 
-    /// Renews a member from its endpoint. A name has the IP address `found`, or its last one.
+    /// Updates a member from its endpoint. A host name maps to `found`, or else to its last IP
+    /// address.
     fn resolve(&mut self, id: NodeId, found: Option<IpAddr>) -> Option<Member> {
         let (endpoint, members) = (self.addresses.of(id)?, &mut self.settings.members);
         let at = members.iter().position(|member| member.id == id);
@@ -242,7 +250,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_options_replace_the_addresses_in_the_log() {
+    fn options_override_logged_addresses() {
         let at = |id, host| Endpoint::parse(NodeId(id), &format!("{host}:1@2")).unwrap();
         let mut addresses =
             Addresses::new(Naming { endpoints: vec![at(3, "copy")], ..Naming::default() });

@@ -6,8 +6,8 @@
 //! with a linearizable read of the applied index, and covers all later entries.
 //!
 //! The guarantee ends with the connection. A client that does not read is disconnected, and so are
-//! all subscribers of a node that installs a snapshot; that tells them that they may have missed
-//! messages.
+//! all subscribers of a node that installs a snapshot. The disconnect signals that they may have
+//! missed messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -20,11 +20,11 @@ use super::subscribers::{RemoteCounts, Reports};
 use super::subscriptions::Kind;
 use crate::{News, Replies};
 
-/// The names that one connection listens to may have so many bytes, with some for each.
+/// The maximum total size of one connection's subscriptions, and the overhead charged per name.
 const NAMES_BYTES_MAX: usize = 8 << 20;
 const NAME_BYTES: usize = 64;
 
-/// The connections that listen to a name, and the last entry before each subscription.
+/// The connections that subscribe to a name, each with the last log index before its subscription.
 type Listeners = BTreeMap<u64, u64>;
 
 /// The subscriptions of all connections.
@@ -45,23 +45,23 @@ impl Channels {
         self.names[kind as usize].get(name).map_or(0, Listeners::len)
     }
 
-    /// The names that are listened to, and by how many.
+    /// The subscribed names, each with its number of subscribers.
     pub(super) fn names(&self, kind: Kind) -> impl Iterator<Item = (&[u8], usize)> {
         self.names[kind as usize].iter().map(|(name, listeners)| (&**name, listeners.len()))
     }
 
-    /// Whether anybody listens, and whether to events of keys.
+    /// Returns whether there are any subscribers, and whether any subscribe to keyspace events.
     pub(super) fn interest(&self) -> (bool, bool) {
         let [channels, patterns, shards] = &self.names;
         let is_any = !channels.is_empty() || !patterns.is_empty() || !shards.is_empty();
         let from = (Bound::Included(EVENT_CHANNELS), Bound::Unbounded);
         let next = channels.range::<[u8], _>(from).next();
-        let hears = next.is_some_and(|(name, _)| name.starts_with(EVENT_CHANNELS))
+        let wants_events = next.is_some_and(|(name, _)| name.starts_with(EVENT_CHANNELS))
             || patterns.keys().any(|pattern| may_match_events(pattern));
-        (is_any, hears)
+        (is_any, wants_events)
     }
 
-    /// Adds subscriptions whose messages come after this entry, and tells the client.
+    /// Adds subscriptions that start after the log index `entry`, and confirms them to the client.
     pub(super) fn subscribe(
         &mut self,
         kind: Kind,
@@ -85,7 +85,8 @@ impl Channels {
         }
     }
 
-    /// Ends these subscriptions, or all of this kind, and tells the client.
+    /// Removes the named subscriptions, or all of this kind if `names` is empty, and confirms that
+    /// to the client.
     pub(super) fn unsubscribe(&mut self, kind: Kind, names: &[&[u8]], connection: &mut Connection) {
         let all: Vec<Box<[u8]>> = match names {
             [] => connection.subscriptions.names[kind as usize].iter().cloned().collect(),
@@ -123,9 +124,9 @@ impl Channels {
         }
     }
 
-    /// How many subscriptions of the cluster get a message.
+    /// The number of subscriptions in the cluster that match a channel.
     pub(super) fn receivers(&self, channel: &[u8], is_shard: bool) -> i64 {
-        let listeners = self.hear(channel, is_shard).map(|(.., listeners)| listeners.len());
+        let listeners = self.matching(channel, is_shard).map(|(.., listeners)| listeners.len());
         let remote = match is_shard {
             true => self.remote.count(Kind::Shard, channel),
             false => {
@@ -137,15 +138,15 @@ impl Channels {
 
     /// The connections that get a message, with the kind and the name of their subscription.
     pub(super) fn deliver(&self, news: &News) -> Vec<(u64, Kind, Box<[u8]>)> {
-        let heard = self.hear(&news.channel, news.is_shard);
-        let each = heard.flat_map(|(kind, name, listeners)| {
+        let matched = self.matching(&news.channel, news.is_shard);
+        let each = matched.flat_map(|(kind, name, listeners)| {
             let present = listeners.iter().filter(|&(_, &entry)| entry < news.entry);
             present.map(move |(&id, _)| (id, kind, Box::from(name)))
         });
         each.collect()
     }
 
-    fn hear(
+    fn matching(
         &self,
         channel: &[u8],
         is_shard: bool,
@@ -159,7 +160,7 @@ impl Channels {
     }
 }
 
-/// Whether a pattern may mean the events of a key: its text before the first special character decides.
+/// Whether a pattern can match a keyspace event channel, based on its literal prefix.
 fn may_match_events(pattern: &[u8]) -> bool {
     let end = pattern.iter().position(|byte| b"*?[\\".contains(byte));
     let plain = &pattern[..end.unwrap_or(pattern.len())];
@@ -169,7 +170,7 @@ fn may_match_events(pattern: &[u8]) -> bool {
 /// Writes a message for a subscription.
 pub(super) fn write(kind: Kind, name: &[u8], news: &News, replies: &mut Replies<'_>) {
     replies.push(if kind == Kind::Pattern { 4 } else { 3 });
-    replies.bulk(format!("{}message", kind.letter()).as_bytes());
+    replies.bulk(format!("{}message", kind.prefix()).as_bytes());
     if kind == Kind::Pattern {
         replies.bulk(name);
     }
@@ -178,23 +179,23 @@ pub(super) fn write(kind: Kind, name: &[u8], news: &News, replies: &mut Replies<
 }
 
 fn confirm(kind: Kind, action: &str, name: Option<&[u8]>, connection: &mut Connection) {
-    let count = connection.subscriptions.told(kind);
+    let count = connection.subscriptions.reported_count(kind);
     let mut replies = connection.pushes();
     replies.push(3);
-    replies.bulk(format!("{}{action}", kind.letter()).as_bytes());
+    replies.bulk(format!("{}{action}", kind.prefix()).as_bytes());
     replies.optional(name);
     replies.integer(count);
 }
 
 /// `PUBSUB`: the subscriptions of the cluster.
 pub(super) fn pubsub(call: &[&[u8]], channels: &Channels, replies: &mut Replies<'_>) {
-    let word = call[1].to_ascii_uppercase();
-    let kind = if word.starts_with(b"SHARD") { Kind::Shard } else { Kind::Channel };
+    let subcommand = call[1].to_ascii_uppercase();
+    let kind = if subcommand.starts_with(b"SHARD") { Kind::Shard } else { Kind::Channel };
     let all_names = |kind| -> BTreeSet<Bytes> {
         let local = channels.names(kind).map(|(name, _)| name.into());
         local.chain(channels.remote.names(kind)).collect()
     };
-    match (&word[..], &call[2..]) {
+    match (&subcommand[..], &call[2..]) {
         (b"CHANNELS" | b"SHARDCHANNELS", rest @ ([] | [_])) => {
             let mut names = all_names(kind);
             names.retain(|name| rest.first().is_none_or(|pattern| glob_matches(pattern, name)));
@@ -215,7 +216,7 @@ pub(super) fn pubsub(call: &[&[u8]], channels: &Channels, replies: &mut Replies<
     }
 }
 
-/// The names in a command, as the connection keeps them until its subscription begins.
+/// Copies the names from a command, to store them until the subscription starts.
 pub(super) fn names(call: &[&[u8]]) -> Call {
     call[1..].iter().map(|name| name.to_vec()).collect()
 }
@@ -225,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_subscription_begins_after_its_entry() {
+    fn subscription_receives_only_later_entries() {
         let mut channels = Channels::default();
         for (kind, name) in [(Kind::Channel, "a"), (Kind::Pattern, "[ab]"), (Kind::Pattern, "b*")] {
             let listeners = channels.names[kind as usize].entry(name.as_bytes().into());
@@ -234,14 +235,15 @@ mod tests {
         let mut news = News { entry: 5, is_shard: false, channel: "a".into(), text: "x".into() };
         assert_eq!(channels.deliver(&news), []);
         news.entry = 6;
-        let heard: Vec<Kind> = channels.deliver(&news).into_iter().map(|heard| heard.1).collect();
-        assert_eq!(heard, [Kind::Channel, Kind::Pattern]);
+        let matched: Vec<Kind> =
+            channels.deliver(&news).into_iter().map(|matched| matched.1).collect();
+        assert_eq!(matched, [Kind::Channel, Kind::Pattern]);
         assert_eq!((channels.receivers(b"a", false), channels.receivers(b"a", true)), (2, 0));
     }
 
     #[test]
-    fn only_patterns_that_can_mean_events_make_the_node_collect_them() {
-        for (pattern, may) in [
+    fn event_patterns_are_detected_by_prefix() {
+        for (pattern, expected) in [
             ("*", true),
             ("__key*", true),
             ("__keyevent@0__:expired", true),
@@ -250,7 +252,7 @@ mod tests {
             ("chat.*", false),
             ("__kez*", false),
         ] {
-            assert_eq!(may_match_events(pattern.as_bytes()), may, "{pattern}");
+            assert_eq!(may_match_events(pattern.as_bytes()), expected, "{pattern}");
         }
     }
 }

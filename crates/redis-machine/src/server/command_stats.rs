@@ -9,7 +9,7 @@ use redis_commands::internal::{CallCount, first_len};
 use super::slowlog::Histogram;
 use crate::{Access, CommandSpec, Replies};
 
-/// The commands by their names.
+/// Statistics by command name.
 #[derive(Debug, Default)]
 pub(super) struct CommandStats(BTreeMap<&'static str, Tally>);
 
@@ -23,14 +23,15 @@ struct Tally {
 }
 
 impl CommandStats {
-    /// So many commands of one name have come.
+    /// Counts `calls` calls of a command.
     pub(super) fn count(&mut self, command: &'static str, calls: u64) {
         if calls > 0 {
             self.0.entry(command).or_default().calls += calls;
         }
     }
 
-    /// They are answered. Of a pipeline, the last command stands for all.
+    /// Records the latency and errors of a completed request. A pipeline is attributed to its last
+    /// command.
     pub(super) fn end(
         &mut self,
         command: &'static str,
@@ -44,8 +45,9 @@ impl CommandStats {
         tally.failed += errors(replies, calls);
     }
 
-    /// This node has answered a command, or given it to the others. An error to a command on keys means that it was not executed.
-    pub(super) fn answer_here(&mut self, spec: &CommandSpec, is_error: bool) {
+    /// Records a command that was dispatched locally. For a keyspace command, an error here means
+    /// that it was rejected without being executed.
+    pub(super) fn record_local(&mut self, spec: &CommandSpec, is_error: bool) {
         let tally = self.0.entry(spec.name).or_default();
         let is_rejected = is_error && spec.access() != Access::Connection;
         tally.calls += u64::from(!is_rejected);
@@ -53,13 +55,15 @@ impl CommandStats {
         tally.failed += u64::from(is_error && !is_rejected);
     }
 
-    /// `LATENCY HISTOGRAM`, for the commands of these names or for all.
+    /// `LATENCY HISTOGRAM`, for the named commands, or for all if `names` is empty.
     pub(super) fn histograms(&self, names: &[&[u8]], replies: &mut Replies<'_>) {
-        let is_asked = |name: &str| {
+        let is_requested = |name: &str| {
             names.is_empty() || names.iter().any(|it| it.eq_ignore_ascii_case(name.as_bytes()))
         };
-        let found = self.0.iter().filter(|(name, tally)| is_asked(name) && !tally.times.is_empty());
+        let found =
+            self.0.iter().filter(|(name, tally)| is_requested(name) && !tally.times.is_empty());
         let found: Vec<_> = found.collect();
+
         replies.map(found.len());
         for (name, tally) in found {
             replies.bulk(name.to_lowercase().as_bytes());
@@ -71,7 +75,8 @@ impl CommandStats {
         }
     }
 
-    /// Writes the section. The time of a command that a script calls counts as that of the script.
+    /// Writes the `INFO` section. The time of a command that a script calls is attributed to the
+    /// script.
     pub(super) fn write(
         &self,
         script_calls: &BTreeMap<&'static str, CallCount>,
@@ -83,6 +88,7 @@ impl CommandStats {
             tally.calls += count.calls;
             tally.failed += count.failed;
         }
+
         text.push_str("# Commandstats\r\n");
         for (command, Tally { calls, micros, rejected, failed, .. }) in all {
             let each = micros as f64 / calls.max(1) as f64;
@@ -97,7 +103,7 @@ impl CommandStats {
     }
 }
 
-/// How many of these replies are errors. Long replies are not searched.
+/// Counts the error replies. If the replies are long, only the first is checked.
 fn errors(mut replies: &[u8], calls: usize) -> u64 {
     if calls == 1 || replies.len() > 64 * calls {
         return replies.starts_with(b"-").into();

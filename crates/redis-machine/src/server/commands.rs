@@ -1,4 +1,4 @@
-//! Dispatch of the commands that a node answers locally. The handlers are in the submodules.
+//! Dispatch of the commands that a node executes locally. The handlers are in the submodules.
 
 mod acl;
 mod backup;
@@ -27,11 +27,11 @@ use super::subscriptions::Kind;
 use super::warning::Warning;
 use crate::{Access, Calls, Replies, find_command};
 
-const HTTP_WARNING_PAUSE: Duration = Duration::from_secs(60);
+const HTTP_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Shared {
-    /// Answers a command. `Some`: its connection needs something else first.
-    pub(super) fn answer_here(
+    /// Executes a command. Returns the next action if the event loop has to complete it.
+    pub(super) fn execute_locally(
         &mut self,
         call: &[&[u8]],
         connection: &mut Connection,
@@ -51,16 +51,17 @@ impl Shared {
             connection.replies().error("NOAUTH Authentication required.");
             return None;
         }
+
         let Some(spec) = find_command(&name) else {
             return connection.fail(&unknown(call));
         };
         if !spec.takes(call.len()) || name == b"PING" && call.len() > 2 {
             return connection.fail(&wrong_number(spec.name));
         }
-        if let Some(text) = subcommands::fault(spec.name, call) {
+        if let Some(text) = subcommands::syntax_error(spec.name, call) {
             return connection.fail(&text);
         }
-        if connection.only_listens() && !is_for_listeners(&name) {
+        if connection.is_in_subscriber_mode() && !is_allowed_for_subscribers(&name) {
             let text = format!(
                 "ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this \
                  context",
@@ -71,27 +72,29 @@ impl Shared {
         if connection.has_wrong_database && spec.access() != Access::Connection {
             return connection.fail(WRONG_DATABASE);
         }
+
         if connection.transaction.is_some()
             && !matches!(&name[..], b"EXEC" | b"DISCARD" | b"QUIT" | b"RESET")
         {
             return self.queue(call, spec, connection);
         }
-        if let Some(calls) = cluster::order(call) {
+        if let Some(calls) = cluster::admin_command(call) {
             connection.stage = Stage::Waiting(Pending::Calls(1, Vec::new()));
-            return Some(Next::Ask { calls, is_read: false });
+            return Some(Next::Submit { calls, is_read: false });
         }
         if operator::is_for_connection(call) {
-            return self.operate(call, connection);
+            return self.execute_operator_command(call, connection);
         }
-        if let Some((kind, begins)) = Kind::of(&name) {
-            return self.listen(kind, begins, call, connection);
+        if let Some((kind, is_subscribe)) = Kind::of(&name) {
+            return self.change_subscriptions(kind, is_subscribe, call, connection);
         }
         if blocking::is_blocking(spec.name, call) {
             return Some(Next::Wait(call.iter().map(|word| word.to_vec()).collect()));
         }
+
         match &name[..] {
             b"CLIENT" | b"INFO" => {
-                return Some(Next::Survey(call.iter().map(|word| word.to_vec()).collect()));
+                return Some(Next::Introspect(call.iter().map(|word| word.to_vec()).collect()));
             }
             b"WATCH" => return Some(transaction::watch(call, connection)),
             b"EXEC" => return transaction::execute(&self.channels, connection),
@@ -115,19 +118,19 @@ impl Shared {
             b"LATENCY" => self.slow.latency(call, &mut connection.replies()),
             b"BACKUP" => backup::backup(call, &self.runtime, connection),
             b"MULTI" | b"DISCARD" | b"UNWATCH" => transaction::mark(&name, connection),
-            b"PING" if connection.only_listens() => {
+            b"PING" if connection.is_in_subscriber_mode() => {
                 let mut replies = connection.replies();
                 replies.array(2);
                 replies.bulk(b"pong");
                 replies.bulk(call.get(1).copied().unwrap_or_default());
             }
-            _ => self.report(&name, call, &mut connection.replies()),
+            _ => self.execute_stateless(&name, call, &mut connection.replies()),
         }
         None
     }
 
-    /// Answers a command that does not depend on its connection.
-    fn report(&self, name: &[u8], call: &[&[u8]], replies: &mut Replies<'_>) {
+    /// Executes a command that does not depend on its connection.
+    fn execute_stateless(&self, name: &[u8], call: &[&[u8]], replies: &mut Replies<'_>) {
         match name {
             b"PING" if call.len() == 1 => replies.status("PONG"),
             b"PING" | b"ECHO" => replies.bulk(call[1]),
@@ -145,9 +148,9 @@ impl Shared {
                 replies.integer(0);
                 replies.array(0);
             }
-            // Each answered write is on the disks of a majority, this node's leader among them.
+            // Every acknowledged write is durable on a majority that includes the leader.
             b"WAIT" => replies.integer(self.members().len() as i64 / 2),
-            // Every answered write is on disks.
+            // Every acknowledged write is already durable.
             b"SAVE" => replies.ok(),
             b"BGSAVE" if call.get(1).is_none_or(|it| it.eq_ignore_ascii_case(b"SCHEDULE")) => {
                 replies.status("Background saving started");
@@ -180,25 +183,25 @@ impl Shared {
         }
     }
 
-    fn listen(
+    fn change_subscriptions(
         &mut self,
         kind: Kind,
-        begins: bool,
+        is_subscribe: bool,
         call: &[&[u8]],
         connection: &mut Connection,
     ) -> Option<Next> {
-        if !begins {
+        if !is_subscribe {
             self.channels.unsubscribe(kind, &call[1..], connection);
-            self.tell_interest();
+            self.update_interest();
             return None;
         }
         connection.stage = Stage::Waiting(Pending::Subscribe(kind, channels::names(call)));
-        Some(Next::Ask { calls: Calls::new([&["POSITION"][..]]), is_read: true })
+        Some(Next::Submit { calls: Calls::new([&["POSITION"][..]]), is_read: true })
     }
 
-    /// Once a minute, as Redis does.
+    /// Warns about an HTTP request at most once a minute, as Redis does.
     fn warn_of_http(&mut self, connection: &Connection) {
-        if self.http_warned.is_none_or(|warned| warned.elapsed() > HTTP_WARNING_PAUSE) {
+        if self.http_warned.is_none_or(|warned| warned.elapsed() > HTTP_WARNING_INTERVAL) {
             self.http_warned = Some(Instant::now());
             let client = connection.peer_address().ok();
             self.mailbox.warn(Warning::HttpRequest { client });
@@ -209,7 +212,7 @@ impl Shared {
 const WRONG_DATABASE: &str = "ERR there is one database, and the last SELECT asked for another: this command was not executed. SELECT 0 comes \
                       first";
 
-/// Redis shows the beginning of the arguments.
+/// The error for an unknown command. As in Redis, it quotes the first arguments.
 fn unknown(call: &[&[u8]]) -> String {
     let shorten =
         |word: &[u8]| -> String { String::from_utf8_lossy(word).chars().take(128).collect() };
@@ -224,7 +227,7 @@ fn unknown(call: &[&[u8]]) -> String {
     text
 }
 
-/// Whether a client that only listens may use a command.
-fn is_for_listeners(name: &[u8]) -> bool {
+/// Whether a command is allowed in subscriber mode.
+fn is_allowed_for_subscribers(name: &[u8]) -> bool {
     Kind::of(name).is_some() || matches!(name, b"PING" | b"QUIT" | b"RESET")
 }

@@ -8,8 +8,8 @@
 //! | lost | at once |
 //! | rejecting a malformed request | the client disconnects, or has sent another [`REFUSED_BYTES_MAX`] |
 //!
-//! Backpressure: a connection takes further commands only while it is ready and its client reads
-//! the replies. So a client that does not read costs one buffer and delays nobody else.
+//! Backpressure: a connection accepts further commands only while it is ready and its client reads
+//! the replies. So a client that does not read costs one buffer and does not delay other clients.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -24,12 +24,12 @@ use crate::{Calls, CallsBuilder, Replies, Snapshot};
 
 /// The low bits of a connection ID are its slot in the table; the others distinguish successive
 /// users of the slot.
-pub(super) const PLACE_BITS: u32 = 20;
-pub(super) const CLIENTS_MAX: usize = 1 << PLACE_BITS;
-/// A client that has not read so many bytes gets no more.
+pub(super) const SLOT_BITS: u32 = 20;
+pub(super) const CLIENTS_MAX: usize = 1 << SLOT_BITS;
+/// A connection accepts no further commands while this many bytes of output are pending.
 const UNREAD_BYTES_MAX: usize = 1 << 20;
 const BUFFER_BYTES: usize = 1 << 12;
-/// So much of the next commands is read while one waits for an element.
+/// The maximum input that is read ahead while the client is blocked.
 const WAITING_BYTES_MAX: usize = 1 << 16;
 /// How much of a rejected request is read and discarded.
 const REFUSED_BYTES_MAX: usize = 64 << 20;
@@ -45,30 +45,33 @@ pub(super) struct Connection {
     pub(super) stage: Stage,
     pub(super) protocol: u8,
     pub(super) is_authenticated: bool,
-    /// It is beyond the client limit, and has not named itself as an operator yet.
+    /// Whether the connection exceeds the client limit and has not yet identified itself as an
+    /// operator.
     pub(super) is_on_probation: bool,
-    /// Its client has asked for a database that does not exist. No command reaches the keys until it asks for database 0.
+    /// Whether the client has selected a nonexistent database. Keyspace commands fail until it
+    /// selects database 0.
     pub(super) has_wrong_database: bool,
-    /// Its next command is held: see `pause`.
+    /// Whether the next command is held: see `pause`.
     pub(super) is_held: bool,
-    /// It has changed a subscription, and neither sends nor takes commands until the other nodes count that.
+    /// Whether input and output are suspended until the other nodes have counted a subscription
+    /// change.
     pub(super) awaits_report: bool,
     pub(super) reply_mode: ReplyMode,
-    /// Pushes of the present command, which its client gets although it wants no reply.
+    /// Push messages of the current command, which are sent even if replies are suppressed.
     pushes: Vec<u8>,
     pub(super) name: Vec<u8>,
-    /// The name and the version of its library.
+    /// The name and version of the client library.
     pub(super) library: [Vec<u8>; 2],
     pub(super) activity: Activity,
-    /// The calls at the node, for `SLOWLOG`.
-    pub(super) asked: Option<Calls>,
-    /// The rest of a pipeline that did not fit into its entry of the log.
+    /// The calls that were submitted to the node, for `SLOWLOG`.
+    pub(super) submitted: Option<Calls>,
+    /// The rest of a pipeline that did not fit into its log entry.
     pub(super) postponed: Option<(Calls, Pending)>,
     pub(super) subscriptions: Subscriptions,
     pub(super) transaction: Option<Transaction>,
     /// Watched keys and their revisions.
     pub(super) watched: Vec<(Box<[u8]>, i64)>,
-    /// The state that `BACKUP` is writing down.
+    /// The snapshot that `BACKUP` is streaming.
     pub(super) backup: Option<Box<Snapshot>>,
     pub(super) is_writable: bool,
 }
@@ -78,30 +81,30 @@ pub(super) enum Stage {
     Ready,
     Waiting(Pending),
     Closing,
-    /// An error is the last reply. Some bytes may still arrive: a socket that closes with unread bytes takes the error back
-    /// (RFC 1122, section 4.2.2.13).
+    /// The last reply is an error. Remaining input is drained, because closing a socket with unread
+    /// data resets the connection, which can discard the error (RFC 1122, section 4.2.2.13).
     Refusing {
         bytes_left: usize,
-        /// The error is on its way, and the end of this side.
-        is_told: bool,
+        /// Whether the error has been sent and the write side shut down.
+        is_error_sent: bool,
     },
-    /// Its client does not read, or was sent away.
+    /// The client does not read its replies, or was disconnected by the server.
     Lost,
 }
 
-/// Which replies a client wants, as it says with `CLIENT REPLY`.
+/// The mode that is set with `CLIENT REPLY`.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) enum ReplyMode {
     #[default]
     All,
     None,
-    /// All but that to the next command.
+    /// Suppress the reply to the next command.
     SkipNext,
-    /// All but that to this command.
+    /// Suppress the reply to the current command.
     Skip,
 }
 
-/// What `CLIENT LIST` shows of a connection.
+/// Per-connection statistics for `CLIENT LIST`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Activity {
     pub(super) begin: Instant,
@@ -112,22 +115,22 @@ pub(super) struct Activity {
 
 impl Stage {
     pub(super) const fn refusing() -> Self {
-        Self::Refusing { bytes_left: REFUSED_BYTES_MAX, is_told: false }
+        Self::Refusing { bytes_left: REFUSED_BYTES_MAX, is_error_sent: false }
     }
 }
 
-/// What the connection's open request expects from the node.
+/// The response that the connection's open request expects from the node.
 #[derive(Debug)]
 pub(super) enum Pending {
-    /// Calls with so many replies, and what this node adds to them.
+    /// This number of replies, and the local additions to them.
     Calls(usize, Vec<Addition>),
     /// The calls of a transaction.
     Exec(Vec<Addition>),
     /// The revisions of these keys.
     Watch(Vec<Box<[u8]>>),
-    /// The last entry of the log before these subscriptions.
+    /// The last log index before these subscriptions.
     Subscribe(Kind, Call),
-    /// An element, for which the client waits.
+    /// The result of a blocking command.
     Pop(Pop),
 }
 
@@ -140,64 +143,66 @@ impl Pending {
     }
 }
 
-/// Why a blocked client ends early, if it does.
+/// The state of a blocking command: still waiting, or the reason why it ends early.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Pop {
     Waiting,
-    /// `CLIENT UNBLOCK`, with the error that stands for nil.
+    /// `CLIENT UNBLOCK`, optionally with an error to send instead of nil.
     Unblocked(Option<&'static str>),
-    /// The server stops, or is cut off. Without an element the connection closes without a reply, so that its client repeats the command elsewhere.
+    /// The server is stopping or is cut off from the cluster. Unless an element was popped, the
+    /// connection closes without a reply, so that the client retries elsewhere.
     Stopping,
 }
 
 /// A command of a client: its name and its arguments.
 pub(super) type Call = Vec<Vec<u8>>;
 
-/// A part of the replies that this node gives, and its place among them.
+/// A reply that this node supplies or completes, with its index among the request's replies.
 #[derive(Debug)]
 pub(super) struct Addition {
-    pub(super) place: usize,
+    pub(super) index: usize,
     pub(super) part: Part,
 }
 
 #[derive(Debug)]
 pub(super) enum Part {
-    /// The reply to a command of the connection.
+    /// A connection command, which is executed locally.
     Call(Call),
-    /// A `CONFIG`, which this node completes with the reply of the log.
+    /// A `CONFIG`, which this node completes using the state machine's reply.
     Config(Call),
-    /// How many clients of the cluster get a message: the reply of the log cannot say so.
+    /// The number of receivers of a message in the cluster, which the state machine does not track.
     Receivers(i64),
 }
 
 /// The commands between `MULTI` and `EXEC`.
 #[derive(Debug, Default)]
 pub(super) struct Transaction {
-    /// How many commands there are.
+    /// The number of queued commands.
     pub(super) len: usize,
-    /// Those of the log.
+    /// The commands that go through the log.
     pub(super) calls: CallsBuilder,
     pub(super) additions: Vec<Addition>,
     /// The length of the commands in `additions`.
     pub(super) additions_bytes: usize,
-    /// For each `PUBLISH` and `SPUBLISH`: its index in `additions`, its channel, and whether that is of a shard.
+    /// For each `PUBLISH` and `SPUBLISH`: its index in `additions`, its channel, and whether that
+    /// is a shard channel.
     pub(super) publications: Vec<(usize, Box<[u8]>, bool)>,
     pub(super) has_failed: bool,
 }
 
-/// What the event loop does next with a connection.
+/// The event loop's next action for a connection.
 pub(super) enum Next {
-    /// Nothing, until something happens.
-    Rest,
-    /// Ask the node.
-    Ask { calls: Calls, is_read: bool },
-    /// Answer a command about all connections.
-    Survey(Call),
-    /// Try a command that waits for an element.
+    /// Wait for the next event.
+    Idle,
+    /// Submit a request to the node.
+    Submit { calls: Calls, is_read: bool },
+    /// Execute a command that needs access to all connections.
+    Introspect(Call),
+    /// Start a blocking command.
     Wait(Call),
     /// Execute a command at this member.
     Relay(NodeId, Call),
-    /// Forget the connection.
+    /// Close the connection.
     Close,
 }
 
@@ -223,7 +228,7 @@ impl Connection {
             name: Vec::new(),
             library: [Vec::new(), Vec::new()],
             activity: Activity { begin: now, last: now, command: "NULL", request_bytes: 0 },
-            asked: None,
+            submitted: None,
             postponed: None,
             subscriptions: Subscriptions::default(),
             transaction: None,
@@ -237,7 +242,7 @@ impl Connection {
         Replies::new(&mut self.output, self.protocol)
     }
 
-    /// Writes what `CLIENT REPLY` does not suppress.
+    /// Returns a writer for push messages, which `CLIENT REPLY` does not suppress.
     pub(super) const fn pushes(&mut self) -> Replies<'_> {
         match self.reply_mode {
             ReplyMode::None | ReplyMode::Skip => Replies::new(&mut self.pushes, self.protocol),
@@ -245,24 +250,25 @@ impl Connection {
         }
     }
 
-    /// Whether it may take further commands.
+    /// Whether the connection can accept further commands.
     pub(super) const fn is_ready(&self) -> bool {
         matches!(self.stage, Stage::Ready)
             && !self.awaits_report
             && self.unread_len() < UNREAD_BYTES_MAX
     }
 
-    /// How many bytes wait for its client.
+    /// The number of output bytes that are not written yet.
     pub(super) const fn unread_len(&self) -> usize {
         self.output.len() - self.written
     }
 
-    /// Whether only commands about subscriptions are allowed: in protocol 2 a reply looks like a message.
-    pub(super) fn only_listens(&self) -> bool {
+    /// Whether the connection is restricted to Pub/Sub commands. In RESP2, a client cannot
+    /// distinguish replies from messages.
+    pub(super) fn is_in_subscriber_mode(&self) -> bool {
         self.protocol == 2 && !self.subscriptions.is_empty()
     }
 
-    /// Takes note of the next command.
+    /// Records the start of a command.
     pub(super) fn begin_command(&mut self, name: &'static str, request_bytes: usize) {
         self.activity.command = name;
         self.activity.request_bytes = request_bytes;
@@ -273,7 +279,7 @@ impl Connection {
         };
     }
 
-    /// Drops a reply that begins here, if its client does not want it.
+    /// Drops the output from offset `begin` on, if the client has disabled replies.
     pub(super) fn suppress_reply(&mut self, begin: usize) {
         if matches!(self.reply_mode, ReplyMode::None | ReplyMode::Skip) {
             self.output.truncate(begin);
@@ -285,10 +291,10 @@ impl Connection {
 
     /// Ends the open request with an error for each of its replies.
     pub(super) fn refuse(&mut self, text: &str) {
-        self.asked = None;
-        if let Stage::Waiting(question) = std::mem::replace(&mut self.stage, Stage::Ready) {
+        self.submitted = None;
+        if let Stage::Waiting(pending) = std::mem::replace(&mut self.stage, Stage::Ready) {
             let begin = self.output.len();
-            for _ in 0..question.replies() {
+            for _ in 0..pending.replies() {
                 self.replies().error(text);
             }
             self.suppress_reply(begin);
@@ -316,17 +322,17 @@ impl Connection {
         Ok(())
     }
 
-    /// Whether it may read.
+    /// Whether the event loop should read from the socket.
     pub(super) fn wants_input(&self) -> bool {
         self.stream.is_readable()
             && !self.is_held
             && (self.is_ready()
                 || matches!(self.stage, Stage::Refusing { .. })
-                // Otherwise nobody notices that it leaves.
+                // Keep reading from a blocked client, to detect a disconnect.
                 || self.is_waiting() && self.input.len() < WAITING_BYTES_MAX)
     }
 
-    /// Writes as much as the socket takes. `true`: a closing connection is done.
+    /// Writes as much as the socket accepts. Returns `true` once a closing connection has finished.
     pub(super) fn write(&mut self) -> io::Result<bool> {
         while self.has_unsent() && self.is_writable && !self.awaits_report {
             let written = match &self.output[self.written..] {
@@ -340,17 +346,19 @@ impl Connection {
                 Err(error) => return Err(error),
             }
         }
-        // A slow client may never catch up, and must not keep all that it has ever read in memory.
+
+        // A slow client may never catch up, so also free written bytes while output is pending.
         if self.written == self.output.len()
             || self.written >= self.unread_len().max(UNREAD_BYTES_MAX)
         {
             self.output.drain(..self.written);
             self.written = 0;
         }
+
         if !self.has_unsent()
-            && let Stage::Refusing { is_told: is_told @ false, .. } = &mut self.stage
+            && let Stage::Refusing { is_error_sent: is_error_sent @ false, .. } = &mut self.stage
         {
-            *is_told = true;
+            *is_error_sent = true;
             self.stream.close_replies()?;
         }
         let is_done = !self.has_unsent() && matches!(self.stage, Stage::Closing);
@@ -360,33 +368,31 @@ impl Connection {
         Ok(is_done)
     }
 
-    /// Whether its client waits for an answer, or has not read one.
+    /// Whether a request is open, or a reply is unsent.
     pub(super) fn is_open(&self) -> bool {
-        self.is_asking() || self.has_unsent()
+        self.has_open_request() || self.has_unsent()
     }
 
-    /// Whether the node has a request of it.
-    pub(super) const fn is_asking(&self) -> bool {
+    /// Whether the connection has an open request at the node.
+    pub(super) const fn has_open_request(&self) -> bool {
         matches!(self.stage, Stage::Waiting(_))
     }
 
-    /// Whether its client waits for an element.
+    /// Whether the client is in a blocking command.
     pub(super) const fn is_waiting(&self) -> bool {
         matches!(self.stage, Stage::Waiting(Pending::Pop(_)))
     }
 
-    /// The address of its client.
     pub(super) fn peer_address(&self) -> io::Result<SocketAddr> {
         self.stream.peer_address()
     }
 
-    /// The address to which its client has connected.
     pub(super) fn local_address(&self) -> io::Result<SocketAddr> {
         self.stream.local_address()
     }
 
-    /// Its place in the table.
-    pub(super) const fn place(&self) -> usize {
+    /// The connection's slot in the table.
+    pub(super) const fn slot(&self) -> usize {
         self.id as usize % CLIENTS_MAX
     }
 
@@ -394,8 +400,8 @@ impl Connection {
         self.written < self.output.len() || self.stream.has_unsent()
     }
 
-    /// Gives back memory that a large request has left.
-    pub(super) fn rest(&mut self) {
+    /// Releases the buffer capacity that is left over from a large request.
+    pub(super) fn shrink_buffers(&mut self) {
         if self.input.is_empty() {
             self.input.shrink_to(BUFFER_BYTES);
         }

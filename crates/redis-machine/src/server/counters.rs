@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use transport::NodeId;
 
-/// Counts since the start, which several threads keep.
+/// Counters since startup, shared between threads.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     pub(super) clients: AtomicUsize,
@@ -17,7 +17,8 @@ pub(super) struct Counts {
     failures: [AtomicU64; Failure::ALL.len()],
 }
 
-/// Why a command has no result. Clients send a command again after some codes; those stand only where nothing was executed.
+/// The reason why a command has no result. Clients retry after some error codes, so those codes are
+/// used only if nothing was executed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Failure {
     NoLeader,
@@ -65,7 +66,7 @@ impl Failure {
         }
     }
 
-    /// Its name in `/metrics`.
+    /// The label in `/metrics`.
     pub(super) const fn label(self) -> &'static str {
         match self {
             Self::NoLeader => "no_leader",
@@ -88,8 +89,9 @@ impl Counts {
         Failure::ALL.into_iter().zip(self.failures.iter().map(|it| it.load(Ordering::Relaxed)))
     }
 
-    /// A change is another leader than the last one, as in etcd: a moment without any is none.
-    pub(super) fn led_by(&self, leader: Option<NodeId>) {
+    /// Records the current leader. As in etcd, only a different leader counts as a change; a period
+    /// without a leader does not.
+    pub(super) fn record_leader(&self, leader: Option<NodeId>) {
         let mut known = self.leader.lock().unwrap_or_else(PoisonError::into_inner);
         if leader.is_some() && *known != leader {
             *known = leader;
@@ -102,7 +104,7 @@ impl Counts {
     }
 }
 
-/// The memory that the process has now, where the system tells it.
+/// The resident set size of the process, if the operating system reports it.
 pub(super) fn resident_bytes() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
@@ -110,7 +112,7 @@ pub(super) fn resident_bytes() -> Option<u64> {
     Some(kib << 10)
 }
 
-/// The processor time of this process, where the system tells it.
+/// The CPU time of the process, if the operating system reports it.
 pub(super) struct Usage {
     pub(super) system_seconds: f64,
     pub(super) user_seconds: f64,
@@ -119,7 +121,7 @@ pub(super) struct Usage {
 impl Usage {
     pub(super) fn now() -> Option<Self> {
         let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
-        // The name of the program may have spaces. Linux counts in hundredths of a second.
+        // The program name may contain spaces. Linux reports times in hundredths of a second.
         let (_, rest) = stat.rsplit_once(") ")?;
         let mut fields = rest.split(' ').skip(11).map_while(|ticks| ticks.parse::<f64>().ok());
         let (user, system) = (fields.next()?, fields.next()?);
@@ -127,7 +129,7 @@ impl Usage {
     }
 }
 
-/// How many commands come in a second, of the last whole one.
+/// Commands per second, measured over the last complete second.
 #[derive(Debug)]
 pub(super) struct Rate {
     begin: Instant,
@@ -140,7 +142,7 @@ impl Rate {
         Self { begin: Instant::now(), commands: 0, per_second: 0 }
     }
 
-    /// Takes note of the commands so far.
+    /// Updates the rate from the total number of commands so far.
     pub(super) fn measure(&mut self, commands: u64, now: Instant) {
         let elapsed = now.duration_since(self.begin).as_millis() as u64;
         if elapsed >= 1_000 {

@@ -1,4 +1,4 @@
-//! The event loop: moves the bytes of connections, and submits their requests to the node.
+//! The event loop: reads and writes client connections, and submits their requests to the node.
 //!
 //! `sockets` drives it in a server, and `memory` in a simulation.
 
@@ -21,7 +21,7 @@ use runtime::Refused;
 use transport::RequestId;
 
 use super::commands::client::Clients;
-use super::connection::{CLIENTS_MAX, Connection, Next, PLACE_BITS, Pop, Stage};
+use super::connection::{CLIENTS_MAX, Connection, Next, Pop, SLOT_BITS, Stage};
 use super::counters::Failure;
 use super::node_handle::NodeHandle;
 use super::shared::Shared;
@@ -32,11 +32,13 @@ use relay::Relays;
 use reserve::Reserve;
 use startup::{Progress, StartupQueue};
 
-/// How long subscribers and blocked clients stay at a node that has lost its leader. Some elections take less.
+/// How long subscribers and blocked clients stay connected to a node without a leader. It leaves
+/// time for several elections.
 const LEADERLESS_MAX: Duration = Duration::from_secs(10);
-/// How often to retry what the node could not take yet.
-const EARLY_PAUSE: Duration = Duration::from_millis(10);
-/// The most reads of one socket in a row. That of a fast client might never block.
+/// How often to retry requests that the node could not accept yet.
+const RETRY_INTERVAL: Duration = Duration::from_millis(10);
+/// The maximum number of consecutive reads from one socket. A fast client's socket might never
+/// block.
 const READS_MAX: usize = 16;
 
 const TLS_ONLY: &[u8] = b"-ERR This port takes connections with TLS only\r\n";
@@ -46,17 +48,18 @@ struct EventLoop {
     free: Vec<usize>,
     accepted: u64,
     scratch: Vec<u8>,
-    early: StartupQueue,
+    startup_queue: StartupQueue,
     parts: PartialReplies,
     relays: Relays,
     reserve: Reserve,
     /// When to close the connections that wait for the cluster, unless a leader is known by then.
     cut_off_at: Option<Instant>,
-    /// Connections that another one has changed.
+    /// Connections whose state was changed from outside, and that must be advanced.
     woken: Vec<usize>,
     /// Connections that have yielded before their socket was drained, and so get no further event.
     unread: BTreeSet<usize>,
-    /// Requests that end waits, while the node is too busy to take them. One for each connection, and one for its end.
+    /// Unblock and abandon requests that the node was too busy to accept: at most one of each per
+    /// connection.
     unsent: VecDeque<Request>,
     shared: Shared,
 }
@@ -68,7 +71,7 @@ impl EventLoop {
             free: Vec::new(),
             accepted: 0,
             scratch: vec![0; 1 << 16],
-            early: StartupQueue::new(),
+            startup_queue: StartupQueue::new(),
             parts: PartialReplies::default(),
             relays: Relays::default(),
             reserve: Reserve::default(),
@@ -80,41 +83,42 @@ impl EventLoop {
         }
     }
 
-    /// Gives an event of the node to its connection, which then continues.
+    /// Dispatches an event of the node, and resumes its connection.
     fn on_event(&mut self, event: Event) {
-        if let Some(at) = self.settle(event) {
-            self.advance(at);
+        if let Some(slot) = self.dispatch_event(event) {
+            self.advance(slot);
         }
     }
 
-    /// Does what the inputs of a round have left to do.
+    /// Runs the work that was deferred to the end of a loop iteration.
     fn end_round(&mut self) {
         self.report_commands();
-        while let Some(at) = self.woken.pop() {
-            self.advance(at);
+        while let Some(slot) = self.woken.pop() {
+            self.advance(slot);
         }
         self.report_subscribers();
     }
 
-    /// How long nothing happens by itself. `None`: for ever.
+    /// The time until the next timer, if any.
     fn timeout(&self) -> Option<Duration> {
-        let is_retrying = !self.early.is_empty()
+        let is_retrying = !self.startup_queue.is_empty()
             || !self.unsent.is_empty()
             || self.shared.channels.reports.is_due();
-        let early = is_retrying.then_some(EARLY_PAUSE);
+        let retry = is_retrying.then_some(RETRY_INTERVAL);
         let due = self.shared.pause.map(|pause| pause.until).into_iter();
         let due = due
             .chain(self.shared.addresses.next_announcement(&self.shared.settings.members))
             .chain(self.shared.busy_until.get());
         let due = due.chain(self.relays.due()).chain(self.reserve.due()).chain(self.cut_off_at);
         let due = due.min().map(|due| due.saturating_duration_since(Instant::now()));
-        early.into_iter().chain(due).min()
+        retry.into_iter().chain(due).min()
     }
 
-    fn watch_time(&mut self) {
+    fn run_timers(&mut self) {
         let now = Instant::now();
         self.shared.rate.measure(self.shared.commands, now);
         self.shared.announce(now);
+
         if self.shared.pause.is_some_and(|pause| pause.until <= now) {
             self.clients().resume();
         }
@@ -123,60 +127,62 @@ impl EventLoop {
         }
         self.expire_relays(now);
         self.end_probations(now);
-        if self.cut_off_at.take_if(|at| *at <= now).is_some() {
-            // These clients send nothing, so no error would tell them to try another node.
+
+        if self.cut_off_at.take_if(|slot| *slot <= now).is_some() {
+            // These clients send no commands, so no error reply would make them try another node.
             self.close_subscribers();
-            for at in 0..self.connections.len() {
-                self.end_wait(at, Pop::Stopping);
+            for slot in 0..self.connections.len() {
+                self.end_wait(slot, Pop::Stopping);
             }
         }
         self.send_unsent();
     }
 
-    /// Takes a free place in the table of connections.
-    fn take_place(&mut self) -> usize {
+    /// Allocates a slot in the connection table.
+    fn allocate_slot(&mut self) -> usize {
         self.free.pop().unwrap_or_else(|| {
             self.connections.push(None);
             self.connections.len() - 1
         })
     }
 
-    /// Opens a connection at a place that was taken for it.
-    fn open(&mut self, at: usize, socket: Socket) -> &mut Connection {
+    /// Opens a connection in an allocated slot.
+    fn open(&mut self, slot: usize, socket: Socket) -> &mut Connection {
         self.accepted += 1;
         self.shared.accepted += 1;
         self.shared.mailbox.counts.clients.fetch_add(1, Ordering::Relaxed);
 
-        let id = self.accepted << PLACE_BITS | at as u64;
+        let id = self.accepted << SLOT_BITS | slot as u64;
         let is_authenticated = self.shared.settings.password.is_none();
-        self.connections[at].insert(Connection::new(socket, id, is_authenticated))
+        self.connections[slot].insert(Connection::new(socket, id, is_authenticated))
     }
 
-    /// Does everything that a connection can do now.
-    fn advance(&mut self, at: usize) {
+    /// Drives a connection until it can make no more progress.
+    fn advance(&mut self, slot: usize) {
         let mut reads = 0;
         loop {
-            let Some(Some(connection)) = self.connections.get_mut(at) else {
+            let Some(Some(connection)) = self.connections.get_mut(slot) else {
                 return;
             };
             let next = self.shared.next(connection);
             let was_full = !connection.is_ready();
             let next = match next {
                 // Replies go out before more is read.
-                Next::Rest => match connection.write() {
+                Next::Idle => match connection.write() {
                     Ok(true) | Err(_) => Next::Close,
-                    // Commands have arrived that waited for the client to read.
+                    // Backpressure has ended, so process the buffered commands.
                     Ok(false) if was_full && connection.is_ready() => continue,
                     Ok(false) if connection.wants_input() && reads == READS_MAX => {
-                        self.unread.insert(at);
-                        Next::Rest
+                        self.unread.insert(slot);
+                        Next::Idle
                     }
                     Ok(false) if connection.wants_input() => {
                         // A pipe in memory does not grow while the loop runs.
                         reads += usize::from(matches!(connection.stream, Socket::Tcp(_)));
                         match connection.read(&mut self.scratch) {
                             Ok(()) => continue,
-                            // It may read on, and gets the rest of its replies.
+                            // The client may have closed only its write side, so send the remaining
+                            // replies.
                             Err(error)
                                 if error.kind() == ErrorKind::UnexpectedEof
                                     && !connection.is_waiting() =>
@@ -191,39 +197,40 @@ impl EventLoop {
                         }
                         Next::Close
                     }
-                    Ok(false) => Next::Rest,
+                    Ok(false) => Next::Idle,
                 },
                 next => next,
             };
+
             match next {
-                Next::Rest => return connection.rest(),
-                Next::Close => return self.close(at),
-                Next::Survey(call) => {
+                Next::Idle => return connection.shrink_buffers(),
+                Next::Close => return self.close(slot),
+                Next::Introspect(call) => {
                     let begin = connection.output.len();
                     let call: Vec<&[u8]> = call.iter().map(Vec::as_slice).collect();
-                    self.survey(at, &call);
-                    if let Some(Some(connection)) = self.connections.get_mut(at) {
+                    self.introspect(slot, &call);
+                    if let Some(Some(connection)) = self.connections.get_mut(slot) {
                         connection.suppress_reply(begin);
                     }
                 }
-                Next::Ask { calls, is_read } => self.ask(at, calls, is_read),
-                Next::Wait(call) => self.wait(at, &call),
-                Next::Relay(node, call) => self.relay(at, node, &call),
+                Next::Submit { calls, is_read } => self.submit(slot, calls, is_read),
+                Next::Wait(call) => self.wait(slot, &call),
+                Next::Relay(node, call) => self.relay(slot, node, &call),
             }
         }
     }
 
     /// Executes `CLIENT` or `INFO`. Only `CLIENT UNBLOCK` needs the loop itself: it sends a request.
-    fn survey(&mut self, at: usize, call: &[&[u8]]) {
+    fn introspect(&mut self, slot: usize, call: &[&[u8]]) {
         match call {
             [name, word, options @ ..]
                 if name.eq_ignore_ascii_case(b"CLIENT")
                     && word.eq_ignore_ascii_case(b"UNBLOCK")
                     && matches!(options.len(), 1 | 2) =>
             {
-                self.unblock(at, options);
+                self.unblock(slot, options);
             }
-            _ => self.clients().survey(at, call),
+            _ => self.clients().introspect(slot, call),
         }
     }
 
@@ -235,80 +242,83 @@ impl EventLoop {
         }
     }
 
-    fn close(&mut self, at: usize) {
-        if let Some(mut connection) = self.connections[at].take() {
+    fn close(&mut self, slot: usize) {
+        if let Some(mut connection) = self.connections[slot].take() {
             self.reserve.remove(connection.id);
             self.abandon_wait(&connection);
             self.shared.monitor.forget(&connection);
             if !connection.subscriptions.is_empty() {
                 self.shared.channels.forget(&mut connection);
-                self.shared.tell_interest();
+                self.shared.update_interest();
             }
         }
-        self.free.push(at);
+        self.free.push(slot);
         self.shared.mailbox.counts.clients.fetch_sub(1, Ordering::Relaxed);
     }
 
-    /// Gives a request of a connection to the node, or its error to the connection.
-    fn ask(&mut self, at: usize, calls: Calls, is_read: bool) {
-        let Some(Some(connection)) = self.connections.get_mut(at) else {
+    /// Submits a connection's request to the node, or replies with an error.
+    fn submit(&mut self, slot: usize, calls: Calls, is_read: bool) {
+        let Some(Some(connection)) = self.connections.get_mut(slot) else {
             return;
         };
         let id = RequestId(connection.id);
-        connection.asked = Some(calls.clone());
+        connection.submitted = Some(calls.clone());
         if !is_read && self.shared.runtime.is_disk_full() {
-            return self.refuse(at, Failure::DiskFull, None);
+            return self.refuse(slot, Failure::DiskFull, None);
         }
+
         let observe = |begin| progress(&self.shared.runtime, begin);
-        let request = match self.early.hold(Request { id, calls, is_read }, observe) {
+        let request = match self.startup_queue.hold(Request { id, calls, is_read }, observe) {
             None => return,
             Some(Ok(request)) => request,
-            Some(Err(text)) => return self.refuse(at, Failure::NoLeader, Some(&text)),
+            Some(Err(text)) => return self.refuse(slot, Failure::NoLeader, Some(&text)),
         };
         match self.shared.runtime.request(request) {
             Ok(()) => {}
-            Err(Refused::Busy(_)) => self.refuse(at, Failure::Overloaded, None),
-            Err(_) => self.refuse(at, Failure::Stopping, None),
+            Err(Refused::Busy(_)) => self.refuse(slot, Failure::Overloaded, None),
+            Err(_) => self.refuse(slot, Failure::Stopping, None),
         }
     }
 
-    /// Tells a connection why its request has no result. Without a text, that of the failure counts.
-    fn refuse(&mut self, at: usize, failure: Failure, text: Option<&str>) {
+    /// Fails a connection's request with `text`, or with the failure's default message.
+    fn refuse(&mut self, slot: usize, failure: Failure, text: Option<&str>) {
         self.shared.mailbox.counts.failed(failure);
-        self.end_with(at, text.unwrap_or(failure.text()));
+        self.end_with(slot, text.unwrap_or(failure.text()));
     }
 
     /// Ends the request of a connection with an error.
-    fn end_with(&mut self, at: usize, text: &str) {
-        if let Some(Some(connection)) = self.connections.get_mut(at) {
+    fn end_with(&mut self, slot: usize, text: &str) {
+        if let Some(Some(connection)) = self.connections.get_mut(slot) {
             connection.refuse(text);
-            self.woken.push(at);
+            self.woken.push(slot);
         }
     }
 
     /// Retries the requests that arrived before the node was ready.
-    fn take_early(&mut self) {
-        for (id, outcome) in self.early.release(|begin| progress(&self.shared.runtime, begin)) {
+    fn release_startup_queue(&mut self) {
+        for (id, outcome) in
+            self.startup_queue.release(|begin| progress(&self.shared.runtime, begin))
+        {
             let text = match outcome.map(|request| self.shared.runtime.request(request)) {
                 Ok(Ok(())) => continue,
                 Ok(Err(_)) => Failure::Stopping.text().to_owned(),
                 Err(text) => text,
             };
-            if let Some(at) = self.place(id.0) {
-                self.refuse(at, Failure::NoLeader, Some(&text));
+            if let Some(slot) = self.slot_of(id.0) {
+                self.refuse(slot, Failure::NoLeader, Some(&text));
             }
         }
     }
 
-    /// The place of a connection. The client may have gone, and another may have its place.
-    fn place(&self, id: u64) -> Option<usize> {
-        let at = id as usize % CLIENTS_MAX;
-        let connection = self.connections.get(at)?.as_ref()?;
-        (connection.id == id).then_some(at)
+    /// The slot of a connection, or `None` if it has closed. Its slot may have been reused.
+    fn slot_of(&self, id: u64) -> Option<usize> {
+        let slot = id as usize % CLIENTS_MAX;
+        let connection = self.connections.get(slot)?.as_ref()?;
+        (connection.id == id).then_some(slot)
     }
 }
 
-/// The state of a node's start. Only a runtime has to meet the other members.
+/// The startup state of a node. An in-memory node does not wait for the other members.
 fn progress(node: &NodeHandle, begin: Instant) -> Progress {
     node.runtime().map_or(Progress::Ready, |runtime| Progress::of(runtime, begin))
 }

@@ -1,4 +1,5 @@
-//! The HTTP endpoints `/health` and `/metrics`, and the route to those of `probes`. The metric names follow those of etcd.
+//! The HTTP endpoints `/health` and `/metrics`, and routing to the endpoints in `probes`. Metric
+//! names follow etcd's.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -16,14 +17,14 @@ use super::probes;
 use crate::node::Totals;
 use crate::{Comparison, Node, Verdict};
 
-pub(super) const PAUSE: Duration = Duration::from_millis(50);
-/// A slow reader delays the next one by so much at most.
-const PATIENCE: Duration = Duration::from_secs(1);
+pub(super) const ACCEPT_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Limits how long a slow client can delay the next request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a request waits for a node that is in a long step.
 pub(super) const STEP_WAIT_MAX: Duration = Duration::from_millis(200);
 const REQUEST_BYTES_MAX: usize = 4_096;
 
-/// Answers one request after the other until the server ends.
+/// Serves requests sequentially until the server stops.
 pub(super) fn serve(
     listener: &TcpListener,
     runtime: &Runtime<Node>,
@@ -34,16 +35,16 @@ pub(super) fn serve(
     while !mailbox.is_closed.load(Ordering::SeqCst) {
         match listener.accept() {
             Ok((stream, _)) => {
-                // A reader that goes away has no use for an error.
-                let _ = answer(&stream, runtime, mailbox, tls, &mut view);
+                // An I/O error cannot be reported to a client that has disconnected.
+                let _ = handle_request(&stream, runtime, mailbox, tls, &mut view);
             }
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            Err(_) => std::thread::sleep(PAUSE),
+            Err(_) => std::thread::sleep(ACCEPT_POLL_INTERVAL),
         }
     }
 }
 
-fn answer(
+fn handle_request(
     stream: &TcpStream,
     runtime: &Runtime<Node>,
     mailbox: &Mailbox,
@@ -69,12 +70,13 @@ pub(super) fn respond(
 ) -> io::Result<()> {
     let begin = Instant::now();
     stream.set_nonblocking(false)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(REQUEST_TIMEOUT))?;
+    stream.set_write_timeout(Some(REQUEST_TIMEOUT))?;
+
     let mut request = Vec::new();
     let mut chunk = [0; 512];
     while !request.contains(&b'\n') && request.len() < REQUEST_BYTES_MAX {
-        if begin.elapsed() > PATIENCE {
+        if begin.elapsed() > REQUEST_TIMEOUT {
             return Err(ErrorKind::TimedOut.into());
         }
         match stream.read(&mut chunk)? {
@@ -82,6 +84,7 @@ pub(super) fn respond(
             count => request.extend_from_slice(&chunk[..count]),
         }
     }
+
     let line = String::from_utf8_lossy(&request);
     let target = line.split_whitespace().nth(1).unwrap_or_default();
     let path = target.split_once('?').map_or(target, |(path, _query)| path);
@@ -94,10 +97,11 @@ pub(super) fn respond(
     )
 }
 
-/// A node is healthy while it knows a leader and its disk has room, unless it has diverged, and during a step within the limit.
+/// A node is healthy if it has a leader, its disk is not full, and it has not diverged. A long step
+/// counts as healthy until it exceeds the step limit.
 fn health(runtime: &Runtime<Node>) -> (&'static str, String) {
-    let look = |node: &Node| (node.raft().leader().is_some(), node.is_diverged());
-    let reason = match runtime.inspect_within(STEP_WAIT_MAX, look) {
+    let query = |node: &Node| (node.raft().leader().is_some(), node.is_diverged());
+    let reason = match runtime.inspect_within(STEP_WAIT_MAX, query) {
         Ok((_, true)) => "the state has diverged from the majority",
         Ok((true, _)) | Err(Unavailable::Busy) if runtime.is_disk_full() => "the disk is full",
         Ok((true, _)) | Err(Unavailable::Busy) => {
@@ -111,7 +115,7 @@ fn health(runtime: &Runtime<Node>) -> (&'static str, String) {
     ("503 Service Unavailable", body)
 }
 
-/// What `/metrics` needs of the node.
+/// The node state that `/metrics` reports.
 struct View {
     raft: raft_core::Status,
     progress: Progress,
@@ -124,9 +128,9 @@ struct View {
     status: Status,
 }
 
-/// Looks at the node again. During a long step the previous view stands, if there is one.
+/// Inspects the node again. During a long step the previous view, if any, is kept.
 fn refresh<'a>(view: &'a mut Option<View>, runtime: &Runtime<Node>) -> Option<&'a View> {
-    let timeout = if view.is_some() { STEP_WAIT_MAX } else { PATIENCE };
+    let timeout = if view.is_some() { STEP_WAIT_MAX } else { REQUEST_TIMEOUT };
     let new = runtime.status_within(timeout).and_then(|status| {
         runtime.inspect_within(timeout, |node| View {
             raft: node.raft().status(),
@@ -155,6 +159,7 @@ fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String {
     let mut page = Page::default();
     node(&mut page, raft, own);
     page.add_progress(&view.progress);
+
     let help = "Changes of the leader that this node has seen since its start.";
     let changes = counts.leader_changes() as f64;
     page.add("etcd_server_leader_changes_seen_total", "counter", help, changes);
@@ -166,11 +171,13 @@ fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String {
     let refused = counts.clients_refused.load(Ordering::Relaxed);
     let help = "Clients turned away because too many were connected.";
     page.add("concord_clients_refused_total", "counter", help, refused as f64);
+
     let help = "Requests of clients that wait for an answer.";
     page.add("etcd_server_proposals_pending", "gauge", help, open as f64);
     let failures = counts.failures().map(|(failure, count)| (failure.label(), count as f64));
     let help = "Requests of clients that were not executed, or perhaps not, by the reason.";
     page.add_all(("concord_requests_failed_total", "reason"), "counter", help, failures);
+
     if let Some(bytes) = resident_bytes() {
         let help = "Resident memory of the process.";
         page.add("process_resident_memory_bytes", "gauge", help, bytes as f64);
@@ -180,6 +187,7 @@ fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String {
         let help = "Time until the certificate of this node ends. A day has 86400 seconds.";
         page.add("concord_certificate_remaining_seconds", "gauge", help, left.floor());
     }
+
     digests(&mut page, comparisons, own);
     commands(&mut page, totals);
     links(&mut page, status);
@@ -255,6 +263,7 @@ fn log(page: &mut Page, status: &Status) {
     page.add("concord_disk_full", "gauge", "Whether the disk has no room for the log.", is_full);
     let help = "Bytes written to the log.";
     page.add("etcd_disk_wal_write_bytes_total", "counter", help, status.log_bytes as f64);
+
     let name = "etcd_disk_wal_fsync_duration_seconds";
     page.begin(name, "histogram", "How long it took to write records to the log, and to sync it.");
     let bucket = format!("{name}_bucket");

@@ -4,14 +4,15 @@
 //! | in double quotes | means |
 //! |---|---|
 //! | `\n \r \t \b \a` | a control character |
-//! | `\x41` | the byte with this number |
+//! | `\x41` | the byte with this hexadecimal value |
 //! | `\` before another character | that character |
 //!
 //! In single quotes only `\'` is special.
 
 use std::ops::Range;
 
-/// Appends the words of a line to `text`, and their places there to `words`. `None`: a quote has no end, or no space after it.
+/// Appends the words of a line to `text`, and their ranges in `text` to `words`. Returns `None` if
+/// a quote is unterminated, or is not followed by a space.
 pub(super) fn split(line: &[u8], text: &mut Vec<u8>, words: &mut Vec<Range<u32>>) -> Option<()> {
     let is_space = |byte: &u8| byte.is_ascii_whitespace() || matches!(byte, 0 | 0x0b);
     let mut at = 0;
@@ -20,6 +21,7 @@ pub(super) fn split(line: &[u8], text: &mut Vec<u8>, words: &mut Vec<Range<u32>>
         if at == line.len() {
             return Some(());
         }
+
         let start = text.len() as u32;
         while let Some(&byte) = line.get(at).filter(|byte| !is_space(byte)) {
             at += 1;
@@ -36,7 +38,7 @@ pub(super) fn split(line: &[u8], text: &mut Vec<u8>, words: &mut Vec<Range<u32>>
     }
 }
 
-/// Reads up to the end of a quote, and returns the length with it.
+/// Reads a quoted string, and returns the number of bytes consumed, including the closing quote.
 fn quoted(rest: &[u8], quote: u8, text: &mut Vec<u8>) -> Option<usize> {
     let mut at = 0;
     loop {
@@ -45,6 +47,7 @@ fn quoted(rest: &[u8], quote: u8, text: &mut Vec<u8>) -> Option<usize> {
         if byte == quote {
             return Some(at);
         }
+
         let next = rest.get(at).copied();
         let (byte, len) = match (byte, next) {
             (b'\\', Some(b'\'')) if quote == b'\'' => (b'\'', 1),
@@ -80,9 +83,9 @@ mod tests {
         Some(words.into_iter().map(|range| word(range).escape_ascii().to_string()).collect())
     }
 
-    // What redis-server 7.0.15 makes of the same lines.
+    // The expected values are from redis-server 7.0.15.
     #[test]
-    fn quotes_are_those_of_redis() {
+    fn quoting_matches_redis() {
         assert_eq!(words("SET a \"b c\" 'd e'\r").unwrap(), ["SET", "a", "b c", "d e"]);
         assert_eq!(words(r#"SET a "\x41\n\"\q" '\'\n'"#).unwrap()[2..], ["A\\n\\\"q", "\\'\\\\n"]);
         assert_eq!(words("  ab\"c d\" \"\" ''  ").unwrap(), ["abc d", "", ""]);

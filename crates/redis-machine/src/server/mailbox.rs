@@ -7,7 +7,7 @@ use std::time::Duration;
 use runtime::{Alarm, Handler};
 
 use super::counters::Counts;
-use super::errands::Errands;
+use super::internal_requests::InternalRequests;
 use super::subscribers::RemoteCounts;
 use super::warning::Warning;
 use crate::{Endpoint, Event};
@@ -15,25 +15,25 @@ use crate::{Endpoint, Event};
 /// How long the connection loop waits to inspect the node.
 pub(super) const INSPECTION_MAX: Duration = Duration::from_millis(20);
 
-/// Warnings that nobody has asked for yet.
+/// The maximum number of queued warnings.
 const WARNINGS_MAX: usize = 64;
 
-/// Events on their way from the node to the connections.
+/// Events in transit from the node to the connections.
 #[derive(Debug, Default)]
 pub(super) struct Mailbox {
     pub(super) events: Mutex<Vec<Event>>,
     pub(super) warnings: Mutex<Vec<Warning>>,
-    /// Addresses from the program, which the next `Event::Members` puts into effect.
+    /// Addresses from the application, which the next `Event::Members` puts into effect.
     pub(super) introduced: Mutex<Vec<Endpoint>>,
-    pub(super) errands: Errands,
+    pub(super) internal_requests: InternalRequests,
     pub(super) counts: Counts,
     pub(super) subscribers: RemoteCounts,
-    /// `None`: the connections are in memory, and no thread waits for them.
+    /// Wakes the event loop. `None` for in-memory connections, which have no thread to wake.
     pub(super) alarm: Option<Alarm>,
     pub(super) is_closed: AtomicBool,
 }
 
-/// The node's side of the mailbox: it hands over the events of a round together.
+/// The node's side of the mailbox. It delivers the events of a round as one batch.
 pub(super) struct MailboxWriter {
     pub(super) mailbox: Arc<Mailbox>,
     pub(super) events: Vec<Event>,
@@ -42,13 +42,13 @@ pub(super) struct MailboxWriter {
 impl Handler<Event> for MailboxWriter {
     fn event(&mut self, event: Event) {
         match event {
-            _ if self.mailbox.errands.takes(&event) => return,
+            _ if self.mailbox.internal_requests.try_complete(&event) => return,
             Event::Leader { leader } => {
-                self.mailbox.counts.led_by(leader);
+                self.mailbox.counts.record_leader(leader);
                 self.mailbox.warn(Warning::Leader { leader });
             }
             Event::Members { .. } => self.mailbox.warn(Warning::Members),
-            // At once, because the acknowledgement is the node's next effect.
+            // Apply the counts immediately, because the node's next effect acknowledges them.
             Event::Subscribers { node, replaces_all, counts } => {
                 return self.mailbox.subscribers.update(node, replaces_all, counts);
             }
@@ -74,7 +74,7 @@ impl Handler<Event> for MailboxWriter {
 }
 
 impl Drop for MailboxWriter {
-    /// The node has ended.
+    /// Closes the mailbox when the node exits.
     fn drop(&mut self) {
         self.mailbox.close();
     }
@@ -83,11 +83,11 @@ impl Drop for MailboxWriter {
 impl Mailbox {
     pub(super) fn warn(&self, warning: Warning) {
         let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
-        // Many programs ask for faults alone.
+        // Many applications take only the faults, so evict an informational event first.
         if warnings.len() == WARNINGS_MAX
-            && let Some(news) = warnings.iter().position(|warning| !warning.is_fault())
+            && let Some(index) = warnings.iter().position(|warning| !warning.is_fault())
         {
-            warnings.remove(news);
+            warnings.remove(index);
         }
         if warnings.len() < WARNINGS_MAX {
             warnings.push(warning);

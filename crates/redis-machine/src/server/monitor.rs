@@ -12,10 +12,10 @@ use super::connection::Connection;
 use super::node_handle::NodeHandle;
 use crate::Calls;
 
-/// Between two rounds of the loop, no more is kept. What comes then is not shown.
+/// The maximum output that is buffered per loop iteration. Further commands are not shown.
 pub(super) const BYTES_MAX: usize = 1 << 20;
 
-/// The clients that watch, and what they have not got.
+/// The `MONITOR` clients, and their pending output.
 #[derive(Debug, Default)]
 pub(super) struct Monitor {
     pub(super) clients: Vec<u64>,
@@ -36,7 +36,7 @@ impl Monitor {
         self.clients.retain(|id| *id != connection.id);
     }
 
-    /// Shows a command. Passwords stay hidden.
+    /// Logs a command, with passwords redacted.
     pub(super) fn show(&mut self, call: &[&[u8]], connection: &Connection) {
         if !self.clients.is_empty() && connection.is_authenticated && !call.is_empty() {
             let client = connection.peer_address();
@@ -52,14 +52,15 @@ impl Monitor {
         if self.text.len() > BYTES_MAX {
             return;
         }
+
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let is_secret =
             call[0].eq_ignore_ascii_case(b"AUTH") || call[0].eq_ignore_ascii_case(b"HELLO");
         // Writing to a string does not fail.
         let _ = write!(self.text, "+{}.{:06} [0 {client}]", now.as_secs(), now.subsec_micros());
-        for (place, argument) in call.iter().enumerate() {
+        for (index, argument) in call.iter().enumerate() {
             let shown = &argument[..argument.len().min(TRACED_ARGUMENT_BYTES_MAX)];
-            let _ = match is_secret && place > 0 {
+            let _ = match is_secret && index > 0 {
                 true => write!(self.text, " \"(redacted)\""),
                 false => write!(self.text, " \"{}\"", shown.escape_ascii()),
             };
@@ -67,7 +68,7 @@ impl Monitor {
         self.text.push_str("\r\n");
     }
 
-    /// Lets the node report the calls of scripts while a client watches.
+    /// Makes the node report the calls of scripts while there is a `MONITOR` client.
     pub(super) fn trace_scripts(&mut self, runtime: &NodeHandle) {
         let is_wanted = !self.clients.is_empty();
         if std::mem::replace(&mut self.is_tracing, is_wanted) != is_wanted {

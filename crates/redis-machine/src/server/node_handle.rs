@@ -1,5 +1,5 @@
-//! `NodeHandle`: the only way from the connections to their node, so that they also run without a
-//! runtime.
+//! `NodeHandle`: the interface through which connections access their node, so that they can also
+//! run without a runtime.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -12,12 +12,12 @@ use transport::NodeId;
 
 use crate::{Node, Request};
 
-/// The node of a server. The methods are those of [`Runtime`].
+/// The node of a server. The methods mirror those of [`Runtime`].
 #[derive(Debug)]
 pub(super) enum NodeHandle {
-    /// It runs on threads of its own.
+    /// A node that runs on its own threads.
     Runtime(Arc<Runtime<Node>>),
-    /// The caller steps it, and takes its requests from this queue. It cannot be inspected.
+    /// A node that the caller steps, with the requests from this queue. It cannot be inspected.
     Queue(RefCell<VecDeque<Request>>),
 }
 
@@ -41,17 +41,17 @@ impl NodeHandle {
 
     pub(super) fn inspect<R: Send + 'static>(
         &self,
-        look: impl FnOnce(&Node) -> R + Send + 'static,
+        query: impl FnOnce(&Node) -> R + Send + 'static,
     ) -> Option<R> {
-        self.runtime()?.inspect(look)
+        self.runtime()?.inspect(query)
     }
 
     pub(super) fn inspect_within<R: Send + 'static>(
         &self,
         timeout: Duration,
-        look: impl FnOnce(&Node) -> R + Send + 'static,
+        query: impl FnOnce(&Node) -> R + Send + 'static,
     ) -> Result<R, Unavailable> {
-        self.runtime().ok_or(Unavailable::Stopped)?.inspect_within(timeout, look)
+        self.runtime().ok_or(Unavailable::Stopped)?.inspect_within(timeout, query)
     }
 
     pub(super) fn status(&self) -> Option<Status> {

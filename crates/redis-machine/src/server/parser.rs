@@ -8,43 +8,44 @@ use super::inline;
 use crate::VALUE_BYTES_MAX;
 
 const LINE_BYTES_MAX: usize = 1 << 16;
-/// How a client begins that speaks TLS. There may be no end of a line for long.
-const TLS: &[u8] = &[0x16, 3];
+/// The first bytes of a TLS handshake. It is detected early, because it may contain no line ending.
+const TLS_HANDSHAKE: &[u8] = &[0x16, 3];
 const ARGUMENTS_MAX: usize = 1 << 20;
-/// The longest request.
+/// The maximum size of a request.
 pub(super) const REQUEST_BYTES_MAX: usize = VALUE_BYTES_MAX + LINE_BYTES_MAX;
-/// Before a password is given.
-const STRANGER_ARGUMENTS_MAX: usize = 10;
-const STRANGER_BYTES_MAX: usize = 16_384;
+/// The limits before authentication.
+const UNAUTHENTICATED_ARGUMENTS_MAX: usize = 10;
+const UNAUTHENTICATED_BYTES_MAX: usize = 16_384;
 
 #[derive(Debug, Default)]
 pub(super) struct Parser {
-    /// Where the arguments lie, from the beginning of the request.
+    /// The byte ranges of the arguments, relative to the start of the request.
     arguments: Vec<Range<u32>>,
-    /// The words of a line, without its quotes. The arguments lie here then.
+    /// The unquoted text of an inline command. If it is set, `arguments` refers to it.
     unquoted: Option<Vec<u8>>,
-    /// How many arguments are missing; `None`: the request has not begun.
+    /// The number of arguments left to parse, or `None` before the header is parsed.
     missing: Option<usize>,
-    at: usize,
+    offset: usize,
 }
 
 impl Parser {
-    /// Whether the first request of `input` is whole. It stays until [`reset`](Self::reset).
+    /// Returns whether the first request of `input` is complete. It stays available until
+    /// [`reset`](Self::reset).
     ///
     /// # Errors
     ///
-    /// The text of the error reply. The connection must end after it.
-    pub(super) fn is_whole(
+    /// The text of the error reply. The connection must close after it.
+    pub(super) fn is_complete(
         &mut self,
         input: &[u8],
         is_authenticated: bool,
     ) -> Result<bool, String> {
         if self.missing.is_none() {
-            if input.starts_with(TLS) {
+            if input.starts_with(TLS_HANDSHAKE) {
                 return Err("ERR Protocol error: this port does not speak TLS".into());
             }
             if input.first().is_some_and(|&first| first != b'*') {
-                return self.words(input);
+                return self.inline_command(input);
             }
             let Some(count) = self.number(input, "invalid multibulk length")? else {
                 return Ok(false);
@@ -52,11 +53,12 @@ impl Parser {
             if count > ARGUMENTS_MAX as i64 {
                 return Err("ERR Protocol error: invalid multibulk length".into());
             }
-            if !is_authenticated && count > STRANGER_ARGUMENTS_MAX as i64 {
+            if !is_authenticated && count > UNAUTHENTICATED_ARGUMENTS_MAX as i64 {
                 return Err("ERR Protocol error: unauthenticated multibulk length".into());
             }
             self.missing = Some(usize::try_from(count).unwrap_or(0));
         }
+
         while self.missing.is_some_and(|missing| missing > 0) {
             if !self.argument(input, is_authenticated)? {
                 return Ok(false);
@@ -65,7 +67,7 @@ impl Parser {
         Ok(true)
     }
 
-    /// The arguments of the request that is whole.
+    /// The arguments of the complete request.
     pub(super) fn arguments<'a>(&'a self, input: &'a [u8]) -> Vec<&'a [u8]> {
         let input = self.unquoted.as_deref().unwrap_or(input);
         let slice = |range: &Range<u32>| &input[range.start as usize..range.end as usize];
@@ -78,11 +80,11 @@ impl Parser {
         self.arguments.shrink_to(16);
         self.unquoted = None;
         self.missing = None;
-        std::mem::take(&mut self.at)
+        std::mem::take(&mut self.offset)
     }
 
     fn argument(&mut self, input: &[u8], is_authenticated: bool) -> Result<bool, String> {
-        let start = self.at;
+        let start = self.offset;
         match input.get(start) {
             None => return Ok(false),
             Some(b'$') => {}
@@ -91,6 +93,7 @@ impl Parser {
                 return Err(format!("ERR Protocol error: expected '$', got '{other}'"));
             }
         }
+
         let Some(len) = self.number(input, "invalid bulk length")? else {
             return Ok(false);
         };
@@ -100,56 +103,61 @@ impl Parser {
             let text = "ERR Protocol error: invalid bulk length, a value has at most";
             return Err(format!("{text} {VALUE_BYTES_MAX} bytes"));
         }
-        if !is_authenticated && len > STRANGER_BYTES_MAX {
+        if !is_authenticated && len > UNAUTHENTICATED_BYTES_MAX {
             return Err("ERR Protocol error: unauthenticated bulk length".into());
         }
-        let end = self.at + len;
+
+        let end = self.offset + len;
         if end + 2 > REQUEST_BYTES_MAX {
             let text = "ERR Protocol error: too big request, it has at most";
             return Err(format!("{text} {REQUEST_BYTES_MAX} bytes"));
         }
         if input.len() < end + 2 {
-            self.at = start;
+            self.offset = start;
             return Ok(false);
         }
-        self.arguments.push(self.at as u32..end as u32);
-        self.at = end + 2;
+
+        self.arguments.push(self.offset as u32..end as u32);
+        self.offset = end + 2;
         self.missing = self.missing.map(|missing| missing - 1);
         Ok(true)
     }
 
-    /// The number in the line at the present place; `None`: the line is not whole.
-    fn number(&mut self, input: &[u8], fault: &str) -> Result<Option<i64>, String> {
-        let rest = input.get(self.at..).unwrap_or_default();
+    /// Parses the number in the line at the current offset. Returns `None` if the line is
+    /// incomplete.
+    fn number(&mut self, input: &[u8], error: &str) -> Result<Option<i64>, String> {
+        let rest = input.get(self.offset..).unwrap_or_default();
         let Some(end) = rest.iter().take(32).position(|&byte| byte == b'\r') else {
             return match rest.len() {
                 0..32 => Ok(None),
-                _ => Err(format!("ERR Protocol error: {fault}")),
+                _ => Err(format!("ERR Protocol error: {error}")),
             };
         };
         if rest.len() < end + 2 {
             return Ok(None);
         }
+
         let digits = &rest[1..end];
         let is_plain = !matches!(digits, [b'+', ..] | [b'0', _, ..]);
         let digits = std::str::from_utf8(digits).ok().filter(|_| is_plain);
         let number = digits.and_then(|digits| digits.parse().ok());
-        self.at += end + 2;
-        number.map(Some).ok_or_else(|| format!("ERR Protocol error: {fault}"))
+        self.offset += end + 2;
+        number.map(Some).ok_or_else(|| format!("ERR Protocol error: {error}"))
     }
 
-    fn words(&mut self, input: &[u8]) -> Result<bool, String> {
+    fn inline_command(&mut self, input: &[u8]) -> Result<bool, String> {
         let Some(end) = input.iter().position(|&byte| byte == b'\n') else {
             return match input.len() {
                 0..LINE_BYTES_MAX => Ok(false),
                 _ => Err("ERR Protocol error: too big inline request".into()),
             };
         };
+
         let mut text = Vec::new();
         inline::split(&input[..end], &mut text, &mut self.arguments)
             .ok_or("ERR Protocol error: unbalanced quotes in request")?;
         self.unquoted = Some(text);
-        self.at = end + 1;
+        self.offset = end + 1;
         self.missing = Some(0);
         Ok(true)
     }
@@ -161,7 +169,7 @@ mod tests {
 
     fn parse(input: &[u8]) -> Result<Vec<Vec<String>>, String> {
         let (mut parser, mut requests, mut rest) = (Parser::default(), vec![], input);
-        while !rest.is_empty() && parser.is_whole(rest, true)? {
+        while !rest.is_empty() && parser.is_complete(rest, true)? {
             let words = parser.arguments(rest);
             requests.push(words.iter().map(|w| String::from_utf8_lossy(w).into()).collect());
             rest = &rest[parser.reset()..];
@@ -170,14 +178,15 @@ mod tests {
     }
 
     #[test]
-    fn chunks_do_not_matter() {
+    fn result_is_independent_of_chunking() {
         let input = b"*2\r\n$3\r\nGET\r\n$1\r\nk\r\nPING  a\r\n*0\r\n*1\r\n$4\r\nQUIT\r\n";
         let whole = parse(input).unwrap();
         assert_eq!(whole, [vec!["GET", "k"], vec!["PING", "a"], vec![], vec!["QUIT"]]);
+
         let (mut parser, mut buffer, mut count) = (Parser::default(), vec![], 0);
         for &byte in input {
             buffer.push(byte);
-            if parser.is_whole(&buffer, true).unwrap() {
+            if parser.is_complete(&buffer, true).unwrap() {
                 let words = parser.arguments(&buffer);
                 assert_eq!(words.len(), whole[count].len());
                 buffer.drain(..parser.reset());
@@ -188,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_request_is_an_error() {
+    fn malformed_requests_are_rejected() {
         for input in [
             &b"*x\r\n"[..],
             b"*1\r\n:1\r\n",

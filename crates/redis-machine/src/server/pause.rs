@@ -29,15 +29,17 @@ impl Shared {
         {
             return true;
         }
+
         let Some(pause) = &self.pause else {
             return false;
         };
         let Some(spec) = call.first().and_then(|name| find_command(name)) else {
             return false;
         };
-        if !spec.takes(call.len()) || subcommands::fault(spec.name, call).is_some() {
+        if !spec.takes(call.len()) || subcommands::syntax_error(spec.name, call).is_some() {
             return false;
         }
+
         match &connection.transaction {
             _ if !pause.is_for_writes => true,
             Some(transaction) if spec.name == "EXEC" => {
@@ -69,7 +71,7 @@ impl Shared {
                 let writes = ["DELETE", "FLUSH", "LOAD", "RESTORE"];
                 writes.iter().any(|word| call[1].eq_ignore_ascii_case(word.as_bytes()))
             }
-            // Redis stores the count in the value.
+            // In Redis this is a write, because it caches the count in the value.
             "PFCOUNT" => true,
             _ => spec.access() == Access::Write,
         }

@@ -14,44 +14,46 @@ use super::shared::Shared;
 use super::subcommands;
 use crate::{Access, Calls, CallsBuilder, CommandSpec, find_command};
 
-/// One entry of the log holds so many calls of a pipeline, and about so many bytes.
+/// The limits on one log entry of a pipeline. The byte limit is approximate.
 const CALLS_MAX: usize = 1_024;
 const SCRIPTS_MAX: usize = 64;
 const CALLS_BYTES_MAX: usize = 1 << 18;
 
 impl Shared {
-    /// Answers the commands that have arrived, up to one that needs the node.
+    /// Executes the buffered commands, up to the first batch that needs the node.
     pub(super) fn next(&mut self, connection: &mut Connection) -> Next {
         if matches!(connection.stage, Stage::Lost) {
             return Next::Close;
         }
         if connection.is_ready()
-            && let Some((calls, question)) = connection.postponed.take()
+            && let Some((calls, pending)) = connection.postponed.take()
         {
-            connection.stage = Stage::Waiting(question);
+            connection.stage = Stage::Waiting(pending);
             let access = |name| find_command(name).map(CommandSpec::access);
             let is_read = calls.names().all(|name| access(name) == Some(Access::Read));
-            return Next::Ask { calls, is_read };
+            return Next::Submit { calls, is_read };
         }
+
         let mut batch = CallsBuilder::default();
         let mut additions = Vec::new();
         let mut is_read = true;
         let mut used = 0;
         let mut scripts = 0;
-        // The last name, and how often it came one after the other.
+        // The last command name, and its number of consecutive calls.
         let mut run = ("", 0);
         connection.is_held = false;
         if !connection.input.is_empty() {
             connection.activity.last = Instant::now();
         }
+
         while connection.is_ready()
             && batch.len() < CALLS_MAX
             && batch.bytes_len() < CALLS_BYTES_MAX
-            // The reply to a single command is not wanted.
+            // A command whose reply is skipped forms a batch by itself.
             && (batch.is_empty() || connection.reply_mode != ReplyMode::Skip)
         {
             let input = &connection.input[used..];
-            match connection.parser.is_whole(input, connection.is_authenticated) {
+            match connection.parser.is_complete(input, connection.is_authenticated) {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(_) if !batch.is_empty() => break,
@@ -59,37 +61,42 @@ impl Shared {
                     connection.replies().error(&text);
                     connection.stage = Stage::refusing();
                     connection.input.clear();
-                    return Next::Rest;
+                    return Next::Idle;
                 }
             }
+
             let call = connection.parser.arguments(input);
             if self.is_paused(&call, connection) {
                 connection.is_held = batch.is_empty();
                 break;
             }
+
             let access = access(&call, connection);
             let Some((name, access)) = access else {
-                // Earlier commands are answered first.
+                // Earlier commands must complete first.
                 if !batch.is_empty() {
                     break;
                 }
+
                 self.monitor.show(&call, connection);
-                let call: Vec<Vec<u8>> = call.iter().map(|word| word.to_vec()).collect();
+                let call: Vec<Vec<u8>> = call.iter().map(|argument| argument.to_vec()).collect();
                 let len = connection.parser.reset();
                 used += len;
                 let call: Vec<&[u8]> = call.iter().map(Vec::as_slice).collect();
                 let name = call.first().and_then(|name| find_command(name));
                 connection.begin_command(name.map_or("NULL", |spec| spec.name), len);
+
                 let begin = connection.output.len();
-                let next = self.answer_here(&call, connection);
+                let next = self.execute_locally(&call, connection);
                 let time = connection.activity.last.elapsed();
                 if connection.is_authenticated && self.slow.wants(time) {
-                    self.slow.note(&call, time, connection);
+                    self.slow.record(&call, time, connection);
                 }
                 if let Some(spec) = name {
                     let is_error = connection.output.get(begin) == Some(&b'-');
-                    self.command_stats.answer_here(spec, is_error);
+                    self.command_stats.record_local(spec, is_error);
                 }
+
                 connection.suppress_reply(begin);
                 if let Some(next) = next {
                     connection.input.drain(..used);
@@ -97,87 +104,96 @@ impl Shared {
                 }
                 continue;
             };
-            // Nodes of earlier releases look only at the first call to tell whether an entry can take long.
+
+            // Nodes of earlier releases check only the first call to decide whether an entry may be
+            // slow.
             let is_script = name.starts_with("EVAL") || name.starts_with("FCALL");
             if is_script && (batch.len() > scripts || scripts == SCRIPTS_MAX) {
                 break;
             }
             scripts += usize::from(is_script);
+
             self.monitor.show(&call, connection);
             self.commands += 1;
             is_read &= access == Access::Read;
             if matches!(name, "PUBLISH" | "SPUBLISH") {
                 let receivers = self.channels.receivers(call[1], name == "SPUBLISH");
-                additions.push(Addition { place: batch.len(), part: Part::Receivers(receivers) });
+                additions.push(Addition { index: batch.len(), part: Part::Receivers(receivers) });
             }
             if name != run.0 {
                 self.command_stats.count(run.0, run.1);
                 run = (name, 0);
             }
             run.1 += 1;
+
             batch.push(call);
             let len = connection.parser.reset();
             connection.begin_command(name, len);
             used += len;
         }
+
         connection.input.drain(..used);
         if batch.is_empty() {
-            return Next::Rest;
+            return Next::Idle;
         }
         self.command_stats.count(run.0, run.1);
         connection.stage = Stage::Waiting(Pending::Calls(batch.len(), additions));
         let calls = batch.finish(connection.protocol);
-        Next::Ask { calls, is_read }
+        Next::Submit { calls, is_read }
     }
 }
 
 impl Connection {
-    /// Keeps the calls that the machine has postponed. Returns the rest of the question, with its replies.
+    /// Stores the calls that the machine has postponed. Returns the executed part of the request,
+    /// with its replies.
     pub(super) fn postpone<'a>(
         &mut self,
-        question: Pending,
-        asked: Option<&Calls>,
+        pending: Pending,
+        submitted: Option<&Calls>,
         replies: &'a [u8],
     ) -> (Pending, &'a [u8]) {
-        let (len, mut additions, asked) = match (question, asked) {
-            (Pending::Calls(len, additions), Some(asked)) if replies.ends_with(POSTPONED) => {
-                (len, additions, asked)
+        let (len, mut additions, submitted) = match (pending, submitted) {
+            (Pending::Calls(len, additions), Some(submitted)) if replies.ends_with(POSTPONED) => {
+                (len, additions, submitted)
             }
-            (question, _) => return (question, replies),
+            (pending, _) => return (pending, replies),
         };
-        // A value can end with the same bytes.
+
+        // Parse the replies one by one, because a value may end with the bytes of `POSTPONED`.
         let (mut executed, mut end) = (0, 0);
         while executed < len && !replies[end..].starts_with(POSTPONED) {
             end += first_len(&replies[end..]).unwrap_or(replies.len() - end);
             executed += 1;
         }
+
         if executed < len {
             let mut rest = CallsBuilder::default();
-            asked.iter().skip(executed).for_each(|call| rest.push(call));
+            submitted.iter().skip(executed).for_each(|call| rest.push(call));
             let mut later =
-                additions.split_off(additions.partition_point(|it| it.place < executed));
-            later.iter_mut().for_each(|addition| addition.place -= executed);
-            let question = Pending::Calls(len - executed, later);
-            self.postponed = Some((rest.finish(asked.protocol()), question));
+                additions.split_off(additions.partition_point(|it| it.index < executed));
+            later.iter_mut().for_each(|addition| addition.index -= executed);
+            let pending = Pending::Calls(len - executed, later);
+            self.postponed = Some((rest.finish(submitted.protocol()), pending));
         }
         (Pending::Calls(executed, additions), &replies[..end])
     }
 }
 
-/// The name of a command and the state that it uses, if it goes to the node right away.
+/// The name and access mode of a command, if it can be submitted directly to the node.
 fn access(call: &[&[u8]], connection: &Connection) -> Option<(&'static str, Access)> {
     let name = call.first()?;
     if connection.transaction.is_some()
         || !connection.is_authenticated
         || connection.is_on_probation
         || connection.has_wrong_database
-        || connection.only_listens()
+        || connection.is_in_subscriber_mode()
     {
         return None;
     }
+
     let spec = find_command(name).filter(|spec| spec.takes(call.len()))?;
     let is_direct = spec.access() != Access::Connection
-        && !subcommands::is_answered_here(spec.name, call)
+        && !subcommands::is_handled_locally(spec.name, call)
         && spec.name != "WATCH"
         && !blocking::is_blocking(spec.name, call);
     is_direct.then_some((spec.name, spec.access()))

@@ -1,4 +1,4 @@
-//! The HTTP probes `/live` and `/ready`, also for the time before a server has started.
+//! The HTTP probes `/live` and `/ready`, which are also served while a server is starting.
 
 use std::io;
 use std::net::TcpListener;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use replica::Readiness;
 use runtime::{Runtime, Unavailable};
 
-use super::http::{PAUSE, STEP_WAIT_MAX, respond};
+use super::http::{ACCEPT_POLL_INTERVAL, STEP_WAIT_MAX, respond};
 use crate::Node;
 
 /// How long a readiness probe waits for a node that is in a long step.
@@ -36,17 +36,18 @@ impl StartupProbes {
         listener.set_nonblocking(true)?;
         let must_stop = Arc::new(AtomicBool::new(false));
         let stop = Arc::clone(&must_stop);
+
         let thread = thread::Builder::new().name("metrics".into()).spawn(move || {
             while !stop.load(Ordering::Relaxed) {
                 let Ok((stream, _)) = listener.accept() else {
-                    thread::sleep(PAUSE);
+                    thread::sleep(ACCEPT_POLL_INTERVAL);
                     continue;
                 };
                 let _ = respond(&stream, &mut |path| {
                     let name = if path == "/ready" { "ready" } else { "health" };
                     match path {
-                        "/live" => verdict("live", None),
-                        _ => verdict(name, Some("the node is starting")),
+                        "/live" => probe_response("live", None),
+                        _ => probe_response(name, Some("the node is starting")),
                     }
                 });
             }
@@ -62,20 +63,20 @@ impl Drop for StartupProbes {
     }
 }
 
-/// A node is live unless a restart could help it. A missing majority is no such reason.
+/// The liveness probe. It fails only if a restart could help, so it ignores the loss of a quorum.
 pub(super) fn live(runtime: &Runtime<Node>) -> (&'static str, String) {
     let state = runtime.status_within(STEP_WAIT_MAX).err();
-    verdict("live", state.filter(|state| *state != Unavailable::Busy).map(reason))
+    probe_response("live", state.filter(|state| *state != Unavailable::Busy).map(reason))
 }
 
-/// A node is ready by the rule of every replica, unless it has diverged.
+/// The readiness that `replica` reports, unless the node has diverged.
 pub(super) fn readiness(node: &Node) -> Readiness {
     if node.is_diverged() { Readiness::Diverged } else { node.readiness() }
 }
 
 /// The probe ignores the other members: if one failure made all nodes unready, none would serve.
 pub(super) fn ready(runtime: &Runtime<Node>) -> (&'static str, String) {
-    let objection = match runtime.inspect_within(READY_WAIT_MAX, readiness) {
+    let failure = match runtime.inspect_within(READY_WAIT_MAX, readiness) {
         Ok(Readiness::Diverged) => Some("the state has diverged from the majority"),
         Ok(readiness) => {
             let readiness = readiness.with_disk(runtime.is_disk_full());
@@ -83,7 +84,7 @@ pub(super) fn ready(runtime: &Runtime<Node>) -> (&'static str, String) {
         }
         Err(state) => Some(reason(state)),
     };
-    verdict("ready", objection)
+    probe_response("ready", failure)
 }
 
 const fn reason(state: Unavailable) -> &'static str {
@@ -94,8 +95,8 @@ const fn reason(state: Unavailable) -> &'static str {
     }
 }
 
-fn verdict(name: &str, objection: Option<&str>) -> (&'static str, String) {
-    match objection {
+fn probe_response(name: &str, failure: Option<&str>) -> (&'static str, String) {
+    match failure {
         None => ("200 OK", format!("{{\"{name}\":\"true\"}}\n")),
         Some(reason) => {
             let body = format!("{{\"{name}\":\"false\",\"reason\":\"{reason}\"}}\n");

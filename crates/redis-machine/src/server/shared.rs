@@ -23,13 +23,13 @@ use super::warning::Warning;
 use crate::Member;
 use crate::node::Totals;
 
-const CLIENTS_WARNING_PAUSE: Duration = Duration::from_secs(60);
-/// How long the names of the members out of reach are good.
+const CLIENTS_WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// How long the list of unreachable members is cached.
 const MISSING_AGE_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Settings {
     pub(super) id: NodeId,
-    /// With the last IP address of each host name.
+    /// The members, with each host name resolved to its last known IP address.
     pub(super) members: Vec<Member>,
     /// Moved to `Shared::addresses` at the start.
     pub(super) naming: Naming,
@@ -44,42 +44,42 @@ pub(super) struct Shared {
     pub(super) mailbox: Arc<Mailbox>,
     pub(super) runtime: NodeHandle,
     pub(super) settings: Settings,
-    /// Where clients connect.
+    /// The address of the client listener.
     pub(super) address: SocketAddr,
     pub(super) begin: Instant,
     pub(super) leader: Option<NodeId>,
     /// The last leader whose address is known.
     pub(super) last_leader: Option<Member>,
-    /// The members by the log; none while they are not known.
+    /// The members according to the log. Empty while they are unknown.
     pub(super) ids: Vec<NodeId>,
     pub(super) commands: u64,
-    /// How many clients have connected.
+    /// The number of accepted connections.
     pub(super) accepted: u64,
     pub(super) rate: Rate,
     pub(super) command_stats: CommandStats,
     pub(super) slow: SlowLog,
-    /// The clients that were turned away before `CONFIG RESETSTAT`.
+    /// The number of rejected connections at the last `CONFIG RESETSTAT`.
     pub(super) refused_before: u64,
     /// The node's totals at that moment.
     pub(super) totals_before: Totals,
     pub(super) channels: Channels,
     pub(super) addresses: Addresses,
     pub(super) liveness: Liveness,
-    /// What the node collects for subscribers: messages, and events of keys.
+    /// Whether the node collects published messages, and keyspace events.
     interest: (bool, bool),
     pub(super) pause: Option<Pause>,
-    /// The node was found in a long step: when to look again.
+    /// When to inspect the node again, after it was found in a long step.
     pub(super) busy_until: Cell<Option<Instant>>,
     pub(super) monitor: Monitor,
-    /// The members out of reach, for errors, and since when this is known.
+    /// The cached list of unreachable members for error messages, and when it was built.
     missing: Option<(Instant, String)>,
-    /// When a client was turned away last and this was reported.
+    /// When a rejected connection was last reported.
     clients_warned: Option<Instant>,
-    /// When an HTTP request was reported last.
+    /// When an HTTP request was last reported.
     pub(super) http_warned: Option<Instant>,
 }
 
-/// `CLIENT PAUSE`: commands wait.
+/// An active `CLIENT PAUSE`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Pause {
     pub(super) until: Instant,
@@ -133,8 +133,8 @@ impl Shared {
         })
     }
 
-    /// Lets the node collect what subscribers want, and nothing without any.
-    pub(super) fn tell_interest(&mut self) {
+    /// Makes the node collect only the kinds of messages that have subscribers.
+    pub(super) fn update_interest(&mut self) {
         let interest = self.channels.interest();
         if self.interest != interest {
             // Only a new subscriber must wait for the node.
@@ -147,7 +147,8 @@ impl Shared {
         }
     }
 
-    /// `INFO` counts from now on. `/metrics` goes on, as monitoring expects.
+    /// Resets the counters of `INFO`. Those of `/metrics` stay monotonic, as monitoring systems
+    /// expect.
     pub(super) fn reset_counts(&mut self) {
         (self.accepted, self.commands) = (0, 0);
         self.rate = Rate::new();
@@ -164,23 +165,25 @@ impl Shared {
         self.members().into_iter().find(|member| Some(member.id) == self.leader)
     }
 
-    /// The end of an error that sends a client to the leader.
+    /// The suffix of an error that refers a client to the leader.
     pub(super) fn leader_address(&self) -> String {
         self.leader_member()
-            .map_or(String::new(), |leader| format!(" at {}", self.located(&leader)))
+            .map_or(String::new(), |leader| format!(" at {}", self.display_address(&leader)))
     }
 
-    /// Once a minute, so that a storm of clients does not fill the log.
-    pub(super) fn warn_of_clients(&mut self) {
+    /// Counts a rejected connection. Warns at most once a minute, so that a connection storm does
+    /// not flood the log.
+    pub(super) fn record_rejected_client(&mut self) {
         let counts = &self.mailbox.counts;
         counts.clients_refused.fetch_add(1, Ordering::Relaxed);
-        if self.clients_warned.is_none_or(|warned| warned.elapsed() > CLIENTS_WARNING_PAUSE) {
+        if self.clients_warned.is_none_or(|warned| warned.elapsed() > CLIENTS_WARNING_INTERVAL) {
             self.clients_warned = Some(Instant::now());
             self.mailbox.warn(Warning::Clients { clients: self.clients() });
         }
     }
 
-    /// The end of an error: the members that this node cannot reach. All commands that fail together ask for it.
+    /// The suffix of an error that lists the unreachable members. It is cached, because many
+    /// commands fail together.
     pub(super) fn missing(&mut self) -> &str {
         if self.missing.as_ref().is_none_or(|(since, _)| since.elapsed() > MISSING_AGE_MAX) {
             let links = self.runtime.status().map_or(Vec::new(), |status| status.links);
@@ -189,11 +192,12 @@ impl Shared {
             let listed = members.iter().map(|member| member.id);
             let ids = if self.ids.is_empty() { listed.collect() } else { self.ids.clone() };
             let missing = ids.into_iter().filter(|&id| id != self.settings.id && !is_up(id));
+
             let names = missing.map(|id| match members.iter().find(|member| member.id == id) {
                 Some(member) if member.has_address() => {
-                    format!("node {} at {}", id.0, self.located(member))
+                    format!("node {} at {}", id.0, self.display_address(member))
                 }
-                // Perhaps the list was edited.
+                // The member list may have been edited.
                 _ => format!("node {}, for which --member has no address", id.0),
             });
             let names: Vec<String> = names.collect();
@@ -206,7 +210,7 @@ impl Shared {
         self.missing.as_ref().map_or("", |(_, text)| text)
     }
 
-    /// The members with their addresses, in the order of their numbers.
+    /// The members with their addresses, sorted by ID.
     pub(super) fn members(&self) -> Vec<Member> {
         let is_present = |member: &&Member| self.ids.is_empty() || self.ids.contains(&member.id);
         let present = self.settings.members.iter().filter(is_present);

@@ -11,28 +11,28 @@ use super::connection::Connection;
 use super::subcommands;
 use crate::Replies;
 
-/// So many commands are kept at most, whatever a client sets.
+/// The upper bound on `slowlog-max-len`.
 pub(super) const LEN_MAX: usize = 10_000;
 const ARGUMENTS_MAX: usize = 32;
 const ARGUMENT_BYTES_MAX: usize = 128;
-/// So many moments of an event are kept.
-const MOMENTS_MAX: usize = 160;
-/// Commands are the only event.
+/// The maximum number of latency samples.
+const SAMPLES_MAX: usize = 160;
+/// The only latency event that is monitored.
 const EVENT: &str = "command";
 
 #[derive(Debug)]
 pub(super) struct SlowLog {
-    /// `slowlog-log-slower-than`, in microseconds. Negative: no command is kept.
+    /// `slowlog-log-slower-than`, in microseconds. A negative value disables the slow log.
     pub(super) slower_than_us: i64,
     /// `slowlog-max-len`.
     pub(super) len_max: usize,
-    /// `latency-monitor-threshold`. Zero: nothing is watched.
+    /// `latency-monitor-threshold`. Zero disables the latency monitor.
     pub(super) threshold_ms: u64,
-    /// The newest comes first.
+    /// Newest first.
     entries: VecDeque<Entry>,
     next_id: i64,
-    /// Seconds since 1970, and the longest time in that second.
-    moments: VecDeque<(u64, u64)>,
+    /// Latency samples: a Unix time in seconds, and the maximum latency in that second.
+    samples: VecDeque<(u64, u64)>,
     longest_ms: u64,
 }
 
@@ -54,7 +54,7 @@ impl Default for SlowLog {
             threshold_ms: 0,
             entries: VecDeque::new(),
             next_id: 0,
-            moments: VecDeque::new(),
+            samples: VecDeque::new(),
             longest_ms: 0,
         }
     }
@@ -65,7 +65,7 @@ fn now_s() -> u64 {
 }
 
 impl SlowLog {
-    /// Whether a command that took so long belongs here.
+    /// Whether a command of this duration reaches either threshold.
     pub(super) const fn wants(&self, time: Duration) -> bool {
         let is_slow = self.slower_than_us >= 0 && time.as_micros() as i64 >= self.slower_than_us;
         is_slow || self.threshold_ms > 0 && time.as_millis() as u64 >= self.threshold_ms
@@ -76,14 +76,15 @@ impl SlowLog {
         self.entries.truncate(len_max);
     }
 
-    pub(super) fn note(&mut self, call: &[&[u8]], time: Duration, connection: &Connection) {
+    pub(super) fn record(&mut self, call: &[&[u8]], time: Duration, connection: &Connection) {
         let (time_us, time_ms) = (time.as_micros() as i64, time.as_millis() as u64);
         if self.threshold_ms > 0 && time_ms >= self.threshold_ms {
-            self.note_moment(now_s(), time_ms);
+            self.record_sample(now_s(), time_ms);
         }
         if self.slower_than_us < 0 || time_us < self.slower_than_us || self.len_max == 0 {
             return;
         }
+
         let address = connection.peer_address();
         self.entries.push_front(Entry {
             id: self.next_id,
@@ -97,14 +98,14 @@ impl SlowLog {
         self.entries.truncate(self.len_max);
     }
 
-    fn note_moment(&mut self, now_s: u64, time_ms: u64) {
+    fn record_sample(&mut self, now_s: u64, time_ms: u64) {
         self.longest_ms = self.longest_ms.max(time_ms);
-        match self.moments.back_mut() {
+        match self.samples.back_mut() {
             Some((second, longest)) if *second == now_s => *longest = time_ms.max(*longest),
-            _ => self.moments.push_back((now_s, time_ms)),
+            _ => self.samples.push_back((now_s, time_ms)),
         }
-        if self.moments.len() > MOMENTS_MAX {
-            self.moments.pop_front();
+        if self.samples.len() > SAMPLES_MAX {
+            self.samples.pop_front();
         }
     }
 
@@ -139,13 +140,13 @@ impl SlowLog {
         }
     }
 
-    /// `LATENCY` but for `HISTOGRAM`.
+    /// `LATENCY`, except for `HISTOGRAM`.
     pub(super) fn latency(&mut self, call: &[&[u8]], replies: &mut Replies<'_>) {
-        let is_authenticated = call.get(2).is_some_and(|event| *event == EVENT.as_bytes());
+        let is_known_event = call.get(2).is_some_and(|event| *event == EVENT.as_bytes());
         match &call[1].to_ascii_uppercase()[..] {
             b"LATEST" => {
-                replies.array(self.moments.len().min(1));
-                if let Some(&(second, time_ms)) = self.moments.back() {
+                replies.array(self.samples.len().min(1));
+                if let Some(&(second, time_ms)) = self.samples.back() {
                     replies.array(4);
                     replies.bulk(EVENT.as_bytes());
                     for number in [second, time_ms, self.longest_ms] {
@@ -154,8 +155,8 @@ impl SlowLog {
                 }
             }
             b"HISTORY" => {
-                replies.array(if is_authenticated { self.moments.len() } else { 0 });
-                for &(second, time_ms) in self.moments.iter().filter(|_| is_authenticated) {
+                replies.array(if is_known_event { self.samples.len() } else { 0 });
+                for &(second, time_ms) in self.samples.iter().filter(|_| is_known_event) {
                     replies.array(2);
                     for number in [second, time_ms] {
                         replies.integer(number as i64);
@@ -163,14 +164,14 @@ impl SlowLog {
                 }
             }
             b"RESET" => {
-                let is_meant = call.len() == 2 || call[2..].contains(&EVENT.as_bytes());
-                let count = usize::from(is_meant && !self.moments.is_empty());
-                if is_meant {
-                    (self.longest_ms, self.moments) = (0, VecDeque::new());
+                let is_selected = call.len() == 2 || call[2..].contains(&EVENT.as_bytes());
+                let count = usize::from(is_selected && !self.samples.is_empty());
+                if is_selected {
+                    (self.longest_ms, self.samples) = (0, VecDeque::new());
                 }
                 replies.integer(count as i64);
             }
-            b"GRAPH" if is_authenticated && !self.moments.is_empty() => {
+            b"GRAPH" if is_known_event && !self.samples.is_empty() => {
                 replies.bulk(self.graph().as_bytes())
             }
             b"GRAPH" => {
@@ -182,10 +183,10 @@ impl SlowLog {
         }
     }
 
-    /// A line for each of the last moments.
+    /// Draws one line for each of the latest samples.
     fn graph(&self) -> String {
         let now_s = now_s();
-        let lines = self.moments.iter().rev().take(20).map(|&(second, time_ms)| {
+        let lines = self.samples.iter().rev().take(20).map(|&(second, time_ms)| {
             let bar = "#".repeat((40 * time_ms / self.longest_ms.max(1)) as usize);
             format!("{:>6} s ago {time_ms:>7} ms {bar}\n", now_s.saturating_sub(second))
         });
@@ -193,7 +194,7 @@ impl SlowLog {
     }
 
     fn doctor(&self) -> String {
-        match (self.threshold_ms, self.moments.len()) {
+        match (self.threshold_ms, self.samples.len()) {
             (0, _) => "Latency monitoring is disabled: CONFIG SET latency-monitor-threshold <milliseconds> enables it.".into(),
             (threshold, 0) => format!("No command took {threshold} ms or more."),
             (threshold, count) => format!(
@@ -205,16 +206,17 @@ impl SlowLog {
     }
 }
 
-/// The arguments that are kept. Passwords are not.
+/// Truncates the arguments for the slow log, and redacts passwords.
 fn shortened(call: &[&[u8]]) -> Vec<Vec<u8>> {
     let is_secret = call.first().is_some_and(|name| {
         name.eq_ignore_ascii_case(b"AUTH") || name.eq_ignore_ascii_case(b"HELLO")
     });
     let kept = if call.len() > ARGUMENTS_MAX { ARGUMENTS_MAX - 1 } else { call.len() };
+
     let mut arguments: Vec<Vec<u8>> = Vec::with_capacity(kept + 1);
-    for (place, argument) in call[..kept].iter().enumerate() {
+    for (index, argument) in call[..kept].iter().enumerate() {
         arguments.push(match argument.get(..ARGUMENT_BYTES_MAX) {
-            _ if is_secret && place > 0 => b"(redacted)".to_vec(),
+            _ if is_secret && index > 0 => b"(redacted)".to_vec(),
             Some(begin) if argument.len() > begin.len() => {
                 let rest = format!("... ({} more bytes)", argument.len() - begin.len());
                 [begin, rest.as_bytes()].concat()
@@ -228,15 +230,15 @@ fn shortened(call: &[&[u8]]) -> Vec<Vec<u8>> {
     arguments
 }
 
-/// How often commands took how long: the number of those with up to 1, 2, 4 … microseconds.
+/// A latency histogram, with buckets for up to 1, 2, 4 … microseconds.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Histogram([u64; 32]);
 
 impl Histogram {
     pub(super) fn add(&mut self, time: Duration, calls: u64) {
         let micros = (time.as_micros() as u64).max(1);
-        let place = micros.next_power_of_two().trailing_zeros() as usize;
-        self.0[place.min(31)] += calls;
+        let index = micros.next_power_of_two().trailing_zeros() as usize;
+        self.0[index.min(31)] += calls;
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -252,14 +254,14 @@ impl Histogram {
         }
     }
 
-    /// The times at which the number grows, with the number so far.
+    /// The upper bound and the cumulative count of each nonempty bucket.
     fn steps(&self) -> Vec<(i64, i64)> {
         let mut sum = 0;
         let counts = self.0.iter().enumerate().filter(|(_, count)| **count > 0);
         counts
-            .map(|(place, &count)| {
+            .map(|(index, &count)| {
                 sum += count as i64;
-                (1 << place, sum)
+                (1 << index, sum)
             })
             .collect()
     }
@@ -269,7 +271,7 @@ impl Histogram {
 mod tests {
     use super::*;
 
-    // As redis-server 7.0.15 keeps them.
+    // The expected values are from redis-server 7.0.15.
     #[test]
     fn long_arguments_are_shortened() {
         let names: Vec<String> = (1..=40).map(|number| number.to_string()).collect();
@@ -284,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn a_histogram_adds_up() {
+    fn histogram_counts_are_cumulative() {
         let mut histogram = Histogram::default();
         for micros in [3, 4, 7, 1_000] {
             histogram.add(Duration::from_micros(micros), 1);

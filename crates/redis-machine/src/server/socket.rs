@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use runtime::Stream;
 
-/// The server's end of a connection. The methods are those of [`Stream`].
+/// The server's end of a connection. The methods mirror those of [`Stream`].
 #[derive(Debug)]
 pub(super) enum Socket {
     Tcp(Stream),
@@ -21,11 +21,11 @@ pub(super) struct Pipe(Arc<Mutex<Buffers>>);
 pub(super) struct Buffers {
     pub(super) requests: Vec<u8>,
     pub(super) replies: Vec<u8>,
-    /// With so many unread bytes, the server cannot write.
+    /// The server's writes block once this many bytes are unread.
     pub(super) window_bytes: usize,
-    /// The client sends no more.
+    /// Whether the client has shut down its write side.
     pub(super) have_requests_ended: bool,
-    /// The server sends no more.
+    /// Whether the server has shut down its write side.
     pub(super) have_replies_ended: bool,
 }
 
@@ -89,7 +89,7 @@ impl Socket {
         }
     }
 
-    /// Closes the server's direction, while the client's stays open.
+    /// Shuts down the write side. The read side stays open.
     pub(super) fn close_replies(&mut self) -> io::Result<()> {
         self.close();
         match self {
@@ -128,7 +128,8 @@ impl Socket {
     }
 }
 
-/// A socket for both families reports an IPv4 address as `::ffff:10.0.0.1`.
+/// Converts an IPv4-mapped address such as `::ffff:10.0.0.1`, which a dual-stack socket reports, to
+/// IPv4.
 fn unmapped(mut address: SocketAddr) -> SocketAddr {
     address.set_ip(address.ip().to_canonical());
     address

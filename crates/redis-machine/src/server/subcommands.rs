@@ -3,7 +3,7 @@
 use super::arguments::wrong_number;
 use crate::Replies;
 
-/// A subcommand with its arguments, as `HELP` shows it, and their number as in the table of commands.
+/// The syntax of a subcommand, as `HELP` shows it, and its arity, encoded as in the command table.
 type Subcommand = (&'static str, i8);
 
 const ALL: &[(&str, &[Subcommand])] = &[
@@ -166,8 +166,8 @@ const ALL: &[(&str, &[Subcommand])] = &[
     ),
 ];
 
-/// Those whose other subcommands are looked at elsewhere: members have orders for each other.
-const OPEN: &[&str] = &["CLUSTER"];
+/// Commands with further, administrative subcommands, which are validated elsewhere.
+const PARTLY_LISTED: &[&str] = &["CLUSTER"];
 
 fn of(command: &str) -> Option<&'static [Subcommand]> {
     ALL.iter().find(|(name, _)| *name == command).map(|(_, all)| *all)
@@ -177,28 +177,31 @@ fn name(subcommand: &Subcommand) -> &'static str {
     subcommand.0.split(' ').next().unwrap_or_default()
 }
 
-/// Why a call with a subcommand is none: it is unknown, or has another number of arguments.
-pub(super) fn fault(command: &str, call: &[&[u8]]) -> Option<String> {
+/// The error reply, if a subcommand is unknown or has the wrong number of arguments.
+pub(super) fn syntax_error(command: &str, call: &[&[u8]]) -> Option<String> {
     let (all, word) = (of(command)?, call.get(1)?);
-    let is_it = |it: &&Subcommand| name(it).as_bytes().eq_ignore_ascii_case(word);
-    let arity = match all.iter().find(is_it) {
+    let is_match = |it: &&Subcommand| name(it).as_bytes().eq_ignore_ascii_case(word);
+    let arity = match all.iter().find(is_match) {
         Some((_, arity)) => *arity,
         None if word.eq_ignore_ascii_case(b"HELP") => 2,
-        None if OPEN.contains(&command) => return None,
+        None if PARTLY_LISTED.contains(&command) => return None,
         None => return Some(unknown(command, word)),
     };
     let len = arity.unsigned_abs() as usize;
-    let is_right = if arity < 0 { call.len() >= len } else { call.len() == len };
+    let is_valid = if arity < 0 { call.len() >= len } else { call.len() == len };
     let word = || String::from_utf8_lossy(word);
-    (!is_right).then(|| wrong_number(&format!("{command}|{}", word())))
+    (!is_valid).then(|| wrong_number(&format!("{command}|{}", word())))
 }
 
-/// Whether this node answers a subcommand, although the others of its command need the keys. Those that are no calls are among them.
-pub(super) fn is_answered_here(command: &str, call: &[&[u8]]) -> bool {
+/// Whether a subcommand is handled locally, although its command otherwise needs the keyspace. This
+/// includes invalid subcommands.
+pub(super) fn is_handled_locally(command: &str, call: &[&[u8]]) -> bool {
     match command {
-        "MEMORY" => !call[1].eq_ignore_ascii_case(b"USAGE") || fault(command, call).is_some(),
+        "MEMORY" => {
+            !call[1].eq_ignore_ascii_case(b"USAGE") || syntax_error(command, call).is_some()
+        }
         "FUNCTION" | "OBJECT" | "SCRIPT" => {
-            call[1].eq_ignore_ascii_case(b"HELP") || fault(command, call).is_some()
+            call[1].eq_ignore_ascii_case(b"HELP") || syntax_error(command, call).is_some()
         }
         _ => false,
     }
@@ -209,7 +212,7 @@ pub(super) fn unknown(command: &str, word: &[u8]) -> String {
     format!("ERR unknown subcommand '{word}'. Try {command} HELP.")
 }
 
-/// The error of one that has options, and got more.
+/// The error for a subcommand that was given too many optional arguments.
 pub(super) fn too_many(command: &str, word: &[u8]) -> String {
     let word = String::from_utf8_lossy(word);
     format!("ERR unknown subcommand or wrong number of arguments for '{word}'. Try {command} HELP.")
@@ -234,21 +237,21 @@ pub(super) fn listed(command: &str) -> impl Iterator<Item = (String, i8)> {
 
 #[cfg(test)]
 mod tests {
-    use super::fault;
+    use super::syntax_error;
 
     // The errors of redis-server 7.0.15.
     #[test]
-    fn subcommands_are_checked_before_they_run() {
-        let fault = |command, rest: &[&str]| {
+    fn invalid_subcommands_return_redis_errors() {
+        let syntax_error = |command, rest: &[&str]| {
             let call: Vec<&[u8]> = rest.iter().map(|word| word.as_bytes()).collect();
-            fault(command, &call)
+            syntax_error(command, &call)
         };
-        assert_eq!(fault("OBJECT", &["object", "encoding", "k"]), None);
-        assert_eq!(fault("OBJECT", &["object", "HELP"]), None);
+        assert_eq!(syntax_error("OBJECT", &["object", "encoding", "k"]), None);
+        assert_eq!(syntax_error("OBJECT", &["object", "HELP"]), None);
         let text = "ERR wrong number of arguments for 'object|encoding' command";
-        assert_eq!(fault("OBJECT", &["object", "encoding"]).unwrap(), text);
+        assert_eq!(syntax_error("OBJECT", &["object", "encoding"]).unwrap(), text);
         let text = "ERR unknown subcommand 'foo'. Try SLOWLOG HELP.";
-        assert_eq!(fault("SLOWLOG", &["slowlog", "foo", "1"]).unwrap(), text);
-        assert_eq!(fault("GET", &["get", "foo"]), None);
+        assert_eq!(syntax_error("SLOWLOG", &["slowlog", "foo", "1"]).unwrap(), text);
+        assert_eq!(syntax_error("GET", &["get", "foo"]), None);
     }
 }

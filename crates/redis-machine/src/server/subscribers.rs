@@ -1,10 +1,11 @@
 //! Subscriber counts of the cluster, on the server's side of `node/subscribers.rs`.
 //!
-//! Outwards, the changes of one round of the loop go to the node as one request, one request at a time. A connection that has
-//! changed a subscription is paused, with its confirmation unsent, until that request ends. So the other nodes count a
-//! subscription before its client learns of it, and only after it has begun to receive messages.
+//! Outgoing: the changes of one loop iteration go to the node as one request, and only one such
+//! request is open at a time. A connection that has changed a subscription is paused, with its
+//! confirmation unsent, until that request completes. So the other nodes count a subscription after
+//! it has started to receive messages, but before its client gets the confirmation.
 //!
-//! Inwards, the node's thread writes the counts of other nodes into [`RemoteCounts`] before it acknowledges them.
+//! Incoming: the node's thread writes the counts of other nodes into [`RemoteCounts`] before it acknowledges them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,7 +17,7 @@ use super::connection::Connection;
 use super::subscriptions::Kind;
 use crate::SubscriberCount;
 
-/// The ID of the request that reports counts. No connection has it.
+/// The ID of the request that reports counts. It differs from all connection IDs.
 pub(super) const REPORT: RequestId = RequestId(u64::MAX - 64);
 
 /// For each name, the other nodes that have subscribers, and how many.
@@ -73,30 +74,30 @@ fn sum(nodes: &[(NodeId, u32)]) -> i64 {
     nodes.iter().map(|&(_, count)| i64::from(count)).sum()
 }
 
-/// Changes of this node's subscriptions that the other nodes may not know yet.
+/// Local subscription changes that may not have reached the other nodes yet.
 #[derive(Debug, Default)]
 pub(super) struct Reports {
     pub(super) next: Report,
-    /// The connections that wait for the report that the node has, if it has one.
+    /// The connections that wait for the in-flight report, if there is one.
     pub(super) open: Option<BTreeSet<u64>>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Report {
     pub(super) names: BTreeSet<(Kind, Bytes)>,
-    /// The connections that wait for it.
+    /// The connections that wait for this report.
     pub(super) connections: BTreeSet<u64>,
 }
 
 impl Reports {
-    /// Notes that a connection has changed the count of a name.
+    /// Records that a connection has changed the count of a name.
     pub(super) fn add(&mut self, kind: Kind, name: &[u8], connection: &mut Connection) {
         self.next.names.insert((kind, name.into()));
         self.next.connections.insert(connection.id);
         connection.awaits_report = true;
     }
 
-    /// Whether the node can be given a report.
+    /// Whether a report is ready to be submitted.
     pub(super) fn is_due(&self) -> bool {
         self.open.is_none() && !self.next.names.is_empty()
     }

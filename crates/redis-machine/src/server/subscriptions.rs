@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 pub(super) use crate::SubscriptionKind as Kind;
 
 impl Kind {
-    /// The kind that a command is about, and whether it subscribes.
+    /// The subscription kind of a command, and whether it subscribes (`true`) or unsubscribes.
     pub(super) fn of(command: &[u8]) -> Option<(Self, bool)> {
         Some(match command {
             b"SUBSCRIBE" => (Self::Channel, true),
@@ -18,8 +18,8 @@ impl Kind {
         })
     }
 
-    /// The first letters of its commands and messages.
-    pub(super) const fn letter(self) -> &'static str {
+    /// The prefix of this kind's command and message names.
+    pub(super) const fn prefix(self) -> &'static str {
         match self {
             Self::Channel => "",
             Self::Pattern => "p",
@@ -28,7 +28,7 @@ impl Kind {
     }
 }
 
-/// What one connection listens to.
+/// The subscribed names of one connection, by kind.
 #[derive(Debug, Default)]
 pub(super) struct Subscriptions {
     pub(super) names: [BTreeSet<Box<[u8]>>; 3],
@@ -44,8 +44,8 @@ impl Subscriptions {
         self.names[kind as usize].len()
     }
 
-    /// The count that a client is told.
-    pub(super) fn told(&self, kind: Kind) -> i64 {
+    /// The subscription count in a confirmation to the client.
+    pub(super) fn reported_count(&self, kind: Kind) -> i64 {
         let count = match kind {
             Kind::Shard => self.len(kind),
             _ => self.len(Kind::Channel) + self.len(Kind::Pattern),

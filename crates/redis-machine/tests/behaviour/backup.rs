@@ -1,4 +1,4 @@
-//! Restores of backups: the cases that the random states of the long tests seldom reach.
+//! Backup and restore: edge cases that the randomized long tests rarely reach.
 
 use std::convert::Infallible;
 
@@ -11,13 +11,13 @@ type Request = Vec<Vec<u8>>;
 fn store(lines: &[&str]) -> Store {
     let mut store = Store::new();
     for line in lines {
-        let reply = ask(&mut store, line);
+        let reply = execute(&mut store, line);
         assert!(!reply.starts_with('-'), "{line}: {reply}");
     }
     store
 }
 
-fn ask(store: &mut Store, line: &str) -> String {
+fn execute(store: &mut Store, line: &str) -> String {
     store.text(&line.split(' ').collect::<Vec<_>>())
 }
 
@@ -29,26 +29,28 @@ fn backup(store: &Store) -> Vec<Request> {
         let line = rest.split_off(..end + 2)?;
         std::str::from_utf8(&line[1..end]).ok()?.parse::<usize>().ok()
     };
+
     let (mut rest, mut requests) = (&bytes[..], Vec::new());
     while let Some(count) = number(&mut rest) {
-        let word = |_| {
+        let argument = |_| {
             let len = number(&mut rest).unwrap();
             rest.split_off(..len + 2).unwrap()[..len].to_vec()
         };
-        requests.push((0..count).map(word).collect());
+        requests.push((0..count).map(argument).collect());
     }
     requests
 }
 
-/// Executes at most `requests_max` requests of a restore, and returns how many it has.
+/// Executes at most `requests_max` requests of a restore, and returns its total number of requests.
 fn restore(backup: &[Request], store: &mut Store, is_repeated: bool, requests_max: usize) -> usize {
     let backup: Vec<Vec<&[u8]>> =
         backup.iter().map(|call| call.iter().map(Vec::as_slice).collect()).collect();
     let (mut scan, mut count) = (RestoreScan::default(), 0);
     backup.iter().for_each(|request| scan.read(request));
+
     let mut restore = scan.finish(is_repeated);
     let mut send = |request: &[&[u8]]| {
-        let bytes: usize = request.iter().map(|word| word.len()).sum();
+        let bytes: usize = request.iter().map(|argument| argument.len()).sum();
         assert!(bytes <= VALUE_BYTES_MAX + (1 << 16), "a request of {bytes} bytes");
         count += 1;
         if count <= requests_max {
@@ -57,6 +59,7 @@ fn restore(backup: &[Request], store: &mut Store, is_repeated: bool, requests_ma
         }
         Ok::<(), Infallible>(())
     };
+
     backup.iter().try_for_each(|request| restore.read(request, &mut send)).unwrap();
     restore.finish(&mut send).unwrap();
     count
@@ -80,7 +83,7 @@ const PENDING: [&str; 7] = [
 ];
 
 #[test]
-fn pending_entries_that_left_their_stream_are_restored_after_any_interruption() {
+fn interrupted_restore_preserves_orphaned_pending_entries() {
     for changes in [
         &["XTRIM s MAXLEN 1"][..],
         &["XTRIM s MAXLEN 0"],
@@ -95,23 +98,27 @@ fn pending_entries_that_left_their_stream_are_restored_after_any_interruption() 
             restore(&backup, &mut copy, false, end);
             restore(&backup, &mut copy, true, usize::MAX);
             for read in ["XINFO STREAM s FULL", "PEXPIRETIME s", "LRANGE list 0 -1", "DBSIZE"] {
-                assert_eq!(ask(&mut copy, read), ask(&mut original, read), "{changes:?}, {end}");
+                assert_eq!(
+                    execute(&mut copy, read),
+                    execute(&mut original, read),
+                    "{changes:?}, {end}"
+                );
             }
         }
     }
 }
 
 #[test]
-fn a_stream_that_expired_since_the_backup_is_skipped() {
+fn restore_skips_expired_stream() {
     let original = store(&[&PENDING[..], &["PEXPIRE s 5000", "SET other 1"]].concat());
     let mut backup = backup(&original);
     let deadlines = backup.iter_mut().filter(|request| request[0] == b"PEXPIREAT");
     deadlines.for_each(|request| request[2] = b"1".to_vec());
-    assert_eq!(ask(&mut restored(&backup), "KEYS *"), "*1\r\n$5\r\nother\r\n");
+    assert_eq!(execute(&mut restored(&backup), "KEYS *"), "*1\r\n$5\r\nother\r\n");
 }
 
 #[test]
-fn counters_beyond_the_range_of_commands_are_restored() {
+fn restore_accepts_out_of_range_counters() {
     let greatest = i64::MAX;
     let changes = [
         &format!("XSETID s 4-0 ENTRIESADDED {greatest}"),
@@ -123,17 +130,17 @@ fn counters_beyond_the_range_of_commands_are_restored() {
     ];
     let mut original = store(&[&PENDING[..], &changes].concat());
     let mut copy = restored(&backup(&original));
-    assert_eq!(ask(&mut copy, "XPENDING s g"), ask(&mut original, "XPENDING s g"));
+    assert_eq!(execute(&mut copy, "XPENDING s g"), execute(&mut original, "XPENDING s g"));
 }
 
 #[test]
-fn the_marker_of_an_unfinished_restore_is_not_restored() {
+fn restore_skips_marker_keys() {
     let original = store(&["SET concord:restore older", "RPUSH concord:restore:arguments a"]);
-    assert_eq!(ask(&mut restored(&backup(&original)), "DBSIZE"), ":0\r\n");
+    assert_eq!(execute(&mut restored(&backup(&original)), "DBSIZE"), ":0\r\n");
 }
 
 #[test]
-fn values_larger_than_a_request_are_restored() {
+fn restore_splits_oversized_values() {
     let (large, medium) = (vec![b'x'; VALUE_BYTES_MAX], vec![b'y'; 60_000]);
     let key = vec![b'k'; 70_000];
     let calls: [&[&[u8]]; 3] = [
@@ -151,25 +158,25 @@ fn values_larger_than_a_request_are_restored() {
 
 const LIMIT_BYTES: usize = 200_000;
 
-fn words(request: &Request) -> Vec<&[u8]> {
+fn arguments(request: &Request) -> Vec<&[u8]> {
     request.iter().map(Vec::as_slice).collect()
 }
 
 /// Restores a backup as its dry run plans it. The error is the limit that the backup needs.
 fn restored_under(backup: &[Request], limit_bytes: usize, policy: &str) -> Result<Store, usize> {
     let mut scan = RestoreScan::default();
-    backup.iter().for_each(|request| scan.read(&words(request)));
+    backup.iter().for_each(|request| scan.read(&arguments(request)));
     let mut restore = scan.finish(false);
     let mut requests = Vec::<Request>::new();
     let mut collect = |request: &[&[u8]]| {
-        requests.push(request.iter().map(|word| word.to_vec()).collect());
+        requests.push(request.iter().map(|argument| argument.to_vec()).collect());
         Ok::<(), Infallible>(())
     };
-    backup.iter().try_for_each(|request| restore.read(&words(request), &mut collect)).unwrap();
+    backup.iter().try_for_each(|request| restore.read(&arguments(request), &mut collect)).unwrap();
     restore.finish(&mut collect).unwrap();
 
     let mut dry_run = RestoreDryRun::new(limit_bytes, b"marker");
-    requests.iter().for_each(|request| dry_run.read(&words(request)));
+    requests.iter().for_each(|request| dry_run.read(&arguments(request)));
     let plan = dry_run.finish().map_err(|error| error.needed_bytes)?;
 
     let mut store = Store::new();
@@ -179,7 +186,7 @@ fn restored_under(backup: &[Request], limit_bytes: usize, policy: &str) -> Resul
     for (position, request) in (0..).zip(&requests) {
         // The server responds to `PING` itself.
         if !plan.defers(position) && request[0] != b"PING" {
-            assert_ne!(store.call(&words(request))[0], b'-', "request {position}");
+            assert_ne!(store.call(&arguments(request))[0], b'-', "request {position}");
         }
     }
 
@@ -206,14 +213,14 @@ fn filled(lines: &[&str]) -> Store {
             if store.machine.weight_bytes() > LIMIT_BYTES {
                 return store;
             }
-            ask(&mut store, &line.replace('#', &number.to_string()).replace('$', &value));
+            execute(&mut store, &line.replace('#', &number.to_string()).replace('$', &value));
         }
     }
     unreachable!("the limit ends the loop")
 }
 
 #[test]
-fn the_backup_of_a_full_cluster_restores_whole_under_its_limit() {
+fn full_cluster_restores_under_same_limit() {
     for lines in [
         &["SET key# $"][..],
         &["RPUSH list $", "PEXPIREAT list 4102444800000"],
@@ -228,9 +235,9 @@ fn the_backup_of_a_full_cluster_restores_whole_under_its_limit() {
     ] {
         let original = filled(lines);
         for policy in ["noeviction", "allkeys-lru", "volatile-ttl"] {
-            // The backups of earlier releases do not name the limit.
+            // The backups of earlier releases do not record the limit.
             for backup in [backup(&original), keys_of(&original)] {
-                let copy = restored_under(&backup, LIMIT_BYTES, policy).expect("it fits");
+                let copy = restored_under(&backup, LIMIT_BYTES, policy).expect("backup should fit");
                 assert!(keys_of(&copy) == keys_of(&original), "{lines:?}, {policy}");
             }
         }
@@ -238,23 +245,24 @@ fn the_backup_of_a_full_cluster_restores_whole_under_its_limit() {
 }
 
 #[test]
-fn a_backup_restores_under_its_limit_after_one_script_has_far_exceeded_it() {
+fn restore_allows_excess_from_one_script() {
     let mut original = Store::new();
     original.configure("maxmemory", &LIMIT_BYTES.to_string());
     original.eval("for i = 1, 300 do redis.call('SET', i, string.rep('v', 1000)) end");
     assert!(original.machine.weight_bytes() > 3 * LIMIT_BYTES);
 
-    let copy = restored_under(&backup(&original), LIMIT_BYTES, "allkeys-lru").expect("it fits");
+    let copy =
+        restored_under(&backup(&original), LIMIT_BYTES, "allkeys-lru").expect("backup should fit");
     assert!(backup(&copy) == backup(&original));
     assert!(restored_under(&backup(&original), LIMIT_BYTES - 1, "allkeys-lru").is_err());
 }
 
 #[test]
-fn a_backup_that_cannot_fit_names_a_limit_that_suffices() {
+fn rejected_restore_reports_sufficient_limit() {
     let original = filled(&["SET key# $", "RPUSH list# $"]);
     for limit_bytes in [1, LIMIT_BYTES * 8 / 10] {
         let rejected = restored_under(&backup(&original), limit_bytes, "allkeys-lru");
-        let needed_bytes = rejected.err().expect("it does not fit");
+        let needed_bytes = rejected.err().expect("backup should not fit");
         assert!(needed_bytes.abs_diff(original.machine.weight_bytes()) < 200, "{needed_bytes}");
 
         let copy = restored_under(&backup(&original), needed_bytes, "allkeys-lru").unwrap();
@@ -263,7 +271,7 @@ fn a_backup_that_cannot_fit_names_a_limit_that_suffices() {
 }
 
 #[test]
-fn an_excess_that_no_transaction_can_hold_is_rejected() {
+fn excess_beyond_one_transaction_is_rejected() {
     let value = vec![b'v'; VALUE_BYTES_MAX / 4];
     let fits = |keys: u8| {
         let mut dry_run = RestoreDryRun::new(1_000, b"marker");

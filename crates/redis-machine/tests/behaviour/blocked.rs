@@ -1,4 +1,5 @@
-//! Blocking requests at the nodes of one cluster.
+//! Blocking commands in a three-node cluster. A *turn* is the period for which an element is
+//! reserved for one blocked client.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,8 +10,8 @@ use transport::{Ends, NodeId, RequestId};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
-/// Time for all nodes to hear of an entry. Less than a turn.
-const MOMENT: Duration = Duration::from_millis(150);
+/// Long enough for an entry to reach all nodes, and shorter than a turn.
+const SETTLE_TIME: Duration = Duration::from_millis(150);
 
 struct Clients {
     cluster: Cluster<Node>,
@@ -36,10 +37,10 @@ impl Clients {
 
     fn with(config: impl Fn(NodeId) -> NodeConfig) -> Self {
         let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
-        let has_begun = |cluster: &Cluster<Node>, id| {
+        let is_upgraded = |cluster: &Cluster<Node>, id| {
             cluster.process(id).unwrap().machine().rules().0 == Machine::newest().rules().0
         };
-        cluster.run_until(|cluster| IDS.iter().all(|&id| has_begun(cluster, id))).unwrap();
+        cluster.run_until(|cluster| IDS.iter().all(|&id| is_upgraded(cluster, id))).unwrap();
         Self { cluster, last: 0, replies: BTreeMap::new() }
     }
 
@@ -76,22 +77,22 @@ impl Clients {
 
     fn block(&mut self, node: NodeId, line: &str) -> u64 {
         let client = self.send(node, line, None);
-        self.run(MOMENT);
+        self.run(SETTLE_TIME);
         client
     }
 
-    fn ask(&mut self, line: &str) -> String {
+    fn execute(&mut self, line: &str) -> String {
         self.last += 1;
         let request = Request { id: RequestId(self.last), calls: calls(line), is_read: false };
         self.cluster.request(self.leader(), request).unwrap();
-        self.run(MOMENT);
-        self.run(MOMENT);
+        self.run(SETTLE_TIME);
+        self.run(SETTLE_TIME);
         self.replies[&self.last].clone()
     }
 
     fn abandon(&mut self, node: NodeId, client: u64) {
         self.cluster.request(node, Request::abandon(RequestId(client))).unwrap();
-        self.run(MOMENT);
+        self.run(SETTLE_TIME);
     }
 
     fn reply(&self, client: u64) -> &str {
@@ -100,11 +101,11 @@ impl Clients {
 }
 
 #[test]
-fn a_push_to_each_of_two_keys_wakes_both_clients() {
+fn pushes_to_two_keys_wake_both_clients() {
     for nodes in [[IDS[0], IDS[0]], [IDS[1], IDS[2]]] {
         let mut clients = Clients::new();
         let workers = nodes.map(|node| clients.block(node, "BLPOP high low 0"));
-        clients.ask("RPUSH high a; RPUSH low b");
+        clients.execute("RPUSH high a; RPUSH low b");
         let mut replies = workers.map(|worker| clients.reply(worker));
         replies.sort_unstable();
         assert_eq!(replies, ["high a", "low b"]);
@@ -112,27 +113,27 @@ fn a_push_to_each_of_two_keys_wakes_both_clients() {
 }
 
 #[test]
-fn a_client_that_takes_from_another_key_passes_its_turn_on() {
+fn unused_turn_passes_to_next_client() {
     let mut clients = Clients::new();
     let both = clients.block(IDS[0], "BLPOP high low 0");
     let low = clients.block(IDS[1], "BLPOP low 0");
-    clients.ask("RPUSH low b; RPUSH high a");
+    clients.execute("RPUSH low b; RPUSH high a");
     assert_eq!([clients.reply(both), clients.reply(low)], ["high a", "low b"]);
 }
 
 #[test]
-fn a_client_reserves_only_elements_of_its_type_and_of_its_source() {
+fn reservation_requires_matching_type_and_key() {
     let mut clients = Clients::new();
     let others = ["BZPOPMIN k 0", "BLMOVE other k LEFT LEFT 0", "XREAD BLOCK 0 STREAMS k $"];
     let others = others.map(|line| clients.block(IDS[0], line));
     let pop = clients.block(IDS[1], "BLPOP k 0");
-    clients.ask("RPUSH k a");
+    clients.execute("RPUSH k a");
     assert_eq!(clients.reply(pop), "k a");
     assert_eq!(others.map(|other| clients.reply(other)), ["blocked"; 3]);
 }
 
 #[test]
-fn a_wait_ends_with_its_timeout_or_when_it_is_unblocked() {
+fn wait_ends_on_timeout_or_unblock() {
     let mut clients = Clients::new();
     let timed = clients.send(IDS[0], "BLPOP l 1", Some(Duration::from_secs(1)));
     let [unblocked, last] = [IDS[1], IDS[2]].map(|node| clients.block(node, "BLPOP l 0"));
@@ -141,92 +142,97 @@ fn a_wait_ends_with_its_timeout_or_when_it_is_unblocked() {
     clients.cluster.request(IDS[1], Request::unblock(RequestId(unblocked))).unwrap();
     clients.run(Duration::from_millis(20));
     assert_eq!([clients.reply(timed), clients.reply(unblocked)], ["nil", "nil"]);
-    clients.ask("RPUSH l a");
+    clients.execute("RPUSH l a");
     assert_eq!(clients.reply(last), "l a");
 }
 
 #[test]
-fn one_entry_for_200_consumers_of_a_group_costs_two_log_entries() {
+fn xadd_wakes_only_one_group_consumer() {
     let mut clients = Clients::new();
-    clients.ask("XGROUP CREATE s g $ MKSTREAM");
+    clients.execute("XGROUP CREATE s g $ MKSTREAM");
     for at in 0..200 {
         let read = format!("XREADGROUP GROUP g c{at} COUNT 1 BLOCK 0 STREAMS s >");
         clients.send(IDS[at % 3], &read, None);
     }
-    clients.run(MOMENT);
+    clients.run(SETTLE_TIME);
+
+    // One stream entry costs two log entries, although 200 consumers are blocked.
     let (entries, replies) = (clients.entries(), clients.replies.len());
-    clients.ask("XADD s 1-1 a b");
+    clients.execute("XADD s 1-1 a b");
     clients.run(Duration::from_secs(3));
     assert_eq!((clients.entries() - entries, clients.replies.len() - replies), (2, 2));
-    clients.ask("XADD s 2-1 a b; XADD s 3-1 a b; XADD s 4-1 a b");
+    clients.execute("XADD s 2-1 a b; XADD s 3-1 a b; XADD s 4-1 a b");
     assert_eq!((clients.entries() - entries, clients.replies.len() - replies), (6, 6));
-    clients.ask("SET s x");
+
+    clients.execute("SET s x");
     let is_unblocked = |reply: &&String| reply.starts_with("-UNBLOCKED");
     assert_eq!(clients.replies.values().filter(is_unblocked).count(), 196);
 }
 
 #[test]
-fn a_consumer_hears_of_a_flush_at_once() {
+fn flushall_unblocks_consumer_immediately() {
     let mut clients = Clients::new();
-    clients.ask("XGROUP CREATE s g $ MKSTREAM");
+    clients.execute("XGROUP CREATE s g $ MKSTREAM");
     let consumer = clients.block(IDS[1], "XREADGROUP GROUP g c BLOCK 0 STREAMS s >");
-    clients.ask("FLUSHALL");
+    clients.execute("FLUSHALL");
     assert!(clients.reply(consumer).starts_with("-UNBLOCKED"));
 }
 
 #[test]
-fn readers_get_an_entry_from_the_command_that_adds_it() {
+fn xread_receives_entry_before_trim() {
     let mut clients = Clients::new();
-    clients.ask("XADD s 1-0 old entry");
+    clients.execute("XADD s 1-0 old entry");
     let readers = IDS.map(|node| clients.block(node, "XREAD BLOCK 0 STREAMS s $"));
     let later = clients.block(IDS[0], "XREAD BLOCK 0 STREAMS s 5-0");
     let entries = clients.entries();
-    clients.ask("XADD s 1-1 a b; XTRIM s MAXLEN 0");
+    clients.execute("XADD s 1-1 a b; XTRIM s MAXLEN 0");
     assert_eq!(readers.map(|reader| clients.reply(reader)), ["s 1-1 a b"; 3]);
     assert_eq!((clients.reply(later), clients.entries() - entries), ("blocked", 1));
+
     // A transaction is one command.
-    clients.ask("EXEC 2; XADD s 6-0 a b; XTRIM s MAXLEN 0");
+    clients.execute("EXEC 2; XADD s 6-0 a b; XTRIM s MAXLEN 0");
     assert_eq!(clients.reply(later), "blocked");
 }
 
 #[test]
-fn the_clients_of_a_failed_node_take_nothing_and_delay_others_once() {
+fn crashed_node_delays_waiters_only_once() {
     let mut clients = Clients::new();
     let (leader, follower) = (clients.leader(), clients.follower());
     for _ in 0..10 {
         clients.block(follower, "BLPOP l 0");
     }
     let [first, second] = [(); 2].map(|()| clients.block(leader, "BLPOP l 0"));
+
     clients.cluster.crash(follower, 0).unwrap();
-    clients.ask("RPUSH l a");
+    clients.execute("RPUSH l a");
     assert_eq!(clients.reply(first), "blocked");
     clients.run(Duration::from_millis(1_200));
     assert_eq!(clients.reply(first), "l a");
-    clients.ask("RPUSH l b");
+    clients.execute("RPUSH l b");
     assert_eq!(clients.reply(second), "l b");
 }
 
 #[test]
-fn trimming_does_not_prolong_a_lost_turn() {
+fn trimming_does_not_extend_lost_turn() {
     let mut clients = Clients::new();
     let (leader, follower) = (clients.leader(), clients.follower());
     for id in 1..=8 {
-        clients.ask(&format!("XADD s {id}-1 old entry"));
+        clients.execute(&format!("XADD s {id}-1 old entry"));
     }
-    clients.ask("XGROUP CREATE s g $");
+    clients.execute("XGROUP CREATE s g $");
     clients.block(follower, "XREADGROUP GROUP g lost BLOCK 0 STREAMS s >");
     let reader = clients.block(leader, "XREADGROUP GROUP g live BLOCK 0 STREAMS s >");
     clients.cluster.crash(follower, 0).unwrap();
 
-    clients.ask("XADD s 9-1 a b");
+    clients.execute("XADD s 9-1 a b");
     for len in (1..=8).rev() {
-        clients.ask(&format!("XTRIM s MAXLEN {len}"));
+        clients.execute(&format!("XTRIM s MAXLEN {len}"));
     }
     assert_eq!(clients.reply(reader), "s 9-1 a b");
 }
 
 #[test]
-fn a_client_is_woken_after_its_node_has_loaded_a_snapshot() {
+fn client_wakes_after_snapshot_install() {
     let mut clients = Clients::with(|id| {
         let raft = raft_core::Config::new(id, IDS).unwrap().kept_bytes_max(0);
         NodeConfig::new(raft).snapshots(4, 100)
@@ -234,21 +240,23 @@ fn a_client_is_woken_after_its_node_has_loaded_a_snapshot() {
     let follower = clients.follower();
     let client = clients.block(follower, "BLPOP l 0");
     let reader = clients.block(follower, "XREAD BLOCK 0 STREAMS s $");
+
     clients.cluster.partition(&[follower]);
-    clients.ask("XADD s 1-1 a b");
+    clients.execute("XADD s 1-1 a b");
     for _ in 0..20 {
-        clients.ask("INCR n");
+        clients.execute("INCR n");
     }
+
     clients.cluster.heal();
     clients.run(Duration::from_secs(3));
     assert!(clients.cluster.process(follower).unwrap().snapshots().1 > 0);
     assert_eq!(clients.reply(reader), "s 1-1 a b");
-    clients.ask("RPUSH l a");
+    clients.execute("RPUSH l a");
     assert_eq!(clients.reply(client), "l a");
 }
 
 #[test]
-fn a_returned_element_undoes_no_write() {
+fn returned_element_preserves_later_writes() {
     for (before, pop, meanwhile, read, expected) in [
         ("RPUSH k a b c", "BLMPOP 0 1 k LEFT COUNT 2", "RPUSH k d", "LRANGE k 0 -1", "a b c d"),
         ("RPUSH k a b c", "BLMPOP 0 1 k RIGHT COUNT 2", "LPOP k", "LRANGE k 0 -1", "b c"),
@@ -262,21 +270,22 @@ fn a_returned_element_undoes_no_write() {
         ("ZADD k 1 a", "BZPOPMAX k 0", "ZREM k a", "EXISTS k", ":0"),
     ] {
         let mut clients = Clients::new();
-        clients.ask(before);
+        clients.execute(before);
         let client = clients.block(IDS[0], pop);
         assert!(clients.reply(client).starts_with("k "), "{pop}");
-        assert!(!clients.ask(meanwhile).starts_with('-'), "{meanwhile}");
+        assert!(!clients.execute(meanwhile).starts_with('-'), "{meanwhile}");
+
         clients.abandon(IDS[0], client);
         clients.abandon(IDS[0], client);
         clients.run(Duration::from_millis(900));
-        assert_eq!(clients.ask(read), expected, "{pop}, then {meanwhile}");
+        assert_eq!(clients.execute(read), expected, "{pop}, then {meanwhile}");
     }
 }
 
 #[test]
-fn the_element_of_a_client_that_leaves_during_its_attempt_goes_to_the_next() {
+fn abandoned_element_goes_to_next_client() {
     let mut clients = Clients::new();
-    clients.ask("RPUSH l a");
+    clients.execute("RPUSH l a");
     let gone = clients.send(clients.follower(), "BLPOP l 0", None);
     clients.abandon(clients.follower(), gone);
     let next = clients.block(IDS[0], "BLPOP l 0");
@@ -284,20 +293,24 @@ fn the_element_of_a_client_that_leaves_during_its_attempt_goes_to_the_next() {
 }
 
 #[test]
-fn a_receipt_survives_a_snapshot_and_a_rejected_script_and_is_used_once() {
+fn receipt_survives_snapshot_and_rollback() {
     let mut machine = Machine::newest();
     let apply = |machine: &mut Machine, calls: Calls| {
         let (command, mut replies) = (redis_machine::Command { time_ms: 1, calls }, Vec::new());
         machine.apply(machine.applied().next(), &command, Some(&mut replies));
         values(&replies)
     };
+
     apply(&mut machine, calls("SETTINGS script-max-steps 5000; RPUSH l a"));
     assert_eq!(apply(&mut machine, calls("AWAIT 7 1 0 0; BLPOP l 0")), "l a");
     let script = ["EVAL", "redis.call('del', 'l') while true do end", "0"];
     assert!(apply(&mut machine, Calls::new([&script[..]])).starts_with("-ERR"));
+
     let mut copy = Machine::default();
     machine.snapshot().for_each(|command| copy.load(&command));
     copy.loaded(machine.applied());
+
+    // Only the client with the receipt can return an element, and only once.
     let returns = "RETURN 7 2 LPUSH l x; RETURN 7 1 LPUSH l a; RETURN 7 1 LPUSH l a; LRANGE l 0 -1";
     assert_eq!(apply(&mut copy, calls(returns)), ":0 :1 :0 a");
 }

@@ -1,10 +1,11 @@
-//! Results that cluster version 5 corrects, before and after it. The corrected ones are those of redis-server 7.0.15.
+//! Command results that cluster version 5 corrects, tested before and after that version. The
+//! corrected results match redis-server 7.0.15.
 
 use redis_machine::{Machine, find_command};
 
 use crate::store::Store;
 
-/// The last reply under cluster versions 4 and 5, as its words.
+/// Returns the last reply under cluster versions 4 and 5, as space-separated values.
 fn replies(lines: &[&str]) -> [String; 2] {
     ["4", "5"].map(|version| {
         let mut store = Store::new();
@@ -17,7 +18,7 @@ fn replies(lines: &[&str]) -> [String; 2] {
 }
 
 #[test]
-fn a_group_can_be_set_to_either_end_of_its_stream() {
+fn xgroup_setid_accepts_min_and_max_ids() {
     const INVALID: &str = "-ERR Invalid stream ID specified as stream command argument";
     let read = |id: &str, set: &str| {
         let create = format!("XGROUP CREATE s g {id}");
@@ -29,7 +30,7 @@ fn a_group_can_be_set_to_either_end_of_its_stream() {
 }
 
 #[test]
-fn ranges_of_texts_ignore_unequal_scores() {
+fn lexicographic_ranges_ignore_unequal_scores() {
     let rising = "ZADD z 1 a 2 b 3 c 4 d";
     assert_eq!(replies(&[rising, "ZRANGE z [b [c BYLEX"]), ["", "b c"]);
     assert_eq!(replies(&[rising, "ZREVRANGEBYLEX z (d - LIMIT 1 5"]), ["", "b a"]);
@@ -45,7 +46,7 @@ fn ranges_of_texts_ignore_unequal_scores() {
 }
 
 #[test]
-fn a_set_is_sorted_for_a_script_or_a_target_even_with_nosort() {
+fn nosort_sorts_sets_for_scripts_and_store() {
     let script = "EVAL return(redis.call('SORT','s','BY','nosort')) 0";
     assert_eq!(replies(&["SADD s c a b", script]), ["b a c", "a b c"]);
     assert_eq!(replies(&["SADD s c a b", "SORT s BY nosort"]), ["b a c"; 2]);
@@ -56,13 +57,13 @@ fn a_set_is_sorted_for_a_script_or_a_target_even_with_nosort() {
 }
 
 #[test]
-fn getex_with_a_past_deadline_deletes_at_once() {
+fn getex_with_past_deadline_deletes_immediately() {
     let script = "EVAL redis.call('GETEX','k','PXAT',1)return(redis.call('DBSIZE')) 0";
     assert_eq!(replies(&["SET k v", script]), [":1", ":0"]);
 }
 
 #[test]
-fn randomkey_finds_every_key_of_a_sparse_and_of_a_fuller_table() {
+fn randomkey_reaches_every_key() {
     for len in [3, 70] {
         let mut store = Store::new();
         assert_eq!(store.text(&["RANDOMKEY"]), "$-1\r\n");
@@ -77,7 +78,7 @@ fn randomkey_finds_every_key_of_a_sparse_and_of_a_fuller_table() {
 }
 
 #[test]
-fn the_keys_of_a_call_include_its_target() {
+fn keys_of_includes_store_destination() {
     let cases = [
         ("SORT a STORE b", "a b"),
         ("SORT a LIMIT 0 1 GET x STORE b ALPHA STORE c", "a c"),
@@ -88,8 +89,8 @@ fn the_keys_of_a_call_include_its_target() {
     ];
     for (line, expected) in cases {
         let call: Vec<&[u8]> = line.split(' ').map(str::as_bytes).collect();
-        let places = find_command(call[0]).unwrap().keys_of(&call);
-        let keys: Vec<&[u8]> = places.into_iter().map(|place| call[place]).collect();
+        let indices = find_command(call[0]).unwrap().keys_of(&call);
+        let keys: Vec<&[u8]> = indices.into_iter().map(|index| call[index]).collect();
         assert_eq!(keys.join(&b' '), expected.as_bytes(), "{line}");
     }
 }

@@ -46,14 +46,14 @@ impl Nodes {
             self.set(key);
             self.cluster.settle().unwrap();
         }
-        self.rest();
+        self.idle();
     }
 
-    fn rest(&mut self) {
+    fn idle(&mut self) {
         self.cluster.run(Duration::from_secs(1)).unwrap();
     }
 
-    /// The bytes of commands on the node's disk.
+    /// The total size of the commands on the node's disk.
     fn disk_bytes(&self) -> usize {
         let records = self.cluster.nodes()[&ONE].disk().durable().iter();
         records.map(|stored| stored.record.weight_bytes()).sum()
@@ -61,20 +61,21 @@ impl Nodes {
 }
 
 #[test]
-fn a_store_that_has_shrunk_frees_its_log_and_recovers() {
+fn shrinking_store_triggers_compaction() {
     let mut nodes = Nodes::start(1, 0);
     nodes.fill(200);
     let (taken, _) = nodes.node().snapshots();
     assert!(nodes.disk_bytes() > 200 * VALUE_BYTES);
-    // A tenth is not worth a snapshot.
+
+    // Deleting a tenth of the keys triggers no snapshot.
     (0..20).for_each(|key| nodes.send(&["DEL", &key.to_string()]));
-    nodes.rest();
+    nodes.idle();
     assert_eq!(nodes.node().snapshots().0, taken);
 
     nodes.send(&["FLUSHALL"]);
-    nodes.rest();
+    nodes.idle();
     nodes.send(&["SET", "later", "x"]);
-    nodes.rest();
+    nodes.idle();
     assert_eq!(nodes.node().snapshots().0, taken + 1);
     assert!(nodes.disk_bytes() < 20 * VALUE_BYTES, "{} bytes", nodes.disk_bytes());
 
@@ -85,12 +86,13 @@ fn a_store_that_has_shrunk_frees_its_log_and_recovers() {
 }
 
 #[test]
-fn the_log_stays_within_its_share_of_the_memory_limit_behind_a_slow_disk() {
+fn memory_limit_bounds_log_with_slow_disk() {
     const KEYS: usize = 120;
     let limit_bytes = 2 * KEYS * (VALUE_BYTES + 1_000);
     let mut nodes = Nodes::start(1, limit_bytes);
     nodes.fill(KEYS);
     let (taken, _) = nodes.node().snapshots();
+
     nodes.cluster.sync_at_once(false);
     let mut longest = 0;
     for round in 0..100 {
@@ -101,22 +103,23 @@ fn the_log_stays_within_its_share_of_the_memory_limit_behind_a_slow_disk() {
         let covered = raft.snapshot().map_or(0, |it| it.position().index.0);
         longest = longest.max((raft.log().last().index.0 - covered) as usize * VALUE_BYTES);
     }
+
     assert!(longest < limit_bytes / 3, "{longest} bytes of {limit_bytes}");
     let taken = nodes.node().snapshots().0 - taken;
     assert!((5..=10).contains(&taken), "{taken} snapshots");
 }
 
 #[test]
-fn a_request_makes_one_snapshot_at_one_node() {
+fn compact_takes_one_local_snapshot() {
     for count in [1, 3] {
         let mut nodes = Nodes::start(count, 0);
         nodes.fill(3);
         let index = nodes.node().machine().applied();
         assert_eq!(nodes.node().compact(Index(u64::MAX)), Compacting::Pending);
-        nodes.rest();
+        nodes.idle();
         nodes.fill(1);
         assert_eq!(nodes.node().compact(index), Compacting::Done);
-        nodes.rest();
+        nodes.idle();
         let all = nodes.cluster.nodes().values();
         let taken: u64 = all.map(|node| node.process().unwrap().snapshots().0).sum();
         assert_eq!((nodes.node().snapshots().0, taken), (1, 1));
@@ -150,7 +153,7 @@ fn log_len_with_oversized_value(version: u32) -> u64 {
 }
 
 #[test]
-fn an_oversized_value_prevents_snapshots_before_version_5() {
+fn oversized_value_blocks_snapshots_before_v5() {
     let [before, after] = [4, 5].map(log_len_with_oversized_value);
     assert!(before > 90 && after < 30, "{before} and {after} entries");
 }

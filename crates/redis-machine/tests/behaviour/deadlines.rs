@@ -1,4 +1,4 @@
-//! Deadlines that follow the wall clock, beside those that count by log time.
+//! Key expiry: absolute deadlines follow the wall clock, and relative TTLs follow log time.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use transport::{NodeId, RequestId, Time};
 
 use crate::store::Store;
 
-/// A minute after the time of every entry of a [`Store`].
+/// The Unix time one minute after the fixed timestamp of a [`Store`]'s entries.
 const IN_A_MINUTE: &str = "1700000060";
 
 fn pttl(store: &mut Store, key: &str) -> String {
@@ -16,7 +16,7 @@ fn pttl(store: &mut Store, key: &str) -> String {
 }
 
 #[test]
-fn a_unix_time_does_not_slip_by_an_outage_and_a_duration_does_not_shrink() {
+fn wall_clock_jump_affects_only_absolute_deadlines() {
     let mut store = Store::new();
     store.text(&["SET", "steady", "v", "EX", "60"]);
     let dump = store.call(&[b"DUMP", b"steady"]);
@@ -30,25 +30,29 @@ fn a_unix_time_does_not_slip_by_an_outage_and_a_duration_does_not_shrink() {
         &["RPUSH", "list", "v"],
         &["EXPIREAT", "list", IN_A_MINUTE],
     ]);
+
+    // Simulate a 45 s outage: the wall clock advances, but log time does not.
     store.restart();
     store.text(&["CLOCK", "45000"]);
     for key in ["restored", "copied", "renamed", "list"] {
         assert_eq!(pttl(&mut store, key), ":15000", "{key}");
         assert_eq!(store.text(&["EXPIRETIME", key]), format!(":{IN_A_MINUTE}\r\n"));
     }
+
     let backup = String::from_utf8(store.machine.snapshot().next_requests().unwrap()).unwrap();
     assert_eq!(backup.matches("1700000060000").count(), 4, "{backup}");
     assert_eq!(store.machine.next_expiry_ms(), Some(1_700_000_015_000));
     assert!(!store.machine.expires_by(1_700_000_014_999));
     assert!(store.machine.expires_by(1_700_000_015_000));
     assert_eq!(store.text(&["EXPIRE", "list", "20", "LT"]), ":0\r\n");
+
     store.text(&["CLOCK", "60000"]);
     assert_eq!(store.text(&["KEYS", "*"]), "*1\r\n$6\r\nsteady\r\n");
     assert_eq!((pttl(&mut store, "steady").as_str(), store.machine.keys_len()), (":60000", 1));
 }
 
 #[test]
-fn a_key_does_not_return_when_the_wall_clock_is_set_back() {
+fn clock_rollback_does_not_revive_expired_key() {
     let mut store = Store::new();
     store.text(&["SET", "k", "v", "EXAT", IN_A_MINUTE]);
     store.pipeline(&[&["CLOCK", "60000"], &["CLOCK", "0"]]);
@@ -56,28 +60,30 @@ fn a_key_does_not_return_when_the_wall_clock_is_set_back() {
 }
 
 #[test]
-fn a_deadline_from_before_version_5_keeps_counting_by_log_time() {
+fn pre_v5_deadline_keeps_using_log_time() {
     let mut store = Store::with_version(4);
     store.text(&["SET", "k", "v", "EXAT", IN_A_MINUTE]);
     store.pipeline(&[&["RULES", "5", "1"], &["CLOCK", "45000"]]);
     assert_eq!(pttl(&mut store, "k"), ":60000");
 }
 
-// `PTTL` was up to a second more than the distance of a `PXAT`.
+// Regression test: `PTTL` exceeded the time until a `PXAT` deadline by up to a second.
 #[test]
-fn the_wall_clock_of_the_log_does_not_lag() {
+fn logged_wall_clock_does_not_lag() {
     let id = NodeId(1);
     let config = move |id| NodeConfig::new(raft_core::Config::new(id, [id]).unwrap());
     let mut cluster = Cluster::<Node>::new([id], config);
     cluster.set_wall(id, Time::from_millis(1_700_000_000_000));
     let mut cluster = cluster.start().unwrap();
     cluster.run(Duration::from_secs(2)).unwrap();
+
     cluster.set_wall(id, Time::from_millis(1_700_000_002_024));
     cluster
         .request(id, Request { id: RequestId(1), calls: Calls::new([]), is_read: false })
         .unwrap();
     cluster.run(Duration::from_millis(100)).unwrap();
     cluster.take_events(id);
+
     let calls = Calls::new([&["SET", "k", "v", "PXAT", "1700000012124"][..], &["PTTL", "k"]]);
     cluster.request(id, Request { id: RequestId(2), calls, is_read: false }).unwrap();
     cluster.run(Duration::from_millis(20)).unwrap();

@@ -1,4 +1,4 @@
-//! The digest of a state.
+//! State digests, which replicas compare to detect divergence.
 
 use redis_commands::internal::Layout;
 use redis_machine::{Digest, Machine};
@@ -8,7 +8,8 @@ use crate::transcript::{RECORDED, RECORDED_STREAMS, RECORDED_TYPES, words};
 
 const LIBRARY: &str = "#!lua name=library\nredis.register_function('f', function() return 1 end)";
 
-/// Commands for each part of the state, and for each an argument that can change.
+/// One command for each part of the state, with the index of an argument and an alternative value
+/// for it.
 const PARTS: &[(&[&str], usize, &str)] = &[
     (&["SET", "string", "1000"], 2, "9000"),
     (&["SET", "key", "v"], 1, "kez"),
@@ -31,7 +32,7 @@ const PARTS: &[(&[&str], usize, &str)] = &[
     (&["CLOCK", "7"], 1, "8"),
 ];
 
-/// The state of all parts, of which one may be changed.
+/// Builds a store from `PARTS`. The command at index `changed` uses its alternative argument.
 fn store(changed: Option<usize>) -> Store {
     let mut store = Store::new();
     for (at, &(call, argument, other)) in PARTS.iter().enumerate() {
@@ -46,7 +47,7 @@ fn store(changed: Option<usize>) -> Store {
     store
 }
 
-/// Adds keys and a list of several commands each, and a long string.
+/// Adds enough keys and list elements to span several snapshot commands, and a long string.
 fn enlarge(store: &mut Store) {
     let value = "x".repeat(1_000);
     for number in 0..150 {
@@ -56,10 +57,11 @@ fn enlarge(store: &mut Store) {
     store.text(&["SETRANGE", "long string", "1000000", "x"]);
 }
 
-// If this fails, nodes of two releases would report each other as diverged: raise the version.
-// A new cluster version alone needs only a new second digest, because it is a part of the state.
+// If this fails, nodes of two releases would report each other as diverged, so increment
+// `Digest::VERSION`. A new cluster version only requires updating the second digest, because the
+// cluster version is part of the state.
 #[test]
-fn the_digest_of_a_state_changes_only_with_the_digest_version() {
+fn digest_matches_pinned_value() {
     let mut store = store(None);
     enlarge(&mut store);
     let digests = [Machine::default().digest(), store.machine.digest()].map(|it| it.to_string());
@@ -71,7 +73,7 @@ fn the_digest_of_a_state_changes_only_with_the_digest_version() {
 }
 
 #[test]
-fn every_part_of_the_state_changes_the_digest() {
+fn digest_covers_all_state() {
     let digest = store(None).machine.digest();
     for (at, (call, ..)) in PARTS.iter().enumerate() {
         assert_ne!(store(Some(at)).machine.digest(), digest, "{call:?}");
@@ -79,7 +81,7 @@ fn every_part_of_the_state_changes_the_digest() {
 }
 
 #[test]
-fn the_digest_does_not_depend_on_the_snapshot_from_which_the_state_was_loaded() {
+fn digest_is_independent_of_snapshot_layout() {
     let mut store = store(None);
     enlarge(&mut store);
     let digest = store.machine.digest();
@@ -92,9 +94,10 @@ fn the_digest_does_not_depend_on_the_snapshot_from_which_the_state_was_loaded() 
 }
 
 #[test]
-fn a_scan_takes_bounded_steps_and_does_not_see_the_writes_between_them() {
+fn incremental_scan_ignores_concurrent_writes() {
     let mut store = store(None);
     enlarge(&mut store);
+
     let (digest, mut scan, mut steps) = (store.machine.digest(), store.machine.digest_scan(), 0);
     let scanned = loop {
         match scan.step() {
@@ -105,18 +108,19 @@ fn a_scan_takes_bounded_steps_and_does_not_see_the_writes_between_them() {
         store.text(&["RPOP", "long list"]);
         store.text(&["SETRANGE", "long string", "999999", &steps.to_string()]);
     };
+
     assert_eq!(scanned, digest);
     assert!(steps >= 1_300_000 / (128 << 10) + 2, "{steps} steps");
     store.text(&["FLUSHALL"]);
     assert_ne!(store.machine.digest(), digest);
 }
 
-/// Its flags are neither sorted nor distinct.
+/// A library whose function has unsorted and duplicate flags.
 const FLAGGED_LIBRARY: &str = "#!lua name=shop
 redis.register_function{function_name='price', callback=function() return 1 end, description='',
     flags={'no-writes', 'allow-stale', 'no-writes'}}";
 
-/// A node that has restarted from a snapshot of this one.
+/// Returns a copy of `store`, loaded from its snapshot.
 fn reloaded(store: &Store) -> Store {
     let mut machine = Machine::default();
     store.machine.snapshot().for_each(|command| machine.load(&command));
@@ -125,7 +129,7 @@ fn reloaded(store: &Store) -> Store {
 }
 
 /// Compares a node that never restarts with nodes that restart before and after an upgrade.
-fn assert_snapshots_preserve_the_digest(store: &Store, context: &str) {
+fn assert_snapshot_preserves_digest(store: &Store, context: &str) {
     let mut original = Store { machine: store.machine.clone(), ..*store };
     let mut restarted = reloaded(store);
     assert_eq!(restarted.machine.digest(), original.machine.digest(), "{context}");
@@ -140,7 +144,7 @@ fn assert_snapshots_preserve_the_digest(store: &Store, context: &str) {
 }
 
 #[test]
-fn a_snapshot_preserves_the_digest_of_states_built_at_every_cluster_version() {
+fn snapshot_preserves_digest_at_every_version() {
     let recorded = [RECORDED, RECORDED_TYPES, RECORDED_STREAMS].into_iter().flat_map(str::lines);
     let recorded: Vec<_> = recorded.filter_map(|line| line.strip_prefix("> ")).map(words).collect();
 
@@ -158,28 +162,28 @@ fn a_snapshot_preserves_the_digest_of_states_built_at_every_cluster_version() {
             store.text(call);
         }
         store.pipeline(&[&["AWAIT", "1", "2", "0", "0"], &["BLPOP", "list", "0"]]);
-        assert_snapshots_preserve_the_digest(&store, &format!("version {version}"));
+        assert_snapshot_preserves_digest(&store, &format!("version {version}"));
 
         for (number, calls) in recorded.chunks(100).enumerate() {
             for call in calls {
                 store.text(&call.iter().map(String::as_str).collect::<Vec<_>>());
             }
-            assert_snapshots_preserve_the_digest(&store, &format!("version {version}, {number}"));
+            assert_snapshot_preserves_digest(&store, &format!("version {version}, {number}"));
         }
     }
 }
 
 #[test]
-fn a_snapshot_keeps_the_flags_of_a_function_as_earlier_releases_wrote_them() {
+fn snapshot_keeps_legacy_function_flags() {
     let mut store = Store::with_version(4);
     store.text(&["FUNCTION", "LOAD", FLAGGED_LIBRARY]);
     let commands = store.machine.snapshot().map(|command| command.calls.to_string());
     assert!(commands.collect::<String>().contains("price no-writes,allow-stale,no-writes ="));
 }
 
-// Weights decide evictions and `OOM` errors, so every platform and release must have these.
+// Weights decide evictions and `OOM` errors, so they must be equal on all platforms and releases.
 #[test]
-fn the_weight_of_each_type_is_that_of_the_released_64_bit_builds() {
+fn weights_match_released_64_bit_builds() {
     let mut store = Store::new();
     let weights = [
         "SET a value",

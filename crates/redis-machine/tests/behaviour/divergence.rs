@@ -11,14 +11,14 @@ const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
 const THREE: NodeId = NodeId(3);
 const SECOND: Duration = Duration::from_secs(1);
-const RIGHT: &str = "$4\r\n1000\r\n";
+const CORRECT_BALANCE: &str = "$4\r\n1000\r\n";
 
-struct World {
+struct Harness {
     cluster: Cluster<Node>,
     ids: Vec<NodeId>,
 }
 
-impl World {
+impl Harness {
     /// Nodes that compare only on request.
     fn new(nodes: u32) -> Self {
         Self::with(nodes, |config| config.comparison_interval(Duration::ZERO))
@@ -34,9 +34,9 @@ impl World {
         let mut cluster = Cluster::<Node>::new(ids.clone(), config).start().unwrap();
         cluster.wake(ONE).unwrap();
         cluster.run(SECOND).unwrap();
-        let mut world = Self { cluster, ids };
-        assert_eq!(world.ask(ONE, &["SET", "balance", "1000"]), "+OK\r\n");
-        world
+        let mut harness = Self { cluster, ids };
+        assert_eq!(harness.execute(ONE, &["SET", "balance", "1000"]), "+OK\r\n");
+        harness
     }
 
     fn node(&self, id: NodeId) -> &Node {
@@ -64,12 +64,12 @@ impl World {
         }
     }
 
-    fn ask(&mut self, node: NodeId, call: &[&str]) -> String {
+    fn execute(&mut self, node: NodeId, call: &[&str]) -> String {
         self.send(node, 1, call);
         self.outcome(node, 1)
     }
 
-    /// Restarts a node with another balance in its log, and so in its state.
+    /// Rewrites the balance in a node's log, and restarts the node so that its state changes too.
     fn tamper(&mut self, node: NodeId, balance: &str) {
         let change = |command: &Command| match command.calls.to_string().starts_with("SET balance")
         {
@@ -84,6 +84,7 @@ impl World {
             }
             record => record.clone(),
         });
+
         let records: Vec<_> = records.collect();
         self.cluster.replace_disk(node, records).unwrap();
         self.cluster.restart(node).unwrap();
@@ -91,7 +92,7 @@ impl World {
     }
 
     fn compare(&mut self) {
-        assert!(self.ask(ONE, &["COMPARE"]).starts_with(':'));
+        assert!(self.execute(ONE, &["COMPARE"]).starts_with(':'));
         self.run(1);
     }
 
@@ -112,243 +113,267 @@ impl World {
 
     /// Three nodes, of which node 3 is known to have diverged.
     fn diverged() -> Self {
-        let mut world = Self::new(3);
-        world.tamper(THREE, "9000");
-        world.compare();
-        assert_eq!(world.verdicts(), "agrees agrees diverged");
-        world
+        let mut harness = Self::new(3);
+        harness.tamper(THREE, "9000");
+        harness.compare();
+        assert_eq!(harness.verdicts(), "agrees agrees diverged");
+        harness
     }
 
-    /// Three nodes, of which node 3 leads and has diverged unnoticed.
-    fn led_astray() -> Self {
-        let mut world = Self::new(3);
-        world.tamper(THREE, "9000");
-        assert_eq!(world.ask(ONE, &["FAILOVER", "3"]), "+OK\r\n");
-        assert_eq!(world.ask(ONE, &["GET", "balance"]), "$4\r\n9000\r\n");
-        world
+    /// Three nodes, of which node 3 is the leader and has an undetected divergence.
+    fn with_diverged_leader() -> Self {
+        let mut harness = Self::new(3);
+        harness.tamper(THREE, "9000");
+        assert_eq!(harness.execute(ONE, &["FAILOVER", "3"]), "+OK\r\n");
+        assert_eq!(harness.execute(ONE, &["GET", "balance"]), "$4\r\n9000\r\n");
+        harness
     }
 }
 
 #[test]
-fn equal_replicas_agree_on_request_while_clients_write() {
+fn equal_replicas_agree_during_writes() {
     for nodes in [1, 2, 3] {
-        let mut world = World::new(nodes);
-        let index = world.ask(NodeId(nodes), &["COMPARE"]);
-        assert_eq!(world.ask(ONE, &["COMPARE"]), index, "a running comparison is shared");
-        assert_eq!(world.ask(ONE, &["INCR", "balance"]), ":1001\r\n");
-        assert!(world.node(ONE).is_comparing(), "the write has not waited for the scan");
-        world.run(1);
-        assert_eq!(world.verdicts(), vec!["agrees"; nodes as usize].join(" "));
-        assert_eq!(format!(":{}\r\n", world.node(ONE).comparisons()[0].index.0), index);
+        let mut harness = Harness::new(nodes);
+        let index = harness.execute(NodeId(nodes), &["COMPARE"]);
+        assert_eq!(
+            harness.execute(ONE, &["COMPARE"]),
+            index,
+            "the running comparison should be reused"
+        );
+        assert_eq!(harness.execute(ONE, &["INCR", "balance"]), ":1001\r\n");
+        assert!(harness.node(ONE).is_comparing(), "the write should not wait for the scan");
+        harness.run(1);
+        assert_eq!(harness.verdicts(), vec!["agrees"; nodes as usize].join(" "));
+        assert_eq!(format!(":{}\r\n", harness.node(ONE).comparisons()[0].index.0), index);
     }
 }
 
 #[test]
-fn a_diverged_follower_is_found_in_the_background_and_stops_serving() {
-    let mut world = World::with(3, |config| config);
-    world.tamper(THREE, "9000");
+fn periodic_comparison_fences_diverged_follower() {
+    let mut harness = Harness::with(3, |config| config);
+    harness.tamper(THREE, "9000");
     let pop = Calls::new([&["BLPOP", "jobs", "0"][..]]);
-    world.cluster.request(THREE, Request::blocking(RequestId(2), &pop, None)).unwrap();
-    world.run(60);
-    assert_eq!(world.verdicts(), "agrees agrees diverged");
-    assert!(world.cluster.events(THREE).contains(&Event::Missed), "subscribers must leave");
+    harness.cluster.request(THREE, Request::blocking(RequestId(2), &pop, None)).unwrap();
+    harness.run(60);
+
+    assert_eq!(harness.verdicts(), "agrees agrees diverged");
+    assert!(
+        harness.cluster.events(THREE).contains(&Event::Missed),
+        "subscribers must be disconnected"
+    );
     let refused = Event::Refused { id: RequestId(2), refusal: Refusal::Diverged };
-    assert!(world.cluster.events(THREE).contains(&refused));
-    assert_eq!(world.ask(THREE, &["GET", "balance"]), "Diverged");
-    assert_eq!(world.ask(THREE, &["INCR", "balance"]), "Diverged");
-    assert_eq!(world.ask(TWO, &["GET", "balance"]), RIGHT);
-    assert!(world.ask(THREE, &["FAILOVER", "3"]).contains("has diverged"));
-    assert_eq!(world.ask(ONE, &["FORGET", "3"]), "+OK\r\n");
-    world.cluster.crash(THREE, 0).unwrap();
-    world.run(1);
-    assert_eq!(world.verdicts(), "agrees agrees");
+    assert!(harness.cluster.events(THREE).contains(&refused));
+
+    assert_eq!(harness.execute(THREE, &["GET", "balance"]), "Diverged");
+    assert_eq!(harness.execute(THREE, &["INCR", "balance"]), "Diverged");
+    assert_eq!(harness.execute(TWO, &["GET", "balance"]), CORRECT_BALANCE);
+    assert!(harness.execute(THREE, &["FAILOVER", "3"]).contains("has diverged"));
+
+    assert_eq!(harness.execute(ONE, &["FORGET", "3"]), "+OK\r\n");
+    harness.cluster.crash(THREE, 0).unwrap();
+    harness.run(1);
+    assert_eq!(harness.verdicts(), "agrees agrees");
 }
 
 #[test]
-fn a_diverged_node_reports_no_messages() {
-    let mut world = World::with(3, NodeConfig::report_messages);
-    world.tamper(THREE, "9000");
-    world.compare();
-    world.ask(
+fn diverged_node_delivers_no_messages() {
+    let mut harness = Harness::with(3, NodeConfig::report_messages);
+    harness.tamper(THREE, "9000");
+    harness.compare();
+    harness.execute(
         ONE,
         &["EVAL", "return redis.call('PUBLISH', 'c', redis.call('GET', 'balance'))", "0"],
     );
-    world.run(1);
-    let has_news = |node| world.cluster.events(node).iter().any(|it| matches!(it, Event::News(_)));
-    assert_eq!([TWO, THREE].map(has_news), [true, false]);
+    harness.run(1);
+    let has_messages =
+        |node| harness.cluster.events(node).iter().any(|it| matches!(it, Event::News(_)));
+    assert_eq!([TWO, THREE].map(has_messages), [true, false]);
 }
 
 #[test]
-fn a_diverged_leader_hands_over_at_once_and_answers_nothing_meanwhile() {
-    let mut world = World::led_astray();
-    world.ask(ONE, &["COMPARE"]);
-    world.cluster.run_until(|cluster| cluster.process(THREE).unwrap().is_diverged()).unwrap();
-    let found = world.cluster.now();
-    assert_eq!(world.ask(ONE, &["GET", "balance"]), RIGHT);
-    assert!(!world.leads(THREE) && world.cluster.now().since(found) < SECOND / 10);
+fn diverged_leader_transfers_leadership_without_serving() {
+    let mut harness = Harness::with_diverged_leader();
+    harness.execute(ONE, &["COMPARE"]);
+    harness.cluster.run_until(|cluster| cluster.process(THREE).unwrap().is_diverged()).unwrap();
+    let found = harness.cluster.now();
+    assert_eq!(harness.execute(ONE, &["GET", "balance"]), CORRECT_BALANCE);
+    assert!(!harness.leads(THREE) && harness.cluster.now().since(found) < SECOND / 10);
 }
 
 #[test]
-fn a_diverged_leader_steps_down_even_if_the_transfer_fails() {
-    let mut world = World::led_astray();
-    world.ask(ONE, &["COMPARE"]);
-    let (end, mut has_asked) = (world.cluster.now() + 10 * SECOND, false);
-    while world.leads(THREE) {
-        assert!(world.cluster.now() < end, "it still leads");
-        world.cluster.wire.retain(|envelope| {
+fn diverged_leader_steps_down_if_transfer_fails() {
+    let mut harness = Harness::with_diverged_leader();
+    harness.execute(ONE, &["COMPARE"]);
+
+    let (end, mut is_read_sent) = (harness.cluster.now() + 10 * SECOND, false);
+    while harness.leads(THREE) {
+        assert!(harness.cluster.now() < end, "the diverged leader did not step down");
+        harness.cluster.wire.retain(|envelope| {
             !matches!(envelope.message, Message::Raft(raft_core::Message::TimeoutNow { .. }))
         });
-        if world.node(THREE).is_diverged() && !std::mem::replace(&mut has_asked, true) {
-            world.send(ONE, 2, &["GET", "balance"]);
-        } else if world.cluster.wire.is_empty() {
-            world.cluster.advance(Duration::from_millis(1));
+        if harness.node(THREE).is_diverged() && !std::mem::replace(&mut is_read_sent, true) {
+            harness.send(ONE, 2, &["GET", "balance"]);
+        } else if harness.cluster.wire.is_empty() {
+            harness.cluster.advance(Duration::from_millis(1));
             for id in [ONE, TWO, THREE] {
-                world.cluster.step(id, transport::Input::Wake).unwrap();
+                harness.cluster.step(id, transport::Input::Wake).unwrap();
             }
         } else {
-            world.cluster.deliver(0).unwrap();
+            harness.cluster.deliver(0).unwrap();
         }
     }
-    assert_eq!(world.outcome(ONE, 2), RIGHT);
+
+    assert_eq!(harness.outcome(ONE, 2), CORRECT_BALANCE);
 }
 
 #[test]
-fn a_diverged_node_votes_and_lends_its_log_but_is_not_elected() {
-    let mut world = World::diverged();
-    // Node 3 gets the longest log of the two that survive, so only it could win at once.
-    world.cluster.partition(&[TWO]);
-    assert_eq!(world.ask(ONE, &["SET", "other", "1"]), "+OK\r\n");
-    let term = world.node(THREE).raft().term();
-    let order = Message::Raft(raft_core::Message::TimeoutNow { term });
-    world.cluster.step(THREE, transport::Input::Message { from: ONE, message: order }).unwrap();
-    assert_eq!(world.node(THREE).raft().term(), term);
-    world.cluster.crash(ONE, 0).unwrap();
-    world.run(3);
-    world.cluster.heal();
+fn diverged_node_replicates_but_is_not_elected() {
+    let mut harness = Harness::diverged();
+    // Give node 3 the longer log of the two survivors, so that node 2 needs its entries and its
+    // vote.
+    harness.cluster.partition(&[TWO]);
+    assert_eq!(harness.execute(ONE, &["SET", "other", "1"]), "+OK\r\n");
+
+    let term = harness.node(THREE).raft().term();
+    let timeout_now = Message::Raft(raft_core::Message::TimeoutNow { term });
+    harness
+        .cluster
+        .step(THREE, transport::Input::Message { from: ONE, message: timeout_now })
+        .unwrap();
+    assert_eq!(harness.node(THREE).raft().term(), term);
+
+    harness.cluster.crash(ONE, 0).unwrap();
+    harness.run(3);
+    harness.cluster.heal();
     for _ in 0..20 {
-        world.cluster.wake(THREE).unwrap();
-        world.cluster.settle().unwrap();
-        assert!(!world.leads(THREE));
+        harness.cluster.wake(THREE).unwrap();
+        harness.cluster.settle().unwrap();
+        assert!(!harness.leads(THREE));
     }
-    world.run(5);
-    assert!(world.leads(TWO));
-    assert_eq!(world.ask(TWO, &["INCR", "other"]), ":2\r\n");
+
+    harness.run(5);
+    assert!(harness.leads(TWO));
+    assert_eq!(harness.execute(TWO, &["INCR", "other"]), ":2\r\n");
 }
 
 #[test]
-fn a_diverged_node_sends_no_snapshot() {
-    let mut world = World::with(3, |config| config.snapshots(30, 1 << 20));
-    world.tamper(THREE, "9000");
-    world.compare();
-    world.cluster.partition(&[TWO]);
-    (0..70).for_each(|_| drop(world.ask(ONE, &["INCR", "other"])));
-    assert!(world.node(THREE).raft().log().base().index > world.node(TWO).raft().commit());
-    world.cluster.crash(ONE, 0).unwrap();
-    world.cluster.heal();
-    world.run(10);
-    assert_eq!(world.node(TWO).snapshots().1, 0);
-    world.cluster.restart(ONE).unwrap();
-    world.run(5);
-    assert_eq!(world.ask(TWO, &["GET", "balance"]), RIGHT);
+fn diverged_node_sends_no_snapshot() {
+    let mut harness = Harness::with(3, |config| config.snapshots(30, 1 << 20));
+    harness.tamper(THREE, "9000");
+    harness.compare();
+
+    harness.cluster.partition(&[TWO]);
+    (0..70).for_each(|_| drop(harness.execute(ONE, &["INCR", "other"])));
+    assert!(harness.node(THREE).raft().log().base().index > harness.node(TWO).raft().commit());
+
+    harness.cluster.crash(ONE, 0).unwrap();
+    harness.cluster.heal();
+    harness.run(10);
+    assert_eq!(harness.node(TWO).snapshots().1, 0);
+
+    harness.cluster.restart(ONE).unwrap();
+    harness.run(5);
+    assert_eq!(harness.execute(TWO, &["GET", "balance"]), CORRECT_BALANCE);
 }
 
 #[test]
-fn two_nodes_that_differ_only_warn() {
-    let mut world = World::new(2);
-    world.tamper(TWO, "9000");
-    world.compare();
-    assert_eq!(world.verdicts(), "differs differs");
+fn two_node_mismatch_only_warns() {
+    let mut harness = Harness::new(2);
+    harness.tamper(TWO, "9000");
+    harness.compare();
+    assert_eq!(harness.verdicts(), "differs differs");
     for node in [ONE, TWO] {
-        assert_eq!(world.ask(node, &["SET", "balance", "5"]), "+OK\r\n");
+        assert_eq!(harness.execute(node, &["SET", "balance", "5"]), "+OK\r\n");
     }
-    world.compare();
-    assert_eq!(world.verdicts(), "agrees agrees");
+    harness.compare();
+    assert_eq!(harness.verdicts(), "agrees agrees");
 }
 
 #[test]
-fn a_restart_ends_the_fencing_only_if_it_has_repaired_the_state() {
-    let mut world = World::diverged();
+fn restart_lifts_fence_only_after_repair() {
+    let mut harness = Harness::diverged();
     // The verdict outlasts a comparison that the node misses, and a restart of each other node.
-    world.cluster.crash(THREE, 0).unwrap();
-    world.compare();
-    world.run(5);
+    harness.cluster.crash(THREE, 0).unwrap();
+    harness.compare();
+    harness.run(5);
     for node in [TWO, ONE] {
-        world.cluster.crash(node, 0).unwrap();
-        world.cluster.restart(node).unwrap();
-        world.run(3);
+        harness.cluster.crash(node, 0).unwrap();
+        harness.cluster.restart(node).unwrap();
+        harness.run(3);
     }
-    world.cluster.restart(THREE).unwrap();
-    world.run(3);
-    assert_eq!(world.ask(THREE, &["GET", "balance"]), "Diverged");
-    world.tamper(THREE, "1000");
-    world.run(2);
-    assert_eq!(world.verdicts(), "agrees agrees agrees");
-    assert_eq!(world.ask(THREE, &["GET", "balance"]), RIGHT);
+    harness.cluster.restart(THREE).unwrap();
+    harness.run(3);
+    assert_eq!(harness.execute(THREE, &["GET", "balance"]), "Diverged");
+
+    harness.tamper(THREE, "1000");
+    harness.run(2);
+    assert_eq!(harness.verdicts(), "agrees agrees agrees");
+    assert_eq!(harness.execute(THREE, &["GET", "balance"]), CORRECT_BALANCE);
 }
 
 #[test]
-fn the_first_comparison_after_a_restart_of_all_nodes_is_early() {
-    let mut world = World::with(3, |config| config);
-    world.tamper(THREE, "9000");
+fn full_restart_triggers_early_comparison() {
+    let mut harness = Harness::with(3, |config| config);
+    harness.tamper(THREE, "9000");
     for node in [ONE, TWO] {
-        world.cluster.crash(node, 0).unwrap();
-        world.cluster.restart(node).unwrap();
+        harness.cluster.crash(node, 0).unwrap();
+        harness.cluster.restart(node).unwrap();
     }
-    world.run(7);
-    assert_eq!(world.verdicts(), "agrees agrees diverged");
+    harness.run(7);
+    assert_eq!(harness.verdicts(), "agrees agrees diverged");
 }
 
 #[test]
-fn a_node_that_reaches_only_the_leader_learns_its_verdict() {
-    let mut world = World::new(3);
-    world.tamper(THREE, "9000");
-    world.cluster.cut(TWO, THREE);
-    world.compare();
-    assert_eq!(world.node(THREE).comparisons()[2].verdict().0, Verdict::Diverged);
+fn verdict_reaches_node_through_leader() {
+    let mut harness = Harness::new(3);
+    harness.tamper(THREE, "9000");
+    harness.cluster.cut(TWO, THREE);
+    harness.compare();
+    assert_eq!(harness.node(THREE).comparisons()[2].verdict().0, Verdict::Diverged);
 }
 
 #[test]
-fn nothing_is_compared_before_cluster_version_5() {
-    let mut world =
-        World::with(3, |config| config.cluster_version_max(4).comparison_interval(SECOND));
-    let last = |world: &World| -> Index { world.node(ONE).raft().log().last().index };
-    let before = last(&world);
-    assert!(world.ask(TWO, &["COMPARE"]).contains("all members must run this release"));
-    world.run(5);
-    assert_eq!((last(&world), world.verdicts().as_str()), (before, ""));
-    assert_eq!(world.node(ONE).rules().begun, 4);
+fn comparison_is_disabled_before_v5() {
+    let mut harness =
+        Harness::with(3, |config| config.cluster_version_max(4).comparison_interval(SECOND));
+    let last = |harness: &Harness| -> Index { harness.node(ONE).raft().log().last().index };
+    let before = last(&harness);
+    assert!(harness.execute(TWO, &["COMPARE"]).contains("all members must run this release"));
+    harness.run(5);
+    assert_eq!((last(&harness), harness.verdicts().as_str()), (before, ""));
+    assert_eq!(harness.node(ONE).rules().begun, 4);
 }
 
 #[test]
 fn fence_survives_a_restart_of_all_nodes() {
-    let mut world = World::diverged();
+    let mut harness = Harness::diverged();
     for node in [ONE, TWO, THREE] {
-        world.cluster.crash(node, 0).unwrap();
+        harness.cluster.crash(node, 0).unwrap();
     }
     for node in [THREE, ONE, TWO] {
-        world.cluster.restart(node).unwrap();
-        assert_eq!(world.ask(THREE, &["GET", "balance"]), "Diverged");
-        world.run(3);
+        harness.cluster.restart(node).unwrap();
+        assert_eq!(harness.execute(THREE, &["GET", "balance"]), "Diverged");
+        harness.run(3);
     }
 
-    world.tamper(THREE, "1000");
-    world.run(2);
-    world.cluster.crash(THREE, 0).unwrap();
-    world.cluster.restart(THREE).unwrap();
-    assert!(!world.node(THREE).is_diverged(), "the agreement is stored too");
+    harness.tamper(THREE, "1000");
+    harness.run(2);
+    harness.cluster.crash(THREE, 0).unwrap();
+    harness.cluster.restart(THREE).unwrap();
+    assert!(!harness.node(THREE).is_diverged(), "lifting the fence should be durable");
 }
 
 #[test]
 fn fence_survives_a_crash_at_each_checkpoint() {
-    let mut world = World::with(3, |config| config.snapshots(30, 1 << 20));
-    world.tamper(THREE, "9000");
-    world.compare();
+    let mut harness = Harness::with(3, |config| config.snapshots(30, 1 << 20));
+    harness.tamper(THREE, "9000");
+    harness.compare();
 
-    let config = NodeConfig::new(world.node(THREE).raft().config().clone());
+    let config = NodeConfig::new(harness.node(THREE).raft().config().clone());
     for _ in 0..200 {
-        world.ask(ONE, &["INCR", "other"]);
-        let mut records = world.cluster.nodes()[&THREE].disk().durable().to_vec();
-        assert!(records.len() < 100, "the log is still compacted");
+        harness.execute(ONE, &["INCR", "other"]);
+        let mut records = harness.cluster.nodes()[&THREE].disk().durable().to_vec();
+        assert!(records.len() < 100, "the log should still be compacted");
 
         let checkpoints = records.iter().filter(|it| matches!(it.record, Record::Checkpoint(_)));
         if let Some(last) = checkpoints.map(|it| it.token).max() {
@@ -356,40 +381,40 @@ fn fence_survives_a_crash_at_each_checkpoint() {
         }
         assert!(Node::recover(&config, records).unwrap().is_diverged());
     }
-    assert!(world.node(THREE).snapshots().0 > 2);
+    assert!(harness.node(THREE).snapshots().0 > 2);
 }
 
 #[test]
 fn forced_recovery_lifts_the_fence() {
-    let mut world = World::diverged();
-    let config = world.node(THREE).raft().config().clone();
-    let mut records = world.cluster.nodes()[&THREE].disk().durable().to_vec();
+    let mut harness = Harness::diverged();
+    let config = harness.node(THREE).raft().config().clone();
+    let mut records = harness.cluster.nodes()[&THREE].disk().durable().to_vec();
     let alone = raft_core::Members::majority([THREE]).unwrap();
     let rescue = raft_core::Rescue::plan(&config, records.clone(), alone).unwrap();
     records.extend(rescue.accept_loss(records.last().unwrap().token));
 
-    world.cluster.partition(&[THREE]);
-    world.cluster.replace_disk(THREE, records.into_iter().map(|it| it.record)).unwrap();
-    world.cluster.restart(THREE).unwrap();
-    assert_eq!(world.ask(THREE, &["GET", "balance"]), "$4\r\n9000\r\n");
+    harness.cluster.partition(&[THREE]);
+    harness.cluster.replace_disk(THREE, records.into_iter().map(|it| it.record)).unwrap();
+    harness.cluster.restart(THREE).unwrap();
+    assert_eq!(harness.execute(THREE, &["GET", "balance"]), "$4\r\n9000\r\n");
 }
 
 #[test]
-fn fenced_voters_elect_a_leader_if_no_other_remains() {
-    let mut world = World::new(5);
-    world.tamper(TWO, "8000");
-    world.tamper(THREE, "9000");
-    world.compare();
+fn fully_fenced_cluster_still_elects_leader() {
+    let mut harness = Harness::new(5);
+    harness.tamper(TWO, "8000");
+    harness.tamper(THREE, "9000");
+    harness.compare();
     for node in [5, 4, 1] {
-        world.ask(ONE, &["FORGET", &node.to_string()]);
-        world.cluster.crash(NodeId(node), 0).unwrap();
+        harness.execute(ONE, &["FORGET", &node.to_string()]);
+        harness.cluster.crash(NodeId(node), 0).unwrap();
     }
-    world.run(3);
-    assert_eq!(world.verdicts(), "diverged diverged");
+    harness.run(3);
+    assert_eq!(harness.verdicts(), "diverged diverged");
 
     for node in [TWO, THREE] {
-        world.tamper(node, "1000");
+        harness.tamper(node, "1000");
     }
-    world.run(3);
-    assert_eq!(world.verdicts(), "agrees agrees");
+    harness.run(3);
+    assert_eq!(harness.verdicts(), "agrees agrees");
 }

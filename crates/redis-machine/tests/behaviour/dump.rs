@@ -2,7 +2,8 @@
 
 use redis_machine::{CallsBuilder, Command, Machine};
 
-/// What redis-server 7.0.15 answers to `DUMP`, and a question about the restored value with its answer.
+/// `DUMP` payloads from redis-server 7.0.15, each with a query on the restored value and the
+/// expected reply.
 const RECORDED: [(&str, &str, &str); 7] = [
     ("00c290eefeff0a002875de7b13eb2800", "GET k", "-70000"),
     ("00c30a406402616261e056010161620a0017383d942096d863", "GETRANGE k 95 99", "babab"),
@@ -25,7 +26,7 @@ const RECORDED: [(&str, &str, &str); 7] = [
     ("04010166c3094046017a7ae03900017a7a0a00f52cbfbb6ba7997a", "HSTRLEN k f", ":70"),
 ];
 
-/// Payloads in the `ziplist` encodings that redis-server 7.0.15 accepts, with a question and its answer there.
+/// `ziplist` payloads that redis-server 7.0.15 accepts, each with a query and Redis's reply.
 const ZIPLISTS: [(&str, &str, &str); 4] = [
     (
         "0e031b1b00000015000000050000f102fd02fe8003c0d4fe04f0701101ff0b0b0000000a0000000000ff20200000001d000000040000d0c0ab76ff06e000000000000100000a01610300ff09006948d131ecb60888",
@@ -68,21 +69,21 @@ const BAD_DATA: &[u8] = b"-ERR Bad data format\r\n";
 
 fn version_4() -> Machine {
     let mut machine = Machine::default();
-    line(&mut machine, "RULES 4 1");
+    execute(&mut machine, "RULES 4 1");
     machine
 }
 
-fn call(machine: &mut Machine, words: &[&[u8]]) -> Vec<u8> {
+fn call(machine: &mut Machine, arguments: &[&[u8]]) -> Vec<u8> {
     let (mut builder, mut replies) = (CallsBuilder::default(), Vec::new());
-    builder.push(words.iter().copied());
+    builder.push(arguments.iter().copied());
     let command = Command { time_ms: 5_000, calls: builder.finish(2) };
     machine.apply(machine.applied().next(), &command, Some(&mut replies));
     replies
 }
 
-fn line(machine: &mut Machine, question: &str) -> String {
-    let words: Vec<&[u8]> = question.split(' ').map(str::as_bytes).collect();
-    let reply = String::from_utf8(call(machine, &words)).unwrap();
+fn execute(machine: &mut Machine, query: &str) -> String {
+    let arguments: Vec<&[u8]> = query.split(' ').map(str::as_bytes).collect();
+    let reply = String::from_utf8(call(machine, &arguments)).unwrap();
     reply.lines().filter(|line| !line.starts_with('$')).collect::<Vec<_>>().join(" ")
 }
 
@@ -92,27 +93,28 @@ fn bytes(digits: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_value_of_redis_is_restored_and_written_again() {
+fn redis_payloads_round_trip() {
     let mut machine = Machine::newest();
-    for (payload, question, answer) in RECORDED.into_iter().chain(ZIPLISTS) {
+    for (payload, query, expected) in RECORDED.into_iter().chain(ZIPLISTS) {
         let payload = bytes(payload);
         assert_eq!(call(&mut machine, &[b"RESTORE", b"k", b"0", &payload, b"REPLACE"]), b"+OK\r\n");
-        assert_eq!(line(&mut machine, question), answer);
-        // Our own form has the same content.
+        assert_eq!(execute(&mut machine, query), expected);
+
+        // The payload that this server writes restores to the same content.
         let dumped = call(&mut machine, &[b"DUMP", b"k"]);
         let begin = dumped.iter().position(|&byte| byte == b'\n').unwrap() + 1;
         let own = &dumped[begin..dumped.len() - 2];
         let restore: [&[u8]; 5] = [b"RESTORE", b"k", b"100", own, b"REPLACE"];
         assert_eq!(call(&mut machine, &restore), b"+OK\r\n");
-        assert_eq!(line(&mut machine, question), answer);
-        assert_eq!(line(&mut machine, "PTTL k"), ":100");
+        assert_eq!(execute(&mut machine, query), expected);
+        assert_eq!(execute(&mut machine, "PTTL k"), ":100");
     }
 }
 
 #[test]
-fn a_damaged_value_is_refused_and_the_old_one_stays() {
+fn corrupt_payload_leaves_old_value() {
     let mut machine = Machine::newest();
-    line(&mut machine, "SET k old");
+    execute(&mut machine, "SET k old");
     for (payload, ..) in RECORDED {
         let whole = bytes(payload);
         assert!(call(&mut machine, &[b"RESTORE", b"k", b"0", &whole]).starts_with(b"-BUSYKEY"));
@@ -125,7 +127,7 @@ fn a_damaged_value_is_refused_and_the_old_one_stays() {
             }
         }
     }
-    assert_eq!(line(&mut machine, "GET k"), "old");
+    assert_eq!(execute(&mut machine, "GET k"), "old");
 }
 
 #[test]
@@ -136,13 +138,13 @@ fn ziplists_are_rejected_before_cluster_version_5() {
 }
 
 #[test]
-fn a_malformed_value_is_rejected_from_cluster_version_5_on() {
+fn malformed_payload_is_rejected_since_v5() {
     let mut machine = Machine::newest();
-    line(&mut machine, "SET k old");
+    execute(&mut machine, "SET k old");
     for (name, payload, was_accepted) in MALFORMED {
         let restore: [&[u8]; 5] = [b"RESTORE", b"k", b"0", &bytes(payload), b"REPLACE"];
         assert_eq!(call(&mut machine, &restore), BAD_DATA, "{name}");
         assert_eq!(call(&mut version_4(), &restore) == b"+OK\r\n", was_accepted, "{name}");
     }
-    assert_eq!(line(&mut machine, "GET k"), "old");
+    assert_eq!(execute(&mut machine, "GET k"), "old");
 }

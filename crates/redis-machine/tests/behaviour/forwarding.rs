@@ -38,12 +38,12 @@ fn request(id: u64, call: &[&str]) -> Request {
     Request { id: RequestId(id), calls: Calls::new([call]), is_read }
 }
 
-fn answer(cluster: &mut Cluster<Node>, node: NodeId, id: u64) -> Option<Event> {
+fn response(cluster: &mut Cluster<Node>, node: NodeId, id: u64) -> Option<Event> {
     let events = cluster.take_events(node);
-    let mut answers = events.into_iter().filter(|event| event.ends() == Some(RequestId(id)));
-    let answer = answers.next();
-    assert!(answers.next().is_none(), "a request has one answer");
-    answer
+    let mut responses = events.into_iter().filter(|event| event.ends() == Some(RequestId(id)));
+    let response = responses.next();
+    assert!(responses.next().is_none(), "request has more than one response");
+    response
 }
 
 fn replies(event: Option<Event>) -> String {
@@ -54,21 +54,21 @@ fn replies(event: Option<Event>) -> String {
 }
 
 #[test]
-fn every_node_takes_requests() {
+fn every_node_accepts_requests() {
     let mut cluster = cluster();
     for (id, node) in (1..).zip(IDS) {
         cluster.request(node, request(id, &["INCR", "n"])).unwrap();
         cluster.settle().unwrap();
-        assert_eq!(replies(answer(&mut cluster, node, id)), format!(":{id}\r\n"));
+        assert_eq!(replies(response(&mut cluster, node, id)), format!(":{id}\r\n"));
         cluster.request(node, request(9, &["GET", "n"])).unwrap();
         cluster.settle().unwrap();
-        assert_eq!(replies(answer(&mut cluster, node, 9)), format!("$1\r\n{id}\r\n"));
+        assert_eq!(replies(response(&mut cluster, node, 9)), format!("$1\r\n{id}\r\n"));
     }
 }
 
-// RedisLabs/redisraft#13: a forwarded RPUSH was executed for ever.
+// RedisLabs/redisraft#13: a forwarded RPUSH was executed in an infinite loop.
 #[test]
-fn a_forwarded_write_is_executed_once_even_if_its_messages_repeat() {
+fn duplicated_forward_executes_once() {
     let mut cluster = cluster();
     let node = follower(&cluster);
     for id in 1..=20 {
@@ -79,12 +79,12 @@ fn a_forwarded_write_is_executed_once_even_if_its_messages_repeat() {
             cluster.wire.extend(copies);
         }
         cluster.settle().unwrap();
-        assert_eq!(replies(answer(&mut cluster, node, id)), format!(":{id}\r\n"));
+        assert_eq!(replies(response(&mut cluster, node, id)), format!(":{id}\r\n"));
     }
 }
 
 #[test]
-fn a_write_at_a_leader_that_dies_is_reported_as_unknown_and_a_read_is_repeated() {
+fn leader_crash_retries_read_but_not_write() {
     let mut cluster = cluster();
     let (node, leader) = (follower(&cluster), leader(&cluster));
     cluster.request(node, request(1, &["INCR", "n"])).unwrap();
@@ -92,6 +92,7 @@ fn a_write_at_a_leader_that_dies_is_reported_as_unknown_and_a_read_is_repeated()
     cluster.crash(leader, 0).unwrap();
     let is_open = |cluster: &Cluster<Node>| cluster.process(node).unwrap().open_len() > 0;
     cluster.run_until(|cluster| !is_open(cluster)).unwrap();
+
     let events = cluster.take_events(node);
     let ends: Vec<_> = events.iter().filter(|event| event.ends().is_some()).collect();
     assert!(ends.contains(&&Event::Unknown { id: RequestId(1) }), "{ends:?}");
@@ -99,24 +100,24 @@ fn a_write_at_a_leader_that_dies_is_reported_as_unknown_and_a_read_is_repeated()
 }
 
 #[test]
-fn a_node_tells_the_others_its_own_address_and_no_other_one() {
+fn node_announces_only_its_own_address() {
     let mut cluster = cluster();
-    for (named, is_heard) in [(IDS[2], true), (IDS[0], false)] {
+    for (named, is_accepted) in [(IDS[2], true), (IDS[0], false)] {
         let address = "10.0.0.9:6379".parse().unwrap();
         let member = Member { id: named, peer_address: address, client_address: address };
         cluster.request(IDS[2], Request::announcement(&member)).unwrap();
         cluster.settle().unwrap();
         for node in IDS {
             let events = cluster.take_events(node);
-            let heard = events.contains(&Event::Address(member));
-            assert_eq!(heard, is_heard && node != IDS[2], "{named} at {node}");
+            let is_reported = events.contains(&Event::Address(member));
+            assert_eq!(is_reported, is_accepted && node != IDS[2], "{named} at {node}");
             assert_eq!(events.iter().any(|event| event.ends().is_some()), node == IDS[2]);
         }
     }
 }
 
 #[test]
-fn a_node_without_a_leader_refuses_in_the_end() {
+fn request_without_leader_is_rejected() {
     let mut cluster = cluster();
     let node = follower(&cluster);
     cluster.partition(&[node]);
@@ -124,7 +125,7 @@ fn a_node_without_a_leader_refuses_in_the_end() {
     cluster.request(node, request(1, &["INCR", "n"])).unwrap();
     cluster.run(Duration::from_secs(5)).unwrap();
     let refused = Event::Refused { id: RequestId(1), refusal: Refusal::NoLeader };
-    assert_eq!(answer(&mut cluster, node, 1), Some(refused));
+    assert_eq!(response(&mut cluster, node, 1), Some(refused));
 }
 
 #[test]
@@ -142,16 +143,16 @@ fn keys_expire_without_a_request() {
     assert_eq!(keys(&cluster), [0; 3]);
 }
 
-/// Delivers the first message on the wire that `wanted` picks; the others stay.
+/// Delivers only the first in-flight message that matches `wanted`, and returns a copy of it.
 fn deliver(cluster: &mut Cluster<Node>, wanted: impl Fn(&Message) -> bool) -> Envelope<Message> {
     let at = cluster.wire.iter().position(|envelope| wanted(&envelope.message));
-    let at = at.expect("the message is on its way");
+    let at = at.expect("message should be in flight");
     let copy = cluster.wire[at].clone();
     cluster.deliver(at).unwrap();
     copy
 }
 
-/// The counter as any node reads it, once the cluster is whole and quiet.
+/// Heals all partitions, lets the cluster settle, and reads the counter.
 fn settled_counter(cluster: &mut Cluster<Node>) -> String {
     cluster.heal();
     cluster.run(Duration::from_secs(5)).unwrap();
@@ -159,24 +160,25 @@ fn settled_counter(cluster: &mut Cluster<Node>) -> String {
     cluster.take_events(node);
     cluster.request(node, request(99, &["GET", "n"])).unwrap();
     cluster.settle().unwrap();
-    replies(answer(cluster, node, 99))
+    replies(response(cluster, node, 99))
 }
 
 #[test]
-fn a_late_refusal_says_nothing_about_a_later_attempt() {
+fn stale_rejection_does_not_trigger_retry() {
     let mut cluster = cluster();
     let (node, old) = (follower(&cluster), leader(&cluster));
     cluster.request(node, request(1, &["INCR", "n"])).unwrap();
-    // The request is late: its leader has lost its office before it arrives.
+
+    // Delay the request until the old leader has stepped down.
     let forward = cluster.wire.pop_back().unwrap();
     cluster.partition(&[old]);
-    let knows_other = |cluster: &Cluster<Node>, id: NodeId| {
+    let has_new_leader = |cluster: &Cluster<Node>, id: NodeId| {
         let leader = cluster.process(id).unwrap().raft().leader();
         leader.is_some_and(|leader| leader != old)
     };
-    cluster.run_until(|cluster| knows_other(cluster, node)).unwrap();
+    cluster.run_until(|cluster| has_new_leader(cluster, node)).unwrap();
     cluster.heal();
-    cluster.run_until(|cluster| knows_other(cluster, old)).unwrap();
+    cluster.run_until(|cluster| has_new_leader(cluster, old)).unwrap();
     cluster.settle().unwrap();
 
     cluster.wire.push_back(forward);
@@ -184,6 +186,7 @@ fn a_late_refusal_says_nothing_about_a_later_attempt() {
     let refusal = cluster.wire[0].clone();
     assert!(matches!(refusal.message, Message::Answer(_)), "{refusal:?}");
     cluster.deliver(0).unwrap();
+
     // The second attempt is in flight when the rejection arrives again.
     cluster.advance(Duration::from_millis(11));
     cluster.step(node, Input::Wake).unwrap();
@@ -195,7 +198,7 @@ fn a_late_refusal_says_nothing_about_a_later_attempt() {
 }
 
 #[test]
-fn a_restarted_leader_does_not_refuse_what_it_may_have_taken() {
+fn restarted_leader_ignores_duplicate_forward() {
     let mut cluster = cluster();
     let (node, leader) = (follower(&cluster), leader(&cluster));
     cluster.request(node, request(1, &["INCR", "n"])).unwrap();
@@ -205,19 +208,22 @@ fn a_restarted_leader_does_not_refuse_what_it_may_have_taken() {
         let at = cluster.wire.iter().position(|envelope| envelope.source == leader).unwrap();
         cluster.deliver(at).unwrap();
     }
-    // Both followers have the entry. The leader returns and knows nothing of the request.
+
+    // Both followers have the entry. The restarted leader has no record of the request, but must
+    // not reject it.
     cluster.crash(leader, 0).unwrap();
     cluster.wire.clear();
     cluster.restart(leader).unwrap();
     cluster.wire.push_back(forward);
     cluster.deliver(0).unwrap();
+
     let refusal = cluster.wire.iter().find(|e| matches!(e.message, Message::Answer(_)));
     assert!(refusal.is_none(), "{refusal:?}");
     assert_eq!(settled_counter(&mut cluster), "$1\r\n1\r\n");
 }
 
 #[test]
-fn a_write_whose_fate_is_open_is_not_repeated() {
+fn write_with_unknown_outcome_is_not_retried() {
     let mut cluster = cluster();
     let leader = leader(&cluster);
     cluster.request(leader, request(1, &["INCR", "n"])).unwrap();
@@ -226,22 +232,24 @@ fn a_write_whose_fate_is_open_is_not_repeated() {
         let at = cluster.wire.iter().position(|envelope| envelope.source == leader).unwrap();
         cluster.deliver(at).unwrap();
     }
-    // The followers have the entry, and the leader never hears so.
+
+    // The followers have the entry, but their acknowledgements are lost.
     cluster.wire.clear();
     cluster.partition(&[leader]);
     cluster.run(Duration::from_secs(3)).unwrap();
-    assert_eq!(answer(&mut cluster, leader, 1), Some(Event::Unknown { id: RequestId(1) }));
+    assert_eq!(response(&mut cluster, leader, 1), Some(Event::Unknown { id: RequestId(1) }));
     assert_eq!(settled_counter(&mut cluster), "$1\r\n1\r\n");
 }
 
 #[test]
-fn a_read_after_the_deadline_finds_no_key() {
+fn read_after_deadline_finds_no_key() {
     let id = IDS[0];
     let config = |id| NodeConfig::new(raft_core::Config::new(id, [id]).unwrap());
     let mut cluster = Cluster::<Node>::new([id], config).start().unwrap();
     cluster.run(Duration::from_secs(1)).unwrap();
     cluster.request(id, request(1, &["SET", "k", "v", "PX", "50"])).unwrap();
     cluster.settle().unwrap();
+
     // Time passes while the node does nothing, as in a process that was paused. Its disk is slow.
     cluster.advance(Duration::from_millis(60));
     cluster.sync_at_once(false);
@@ -250,11 +258,11 @@ fn a_read_after_the_deadline_finds_no_key() {
     cluster.settle().unwrap();
     cluster.sync(id).unwrap();
     cluster.settle().unwrap();
-    assert_eq!(replies(answer(&mut cluster, id, 2)), "$-1\r\n");
+    assert_eq!(replies(response(&mut cluster, id, 2)), "$-1\r\n");
 }
 
 #[test]
-fn any_node_hands_the_leadership_over_and_open_requests_go_on() {
+fn failover_via_follower_completes_open_requests() {
     let mut cluster = cluster();
     let (node, old) = (follower(&cluster), leader(&cluster));
     let failover = Request { id: RequestId(1), calls: Calls::failover(), is_read: false };
@@ -263,7 +271,8 @@ fn any_node_hands_the_leadership_over_and_open_requests_go_on() {
         cluster.request(old, request(id, &["INCR", "n"])).unwrap();
     }
     cluster.run(Duration::from_secs(1)).unwrap();
-    assert_eq!(replies(answer(&mut cluster, node, 1)), "+OK\r\n");
+
+    assert_eq!(replies(response(&mut cluster, node, 1)), "+OK\r\n");
     assert_ne!(leader(&cluster), old);
     let events = cluster.take_events(old);
     let done = events.iter().filter(|event| matches!(event, Event::Done { .. }));

@@ -1,11 +1,11 @@
-//! Libraries of functions, with the replies of redis-server 7.0.15.
+//! Function libraries (`FUNCTION` and `FCALL`). Expected replies are from redis-server 7.0.15.
 
 use redis_machine::{Calls, Command, Machine};
 
 use crate::store::{REFUSED, Store};
 
 /// Executes a call, and returns the reply.
-fn ask(machine: &mut Machine, call: &[&str]) -> String {
+fn execute(machine: &mut Machine, call: &[&str]) -> String {
     let mut replies = Vec::new();
     let command = Command { time_ms: 5_000, calls: Calls::new([call]) };
     machine.apply(machine.applied().next(), &command, Some(&mut replies));
@@ -23,15 +23,16 @@ const SHOP: &str = "#!lua name=shop\n\
     redis.register_function{function_name='bad', callback=function() return redis.call('DEL', 'a') end, flags={'no-writes'}}";
 
 #[test]
-fn functions_are_called_by_their_names() {
+fn fcall_invokes_registered_functions() {
     let mut machine = Machine::newest();
-    let ask = |call: &[&str]| ask(&mut machine, call);
-    let mut ask = ask;
-    assert_eq!(ask(&["FUNCTION", "LOAD", SHOP]), "$4\r\nshop\r\n");
-    assert_eq!(ask(&["SET", "shop:tea", "5"]), "+OK\r\n");
-    assert_eq!(ask(&["FCALL", "sell", "1", "tea", "3"]), ":1\r\n");
-    assert_eq!(ask(&["FCALL_RO", "left", "1", "tea"]), "$1\r\n2\r\n");
-    assert_eq!(ask(&["FCALL", "sell", "1", "tea", "3"]), "-NONE left\r\n");
+    let execute = |call: &[&str]| execute(&mut machine, call);
+    let mut execute = execute;
+    assert_eq!(execute(&["FUNCTION", "LOAD", SHOP]), "$4\r\nshop\r\n");
+    assert_eq!(execute(&["SET", "shop:tea", "5"]), "+OK\r\n");
+    assert_eq!(execute(&["FCALL", "sell", "1", "tea", "3"]), ":1\r\n");
+    assert_eq!(execute(&["FCALL_RO", "left", "1", "tea"]), "$1\r\n2\r\n");
+    assert_eq!(execute(&["FCALL", "sell", "1", "tea", "3"]), "-NONE left\r\n");
+
     for (call, error) in [
         (&["FCALL", "none", "0"][..], "Function not found"),
         (&["FCALL", "sell", "x"], "Bad number of keys provided"),
@@ -50,17 +51,18 @@ fn functions_are_called_by_their_names() {
         (&["FUNCTION", "LOAD", &SHOP.replace("=shop", "=other")], "Function sell already exists"),
         (&["FUNCTION", "LOAD", "FOO", SHOP], "Unknown option given: FOO"),
     ] {
-        assert_eq!(ask(call), format!("-ERR {error}\r\n"), "{call:?}");
+        assert_eq!(execute(call), format!("-ERR {error}\r\n"), "{call:?}");
     }
-    assert_eq!(ask(&["FUNCTION", "LOAD", "REPLACE", SHOP]), "$4\r\nshop\r\n");
-    let stats = ask(&["FUNCTION", "STATS"]);
+
+    assert_eq!(execute(&["FUNCTION", "LOAD", "REPLACE", SHOP]), "$4\r\nshop\r\n");
+    let stats = execute(&["FUNCTION", "STATS"]);
     assert!(stats.ends_with("$15\r\nlibraries_count\r\n:1\r\n$15\r\nfunctions_count\r\n:3\r\n"));
-    assert_eq!(ask(&["FUNCTION", "FLUSH"]), "+OK\r\n");
-    assert_eq!(ask(&["FUNCTION", "LIST"]), "*0\r\n");
+    assert_eq!(execute(&["FUNCTION", "FLUSH"]), "+OK\r\n");
+    assert_eq!(execute(&["FUNCTION", "LIST"]), "*0\r\n");
 }
 
 #[test]
-fn a_library_that_is_none_is_refused_with_the_reason() {
+fn invalid_library_is_rejected() {
     let mut machine = Machine::newest();
     let register = "redis.register_function";
     let name = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
@@ -94,43 +96,50 @@ fn a_library_that_is_none_is_refused_with_the_reason() {
         ),
     ] {
         assert_eq!(
-            ask(&mut machine, &["FUNCTION", "LOAD", text]),
+            execute(&mut machine, &["FUNCTION", "LOAD", text]),
             format!("-ERR {error}\r\n"),
             "{text}"
         );
     }
+
     let writes =
         format!("#!lua name=a\n{register}('f', function() end)\nredis.call('SET', 'k', 1)");
-    let refused = ask(&mut machine, &["FUNCTION", "LOAD", &writes]);
+    let refused = execute(&mut machine, &["FUNCTION", "LOAD", &writes]);
     assert!(refused.starts_with("-ERR Error registering functions: "), "{refused}");
-    assert_eq!(ask(&mut machine, &["DBSIZE"]), ":0\r\n");
+    assert_eq!(execute(&mut machine, &["DBSIZE"]), ":0\r\n");
+
     let endless =
         format!("#!lua name=a\n{register}('f', function() end)\nlocal s = ('x'):rep(1e12)");
-    let refused = ask(&mut machine, &["FUNCTION", "LOAD", &endless]);
+    let refused = execute(&mut machine, &["FUNCTION", "LOAD", &endless]);
     assert!(refused.starts_with("-ERR script refused"), "{refused}");
-    assert_eq!(ask(&mut machine, &["FCALL", "f", "0"]), "-ERR Function not found\r\n");
+    assert_eq!(execute(&mut machine, &["FCALL", "f", "0"]), "-ERR Function not found\r\n");
 }
 
 #[test]
-fn a_snapshot_has_the_libraries() {
+fn snapshot_includes_libraries() {
     let mut machine = Machine::newest();
-    ask(&mut machine, &["FUNCTION", "LOAD", SHOP]);
+    execute(&mut machine, &["FUNCTION", "LOAD", SHOP]);
+
     let mut copy = Machine::default();
     let mut snapshot = machine.snapshot();
     for command in snapshot.by_ref() {
         copy.load(&command);
     }
     copy.loaded(snapshot.index());
-    assert!(copy == machine, "another state");
-    ask(&mut copy, &["SET", "shop:tea", "5"]);
-    assert_eq!(ask(&mut copy, &["FCALL", "left", "1", "tea"]), "$1\r\n5\r\n");
-    assert_eq!(ask(&mut copy, &["FUNCTION", "LIST"]), ask(&mut machine, &["FUNCTION", "LIST"]));
+    assert!(copy == machine, "state differs after loading the snapshot");
+
+    execute(&mut copy, &["SET", "shop:tea", "5"]);
+    assert_eq!(execute(&mut copy, &["FCALL", "left", "1", "tea"]), "$1\r\n5\r\n");
+    assert_eq!(
+        execute(&mut copy, &["FUNCTION", "LIST"]),
+        execute(&mut machine, &["FUNCTION", "LIST"])
+    );
     let requests = machine.snapshot().next_requests().unwrap();
     assert!(requests.starts_with(b"*4\r\n$8\r\nFUNCTION\r\n$4\r\nLOAD\r\n$7\r\nREPLACE\r\n"));
 }
 
 #[test]
-fn libraries_move_in_a_dump() {
+fn function_dump_round_trips() {
     let mut machine = Machine::newest();
     let bytes = |machine: &mut Machine, call: Vec<&[u8]>| {
         let mut calls = redis_machine::CallsBuilder::default();
@@ -140,19 +149,22 @@ fn libraries_move_in_a_dump() {
         machine.apply(machine.applied().next(), &command, Some(&mut replies));
         replies
     };
-    // Of a server without libraries.
+
+    // The dump of a server without libraries.
     assert_eq!(
         bytes(&mut machine, vec![b"FUNCTION", b"DUMP"]),
         b"$10\r\n\n\x00]\x9b\\@\x0f\x7f\xa2\xda\r\n"
     );
-    ask(&mut machine, &["FUNCTION", "LOAD", SHOP]);
+
+    execute(&mut machine, &["FUNCTION", "LOAD", SHOP]);
     let dump = bytes(&mut machine, vec![b"FUNCTION", b"DUMP"]);
     let begin = dump.iter().position(|&byte| byte == b'\n').unwrap() + 1;
     let payload = &dump[begin..dump.len() - 2];
     let restore = |policy: &'static [u8]| vec![&b"FUNCTION"[..], b"RESTORE", payload, policy];
     assert_eq!(bytes(&mut machine, restore(b"APPEND")), b"-ERR Library shop already exists\r\n");
     assert_eq!(bytes(&mut machine, restore(b"FLUSH")), b"+OK\r\n");
-    assert_eq!(ask(&mut machine, &["FCALL", "left", "1", "tea"]), "$-1\r\n");
+    assert_eq!(execute(&mut machine, &["FCALL", "left", "1", "tea"]), "$-1\r\n");
+
     let mut damaged = payload.to_vec();
     damaged[9] ^= 1;
     assert_eq!(
@@ -166,7 +178,7 @@ fn load(store: &mut Store, name: &str, body: &str) -> String {
 }
 
 #[test]
-fn names_of_functions_ignore_case_from_version_5_on() {
+fn function_names_ignore_case_since_v5() {
     let register =
         |name: &str| format!("redis.register_function('{name}', function() return '{name}' end)");
     let mut store = Store::with_version(4);
@@ -190,7 +202,7 @@ fn names_of_functions_ignore_case_from_version_5_on() {
 }
 
 #[test]
-fn flags_are_the_same_after_a_restart() {
+fn function_flags_survive_restart() {
     let mut store = Store::new();
     let flags = "{'allow-oom', 'no-writes', 'ALLOW-OOM'}";
     load(
@@ -202,7 +214,7 @@ fn flags_are_the_same_after_a_restart() {
     assert!(store.text(&["FUNCTION", "LIST"]).ends_with("*2\r\n+no-writes\r\n+allow-oom\r\n"));
 }
 
-/// Libraries whose function changes everything that it can reach.
+/// Libraries whose function mutates state that the library's top level has created.
 fn stateful_libraries() -> impl Iterator<Item = String> {
     let parts = [
         ("local n = 0", "n = n + 1 return n"),
@@ -233,7 +245,7 @@ fn stateful_libraries() -> impl Iterator<Item = String> {
 }
 
 #[test]
-fn a_call_leaves_nothing_for_the_next_one() {
+fn fcall_keeps_no_state_between_calls() {
     for library in stateful_libraries() {
         let mut store = Store::new();
         assert_eq!(load(&mut store, "a", &library), "$1\r\na\r\n");
@@ -246,7 +258,7 @@ fn a_call_leaves_nothing_for_the_next_one() {
 }
 
 #[test]
-fn a_call_costs_the_same_with_and_without_a_cached_library() {
+fn fcall_cost_is_independent_of_cache() {
     for library in stateful_libraries() {
         let mut store = Store::new();
         load(&mut store, "a", &format!("for i = 1, 1000 do end {library}"));
@@ -254,12 +266,15 @@ fn a_call_costs_the_same_with_and_without_a_cached_library() {
             store.configure("script-max-steps", &steps.to_string());
             !store.text(&["FCALL", "f", "0"]).starts_with(REFUSED)
         };
+
+        // Find the smallest sufficient budget while the library is cached.
         let (mut rejected, mut enough) = (1_000, 50_000);
         while enough - rejected > 1 {
             assert!(fits(&mut store, enough), "{library}");
             let middle = u64::midpoint(rejected, enough);
             if fits(&mut store, middle) { enough = middle } else { rejected = middle }
         }
+
         for (steps, expected) in [(rejected, false), (enough, true)] {
             store.restart();
             assert_eq!(fits(&mut store, steps), expected, "{library}");
@@ -268,7 +283,7 @@ fn a_call_costs_the_same_with_and_without_a_cached_library() {
 }
 
 #[test]
-fn a_restore_that_fails_changes_no_library() {
+fn failed_function_restore_changes_nothing() {
     let mut store = Store::new();
     load(&mut store, "a", "redis.register_function('f', type)");
     load(&mut store, "b", "redis.register_function('g', type)");
@@ -284,7 +299,7 @@ fn a_restore_that_fails_changes_no_library() {
 
 /// A node without the cached heap runs the library inside `FCALL`.
 #[test]
-fn a_library_that_runs_again_cannot_write() {
+fn reloaded_library_cannot_write() {
     let mut store = Store::new();
     load(&mut store, "a", "redis.pcall('SET', 'k', 1) redis.register_function('f', type)");
     store.restart();
@@ -294,7 +309,7 @@ fn a_library_that_runs_again_cannot_write() {
 
 // Valkey's name for the library: valkey-io/valkey, issue 136.
 #[test]
-fn scripts_and_functions_have_the_global_server_from_version_6_on() {
+fn server_global_exists_since_v6() {
     let script = "return server.call('INCR', 'n')";
     let calling = "#!lua name=a\nredis.register_function('a', function() return server.call('INCR', 'n') end)";
     let registering =

@@ -1,4 +1,5 @@
-//! Long steps: clients of a node wait for a busy leader, and then for its followers.
+//! Long steps: requests wait while first the leader, and then its followers, are busy for almost 10
+//! s.
 
 use std::time::Duration;
 
@@ -11,9 +12,9 @@ const STEP: Duration = Duration::from_millis(9_900);
 #[derive(Default)]
 struct Clients {
     leader: Option<NodeId>,
-    has_begun: bool,
-    /// Final events, and changes of the leader after the beginning.
-    heard: Vec<Event>,
+    has_started: bool,
+    /// Request outcomes, and any leader changes after the first timer.
+    events: Vec<Event>,
 }
 
 impl Workload<Node> for Clients {
@@ -24,7 +25,7 @@ impl Workload<Node> for Clients {
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, Node>) {
-        self.has_begun = true;
+        self.has_started = true;
         for node in cx.nodes() {
             if timer == 1 {
                 let calls = Calls::new([&["INCR", "n"][..]]);
@@ -37,9 +38,9 @@ impl Workload<Node> for Clients {
 
     fn on_event(&mut self, _: NodeId, event: Event, _: &mut WorkloadContext<'_, Node>) {
         match event {
-            Event::Leader { leader } if !self.has_begun => self.leader = leader,
-            Event::Leader { .. } => self.heard.push(event),
-            _ => self.heard.extend(event.ends().map(|_| event)),
+            Event::Leader { leader } if !self.has_started => self.leader = leader,
+            Event::Leader { .. } => self.events.push(event),
+            _ => self.events.extend(event.ends().map(|_| event)),
         }
     }
 
@@ -49,7 +50,7 @@ impl Workload<Node> for Clients {
 }
 
 #[test]
-fn a_step_of_ten_seconds_on_each_node_in_turn_fails_no_request() {
+fn requests_survive_ten_second_steps() {
     let ids = [0, 1, 2].map(NodeId);
     let configs = ids.map(|id| NodeConfig::new(raft_core::Config::new(id, ids).unwrap()));
     let settings = Settings { chaos_ns: 25_000_000_000, ..Settings::new(3) };
@@ -58,10 +59,11 @@ fn a_step_of_ten_seconds_on_each_node_in_turn_fails_no_request() {
         .slow_steps(slow)
         .run(&settings, &configs, &mut clients, &mut (), Tape::seeded(1))
         .unwrap();
+
     assert!(outcome.holds(), "{:?}", outcome.violation);
-    let heard = clients.heard;
+    let events = clients.events;
     assert!(
-        heard.len() == 3 && heard.iter().all(|it| matches!(it, Event::Done { .. })),
-        "{heard:?}"
+        events.len() == 3 && events.iter().all(|it| matches!(it, Event::Done { .. })),
+        "{events:?}"
     );
 }

@@ -1,17 +1,19 @@
-//! The Lua dialects: the current one beside Redis 7.0.15, and the legacy one beside release b2d9a5f.
+//! Lua compatibility: the current dialect is compared with Redis 7.0.15, and the legacy dialect
+//! with release b2d9a5f.
 
 use crate::scripts::{RECORDED, escaped};
 use crate::store::{REFUSED, Store};
 
 /// Scripts whose result or cost differs between the dialects, with the replies of Redis.
-const CORNERS: &str = include_str!("../data/redis-7.0.15-lua.txt");
+const EDGE_CASES: &str = include_str!("../data/redis-7.0.15-lua.txt");
 
-/// A line for each script of `CORNERS` and `RECORDED`: the greatest argument with which `BURNER` still ran behind it in one entry of
-/// release b2d9a5f. Lines of `CORNERS` also have that release's reply.
+/// One line per script of `EDGE_CASES` and `RECORDED`, recorded with release b2d9a5f. It holds the
+/// budget that the script left: the largest argument with which `CONSUME_STEPS` still succeeded
+/// after it in the same entry. Lines for `EDGE_CASES` also hold the reply.
 const VERSION_4: &str = include_str!("../data/version-4-scripts.txt");
 
-/// Before cluster version 5, this takes a constant plus `ARGV[1]` steps, and no time.
-const BURNER: &str = "redis.call('setrange','k',ARGV[1]*16,'')";
+/// Before cluster version 5, this script costs a constant plus `ARGV[1]` steps, but runs instantly.
+const CONSUME_STEPS: &str = "redis.call('setrange','k',ARGV[1]*16,'')";
 
 fn scripts(recording: &str) -> impl Iterator<Item = &str> {
     let lines = recording.lines().take_while(|line| *line != "# protocol 3");
@@ -28,10 +30,10 @@ fn reply(store: &mut Store, script: &str) -> String {
 }
 
 #[test]
-fn corners_of_the_language_are_as_in_redis() {
+fn lua_edge_cases_match_redis() {
     let mut store = Store::new();
     let mut differences = Vec::new();
-    for (script, expected) in scripts(CORNERS).zip(CORNERS.lines().skip(1).step_by(2)) {
+    for (script, expected) in scripts(EDGE_CASES).zip(EDGE_CASES.lines().skip(1).step_by(2)) {
         // The second run begins with the cached heap of the first.
         for _ in 0..2 {
             let found = reply(&mut store, script);
@@ -44,10 +46,11 @@ fn corners_of_the_language_are_as_in_redis() {
 }
 
 #[test]
-fn old_entries_keep_their_results_and_their_exact_costs() {
+fn v4_results_and_costs_are_unchanged() {
     let mut store = Store::with_version(4);
-    let all: Vec<&str> = scripts(CORNERS).chain(scripts(RECORDED)).collect();
+    let all: Vec<&str> = scripts(EDGE_CASES).chain(scripts(RECORDED)).collect();
     assert_eq!(all.len(), VERSION_4.lines().count());
+
     let mut differences = Vec::new();
     for (script, line) in all.into_iter().zip(VERSION_4.lines()) {
         let (left, expected) = line.split_once(' ').unwrap_or((line, ""));
@@ -56,7 +59,7 @@ fn old_entries_keep_their_results_and_their_exact_costs() {
             if store.machine.keys_len() > 0 {
                 store.text(&["FLUSHALL"]);
             }
-            let burn = ["EVAL", BURNER, "0", &steps.to_string()];
+            let burn = ["EVAL", CONSUME_STEPS, "0", &steps.to_string()];
             !store
                 .pipeline(&[&["SCRIPT", "FLUSH"], &call(script), &burn])
                 .ends_with("share them\r\n")
@@ -71,7 +74,7 @@ fn old_entries_keep_their_results_and_their_exact_costs() {
 }
 
 #[test]
-fn a_cached_script_follows_the_cluster_version() {
+fn cached_script_follows_cluster_version() {
     let mut store = Store::with_version(4);
     let script = "local function f(...) return arg.n end return f(1, 2)";
     let library = format!("#!lua name=a\nredis.register_function('f', function() {script} end)");
@@ -83,14 +86,14 @@ fn a_cached_script_follows_the_cluster_version() {
 }
 
 #[test]
-fn the_bytes_of_a_reply_are_charged() {
+fn reply_bytes_count_against_budget() {
     let mut store = Store::with_budget(100_000);
     assert!(store.eval("local s = ('x'):rep(1e5) return {s, s, s, s, s}").starts_with(REFUSED));
 }
 
-/// The budget suffices for each of these, and its 16 MiB of memory do not.
+/// Each script stays within the step budget, but exceeds the 16 MiB of memory that it allows.
 #[test]
-fn the_memory_of_a_script_is_bounded() {
+fn script_memory_is_bounded() {
     let mut store = Store::with_budget(3_000_000);
     let expected = format!(
         "{REFUSED}: it needs more than 16777216 bytes of memory. CONFIG SET script-max-steps raises the limit\r\n"
@@ -113,15 +116,16 @@ fn the_memory_of_a_script_is_bounded() {
     }
 }
 
-/// The long tests add deep values at the innermost level, which only an optimized build has stack for.
+/// The long tests also use deeply nested values at the innermost level, which fits the stack only
+/// in an optimized build.
 #[test]
-fn the_deepest_nesting_fits_the_stack() {
+fn maximum_recursion_fits_stack() {
     crate::random_scripts::nest(198, "");
 }
 
 /// Costs are replicated results: changing one of these numbers needs a new cluster version.
 #[test]
-fn the_steps_of_version_5_never_change() {
+fn v5_step_counts_are_pinned() {
     let mut store = Store::new();
     let steps = [
         "for i = 1, 1000 do end",

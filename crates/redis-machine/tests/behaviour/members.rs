@@ -9,7 +9,7 @@ use transport::{Ends, NodeId, Process as _, RequestId};
 
 const IDS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
 
-/// Three members, and a node that knows none.
+/// Starts three members, and a fourth node that has not joined yet.
 fn cluster() -> Cluster<Node> {
     let config = |id| {
         let raft = match id {
@@ -24,8 +24,8 @@ fn cluster() -> Cluster<Node> {
     cluster
 }
 
-/// The answer to a request at a node, which is repeated as long as it says so.
-fn ask(cluster: &mut Cluster<Node>, node: NodeId, call: &[&str]) -> String {
+/// Executes a command at a node, and retries while the reply is `TRYAGAIN`.
+fn execute(cluster: &mut Cluster<Node>, node: NodeId, call: &[&str]) -> String {
     for id in 1.. {
         let request =
             Request { id: RequestId(id), calls: Calls::new([call]), is_read: call[0] == "GET" };
@@ -34,6 +34,7 @@ fn ask(cluster: &mut Cluster<Node>, node: NodeId, call: &[&str]) -> String {
         let is_end = |event: &Event| event.ends() == Some(RequestId(id));
         let ended = cluster.run_until(|cluster| cluster.events(node).iter().any(is_end));
         ended.unwrap();
+
         let event = cluster.take_events(node).into_iter().find(is_end);
         let Some(Event::Done { replies, .. }) = event else {
             panic!("{call:?}: {event:?}");
@@ -44,7 +45,7 @@ fn ask(cluster: &mut Cluster<Node>, node: NodeId, call: &[&str]) -> String {
         }
         cluster.run(Duration::from_millis(50)).unwrap();
     }
-    unreachable!("a request ends")
+    unreachable!("the retry loop is unbounded")
 }
 
 fn voters(cluster: &Cluster<Node>, node: NodeId) -> Vec<u32> {
@@ -53,43 +54,44 @@ fn voters(cluster: &Cluster<Node>, node: NodeId) -> Vec<u32> {
 }
 
 #[test]
-fn a_node_joins_takes_part_and_replaces_another() {
+fn joined_node_replaces_removed_member() {
     let mut cluster = cluster();
     let [one, two, _, four] = IDS;
     for _ in 0..120 {
-        ask(&mut cluster, two, &["INCR", "n"]);
+        execute(&mut cluster, two, &["INCR", "n"]);
     }
+
     let meet = ["MEET", "10.0.0.4:6379", "10.0.0.4:7379"];
-    assert_eq!(ask(&mut cluster, two, &meet), ":4\r\n");
-    assert_eq!(ask(&mut cluster, two, &meet), ":5\r\n", "asked again");
-    for order in ["LEARN", "VOTE", "VOTE"] {
-        assert_eq!(ask(&mut cluster, two, &[order, "4"]), "+OK\r\n");
+    assert_eq!(execute(&mut cluster, two, &meet), ":4\r\n");
+    assert_eq!(execute(&mut cluster, two, &meet), ":5\r\n", "a retry assigns a new ID");
+    for command in ["LEARN", "VOTE", "VOTE"] {
+        assert_eq!(execute(&mut cluster, two, &[command, "4"]), "+OK\r\n");
     }
     cluster.run(Duration::from_secs(1)).unwrap();
     assert_eq!(voters(&cluster, four), [1, 2, 3, 4]);
-    assert_eq!(ask(&mut cluster, four, &["GET", "n"]), "$3\r\n120\r\n");
+    assert_eq!(execute(&mut cluster, four, &["GET", "n"]), "$3\r\n120\r\n");
 
-    assert_eq!(ask(&mut cluster, four, &["FORGET", "1"]), "+OK\r\n");
+    assert_eq!(execute(&mut cluster, four, &["FORGET", "1"]), "+OK\r\n");
     cluster.run(Duration::from_secs(2)).unwrap();
     assert_eq!(voters(&cluster, four), [2, 3, 4]);
     cluster.crash(one, 0).unwrap();
     cluster.crash(two, 0).unwrap();
     cluster.run(Duration::from_secs(2)).unwrap();
-    assert_eq!(ask(&mut cluster, four, &["INCR", "n"]), ":121\r\n");
+    assert_eq!(execute(&mut cluster, four, &["INCR", "n"]), ":121\r\n");
 }
 
 #[test]
-fn a_removal_that_would_stop_the_cluster_is_rejected() {
+fn removal_that_loses_quorum_is_rejected() {
     let mut cluster = cluster();
     cluster.crash(IDS[2], 0).unwrap();
-    let error = ask(&mut cluster, IDS[0], &["FORGET", "2"]);
+    let error = execute(&mut cluster, IDS[0], &["FORGET", "2"]);
     assert!(error.starts_with("-ERR with node 3 down"), "{error}");
     assert_eq!(voters(&cluster, IDS[0]), [1, 2, 3]);
-    assert_eq!(ask(&mut cluster, IDS[0], &["FORGET", "3"]), "+OK\r\n");
+    assert_eq!(execute(&mut cluster, IDS[0], &["FORGET", "3"]), "+OK\r\n");
 }
 
 #[test]
-fn the_steps_of_a_replacement_have_their_outcomes() {
+fn change_requests_replace_failed_member() {
     let mut cluster = cluster();
     let [one, _, three, four] = IDS;
     cluster.crash(three, 0).unwrap();
@@ -114,18 +116,18 @@ fn the_steps_of_a_replacement_have_their_outcomes() {
 }
 
 #[test]
-fn snapshots_keep_open_and_ended_reservations() {
+fn snapshot_keeps_reserved_and_retired_ids() {
     let mut cluster = cluster();
     cluster.run(Duration::from_secs(1)).unwrap();
     let one = IDS[0];
     let meet = ["MEET", "10.0.0.4:6379", "10.0.0.4:7379"];
-    assert_eq!(ask(&mut cluster, one, &meet), ":4\r\n");
-    for order in ["LEARN", "FORGET"] {
-        assert_eq!(ask(&mut cluster, one, &[order, "5"]), "+OK\r\n");
+    assert_eq!(execute(&mut cluster, one, &meet), ":4\r\n");
+    for command in ["LEARN", "FORGET"] {
+        assert_eq!(execute(&mut cluster, one, &[command, "5"]), "+OK\r\n");
     }
 
     for _ in 0..120 {
-        ask(&mut cluster, one, &["INCR", "n"]);
+        execute(&mut cluster, one, &["INCR", "n"]);
     }
     cluster.run(Duration::from_secs(1)).unwrap();
     for node in IDS {
@@ -133,9 +135,9 @@ fn snapshots_keep_open_and_ended_reservations() {
         cluster.restart(node).unwrap();
     }
 
-    assert!(ask(&mut cluster, one, &["LEARN", "5"]).contains("was removed"));
-    assert_eq!(ask(&mut cluster, one, &["LEARN", "4"]), "+OK\r\n");
-    assert_eq!(ask(&mut cluster, one, &meet), ":6\r\n");
+    assert!(execute(&mut cluster, one, &["LEARN", "5"]).contains("was removed"));
+    assert_eq!(execute(&mut cluster, one, &["LEARN", "4"]), "+OK\r\n");
+    assert_eq!(execute(&mut cluster, one, &meet), ":6\r\n");
 }
 
 #[test]
@@ -150,19 +152,20 @@ fn removal_changes_no_state_before_version_7() {
 }
 
 #[test]
-fn the_number_of_a_removed_member_is_not_given_again() {
+fn removed_member_id_is_not_reused() {
     let mut cluster = cluster();
-    assert_eq!(ask(&mut cluster, IDS[0], &["FORGET", "3"]), "+OK\r\n");
+    assert_eq!(execute(&mut cluster, IDS[0], &["FORGET", "3"]), "+OK\r\n");
     let meet = ["MEET", "10.0.0.4:6379", "10.0.0.4:7379"];
-    assert_eq!(ask(&mut cluster, IDS[0], &meet), ":4\r\n");
+    assert_eq!(execute(&mut cluster, IDS[0], &meet), ":4\r\n");
 }
 
 #[test]
-fn a_restarted_node_knows_the_addresses_of_its_log_before_it_hears_a_leader() {
+fn restart_recovers_addresses_without_leader() {
     let mut cluster = cluster();
     let one = IDS[0];
     let meet = ["MEET", "10.0.0.4:6379", "10.0.0.4:7379"];
-    ask(&mut cluster, one, &meet);
+    execute(&mut cluster, one, &meet);
+
     // With and without a snapshot.
     for _ in 0..2 {
         cluster.settle().unwrap();
@@ -175,38 +178,41 @@ fn a_restarted_node_knows_the_addresses_of_its_log_before_it_hears_a_leader() {
         });
         let joined: Vec<u32> = joined.unwrap().iter().map(|member| member.id.0).collect();
         assert_eq!(joined, [4]);
+
         cluster.heal();
         cluster.run(Duration::from_secs(2)).unwrap();
         for _ in 0..120 {
-            ask(&mut cluster, one, &["INCR", "n"]);
+            execute(&mut cluster, one, &["INCR", "n"]);
         }
         let snapshot = cluster.process(one).unwrap().raft().snapshot();
-        assert!(snapshot.is_some(), "the log was replaced");
+        assert!(snapshot.is_some(), "the log should be compacted");
     }
 }
 
 #[test]
-fn a_restarted_node_claims_no_older_members_than_those_that_name_it() {
+fn restarted_joiner_reports_post_join_membership() {
     let [one, _, _, four] = IDS;
     // Without a snapshot, and with one from before it joined.
     for writes in [0, 120] {
         let mut cluster = cluster();
         for _ in 0..writes {
-            ask(&mut cluster, one, &["INCR", "n"]);
+            execute(&mut cluster, one, &["INCR", "n"]);
         }
         let before = cluster.process(one).unwrap().raft().commit();
-        ask(&mut cluster, one, &["MEET", "10.0.0.4:6379", "10.0.0.4:7379"]);
-        ask(&mut cluster, one, &["LEARN", "4"]);
-        ask(&mut cluster, one, &["VOTE", "4"]);
+        execute(&mut cluster, one, &["MEET", "10.0.0.4:6379", "10.0.0.4:7379"]);
+        execute(&mut cluster, one, &["LEARN", "4"]);
+        execute(&mut cluster, one, &["VOTE", "4"]);
         cluster.run(Duration::from_secs(1)).unwrap();
         let has_snapshot = cluster.process(four).unwrap().raft().snapshot().is_some();
         assert_eq!(has_snapshot, writes > 0);
+
         cluster.crash(four, usize::MAX).unwrap();
         cluster.partition(&[four]);
         cluster.restart(four).unwrap();
         let standing = cluster.process(four).unwrap().standing();
         assert!(standing.was_member && standing.members.contains(&four), "{standing:?}");
-        // A member that is so far behind does not know it yet.
+        // The index must be past `before`, because a peer at that index does not list this node
+        // yet.
         assert!(standing.commit > before.0 && standing.reign.is_none(), "{standing:?}");
 
         cluster.heal();
@@ -217,14 +223,15 @@ fn a_restarted_node_claims_no_older_members_than_those_that_name_it() {
 }
 
 #[test]
-fn a_node_that_joins_is_no_member_before_that_is_decided() {
+fn joiner_is_member_only_after_commit() {
     let mut cluster = cluster();
     let [one, _, _, four] = IDS;
-    ask(&mut cluster, one, &["INCR", "n"]);
-    let order = Calls::new([&["LEARN", "4"][..]]);
-    let request = Request { id: RequestId(1_000), calls: order, is_read: false };
+    execute(&mut cluster, one, &["INCR", "n"]);
+    let command = Calls::new([&["LEARN", "4"][..]]);
+    let request = Request { id: RequestId(1_000), calls: command, is_read: false };
     cluster.request(one, request).unwrap();
     let learned = cluster.process(one).unwrap().raft().members_since();
+
     let is_member = |cluster: &Cluster<Node>| {
         let node = cluster.process(four).unwrap();
         let standing = node.standing();
@@ -235,28 +242,30 @@ fn a_node_that_joins_is_no_member_before_that_is_decided() {
 }
 
 #[test]
-fn a_restarted_node_forgets_members_that_never_came_into_force() {
+fn restarted_node_discards_uncommitted_membership() {
     let mut cluster = cluster();
     let [one, two, _, _] = IDS;
-    ask(&mut cluster, one, &["INCR", "n"]);
+    execute(&mut cluster, one, &["INCR", "n"]);
+
     cluster.partition(&[one]);
-    // Entries that no other node has, the last one with other members.
+    // Append entries that no other node receives. The last is a membership change.
     let calls = std::iter::repeat_n(["INCR", "n"], 20).chain([["LEARN", "4"]]);
     for (id, call) in (1_000..).zip(calls) {
         let request = Request { id: RequestId(id), calls: Calls::new([&call[..]]), is_read: false };
         cluster.request(one, request).unwrap();
         cluster.run(Duration::from_millis(1)).unwrap();
     }
+
     let change = cluster.process(one).unwrap().raft().members_since();
     cluster.crash(one, usize::MAX).unwrap();
-    ask(&mut cluster, two, &["GET", "n"]);
+    execute(&mut cluster, two, &["GET", "n"]);
     cluster.restart(one).unwrap();
     assert!(cluster.process(one).unwrap().standing().commit >= change.0);
 
     cluster.heal();
     cluster.run(Duration::from_secs(2)).unwrap();
     let node = cluster.process(one).unwrap();
-    assert!(node.raft().commit() < change, "the others have written little");
+    assert!(node.raft().commit() < change, "the commit index should be below the discarded change");
     let standing = node.standing();
     assert!(standing.members.len() == 3 && standing.reign.is_some(), "{standing:?}");
 }

@@ -20,14 +20,14 @@ fn full() -> Store {
 }
 
 #[test]
-fn only_the_commands_of_a_pipeline_that_grow_are_rejected() {
+fn oom_rejects_only_growing_pipeline_commands() {
     let set: &[&str] = &["SET", "k", "v"];
     let replies = full().pipeline(&[&["GET", "lock"], set, &["DEL", "large"], set]);
     assert_eq!(replies, format!("$2\r\nme\r\n{OOM}:1\r\n+OK\r\n"));
 }
 
 #[test]
-fn a_transaction_that_needs_memory_is_discarded_whole() {
+fn oom_aborts_whole_transaction() {
     let mut store = full();
     let discarded = format!("-EXECABORT Transaction discarded because of: {}", &OOM[1..]);
     let exec: &[&str] = &["EXEC", "2"];
@@ -42,7 +42,8 @@ fn a_transaction_that_needs_memory_is_discarded_whole() {
     assert_eq!(store.pipeline(&[exec, &["EXISTS", "k"], release]), "*2\r\n:0\r\n:1\r\n");
 }
 
-/// Sixty keys of 20 KB each in one entry, under a limit of 100 KB.
+/// Writes sixty keys of 20 KB each in one entry, under a limit of 100 KB. Also returns the number
+/// of `OOM` errors.
 fn flood(policy: &str) -> (Store, usize) {
     let mut store = Store::new();
     store.text(&["SETTINGS", "maxmemory", "100k", "maxmemory-policy", policy]);
@@ -55,7 +56,7 @@ fn flood(policy: &str) -> (Store, usize) {
 }
 
 #[test]
-fn a_pipeline_cannot_pass_the_limit() {
+fn pipeline_cannot_bypass_limit() {
     for policy in Eviction::names() {
         let (store, rejected) = flood(policy);
         assert_eq!(rejected, if policy == "noeviction" { 55 } else { 0 }, "{policy}");
@@ -64,7 +65,7 @@ fn a_pipeline_cannot_pass_the_limit() {
 }
 
 #[test]
-fn a_machine_from_a_snapshot_has_the_same_weight_and_evicts_the_same_keys() {
+fn snapshot_preserves_weight_and_eviction_order() {
     let (mut store, _) = flood("allkeys-random");
     store.pipeline(&[
         &["SET", "text", "x"],
@@ -80,10 +81,12 @@ fn a_machine_from_a_snapshot_has_the_same_weight_and_evicts_the_same_keys() {
         ],
         &["ZREMRANGEBYRANK", "z", "1", "-1"],
     ]);
+
     let mut restarted = Store { machine: store.machine.clone(), ..store };
     restarted.restart();
-    // The weight decides results, so a change of it needs a new cluster version.
+    // The weight affects results, so changing it requires a new cluster version.
     assert_eq!([store.machine.weight_bytes(), restarted.machine.weight_bytes()], [91_021; 2]);
+
     for store in [&mut store, &mut restarted] {
         store.configure("maxmemory", "50k");
         store.text(&["SET", "k", "v"]);
@@ -91,9 +94,10 @@ fn a_machine_from_a_snapshot_has_the_same_weight_and_evicts_the_same_keys() {
     assert!(store.machine == restarted.machine);
 }
 
-// `PERSIST` answered 1 while the leader's choice was on its way, and the key was evicted.
+// Regression test: `PERSIST` returned 1 after the leader had chosen the key, and the key was still
+// evicted.
 #[test]
-fn a_candidate_that_changed_since_it_was_chosen_is_spared() {
+fn modified_candidate_is_not_evicted() {
     let mut store = Store::new();
     let value = "x".repeat(1_000);
     for key in ["persisted", "written", "idle", "spare"] {
@@ -102,6 +106,7 @@ fn a_candidate_that_changed_since_it_was_chosen_is_spared() {
     let chosen_at = store.index.to_string();
     store.pipeline(&[&["PERSIST", "persisted"], &["APPEND", "written", "x"]]);
     store.text(&["SETTINGS", "maxmemory", "8000", "maxmemory-policy", "volatile-lru"]);
+
     let candidates = ["CANDIDATES", &chosen_at, "0", "persisted", "written", "idle", "spare"];
     assert_eq!(store.pipeline(&[&candidates, &["SET", "k", "v"]]), "+OK\r\n");
     assert_eq!(store.text(&["EXISTS", "persisted", "written", "spare"]), ":3\r\n");
@@ -115,7 +120,7 @@ fn cluster(options: impl Fn(NodeConfig) -> NodeConfig + 'static) -> Cluster<Node
     cluster
 }
 
-fn ask(cluster: &mut Cluster<Node>, call: &[&str]) -> String {
+fn execute(cluster: &mut Cluster<Node>, call: &[&str]) -> String {
     let request = Request { id: RequestId(7), calls: Calls::new([call]), is_read: false };
     cluster.request(IDS[0], request).unwrap();
     cluster.run(Duration::from_millis(20)).unwrap();
@@ -127,30 +132,31 @@ fn ask(cluster: &mut Cluster<Node>, call: &[&str]) -> String {
 }
 
 #[test]
-fn the_option_of_the_leader_applies_until_the_cluster_has_a_setting() {
+fn leader_limit_applies_until_config_set() {
     let mut cluster = cluster(|config| config.memory_max(1_000));
     let value = "x".repeat(1_000);
     let set = ["SET", "k", &value];
-    assert_eq!([ask(&mut cluster, &set), ask(&mut cluster, &set)], ["+OK\r\n", OOM]);
+    assert_eq!([execute(&mut cluster, &set), execute(&mut cluster, &set)], ["+OK\r\n", OOM]);
     let last = |cluster: &Cluster<Node>| cluster.process(IDS[0]).unwrap().raft().log().last().index;
     let before = last(&cluster);
-    assert_eq!(ask(&mut cluster, &set), OOM);
-    assert_eq!(last(&cluster), before, "a rejected write takes no entry");
-    assert!(ask(&mut cluster, &["EVAL", "redis.call('set', 'k', 1)", "0"]).starts_with("-OOM"));
-    ask(&mut cluster, &["SETTINGS", "maxmemory", "0"]);
-    assert_eq!(ask(&mut cluster, &set), "+OK\r\n");
+    assert_eq!(execute(&mut cluster, &set), OOM);
+    assert_eq!(last(&cluster), before, "a rejected write must not be logged");
+    assert!(execute(&mut cluster, &["EVAL", "redis.call('set', 'k', 1)", "0"]).starts_with("-OOM"));
+
+    execute(&mut cluster, &["SETTINGS", "maxmemory", "0"]);
+    assert_eq!(execute(&mut cluster, &set), "+OK\r\n");
 }
 
 #[test]
-fn keys_that_scripts_read_stay_in_a_cache() {
+fn script_reads_refresh_lru_order() {
     let mut cluster = cluster(|config| config.memory_max(200_000).eviction(Eviction::AllLru));
     let value = "x".repeat(1_000);
     let count =
         "local n = 0 for i = 1, 10 do n = n + redis.call('exists', 'key' .. i) end return n";
     for key in 1..=300 {
-        assert_eq!(ask(&mut cluster, &["SET", &format!("key{key}"), &value]), "+OK\r\n");
+        assert_eq!(execute(&mut cluster, &["SET", &format!("key{key}"), &value]), "+OK\r\n");
         if key % 10 == 0 {
-            assert_eq!(ask(&mut cluster, &["EVAL", count, "0"]), ":10\r\n", "after {key} keys");
+            assert_eq!(execute(&mut cluster, &["EVAL", count, "0"]), ":10\r\n", "after {key} keys");
         }
     }
     let machines = IDS.map(|id| cluster.process(id).unwrap().machine());
@@ -158,17 +164,17 @@ fn keys_that_scripts_read_stay_in_a_cache() {
 }
 
 #[test]
-fn large_writes_do_not_pass_the_limit_of_a_cache_of_small_keys() {
+fn large_writes_evict_enough_small_keys() {
     let mut cluster = cluster(|config| config.eviction(Eviction::AllLru));
     let fill = "for i = 1, 12000 do redis.call('set', i, 1) end";
-    ask(&mut cluster, &["EVAL", fill, "0"]);
+    execute(&mut cluster, &["EVAL", fill, "0"]);
     let weight =
         |cluster: &Cluster<Node>| cluster.process(IDS[0]).unwrap().machine().weight_bytes();
     let limit = weight(&cluster);
-    ask(&mut cluster, &["SETTINGS", "maxmemory", &limit.to_string()]);
+    execute(&mut cluster, &["SETTINGS", "maxmemory", &limit.to_string()]);
     let value = "x".repeat(limit / 3);
     for key in ["a", "b", "c", "d"] {
-        assert_eq!(ask(&mut cluster, &["SET", key, &value]), "+OK\r\n");
+        assert_eq!(execute(&mut cluster, &["SET", key, &value]), "+OK\r\n");
         assert!(weight(&cluster) <= limit + 2 * value.len() + 1_000, "{key}");
     }
 }

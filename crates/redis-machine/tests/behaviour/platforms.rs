@@ -1,8 +1,9 @@
-//! Replicated results depend neither on the processor nor on its pointer width.
+//! Platform independence: replicated results must not depend on the CPU architecture or pointer
+//! width.
 
 use crate::store::Store;
 
-/// Shows every way in which the bits of the number `n` reach a script.
+/// Lua code that returns the bit pattern of `n` through every function that exposes it.
 const BITS: &str = "local bytes = cmsgpack.pack(n) .. struct.pack('>df', n, n)
     return bytes:gsub('.', function(c) return bit.tohex(c:byte(), 2) end) .. bit.tohex(n)";
 const CANONICAL: &str = concat!("cbfff8000000000000", "fff8000000000000", "ffc00000", "00000000");
@@ -14,7 +15,7 @@ fn bulk(text: &str) -> String {
 }
 
 #[test]
-fn every_nan_has_the_same_bytes() {
+fn nan_encoding_is_canonical() {
     let mut store = Store::new();
     for nan in ["0/0", "-(0/0)", "math.sqrt(-1)", "math.huge % 2", "tonumber('nan')", WITH_PAYLOAD]
     {
@@ -23,7 +24,7 @@ fn every_nan_has_the_same_bytes() {
 }
 
 #[test]
-fn a_nan_keeps_its_bits_before_version_7() {
+fn nan_payload_is_preserved_before_v7() {
     let script = format!("local n = {WITH_PAYLOAD} {BITS}");
     let library = format!("#!lua name=a\nredis.register_function('a', function() {script} end)");
     let kept = concat!("cb7ff8000000000001", "7ff8000000000001", "7fc00000", "00000001");

@@ -1,4 +1,5 @@
-//! Random scripts and commands for two nodes, of which one restarts from snapshots; deep recursions.
+//! Script test helpers: a determinism check that runs random scripts on two stores, one of which
+//! restarts from snapshots, and a check of deep recursion.
 
 use testkit::Random;
 
@@ -6,12 +7,13 @@ use crate::store::Store;
 
 const KEYS: &[&str] = &["'a'", "'b'", "'c'", "'list'", "KEYS[1]", "'hash'", "'set'"];
 
-/// An expression; most of them are right.
+/// Generates a random Lua expression. Most of them evaluate without an error.
 fn value(random: &mut Random, depth: usize) -> String {
     let key = random.pick(KEYS);
     if depth > 3 {
         return random.pick(&["1", "'x'", "nil", "{}", "ARGV[1]", "t", "0.1"]).to_owned();
     }
+
     let mut inner = || value(random, depth + 1);
     let (first, second) = (inner(), inner());
     match random.index(24) {
@@ -58,6 +60,7 @@ fn script(random: &mut Random) -> String {
             ),
         });
     }
+
     match random.index(60) {
         0 => text + "while true do redis.call('APPEND', 'a', 'x') end",
         1..=5 => {
@@ -68,11 +71,12 @@ fn script(random: &mut Random) -> String {
     }
 }
 
-/// Sends the same calls to both nodes. Returns how often the one restarted.
+/// Sends the same calls to both stores, and compares the replies. Returns the number of restarts.
 pub(crate) fn compare(seed: u64, calls: usize) -> usize {
     let mut random = Random::new(seed);
     let (mut steady, mut restarting) = (Store::with_budget(100_000), Store::with_budget(100_000));
     let (mut known, mut restarts) = (Vec::<String>::new(), 0);
+
     for _ in 0..calls {
         let text = script(&mut random);
         let call = match random.index(10) {
@@ -84,9 +88,11 @@ pub(crate) fn compare(seed: u64, calls: usize) -> usize {
             3 => vec!["DEL".to_owned(), "a".to_owned(), "list".to_owned()],
             _ => ["EVAL", &text, "1", "b", "7"].map(str::to_owned).to_vec(),
         };
+
         let call: Vec<&str> = call.iter().map(String::as_str).collect();
         let replies = [&mut steady, &mut restarting].map(|store| store.text(&call));
         assert_eq!(replies[0], replies[1], "seed {seed}: {call:?}");
+
         if call[1] == "LOAD" && replies[0].starts_with('$') {
             known.extend(replies[0].lines().nth(1).map(str::to_owned));
         }
@@ -95,11 +101,12 @@ pub(crate) fn compare(seed: u64, calls: usize) -> usize {
             restarts += 1;
         }
     }
+
     assert_eq!(steady.machine, restarting.machine);
     restarts
 }
 
-/// Runs `innermost` below so many levels of each kind of recursion that uses the stack of the thread.
+/// Runs `innermost` at a depth of `levels`, for each kind of recursion that uses the native stack.
 pub(crate) fn nest(levels: usize, innermost: &str) {
     for recursion in [
         "pcall(f)",

@@ -1,4 +1,4 @@
-//! Commands that need a cluster version.
+//! Commands that require a minimum cluster version.
 
 use raft_core::Index;
 use redis_machine::{Calls, Command, Machine};
@@ -11,7 +11,7 @@ fn reply(machine: &mut Machine, index: u64, call: &[&str]) -> String {
 }
 
 #[test]
-fn a_new_command_begins_with_its_rules_on_every_node() {
+fn new_command_requires_its_cluster_version() {
     let mut machine = Machine::default();
     reply(&mut machine, 1, &["SET", "k", "5"]);
     let encoding = ["OBJECT", "ENCODING", "k"];
@@ -22,7 +22,8 @@ fn a_new_command_begins_with_its_rules_on_every_node() {
 
     reply(&mut machine, 3, &["RULES", "3", "77"]);
     assert_eq!(reply(&mut machine, 4, &encoding), "$3\r\nint\r\n");
-    // A node that starts from a snapshot knows them.
+
+    // The cluster version survives a snapshot.
     let mut copy = Machine::default();
     machine.snapshot().for_each(|command| copy.load(&command));
     copy.loaded(Index(4));
@@ -30,7 +31,7 @@ fn a_new_command_begins_with_its_rules_on_every_node() {
 }
 
 #[test]
-fn the_case_of_a_name_does_not_change_its_effect() {
+fn command_names_are_case_insensitive() {
     let mut machine = Machine::newest();
     reply(&mut machine, 1, &["SET", "k", "5"]);
     reply(&mut machine, 2, &["ExpireAt", "k", "5000000000"]);

@@ -1,4 +1,4 @@
-//! Scripts: the replies of Redis 7.0.15, and the limits.
+//! Lua scripts: compatibility with Redis 7.0.15, and resource limits.
 
 use redis_machine::Machine;
 
@@ -6,14 +6,14 @@ use crate::store::{REFUSED, Store};
 
 pub(crate) const RECORDED: &str = include_str!("../data/redis-7.0.15-scripts.txt");
 
-/// As the recording shows bytes.
+/// Escapes bytes in the format of the recording.
 pub(crate) fn escaped(bytes: &[u8]) -> String {
     let text = bytes.escape_ascii().to_string();
     text.replace("\\\"", "\"").replace("\\'", "'")
 }
 
 #[test]
-fn every_result_is_the_one_of_redis() {
+fn script_replies_match_redis() {
     let mut store = Store::new();
     let (mut lines, mut differences) = (RECORDED.lines(), Vec::new());
     while let Some(line) = lines.next() {
@@ -21,6 +21,7 @@ fn every_result_is_the_one_of_redis() {
             store.protocol = protocol.parse().unwrap();
             continue;
         }
+
         let script = line.strip_prefix("> ").unwrap();
         let expected = lines.next().unwrap();
         if store.machine.keys_len() > 0 {
@@ -43,14 +44,14 @@ fn every_result_is_the_one_of_redis() {
     assert!(differences.is_empty(), "{} differ\n{}", differences.len(), differences.join("\n"));
 }
 
-/// The keys as another server would get them.
+/// Serializes the keyspace as backup requests.
 fn keys(machine: &Machine) -> Vec<u8> {
     let mut snapshot = machine.snapshot();
     std::iter::from_fn(|| snapshot.next_requests()).flatten().collect()
 }
 
 #[test]
-fn a_script_with_too_many_steps_has_changed_nothing() {
+fn over_budget_script_is_rolled_back() {
     rejected_scripts_change_nothing(Store::with_budget(20_000));
     rejected_scripts_change_nothing(Store::with_version(4));
 }
@@ -65,6 +66,7 @@ fn rejected_scripts_change_nothing(mut store: Store) {
     ] {
         store.text(call);
     }
+
     let before = keys(&store.machine);
     let changes = "redis.call('SET', 'text', 'new'); redis.call('APPEND', 'long', 'three'); redis.call('RPUSH', 'list', 'c'); \
                    redis.call('DEL', 'gone'); redis.call('SET', 'added', 'x'); redis.call('PERSIST', 'text');";
@@ -78,13 +80,14 @@ fn rejected_scripts_change_nothing(mut store: Store) {
         assert!(reply.starts_with(REFUSED), "{reply}");
         assert_eq!(keys(&store.machine), before, "{script}");
     }
-    // Another error keeps what was done, as in Redis.
+
+    // Other errors do not roll back earlier writes, as in Redis.
     store.eval(&format!("{changes} error('x')"));
     assert_eq!(store.text(&["GET", "text"]), "$3\r\nnew\r\n");
 }
 
 #[test]
-fn nothing_catches_the_end_of_the_steps() {
+fn budget_error_cannot_be_caught() {
     let mut store = Store::with_budget(20_000);
     for script in [
         "while true do pcall(function() while true do end end) end",
@@ -139,13 +142,15 @@ fn nest_deeply(mut store: Store) {
         let beginning = &script[..script.len().min(80)];
         assert!(reply.starts_with("-ERR") || reply == "$-1\r\n" || reply == ":1\r\n", "{beginning}: {reply}");
     }
-    // Tables within themselves end somewhere.
+
+    // A self-referential table hits the depth limit.
     assert!(store.eval("local t = {} t[1] = t return t").contains("reached lua stack limit"));
 }
 
-/// An upgrade of a library must not change a digit, because nodes of several builds compute the same scripts.
+/// A dependency upgrade must not change any digit, because nodes of different builds execute the
+/// same scripts.
 #[test]
-fn no_digit_of_a_function_ever_changes() {
+fn math_results_are_pinned() {
     let script = "local all = {} \
                   for _, name in ipairs({'sin', 'cos', 'tan', 'asin', 'acos', 'atan', 'sinh', 'cosh', 'tanh', 'exp', 'log', 'log10'}) do \
                     for i = 1, 100 do all[#all + 1] = string.format('%.17g', math[name](i / 101)) end \
@@ -156,7 +161,7 @@ fn no_digit_of_a_function_ever_changes() {
 }
 
 #[test]
-fn every_run_begins_afresh() {
+fn scripts_share_no_state() {
     let mut store = Store::new();
     let first =
         store.eval("return tostring({}) .. tostring(redis.call) .. tostring(function() end)");
@@ -164,6 +169,7 @@ fn every_run_begins_afresh() {
         "cjson.encode_sparse_array(true) pcall(function() string.x = 1 end) KEYS[1] = 'mine'",
     );
     store.eval("redis.setresp(3)");
+
     let again =
         store.eval("return tostring({}) .. tostring(redis.call) .. tostring(function() end)");
     assert_eq!(first, again);
@@ -177,7 +183,7 @@ fn every_run_begins_afresh() {
 }
 
 #[test]
-fn tables_have_one_order_whatever_their_keys_are() {
+fn table_iteration_order_is_deterministic() {
     let script = "local t, keys = {}, {} \
                   for i = 1, 50 do local key = i % 2 == 0 and {} or function() end keys[key] = i t[key] = i end \
                   t.x, t[1] = 'x', 'one' \
@@ -189,7 +195,7 @@ fn tables_have_one_order_whatever_their_keys_are() {
 }
 
 #[test]
-fn time_and_random_numbers_come_from_the_log() {
+fn time_and_randomness_derive_from_log() {
     let (mut store, mut other) = (Store::new(), Store::new());
     let script =
         "local t = redis.call('TIME') return {t[1], t[2], math.random(1e9), math.random(1e9)}";
@@ -199,9 +205,9 @@ fn time_and_random_numbers_come_from_the_log() {
     assert_ne!(reply, store.eval(script));
 }
 
-/// A node that restarts from a snapshot, and one that never stops.
+/// Compares a node that restarts from snapshots with one that never restarts.
 #[test]
-fn a_restarted_node_gives_the_same_replies_to_scripts() {
+fn restart_does_not_change_script_replies() {
     let mut restarted = 0;
     for seed in 0..2 {
         restarted += crate::random_scripts::compare(seed, 50);
@@ -210,7 +216,7 @@ fn a_restarted_node_gives_the_same_replies_to_scripts() {
 }
 
 #[test]
-fn scripts_are_known_after_a_restart() {
+fn script_cache_survives_restart() {
     let mut store = Store::new();
     let script = "return ARGV[1]";
     let sha1 = "098e0f0d1448c0a81dafe820f66d460eb09263da";
@@ -225,7 +231,7 @@ fn scripts_are_known_after_a_restart() {
 }
 
 #[test]
-fn scripts_that_are_not_used_make_room() {
+fn script_cache_evicts_unused_scripts() {
     let mut store = Store::new();
     let sha1 = store.text(&["SCRIPT", "LOAD", "return 'kept'"]);
     let kept = sha1.lines().nth(1).unwrap();
@@ -239,7 +245,7 @@ fn scripts_that_are_not_used_make_room() {
 }
 
 #[test]
-fn before_version_5_scripts_share_the_steps_of_their_entry() {
+fn scripts_share_entry_budget_before_v5() {
     let mut store = Store::with_version(4);
     let mut calls = redis_machine::CallsBuilder::default();
     let long = "for i = 1, 300000 do end return redis.call('INCR', 'n')";
@@ -248,16 +254,18 @@ fn before_version_5_scripts_share_the_steps_of_their_entry() {
         calls.push([&b"EVAL"[..], long.as_bytes(), b"0"]);
     }
     calls.push([&b"GET"[..], b"n"]);
+
     let replies = store.apply(calls.finish(2));
     let replies = String::from_utf8(replies).unwrap();
     assert!(replies.starts_with(&format!("*3\r\n:1\r\n{REFUSED}")), "{replies}");
     assert!(replies.ends_with("$1\r\n1\r\n"), "{replies}");
-    // The next entry has steps of its own.
+
+    // The next entry has a fresh budget.
     assert_eq!(store.eval(long), ":2\r\n");
 }
 
 #[test]
-fn a_script_that_only_reads_cannot_write() {
+fn read_only_script_cannot_write() {
     let mut store = Store::new();
     let write = "return redis.call('SET', 'k', 'v')";
     for call in
@@ -268,27 +276,28 @@ fn a_script_that_only_reads_cannot_write() {
     assert_eq!(store.text(&["EVAL_RO", "return redis.call('GET', 'k')", "0"]), "$-1\r\n");
 }
 
-/// The scripts of the page of recipes, in their order.
+/// Runs the scripts of `recipes.md`, in the order in which they appear there.
 #[test]
-fn the_recipes_do_what_their_page_says() {
+fn documented_recipes_work() {
     let page = include_str!("../../../concord-server/docs/recipes.md");
     let scripts = page.split("```lua\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let scripts: Vec<&str> = scripts.collect();
     let [take, extend, release, read, change] = scripts[..] else {
         panic!("{} scripts", scripts.len());
     };
+
     let mut store = Store::new();
     let mut run = |script: &str, first: &str, second: &str| {
         store.text(&["EVAL", script, "1", "key", first, second])
     };
     assert_eq!(run(take, "a", "1000"), ":1\r\n");
-    assert_eq!(run(take, "a", "1000"), ":1\r\n", "it can be repeated");
+    assert_eq!(run(take, "a", "1000"), ":1\r\n", "acquiring is idempotent");
     assert_eq!(run(take, "b", "1000"), "$-1\r\n");
     assert_eq!(run(extend, "a", "5000"), ":1\r\n");
     assert_eq!(run(extend, "b", "5000"), ":0\r\n");
     assert_eq!(run(release, "b", ""), ":0\r\n");
     assert_eq!(run(release, "a", ""), ":1\r\n");
-    assert_eq!(run(take, "b", "1000"), ":8\r\n", "a greater token");
+    assert_eq!(run(take, "b", "1000"), ":8\r\n", "the fencing token increases");
     assert_eq!(run(release, "b", ""), ":1\r\n");
 
     assert_eq!(run(read, "", ""), "*2\r\n:0\r\n$-1\r\n");
@@ -298,7 +307,7 @@ fn the_recipes_do_what_their_page_says() {
 }
 
 #[test]
-fn each_script_of_an_entry_has_its_own_budget() {
+fn pipelined_scripts_have_separate_budgets() {
     let mut store = Store::with_budget(10_000);
     let eval = ["EVAL", "for i = 1, 6000 do end return redis.call('INCR', 'n')", "0"];
     let endless = ["EVAL", "while true do end", "0"];
@@ -309,7 +318,7 @@ fn each_script_of_an_entry_has_its_own_budget() {
 }
 
 #[test]
-fn a_rejected_script_is_not_cached() {
+fn rejected_script_is_not_cached() {
     let script = "while true do end";
     for (mut store, is_cached) in [(Store::with_budget(2_000), 0), (Store::with_version(4), 1)] {
         let sha1 = store.text(&["EVAL", "return redis.sha1hex(ARGV[1])", "0", script]);
@@ -320,7 +329,7 @@ fn a_rejected_script_is_not_cached() {
 }
 
 #[test]
-fn loaded_scripts_are_dropped_last() {
+fn loaded_scripts_are_evicted_last() {
     for (mut store, expected) in [(Store::new(), ":0\r\n"), (Store::with_version(4), "-NOSCRIPT")] {
         let sha1 = store.text(&["SCRIPT", "LOAD", "return 0"]);
         store.eval("return 0");
@@ -331,7 +340,7 @@ fn loaded_scripts_are_dropped_last() {
 }
 
 #[test]
-fn a_cache_full_of_loaded_scripts_keeps_the_one_just_evaluated() {
+fn full_cache_keeps_latest_evaluated_script() {
     let mut store = Store::new();
     (0..1_000)
         .for_each(|number| drop(store.text(&["SCRIPT", "LOAD", &format!("return {number}")])));
@@ -341,7 +350,7 @@ fn a_cache_full_of_loaded_scripts_keeps_the_one_just_evaluated() {
 }
 
 #[test]
-fn full_memory_stops_no_script_halfway() {
+fn oom_never_interrupts_script_after_write() {
     const OOM: &str = "-OOM command not allowed when used memory > 'maxmemory'.";
     let moves = "return redis.call('RPUSH', 'to', redis.call('LPOP', 'from'))";
     let grows = "return redis.call('RPUSH', 'to', 'x')";
@@ -350,6 +359,7 @@ fn full_memory_stops_no_script_halfway() {
             "#!lua name=a\nredis.register_function{{function_name='f', flags={{{flags}}}, callback=function() {moves} end}}"
         )
     };
+
     for (script, expected, is_moved) in [
         (moves.to_owned(), ":1", true),
         (grows.to_owned(), OOM, false),
@@ -369,13 +379,14 @@ fn full_memory_stops_no_script_halfway() {
         assert!(reply.starts_with(expected), "{script}: {reply}");
         assert_eq!(store.text(&["EXISTS", "from"]) == ":0\r\n", is_moved, "{script}");
     }
+
     let mut store = Store::with_version(4);
     store.text(&["RPUSH", "from", "job"]);
     assert!(store.pipeline(&[&["FULL"], &["EVAL", moves, "0"]]).starts_with(OOM));
 }
 
 #[test]
-fn a_shebang_declares_that_a_script_may_write() {
+fn shebang_script_is_writable_by_default() {
     let calls: [&[&str]; 2] =
         [&["EVAL_RO", "#!lua\nreturn 1", "0"], &["EVAL", "#!lua flags=\nreturn 2", "0"]];
     assert_eq!(
@@ -389,7 +400,7 @@ fn a_shebang_declares_that_a_script_may_write() {
 }
 
 #[test]
-fn commands_whose_replies_differ_between_nodes_are_rejected() {
+fn node_local_commands_are_rejected() {
     let mut store = Store::new();
     for call in ["'INFO'", "'PUBSUB', 'NUMSUB'", "'COMMAND', 'COUNT'", "'LASTSAVE'"] {
         let reply = store.eval(&format!("return redis.call({call})"));

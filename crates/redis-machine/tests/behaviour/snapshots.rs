@@ -1,4 +1,4 @@
-//! Snapshots of the machine.
+//! Snapshots of the state machine.
 
 use raft_core::Index;
 use redis_machine::{Calls, Command, Machine, VALUE_BYTES_MAX};
@@ -12,7 +12,7 @@ fn apply(machine: &mut Machine, index: u64, call: &[&str]) {
 }
 
 #[test]
-fn a_snapshot_holds_the_state_at_its_entry_while_the_machine_goes_on() {
+fn snapshot_ignores_later_writes() {
     let mut machine = Machine::default();
     let long = "x".repeat(200_000);
     let mut index = 0;
@@ -27,6 +27,7 @@ fn a_snapshot_holds_the_state_at_its_entry_while_the_machine_goes_on() {
             _ => apply(&mut machine, index, &["RPUSH", &key, "a", "", "c"]),
         }
     }
+
     let before = machine.clone();
     let mut snapshot = machine.snapshot();
     let mut copy = Machine::default();
@@ -41,11 +42,12 @@ fn a_snapshot_holds_the_state_at_its_entry_while_the_machine_goes_on() {
         index += 1;
     }
     copy.loaded(snapshot.index());
+
     assert!(commands > 10, "{commands}");
     assert!(copy == before && machine != before);
 }
 
-/// The reply to a call that reads, as lines.
+/// Executes a read, and returns the lines of its reply.
 fn read(machine: &Machine, call: &[&str]) -> Vec<String> {
     let mut replies = Vec::new();
     machine.read(&Calls::new([call]), &mut replies);
@@ -53,27 +55,30 @@ fn read(machine: &Machine, call: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn a_scan_goes_on_at_another_node_while_keys_are_added() {
+fn scan_resumes_on_another_node() {
     let mut machine = Machine::default();
     for number in 1..=2_000 {
         apply(&mut machine, number, &["SET", &format!("key {number}"), "x"]);
     }
+
     let (mut cursor, mut found) = ("0".to_owned(), std::collections::BTreeSet::new());
-    for turn in 1.. {
+    for round in 1.. {
         let reply = read(&machine, &["SCAN", &cursor, "COUNT", "100"]);
         cursor.clone_from(&reply[2]);
         found.extend(reply[4..].iter().filter(|line| line.starts_with("key ")).cloned());
         if cursor == "0" {
-            assert!(turn > 10, "{turn} calls");
+            assert!(round > 10, "{round} calls");
             break;
         }
-        // The next call goes to a node that got a snapshot, and has more keys each time.
+
+        // Send the next call to a node that has loaded a snapshot, and has received more keys
+        // since.
         let mut next = Machine::default();
         let mut snapshot = machine.snapshot();
         snapshot.by_ref().for_each(|command| next.load(&command));
         next.loaded(snapshot.index());
         for number in 1..=200 {
-            let key = format!("new {turn} {number}");
+            let key = format!("new {round} {number}");
             apply(&mut next, snapshot.index().0 + number, &["SET", &key, "x"]);
         }
         machine = next;
@@ -81,9 +86,9 @@ fn a_scan_goes_on_at_another_node_while_keys_are_added() {
     assert_eq!(found.len(), 2_000);
 }
 
-// Such a key stopped all snapshots: Raft accepts no command of 16 MiB.
+// Regression test: such a key blocked all snapshots, because Raft rejects a command of 16 MiB.
 #[test]
-fn a_key_and_a_value_of_the_greatest_length_are_written_in_pieces() {
+fn snapshot_splits_maximum_size_entry() {
     let (key, last) = (vec![b'k'; VALUE_BYTES_MAX], (VALUE_BYTES_MAX - 1).to_string());
     let longest = |store: &Store| store.machine.snapshot().map(|it| it.calls.bytes_len()).max();
     for version in [4, 5] {

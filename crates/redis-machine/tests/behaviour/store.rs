@@ -1,9 +1,9 @@
-//! A state machine with its log, for tests that call it like a client.
+//! A test wrapper that applies client commands directly to a state machine.
 
 use raft_core::Index;
 use redis_machine::{Calls, CallsBuilder, Command, Machine};
 
-/// How the reply begins to a script with too many steps.
+/// The prefix of the error for a script that exceeds its budget.
 pub(crate) const REFUSED: &str = "-ERR script refused, nothing was changed";
 
 pub(crate) struct Store {
@@ -17,7 +17,7 @@ impl Store {
         Self { machine: Machine::newest(), index: 0, protocol: 2 }
     }
 
-    /// A store whose scripts may take so many steps each.
+    /// A store with a budget of `steps` per script.
     pub(crate) fn with_budget(steps: u64) -> Self {
         let mut store = Self::new();
         store.configure("script-max-steps", &steps.to_string());
@@ -31,7 +31,7 @@ impl Store {
         store
     }
 
-    /// The replies to the calls of one entry.
+    /// Applies the calls as one log entry, and returns their replies.
     pub(crate) fn pipeline(&mut self, calls: &[&[&str]]) -> String {
         String::from_utf8_lossy(&self.apply(Calls::new(calls.iter().copied()))).into_owned()
     }
@@ -64,7 +64,7 @@ impl Store {
         self.text(&["EVAL", script, "0"])
     }
 
-    /// Goes on from a snapshot, as a node that was stopped.
+    /// Simulates a restart: reloads the state from a snapshot, and asserts that it is unchanged.
     pub(crate) fn restart(&mut self) {
         let mut copy = Machine::default();
         let mut snapshot = self.machine.snapshot();

@@ -1,4 +1,5 @@
-//! Subscriber counts between the nodes of a cluster.
+//! Propagation of subscriber counts between nodes. The counts travel in *notes*, which are one-way
+//! messages outside the log.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +16,7 @@ const A: NodeId = IDS[0];
 const B: NodeId = IDS[1];
 const C: NodeId = IDS[2];
 
-/// The counts that one node has of another.
+/// One node's view of another node's subscriber counts.
 type Table = BTreeMap<Bytes, u32>;
 
 fn config(id: NodeId) -> NodeConfig {
@@ -43,7 +44,7 @@ fn apply(table: &mut Table, replaces_all: bool, counts: &[SubscriberCount]) {
     table.retain(|_, count| *count > 0);
 }
 
-/// What `node` has reported about the subscribers of `A`.
+/// The subscriber counts of `A`, as reported by `node`.
 fn table(cluster: &Cluster<Node>, node: NodeId) -> Table {
     let mut table = Table::new();
     for event in cluster.events(node) {
@@ -108,7 +109,7 @@ fn wake_if_due(cluster: &mut Cluster<Node>, node: NodeId) {
 }
 
 #[test]
-fn a_change_is_confirmed_only_when_every_node_counts_it() {
+fn confirmation_waits_for_all_nodes() {
     let mut cluster = cluster();
     for (id, subscribers) in (1..).zip([1, 2, 0, 3]) {
         report(&mut cluster, id, &[("a", subscribers)]);
@@ -117,15 +118,16 @@ fn a_change_is_confirmed_only_when_every_node_counts_it() {
 }
 
 #[test]
-fn a_large_table_travels_in_parts_also_to_a_restarted_node() {
+fn large_table_is_chunked_and_resent() {
     let mut cluster = cluster();
     let names: Vec<String> = (0..3_000).map(|number| format!("{number:0100}")).collect();
     let too_long = "x".repeat(65_537);
     let counts: Vec<(&str, u32)> =
         names.iter().chain([&too_long]).map(|name| (&**name, 1)).collect();
     let notes = report(&mut cluster, 1, &counts);
-    assert!(notes.iter().all(|note| !note.message.is_bulk()), "each has 64 KiB at most");
+    assert!(notes.iter().all(|note| !note.message.is_bulk()), "a note exceeds 64 KiB");
     assert_eq!([B, C].map(|node| count(&cluster, node)), [3_000; 2]);
+
     cluster.crash(B, 0).unwrap();
     cluster.take_events(B);
     cluster.restart(B).unwrap();
@@ -134,7 +136,7 @@ fn a_large_table_travels_in_parts_also_to_a_restarted_node() {
 }
 
 #[test]
-fn delayed_duplicates_do_not_bring_older_counts_back() {
+fn delayed_duplicates_are_ignored() {
     let mut cluster = cluster();
     let mut notes = Vec::new();
     // The first session ends with the empty table.
@@ -149,7 +151,7 @@ fn delayed_duplicates_do_not_bring_older_counts_back() {
 }
 
 #[test]
-fn a_delayed_acknowledgement_confirms_no_later_change() {
+fn stale_ack_does_not_confirm_later_change() {
     let mut cluster = cluster();
     report(&mut cluster, 1, &[("a", 1)]);
     let notes = report(&mut cluster, 2, &[("a", 2)]);
@@ -160,8 +162,9 @@ fn a_delayed_acknowledgement_confirms_no_later_change() {
     assert!(!is_done(&cluster, 3));
 }
 
+// A node of an earlier release drops all notes.
 #[test]
-fn a_node_that_drops_notes_like_an_earlier_release_delays_one_request_by_a_second() {
+fn unresponsive_peer_delays_only_first_request() {
     let mut cluster = cluster();
     for (id, ms) in [(1, 1_050), (2, 10)] {
         cluster.request(A, request(id, &[("a", id as u32)])).unwrap();
@@ -170,11 +173,11 @@ fn a_node_that_drops_notes_like_an_earlier_release_delays_one_request_by_a_secon
         assert_eq!(count(&cluster, B), id as u32);
     }
     cluster.run(Duration::from_millis(150)).unwrap();
-    assert_eq!(count(&cluster, C), 2, "it was upgraded");
+    assert_eq!(count(&cluster, C), 2, "the peer should catch up once it accepts notes");
 }
 
 #[test]
-fn subscribers_of_a_dead_or_restarted_node_count_for_three_seconds_at_most() {
+fn crashed_node_counts_expire() {
     for restarts in [false, true] {
         let mut cluster = cluster();
         report(&mut cluster, 1, &[("a", 1)]);
@@ -190,7 +193,7 @@ fn subscribers_of_a_dead_or_restarted_node_count_for_three_seconds_at_most() {
 }
 
 #[test]
-fn subscribers_of_a_removed_node_do_not_count() {
+fn removed_node_counts_are_dropped() {
     let mut cluster = cluster();
     report(&mut cluster, 1, &[("a", 1)]);
     let calls = Calls::new([&["FORGET", "0"][..]]);
@@ -200,19 +203,19 @@ fn subscribers_of_a_removed_node_do_not_count() {
 }
 
 #[test]
-fn a_leader_in_a_long_step_keeps_its_subscribers() {
+fn busy_leader_counts_are_kept() {
     let mut cluster = cluster();
     let calls = Calls::new([&["FAILOVER", "0"][..]]);
     cluster.request(B, Request { id: RequestId(2), calls, is_read: false }).unwrap();
     cluster.run(Duration::from_secs(1)).unwrap();
     report(&mut cluster, 1, &[("a", 1)]);
-    // Only its heartbeats go on.
+    // Simulate a long step, in which the leader sends only heartbeats.
     run_losing(&mut cluster, 10_000, |note| note.source == A);
     assert_eq!([B, C].map(|node| count(&cluster, node)), [1; 2]);
 }
 
 #[test]
-fn a_cluster_without_subscribers_sends_no_counts() {
+fn no_notes_are_sent_without_subscribers() {
     let mut cluster = cluster();
     report(&mut cluster, 1, &[("a", 1)]);
     report(&mut cluster, 2, &[("a", 0)]);
@@ -223,12 +226,12 @@ fn a_cluster_without_subscribers_sends_no_counts() {
 /// Changes counts at random nodes until the faults end, and compares all tables some seconds later.
 #[derive(Default)]
 struct Churn {
-    /// The counts of the second node at the first one. A node's own counts are the true ones.
+    /// Subscriber counts, keyed by (observer, owner). The owner's own table is the ground truth.
     tables: BTreeMap<(NodeId, NodeId), Table>,
     /// The node, name and count of each open request.
     open: BTreeMap<u64, (NodeId, Bytes, u32)>,
     requests: u32,
-    /// Whether no fault silences a node for a second, so that each confirmation is checked.
+    /// Whether to check each confirmation. Valid only if no fault silences a node for a second.
     is_strict: bool,
     is_done: bool,
 }
@@ -294,6 +297,7 @@ fn simulate(faults: FaultSet, is_strict: bool) {
         let mut churn = Churn { is_strict, ..Churn::default() };
         let outcome =
             run(&settings, &IDS.map(config), &mut churn, &mut (), Tape::seeded(seed)).unwrap();
+
         assert!(outcome.holds(), "seed {seed}: {:?} {:?}", outcome.violation, outcome.unknown);
         assert!(churn.open.is_empty() && churn.requests > 50, "seed {seed}");
         for (at, node) in IDS.into_iter().flat_map(|at| IDS.map(|node| (at, node))) {
@@ -304,7 +308,7 @@ fn simulate(faults: FaultSet, is_strict: bool) {
 }
 
 #[test]
-fn confirmed_counts_hold_while_messages_are_lost_repeated_and_reordered() {
+fn confirmed_counts_survive_network_faults() {
     simulate([Fault::Loss, Fault::Duplicate, Fault::Reorder].into_iter().collect(), true);
 }
 

@@ -1,4 +1,4 @@
-//! Transactions and pipelines at the limits of scripts, and the undo log behind them.
+//! Script budgets in transactions and pipelines, and rollback through the undo log.
 
 use raft_core::Command as _;
 use redis_machine::{Calls, Command, Machine};
@@ -16,7 +16,7 @@ fn exec(store: &mut Store, calls: &[&[&str]]) -> String {
     store.pipeline(&[&[&["EXEC", &calls.len().to_string()][..]], calls].concat())
 }
 
-/// Whether calls leave the same state as an entry without any.
+/// Whether `act` leaves the same state as an empty log entry.
 fn changes_nothing(store: &mut Store, act: impl FnOnce(&mut Store) -> String) -> bool {
     let mut idle = Store { machine: store.machine.clone(), ..*store };
     idle.pipeline(&[]);
@@ -25,18 +25,18 @@ fn changes_nothing(store: &mut Store, act: impl FnOnce(&mut Store) -> String) ->
 }
 
 #[test]
-fn each_script_of_a_transaction_has_its_own_budget_within_a_total() {
+fn transaction_limits_total_script_steps() {
     let mut store = Store::with_budget(BUDGET);
     let script: &[&str] = &["EVAL", "redis.call('incr', 'n') string.rep('x', 1.2e6)", "0"];
     assert_eq!(exec(&mut store, &[script; 2]), "*2\r\n$-1\r\n$-1\r\n");
     let reply = exec(&mut store, &[script; 3]);
     assert!(reply.starts_with(ABORTED) && reply.contains("200000 steps together"), "{reply}");
     assert_eq!(store.text(&["GET", "n"]), "$1\r\n2\r\n");
-    assert_eq!(store.pipeline(&[script; 3]), "$-1\r\n".repeat(3), "a pipeline has no total");
+    assert_eq!(store.pipeline(&[script; 3]), "$-1\r\n".repeat(3), "a pipeline has no total budget");
 }
 
 #[test]
-fn only_a_transaction_with_scripts_has_a_total() {
+fn total_budget_applies_only_with_scripts() {
     let mut store = Store::with_budget(1_000);
     let mut calls = vec![&["INCR", "n"][..]; 500];
     assert!(exec(&mut store, &calls).ends_with(":500\r\n"));
@@ -46,7 +46,7 @@ fn only_a_transaction_with_scripts_has_a_total() {
 }
 
 #[test]
-fn an_ordinary_error_does_not_roll_a_transaction_back() {
+fn command_error_does_not_cause_rollback() {
     let mut store = Store::new();
     let reply =
         exec(&mut store, &[&["SET", "k", "v"], &["EVAL", "error('x')", "0"], &["INCR", "k"]]);
@@ -55,7 +55,7 @@ fn an_ordinary_error_does_not_roll_a_transaction_back() {
 }
 
 #[test]
-fn a_rollback_covers_scripts_functions_settings_and_watched_revisions() {
+fn rollback_restores_non_key_state() {
     let mut store = Store::with_budget(BUDGET);
     store.pipeline(&[&["SET", "old", "v"], &["SCRIPT", "LOAD", "return 2"]]);
     let watched = store.text(&["WATCH", "old", "new"]);
@@ -78,17 +78,17 @@ fn a_rollback_covers_scripts_functions_settings_and_watched_revisions() {
 }
 
 #[test]
-fn before_version_5_a_transaction_is_executed_in_part() {
+fn transaction_applies_partially_before_v5() {
     let mut store = Store::with_version(4);
     let reply = exec(&mut store, &[&["SET", "k", "v"], &["EVAL", ENDLESS, "0"]]);
     assert!(reply.starts_with(&format!("*2\r\n+OK\r\n{REFUSED}")), "{reply}");
-    // A rollback counts as a removal there.
+    // In that version, rolling back a new key counts as a deletion for `WATCH`.
     let watched = store.text(&["WATCH", "new"]);
     store.eval(&format!("redis.call('set', 'new', 1) {ENDLESS}"));
     assert_ne!(store.text(&["WATCH", "new"]), watched);
 }
 
-/// Every kind of record of the undo log, on keys that overlap.
+/// Writes to overlapping keys that produce every kind of undo record.
 const WRITES: [&[&str]; 16] = [
     &["SET", "a", "text"],
     &["SET", "b", "12", "EX", "50"],
@@ -113,6 +113,7 @@ fn nested_rollbacks_restore_the_state_exactly() {
     let mut store = Store::with_budget(10_000_000);
     let mut random = Random::new(1);
     let mut write = || random.pick(&WRITES[..]);
+
     let overlapping: [&[&str]; 3] = [
         &["APPEND", "a", "more"],
         &["EVAL", "redis.call('setrange', 'a', 0, 'other')", "0"],
@@ -120,6 +121,7 @@ fn nested_rollbacks_restore_the_state_exactly() {
     ];
     store.text(WRITES[0]);
     assert!(changes_nothing(&mut store, |store| exec(store, &overlapping)));
+
     let lua = |call: &[&str]| format!("redis.pcall('{}') ", call.join("', '"));
     for round in 0..60 {
         store.pipeline(&[write(), write(), write()]);
@@ -145,9 +147,10 @@ fn bitmaps() -> Store {
     store
 }
 
-// A script ran on the nodes that had just taken a snapshot, and was rejected on the others.
+// Regression test: a script succeeded on nodes that had just taken a snapshot, and was rejected on
+// the others.
 #[test]
-fn a_bit_of_a_large_string_is_cheap_with_and_without_a_snapshot() {
+fn setbit_cost_is_independent_of_snapshot() {
     let (mut store, mut restarted) = (bitmaps(), bitmaps());
     restarted.restart();
     assert_eq!(store.machine.weight_bytes(), restarted.machine.weight_bytes());
@@ -157,7 +160,7 @@ fn a_bit_of_a_large_string_is_cheap_with_and_without_a_snapshot() {
 }
 
 #[test]
-fn a_long_entry_postpones_its_remaining_commands() {
+fn long_entry_postpones_remaining_commands() {
     let mut store = Store::new();
     let endless: &[&str] = &["EVAL", ENDLESS, "0"];
     let replies =
@@ -166,13 +169,14 @@ fn a_long_entry_postpones_its_remaining_commands() {
     assert!(replies[..2] == [":1"; 2] && replies[2].starts_with(REFUSED), "{replies:?}");
     assert!(replies[3].starts_with("-TRYAGAIN"), "{replies:?}");
     assert_eq!(store.text(&["GET", "n"]), "$1\r\n1\r\n");
-    // The server would send the script again.
+
+    // A script must not be able to forge that reply, or the server would resubmit the script.
     let forged = store.text(&["EVAL", "return {err = ARGV[1]}", "0", &replies[3][1..]]);
     assert_eq!(forged, format!("{}.\r\n", replies[3]));
 }
 
 #[test]
-fn every_entry_that_can_take_long_is_slow() {
+fn is_slow_detects_expensive_commands() {
     let is_slow = |calls: &[&[&str]]| {
         Command { time_ms: 0, calls: Calls::new(calls.iter().copied()) }.is_slow()
     };
@@ -185,7 +189,7 @@ fn every_entry_that_can_take_long_is_slow() {
 }
 
 #[test]
-fn settings_change_together_and_survive_a_snapshot() {
+fn settings_are_atomic_and_survive_snapshot() {
     let mut store = Store::new();
     let set = ["SETTINGS", "maxmemory", "1kb", "notify-keyspace-events", "AnE"];
     assert!(changes_nothing(&mut store, |store| {
@@ -200,7 +204,7 @@ fn settings_change_together_and_survive_a_snapshot() {
 }
 
 #[test]
-fn before_version_5_there_are_no_settings() {
+fn settings_are_rejected_before_v5() {
     let mut store = Store::with_version(4);
     for call in
         [&["SETTINGS", "maxmemory", "1"][..], &["LIMIT", "1", "noeviction"], &["CANDIDATES"]]

@@ -2,7 +2,7 @@
 
 use redis_machine::{Calls, Command, Machine};
 
-/// A machine that executes one call after the other.
+/// A state machine that applies each call as one log entry.
 struct Store(Machine);
 
 impl Store {
@@ -11,14 +11,14 @@ impl Store {
     }
 
     fn call(&mut self, call: &str) -> String {
-        let words: Vec<&str> = call.split(' ').collect();
+        let arguments: Vec<&str> = call.split(' ').collect();
         let mut replies = Vec::new();
-        let command = Command { time_ms: 5_000, calls: Calls::new([&words[..]]) };
+        let command = Command { time_ms: 5_000, calls: Calls::new([&arguments[..]]) };
         self.0.apply(self.0.applied().next(), &command, Some(&mut replies));
         String::from_utf8(replies).unwrap()
     }
 
-    /// The same, as one line with spaces between the parts of the reply.
+    /// Like `call`, but flattens the reply into one space-separated line.
     fn line(&mut self, call: &str) -> String {
         self.call(call)
             .split("\r\n")
@@ -27,7 +27,7 @@ impl Store {
             .join(" ")
     }
 
-    /// A node that starts from a snapshot of this one.
+    /// Returns a copy that is loaded from a snapshot of this store.
     fn restarted(&self) -> Self {
         let (mut copy, mut snapshot) = (Machine::default(), self.0.snapshot());
         snapshot.by_ref().for_each(|command| copy.load(&command));
@@ -37,7 +37,7 @@ impl Store {
 }
 
 #[test]
-fn a_node_from_a_snapshot_makes_the_same_random_choices() {
+fn random_pops_are_deterministic_after_snapshot() {
     let mut store = Store::new();
     for number in 0..1_000 {
         store.call(&format!("SADD numbers {number}"));
@@ -46,10 +46,11 @@ fn a_node_from_a_snapshot_makes_the_same_random_choices() {
     (0..9).for_each(|number| drop(store.call(&format!("SADD few {number}"))));
     let mut copy = store.restarted();
     assert!(store.0 == copy.0);
+
     let mut seen = std::collections::BTreeSet::new();
     for _ in 0..3 {
         for call in ["SPOP numbers", "SPOP words 5", "SPOP few"] {
-            // Only one of the two answers reads.
+            // Only one replica serves reads, which must not affect later random choices.
             store.0.read(&Calls::new([&["SRANDMEMBER", "few"][..]]), &mut Vec::new());
             let popped = store.call(call);
             assert_eq!(copy.call(call), popped);
@@ -60,7 +61,7 @@ fn a_node_from_a_snapshot_makes_the_same_random_choices() {
 }
 
 #[test]
-fn reads_choose_anew_each_time() {
+fn srandmember_varies_between_reads() {
     let mut store = Store::new();
     store.call("SADD s a b c d e f g h i j k l m n o p q r s t u v w x y z");
     let mut read = Vec::new();
@@ -72,13 +73,14 @@ fn reads_choose_anew_each_time() {
 }
 
 #[test]
-fn a_small_hash_has_the_order_of_its_fields_until_it_is_large() {
+fn small_hash_keeps_insertion_order() {
     let mut store = Store::new();
     store.call("HSET h z 1 a 2 m 3");
     store.call("HSET h a 4");
     assert_eq!(store.line("HGETALL h"), "*6 z 1 a 4 m 3 ");
     assert_eq!(store.restarted().line("HGETALL h"), "*6 z 1 a 4 m 3 ");
     assert_eq!(store.line("OBJECT ENCODING h"), "listpack ");
+
     (0..126).for_each(|number| drop(store.call(&format!("HSET h {number} x"))));
     assert_eq!(store.line("OBJECT ENCODING h"), "hashtable ");
     (0..126).for_each(|number| drop(store.call(&format!("HDEL h {number}"))));
@@ -87,7 +89,7 @@ fn a_small_hash_has_the_order_of_its_fields_until_it_is_large() {
 }
 
 #[test]
-fn a_large_value_is_written_in_parts_and_read_back_whole() {
+fn snapshot_splits_large_collections() {
     let mut store = Store::new();
     let long = "x".repeat(200_000);
     for number in 0..3_000 {
@@ -96,13 +98,14 @@ fn a_large_value_is_written_in_parts_and_read_back_whole() {
         store.call(&format!("RPUSH list {number}"));
     }
     store.call(&format!("HSET hash long {long}"));
+
     let sizes = store.0.snapshot().map(|command| command.calls.bytes_len());
     let sizes: Vec<usize> = sizes.collect();
     assert!(sizes.len() > 60 && sizes.iter().all(|&size| size < 1 << 18), "{sizes:?}");
     assert!(store.restarted().0 == store.0);
 }
 
-/// Executes a transaction that watches a key as it was at `revision`.
+/// Returns whether a transaction that watches `key` at `revision` is executed.
 fn executes(store: &mut Store, key: &str, revision: &str) -> bool {
     let mut replies = Vec::new();
     let calls = Calls::new([&["EXEC", "1", key, revision][..], &["DBSIZE"]]);
@@ -117,15 +120,16 @@ fn revision(store: &mut Store, key: &str) -> String {
 }
 
 #[test]
-fn a_transaction_notices_a_key_that_came_and_went() {
+fn watch_detects_created_then_deleted_key() {
     let mut store = Store::new();
     let watched = revision(&mut store, "lock");
     assert!(executes(&mut store, "lock", &watched));
     store.call("SET lock b");
     store.call("DEL lock");
     assert!(!executes(&mut store, "lock", &watched));
-    // A node that starts from a snapshot knows it as well.
+    // The deletion is also detected after loading a snapshot.
     assert!(!executes(&mut store.restarted(), "lock", &watched));
+
     let watched = revision(&mut store, "lock");
     assert!(executes(&mut store, "lock", &watched));
     store.call("SET lock c");
@@ -134,7 +138,7 @@ fn a_transaction_notices_a_key_that_came_and_went() {
 }
 
 #[test]
-fn a_transaction_goes_on_after_a_write_that_changed_nothing() {
+fn watch_ignores_no_op_writes() {
     let mut store = Store::new();
     store.call("SET text x");
     store.call("RPUSH list a b");
@@ -150,13 +154,14 @@ fn a_transaction_goes_on_after_a_write_that_changed_nothing() {
         store.call(call);
         assert!(executes(&mut store, key, &watched), "{call}");
     }
+
     let watched = revision(&mut store, "list");
     store.call("LREM list 0 a");
     assert!(!executes(&mut store, "list", &watched));
 }
 
 #[test]
-fn a_rotated_list_of_one_element_keeps_its_deadline() {
+fn rotating_single_element_list_keeps_ttl() {
     let mut store = Store::new();
     store.call("RPUSH l a");
     store.call("EXPIRE l 100");
@@ -167,7 +172,7 @@ fn a_rotated_list_of_one_element_keeps_its_deadline() {
 }
 
 #[test]
-fn earlier_rules_keep_their_results() {
+fn old_cluster_versions_keep_their_results() {
     let mut store = Store(Machine::default());
     store.call("SET n 0.1");
     assert_eq!(store.line("INCRBYFLOAT n 0.2"), "0.30000000000000004 ");
@@ -176,6 +181,7 @@ fn earlier_rules_keep_their_results() {
     store.call("RPUSH l 3");
     store.call("EXPIRE l 100 NX LT");
     assert_eq!(store.line("TTL l"), ":100 ");
+
     store.call("RULES 3 7");
     assert!(store.line("LPOP l 1 1").starts_with("-ERR wrong number of arguments for 'lpop'"));
     assert!(store.line("EXPIRE l 100 NX LT").starts_with("-ERR NX and XX"));
@@ -183,8 +189,8 @@ fn earlier_rules_keep_their_results() {
 }
 
 #[test]
-fn any_key_can_come_out_of_few_and_of_many() {
-    for (keys, least) in [(2, 2), (20_000, 150)] {
+fn randomkey_covers_small_and_large_keyspaces() {
+    for (keys, distinct_min) in [(2, 2), (20_000, 150)] {
         let mut store = Store::new();
         for first in (0..keys).step_by(500) {
             let names: Vec<String> =
@@ -193,18 +199,19 @@ fn any_key_can_come_out_of_few_and_of_many() {
         }
         let found: std::collections::BTreeSet<String> =
             (0..200).map(|_| store.line("RANDOMKEY")).collect();
-        assert!(found.len() >= least && !found.contains(""), "{} of {keys}", found.len());
+        assert!(found.len() >= distinct_min && !found.contains(""), "{} of {keys}", found.len());
     }
     assert_eq!(Store::new().line("RANDOMKEY"), "");
 }
 
 #[test]
-fn no_command_takes_memory_without_limit() {
+fn oversized_results_are_rejected() {
     let mut store = Store::new();
     let long = "x".repeat(1 << 20);
     store.call(&format!("SADD set {long}"));
     store.call(&format!("HSET hash field {long}"));
     assert!(store.call("SRANDMEMBER set -10").starts_with("*10"));
+
     for call in [
         "SRANDMEMBER set -65",
         "HRANDFIELD hash -65 WITHVALUES",
@@ -218,9 +225,9 @@ fn no_command_takes_memory_without_limit() {
     assert!(store.call("LCS a b LEN").starts_with("-ERR Insufficient memory"));
 }
 
-// As redis-server 7.0.15 does it.
+// As in redis-server 7.0.15. With `STORE`, the whole strings are compared.
 #[test]
-fn texts_are_sorted_up_to_their_first_zero_unless_they_are_stored() {
+fn sort_alpha_stops_at_nul_byte() {
     let mut store = Store::new();
     store.line("RPUSH l x\0a x\0b");
     assert_eq!(store.line("SORT l ALPHA DESC"), "*2 x\0a x\0b ");

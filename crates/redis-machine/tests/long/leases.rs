@@ -1,4 +1,4 @@
-//! A lock with a lease, under wall clocks that are wrong or jump, also at the leader.
+//! Simulation of a lease-based lock under skewed and jumping wall clocks, including the leader's.
 //!
 //! Clients take the lock with `SET lock … NX PX`. The test checks:
 //!
@@ -23,14 +23,15 @@ const CLIENTS: u64 = 4;
 const LEASE_MS: u64 = 200;
 const CHAOS_NS: u64 = 4_000_000_000;
 
-/// Whether the log has begun to keep its own time.
-type Begun = Rc<Cell<bool>>;
+/// Whether the cluster has reached version 2, from which expiry uses log time instead of the wall
+/// clock.
+type UsesLogTime = Rc<Cell<bool>>;
 
 #[derive(Default)]
-struct Owners {
-    begun: Begun,
-    /// For each request its client, its node, and when it began.
-    asked: Vec<(u64, NodeId, Time)>,
+struct LockClients {
+    uses_log_time: UsesLogTime,
+    /// The client, node and start time of each request.
+    requests: Vec<(u64, NodeId, Time)>,
     open: BTreeSet<u64>,
     /// When each successful request began and ended.
     leases: Vec<(Time, Time)>,
@@ -38,16 +39,16 @@ struct Owners {
     finished: BTreeSet<u64>,
 }
 
-impl Owners {
-    fn end(&mut self, id: u64, got: bool, cx: &mut WorkloadContext<'_, Node>) {
+impl LockClients {
+    fn end(&mut self, id: u64, acquired: bool, cx: &mut WorkloadContext<'_, Node>) {
         if !self.open.remove(&id) {
             return;
         }
-        let (client, _, begin) = self.asked[id as usize];
-        if got && self.begun.get() {
+        let (client, _, begin) = self.requests[id as usize];
+        if acquired && self.uses_log_time.get() {
             self.leases.push((begin, cx.now()));
         }
-        if got && cx.is_healed() {
+        if acquired && cx.is_healed() {
             self.finished.insert(client);
         } else {
             let pause = Duration::from_micros(cx.choose(60_000));
@@ -55,20 +56,20 @@ impl Owners {
         }
     }
 
-    /// The first two owners whose leases overlapped for certain.
+    /// The first two acquisitions whose leases certainly overlapped.
     fn overlap(&self) -> Option<[(Time, Time); 2]> {
-        // The log counts in milliseconds.
-        let least = Duration::from_millis(LEASE_MS - 2);
+        // Allow for rounding: log time has a resolution of one millisecond.
+        let lease_min = Duration::from_millis(LEASE_MS - 2);
         let pairs = self
             .leases
             .iter()
             .enumerate()
             .flat_map(|(at, one)| self.leases[..at].iter().map(move |other| [*other, *one]));
-        pairs.into_iter().find(|[one, two]| one.1.max(two.1).since(one.0.min(two.0)) < least)
+        pairs.into_iter().find(|[one, two]| one.1.max(two.1).since(one.0.min(two.0)) < lease_min)
     }
 }
 
-impl Workload<Node> for Owners {
+impl Workload<Node> for LockClients {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Node>) {
         for client in 0..CLIENTS {
             cx.set_timer(Duration::from_millis(client), client);
@@ -77,26 +78,27 @@ impl Workload<Node> for Owners {
 
     fn on_timer(&mut self, client: u64, cx: &mut WorkloadContext<'_, Node>) {
         let node = NodeId(cx.choose(cx.nodes().count() as u64) as u32);
-        let id = self.asked.len() as u64;
+        let id = self.requests.len() as u64;
         let (owner, lease) = (client.to_string(), LEASE_MS.to_string());
         let calls = Calls::new([&["SET", "lock", &owner, "NX", "PX", &lease][..]]);
         if !cx.request(node, Request { id: RequestId(id), calls, is_read: false }) {
             return cx.set_timer(Duration::from_millis(20), client);
         }
         self.open.insert(id);
-        self.asked.push((client, node, cx.now()));
+        self.requests.push((client, node, cx.now()));
     }
 
     fn on_event(&mut self, _: NodeId, event: Event, cx: &mut WorkloadContext<'_, Node>) {
         if let Some(id) = event.ends() {
-            let got = matches!(event, Event::Done { replies, .. } if replies.starts_with(b"+OK"));
-            self.end(id.0, got, cx);
+            let acquired =
+                matches!(event, Event::Done { replies, .. } if replies.starts_with(b"+OK"));
+            self.end(id.0, acquired, cx);
         }
     }
 
     fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, Node>) {
         for id in self.open.clone() {
-            if self.asked[id as usize].1 == node {
+            if self.requests[id as usize].1 == node {
                 self.end(id, false, cx);
             }
         }
@@ -107,37 +109,40 @@ impl Workload<Node> for Owners {
     }
 }
 
-struct Rules(Begun);
+struct VersionObserver(UsesLogTime);
 
-impl Observer<Node> for Rules {
+impl Observer<Node> for VersionObserver {
     fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
-        let rules = cluster.process(node).map_or(0, |node| node.machine().rules().0);
-        self.0.set(self.0.get() || rules >= 2);
+        let version = cluster.process(node).map_or(0, |node| node.machine().rules().0);
+        self.0.set(self.0.get() || version >= 2);
         Ok(())
     }
 }
 
 #[test]
-fn a_lease_is_kept_and_ends_whatever_wall_clocks_show() {
+fn lease_is_safe_and_live_under_skew() {
     let seeds = transport::testing::times(60);
     let mut leases = 0;
     for seed in 0..seeds {
         let faults = FaultSet::all();
         let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), faults, CHAOS_NS);
         let mut plan = plan.without(Fault::ClockDrift);
-        // An hour: the next leader is ahead of this one, or behind it.
+        // Offset the clocks by up to an hour, so that the next leader is ahead or behind.
         plan.clock_offset_ns = 3_600_000_000_000;
         let settings = Settings { plan, chaos_ns: CHAOS_NS, ..Settings::new(3) };
         let ids = [0, 1, 2].map(NodeId);
         let config =
             |id| NodeConfig::new(raft_core::Config::new(id, ids).unwrap()).snapshots(50, 5_000);
-        let mut owners = Owners::default();
-        let mut rules = Rules(owners.begun.clone());
+
+        let mut clients = LockClients::default();
+        let mut observer = VersionObserver(clients.uses_log_time.clone());
         let outcome =
-            run(&settings, &ids.map(config), &mut owners, &mut rules, Tape::seeded(seed)).unwrap();
+            run(&settings, &ids.map(config), &mut clients, &mut observer, Tape::seeded(seed))
+                .unwrap();
+
         assert!(outcome.holds(), "seed {seed}: {:?} {:?}", outcome.violation, outcome.unknown);
-        assert_eq!(owners.overlap(), None, "seed {seed}: two owners at the same time");
-        leases += owners.leases.len() as u64;
+        assert_eq!(clients.overlap(), None, "seed {seed}: two owners at the same time");
+        leases += clients.leases.len() as u64;
     }
     assert!(leases > 5 * seeds, "{leases} leases");
 }

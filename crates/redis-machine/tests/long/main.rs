@@ -1,6 +1,6 @@
 //! Linearizability of a list under fault injection, with requests at any node.
 //!
-//! Each write appends a unique element and returns the length. A history is linearizable exactly if
+//! Each write appends a unique element and returns the length. A history is linearizable if and only if
 //!
 //! 1. every read is a prefix of the longest one, which has no duplicates;
 //! 2. an acknowledged element is at the index that its reply implies, and a rejected one is absent;
@@ -39,8 +39,9 @@ struct Operation {
     node: NodeId,
     begin: Time,
     end: Option<Time>,
-    /// The elements that were read; after a write, as many of them as the length says, and all empty.
-    outcome: Option<Result<Vec<String>, Fate>>,
+    /// For a read, the returned elements. For a write, one empty string per element of the returned
+    /// length.
+    outcome: Option<Result<Vec<String>, Failure>>,
 }
 
 impl Operation {
@@ -51,12 +52,12 @@ impl Operation {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Fate {
+enum Failure {
     Refused,
     Unknown,
 }
 
-/// Clients that ask one thing at a time.
+/// A workload of clients that each have one open operation at a time.
 #[derive(Default)]
 struct Lists {
     operations: Vec<Operation>,
@@ -64,11 +65,11 @@ struct Lists {
     open: BTreeMap<u64, usize>,
     /// Clients that have made their last reads.
     finished: BTreeSet<u64>,
-    answered: usize,
+    completed: usize,
 }
 
 impl Lists {
-    fn ask(&mut self, client: u64, cx: &mut WorkloadContext<'_, Node>) {
+    fn submit(&mut self, client: u64, cx: &mut WorkloadContext<'_, Node>) {
         let node = NodeId(cx.choose(cx.nodes().count() as u64) as u32);
         let is_last = cx.is_healed();
         let key = if is_last { client % 2 } else { cx.choose(2) } as usize;
@@ -79,6 +80,7 @@ impl Lists {
             true => &["LRANGE", KEYS[key], "0", "-1"],
             false => &["RPUSH", KEYS[key], &element],
         };
+
         let request = Request { id: RequestId(id as u64), calls: Calls::new([call]), is_read };
         if !cx.request(node, request) {
             return cx.set_timer(Duration::from_millis(20), client);
@@ -97,20 +99,22 @@ impl Lists {
     fn end(
         &mut self,
         id: usize,
-        outcome: Result<Vec<String>, Fate>,
+        outcome: Result<Vec<String>, Failure>,
         cx: &mut WorkloadContext<'_, Node>,
     ) {
         let client = self.open.iter().find(|open| *open.1 == id).map(|open| *open.0);
         let Some(client) = client else {
-            let detail = format!("operation {id} was answered twice: {outcome:?}");
+            let detail = format!("operation {id} completed twice: {outcome:?}");
             return cx.violate(Violation::new("one-answer", detail));
         };
+
         self.open.remove(&client);
-        self.answered += usize::from(outcome.is_ok());
+        self.completed += usize::from(outcome.is_ok());
         let is_last = cx.is_healed() && outcome.is_ok();
         let operation = &mut self.operations[id];
         operation.end = Some(cx.now());
         operation.outcome = Some(outcome);
+
         if is_last && operation.is_read {
             self.finished.insert(client);
         } else {
@@ -119,37 +123,40 @@ impl Lists {
         }
     }
 
-    /// The first breach of the three rules.
-    fn judge(&self) -> Result<(), String> {
+    /// Checks the three conditions in the module documentation, and returns the first violation.
+    fn check(&self) -> Result<(), String> {
         for key in 0..KEYS.len() {
-            let mine =
+            let history =
                 self.operations.iter().enumerate().filter(|(_, operation)| operation.key == key);
             let read = |operation: &Operation| match &operation.outcome {
                 Some(Ok(elements)) if operation.is_read => elements.clone(),
                 _ => Vec::new(),
             };
-            let longest = mine.clone().map(|(_, operation)| read(operation)).max_by_key(Vec::len);
+            let longest =
+                history.clone().map(|(_, operation)| read(operation)).max_by_key(Vec::len);
             let longest = longest.unwrap_or_default();
-            let places: BTreeMap<&String, usize> = longest.iter().zip(1..).collect();
-            if places.len() < longest.len() {
-                return Err(format!("an element stands twice in {longest:?}"));
+            let positions: BTreeMap<&String, usize> = longest.iter().zip(1..).collect();
+            if positions.len() < longest.len() {
+                return Err(format!("duplicate element in {longest:?}"));
             }
-            for (id, operation) in mine.clone() {
-                let place = places.get(&id.to_string()).copied();
-                let is_right = match &operation.outcome {
+
+            for (id, operation) in history.clone() {
+                let position = positions.get(&id.to_string()).copied();
+                let is_valid = match &operation.outcome {
                     Some(Ok(elements)) if operation.is_read => longest.starts_with(elements),
                     // The last writes may be later than the last reads.
-                    Some(Ok(elements)) if elements.len() > longest.len() => place.is_none(),
-                    Some(Ok(elements)) => place == Some(elements.len()),
-                    Some(Err(Fate::Refused)) => place.is_none(),
+                    Some(Ok(elements)) if elements.len() > longest.len() => position.is_none(),
+                    Some(Ok(elements)) => position == Some(elements.len()),
+                    Some(Err(Failure::Refused)) => position.is_none(),
                     _ => true,
                 };
-                if !is_right {
+                if !is_valid {
                     return Err(format!(
-                        "operation {id}, {operation:?}, is at {place:?} in {longest:?}"
+                        "operation {id}, {operation:?}, is at {position:?} in {longest:?}"
                     ));
                 }
-                let before = mine
+
+                let before = history
                     .clone()
                     .filter(|(_, other)| other.end.is_some_and(|end| end < operation.begin));
                 let floor = before.filter_map(|(_, other)| other.len()).max().unwrap_or(0);
@@ -173,15 +180,15 @@ impl Workload<Node> for Lists {
     }
 
     fn on_timer(&mut self, client: u64, cx: &mut WorkloadContext<'_, Node>) {
-        self.ask(client, cx);
+        self.submit(client, cx);
     }
 
     fn on_event(&mut self, _: NodeId, event: Event, cx: &mut WorkloadContext<'_, Node>) {
         let Some(id) = event.ends() else { return };
         let outcome = match event {
             Event::Done { replies, .. } => Ok(elements(&replies)),
-            Event::Refused { .. } => Err(Fate::Refused),
-            _ => Err(Fate::Unknown),
+            Event::Refused { .. } => Err(Failure::Refused),
+            _ => Err(Failure::Unknown),
         };
         self.end(id.0 as usize, outcome, cx);
     }
@@ -190,7 +197,7 @@ impl Workload<Node> for Lists {
         let lost: Vec<usize> = self.open.values().copied().collect();
         for id in lost {
             if self.operations[id].node == node {
-                self.end(id, Err(Fate::Unknown), cx);
+                self.end(id, Err(Failure::Unknown), cx);
             }
         }
     }
@@ -200,7 +207,7 @@ impl Workload<Node> for Lists {
     }
 }
 
-/// The elements in `*1 $1 7`, or as many empty ones as in `:7`.
+/// Parses an array reply into its elements, or an integer reply into that many empty strings.
 fn elements(replies: &[u8]) -> Vec<String> {
     let text = std::str::from_utf8(replies).unwrap();
     let lines: Vec<&str> = text.trim_end().split("\r\n").collect();
@@ -229,7 +236,7 @@ impl Observer<Node> for Snapshots {
     }
 }
 
-fn judge_seed(seed: u64, snapshots: &mut Snapshots) -> usize {
+fn check_seed(seed: u64, snapshots: &mut Snapshots) -> usize {
     let faults = FaultSet::all();
     let nodes = [3, 5][seed as usize % 2];
     let settings = Settings {
@@ -243,24 +250,26 @@ fn judge_seed(seed: u64, snapshots: &mut Snapshots) -> usize {
         NodeConfig::new(raft.fate_patience(Duration::from_secs(1))).snapshots(20, 2_000)
     };
     let configs: Vec<NodeConfig> = ids.iter().map(config).collect();
+
     let mut clients = Lists::default();
     let outcome = run(&settings, &configs, &mut clients, snapshots, Tape::seeded(seed)).unwrap();
     assert!(outcome.holds(), "seed {seed}: {:?} {:?}", outcome.violation, outcome.unknown);
-    if let Err(breach) = clients.judge() {
-        panic!("seed {seed}: {breach}");
+    if let Err(violation) = clients.check() {
+        panic!("seed {seed}: {violation}");
     }
-    clients.answered
+    clients.completed
 }
 
-// Jepsen's redisraft#13, #14, #17, #18, #19, #23 and #52: an operation that was executed for ever, lost on failover, at a
-// partition or at a restart, read too early or too late, or reported as failed and yet executed.
+// Covers Jepsen's redisraft#13, #14, #17, #18, #19, #23 and #52: an operation was executed in an
+// infinite loop; was lost on failover, in a partition or at a restart; was read too early or too
+// late; or was reported as failed although it was executed.
 #[test]
 fn lists_are_linearizable_under_all_faults() {
     let mut snapshots = Snapshots::default();
     let seeds = transport::testing::times(SEEDS);
-    let answered = (0..seeds).map(|seed| judge_seed(seed, &mut snapshots));
-    let answered: usize = answered.sum();
-    assert!(answered as u64 > 100 * seeds, "{answered} answers");
+    let completed = (0..seeds).map(|seed| check_seed(seed, &mut snapshots));
+    let completed: usize = completed.sum();
+    assert!(completed as u64 > 100 * seeds, "only {completed} operations completed");
     let Snapshots(taken, loaded) = snapshots;
     assert!(taken > 10 * seeds && loaded > seeds, "{taken} taken, {loaded} loaded");
 }

@@ -6,13 +6,14 @@ use crate::store::{REFUSED, Store};
 use transport::testing::times;
 
 #[test]
-fn restarted_nodes_give_the_same_replies_to_many_scripts() {
+fn random_scripts_are_deterministic_across_restarts() {
     for seed in 100..100 + times(100) {
         crate::random_scripts::compare(seed, 300);
     }
 }
 
-/// How long the script runs until it is rejected: the shortest of up to three runs, the first within `enough`.
+/// Measures the time until a script is rejected. Returns the best of three runs, or the first that
+/// takes at most `enough`.
 fn time_to_rejection(store: &mut Store, script: &str, enough: Duration) -> Duration {
     let mut shortest = Duration::MAX;
     for _ in 0..3 {
@@ -27,9 +28,10 @@ fn time_to_rejection(store: &mut Store, script: &str, enough: Duration) -> Durat
     shortest
 }
 
-/// Each would take seconds or gigabytes, if only instructions counted. The unit is the time of an empty loop up to the limit.
+/// Each script would take seconds or gigabytes if only VM instructions were charged. The time limit
+/// is a multiple of the time in which an empty loop exhausts the budget.
 #[test]
-fn no_single_call_is_longer_than_a_script_may_be() {
+fn expensive_calls_are_rejected_promptly() {
     reject_in_time(Store::with_budget(500_000));
     reject_in_time(Store::with_version(4));
 }
@@ -42,6 +44,7 @@ fn reject_in_time(mut store: Store) {
         store.text(&["HSET", "hash", &number, &number]);
         store.text(&["ZADD", "sorted", &number, &number]);
     }
+
     let limit = 200 * time_to_rejection(&mut store, "while true do end", Duration::ZERO);
     for script in [
         "return #string.rep('x', 1e12)",
@@ -81,9 +84,9 @@ fn reject_in_time(mut store: Store) {
 
 /// Step counts are replicated results: all builds must reject the same scripts.
 #[test]
-fn the_steps_of_version_4_never_change() {
+fn v4_step_counts_are_pinned() {
     let mut store = Store::with_version(4);
-    for (script, most) in [
+    for (script, expected_max) in [
         ("for i = 1, N do end", 499_929),
         ("return #('x'):rep(N)", 7_998_751),
         ("local t = {} for i = 1, N do t[i] = tostring(i) end", 45_441),
@@ -97,13 +100,14 @@ fn the_steps_of_version_4_never_change() {
             let reply = store.eval(&script.replace('N', &middle.to_string()));
             if reply.starts_with(REFUSED) { refused = middle } else { fits = middle }
         }
-        assert_eq!(fits, most, "{script}");
+        assert_eq!(fits, expected_max, "{script}");
     }
 }
 
-/// The recursions of the libraries, the compiler and `cjson` together fit the 2 MiB of a thread's stack.
+/// Recursion in the libraries, the compiler and `cjson` must fit into a 2 MiB thread stack when
+/// combined.
 #[test]
-fn deep_values_fit_the_stack_below_the_deepest_nesting() {
+fn nested_values_fit_stack_at_maximum_depth() {
     let innermost = "pcall(cjson.decode, ('['):rep(2000)) pcall(cmsgpack.unpack, ('\\145'):rep(2000)) \
                      local t = {} t.x = t pcall(cjson.encode, t) loadstring('return ' .. ('{'):rep(198) .. ('}'):rep(198))";
     crate::random_scripts::nest(198, innermost);

@@ -1,21 +1,21 @@
-//! Commands of the connection, with the replies of redis-server 7.0.15.
+//! Connection commands. Expected replies are from redis-server 7.0.15.
 
 use std::io::{Read, Write};
 
 use super::serve;
 
 #[test]
-fn a_client_that_asked_for_another_database_touches_no_key() {
-    let served = serve(None, 10);
-    // What `redis-cli -n 1 flushdb` sends.
-    served.talk(
+fn failed_select_blocks_keyspace_commands() {
+    let node = serve(None, 10);
+    // `redis-cli -n 1 flushdb` sends `FLUSHDB` even though `SELECT` fails.
+    node.assert_replies(
         b"SET keep 1\r\nSELECT 1\r\nFLUSHDB\r\nGET keep\r\nPING\r\nSELECT 0\r\nGET keep\r\n",
         "+OK\r\n-ERR DB index is out of range\r\n\
          -ERR there is one database, and the last SELECT asked for another: this command was not executed. SELECT 0 comes first\r\n\
          -ERR there is one database, and the last SELECT asked for another: this command was not executed. SELECT 0 comes first\r\n\
          +PONG\r\n+OK\r\n$1\r\n1\r\n",
     );
-    served.talk(
+    node.assert_replies(
         b"MULTI\r\nSELECT 1\r\nFLUSHDB\r\nEXEC\r\nGET keep\r\nSELECT abc\r\nRESET\r\nGET keep\r\n",
         "+OK\r\n-ERR DB index is out of range\r\n+QUEUED\r\n\
          -EXECABORT Transaction discarded because of previous errors.\r\n$1\r\n1\r\n\
@@ -24,20 +24,21 @@ fn a_client_that_asked_for_another_database_touches_no_key() {
 }
 
 #[test]
-fn commands_of_the_connection_are_answered_in_their_places() {
-    let served = serve(None, 10);
-    served.talk(
+fn exec_keeps_connection_replies_in_order() {
+    let node = serve(None, 10);
+    node.assert_replies(
         b"MULTI\r\nPING\r\nINCR n\r\nECHO x\r\nSELECT 0\r\nINCR n\r\nCLIENT GETNAME\r\nUNWATCH\r\nEXEC\r\n",
         "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n\
          *7\r\n+PONG\r\n:1\r\n$1\r\nx\r\n+OK\r\n:2\r\n$-1\r\n+OK\r\n",
     );
-    served.talk(b"MULTI\r\nPING a\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n$1\r\na\r\n");
-    // A watched key has changed: none of them is answered.
-    served.talk(
+    node.assert_replies(b"MULTI\r\nPING a\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n$1\r\na\r\n");
+
+    // If a watched key has changed, connection commands are not executed either.
+    node.assert_replies(
         b"WATCH n\r\nINCR n\r\nMULTI\r\nPING\r\nEXEC\r\nPING\r\n",
         "+OK\r\n:3\r\n+OK\r\n+QUEUED\r\n*-1\r\n+PONG\r\n",
     );
-    served.talk(
+    node.assert_replies(
         b"MULTI\r\nPING a b\r\nEXEC\r\n",
         "+OK\r\n-ERR wrong number of arguments for 'ping' command\r\n\
          -EXECABORT Transaction discarded because of previous errors.\r\n",
@@ -45,30 +46,30 @@ fn commands_of_the_connection_are_answered_in_their_places() {
 }
 
 #[test]
-fn a_line_may_have_quotes() {
-    let served = serve(None, 10);
-    served.talk(
+fn inline_commands_support_quotes() {
+    let node = serve(None, 10);
+    node.assert_replies(
         b"SET a \"b c\"\r\nGET a\r\nSET a '\\x41'\nGET a\nSET a \"b\"c\r\n",
         "+OK\r\n$3\r\nb c\r\n+OK\r\n$4\r\n\\x41\r\n-ERR Protocol error: unbalanced quotes in request\r\n",
     );
 }
 
 #[test]
-fn only_the_user_default_has_the_password() {
+fn auth_accepts_only_default_user() {
     let wrong = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
-    let served = serve(Some("secret"), 10);
-    served.talk(
+    let node = serve(Some("secret"), 10);
+    node.assert_replies(
         b"AUTH bob secret\r\nHELLO 2 AUTH bob secret\r\nGET k\r\nAUTH default secret\r\nGET k\r\n",
         &format!("{wrong}{wrong}-NOAUTH Authentication required.\r\n+OK\r\n$-1\r\n"),
     );
-    let served = serve(None, 10);
-    served.talk(b"AUTH default x\r\nAUTH bob x\r\n", &format!("+OK\r\n{wrong}"));
+    let node = serve(None, 10);
+    node.assert_replies(b"AUTH default x\r\nAUTH bob x\r\n", &format!("+OK\r\n{wrong}"));
 }
 
 #[test]
-fn settings_are_found_by_patterns() {
-    let served = serve(None, 10);
-    served.talk(
+fn config_get_matches_patterns() {
+    let node = serve(None, 10);
+    node.assert_replies(
         b"CONFIG GET max*s DATABASES\r\nCONFIG GET nothing\r\nCONFIG SET databases 1\r\nCONFIG SET databases 5\r\n\
           CONFIG SET notify-keyspace-events Ex\r\nCONFIG SET foo bar\r\n",
         "*4\r\n$9\r\ndatabases\r\n$1\r\n1\r\n$10\r\nmaxclients\r\n$2\r\n10\r\n*0\r\n+OK\r\n\
@@ -78,18 +79,19 @@ fn settings_are_found_by_patterns() {
 }
 
 #[test]
-fn info_has_what_tools_read() {
-    let served = serve(None, 10);
-    served.talk(b"SET t 1 EX 100\r\nSET u 1\r\n", "+OK\r\n+OK\r\n");
-    let text = served.info("");
+fn info_reports_standard_fields() {
+    let node = serve(None, 10);
+    node.assert_replies(b"SET t 1 EX 100\r\nSET u 1\r\n", "+OK\r\n+OK\r\n");
+    let text = node.info("");
     assert!(text.ends_with("\r\n") && !text.ends_with("\r\n\r\n"), "{text:?}");
-    let section = served.info("keyspace");
+    let section = node.info("keyspace");
     assert_eq!(section, "# Keyspace\r\ndb0:keys=2,expires=1,avg_ttl=0\r\n");
-    served.talk(
+
+    node.assert_replies(
         b"GET\r\nLPUSH u 1\r\n",
         "-ERR wrong number of arguments for 'get' command\r\n-WRONGTYPE",
     );
-    let stats = served.info("COMMANDSTATS");
+    let stats = node.info("COMMANDSTATS");
     for line in [
         "set:calls=2,",
         "get:calls=0,usec=0,usec_per_call=0.00,rejected_calls=1,failed_calls=0\r\n",
@@ -100,7 +102,8 @@ fn info_has_what_tools_read() {
         stats.ends_with("\r\n") && stats.contains("rejected_calls=0,failed_calls=1\r\n"),
         "{stats}"
     );
-    assert!(!text.contains("cmdstat") && served.info("all").contains("cmdstat_lpush:calls=1,"));
+    assert!(!text.contains("cmdstat") && node.info("all").contains("cmdstat_lpush:calls=1,"));
+
     for field in [
         "used_memory",
         "blocked_clients",
@@ -117,29 +120,32 @@ fn info_has_what_tools_read() {
 }
 
 #[test]
-fn clients_are_listed_and_sent_away() {
-    let served = serve(None, 10);
-    let mut other = served.connect();
+fn client_kill_closes_listed_connection() {
+    let node = serve(None, 10);
+    let mut other = node.connect();
     other.write_all(b"CLIENT SETNAME worker\r\n").unwrap();
     other.read_exact(&mut [0; 5]).unwrap();
-    let mut own = served.connect();
-    let list = served.ask(&mut own, "CLIENT LIST");
+
+    let mut admin = node.connect();
+    let list = node.query(&mut admin, "CLIENT LIST");
     let line = list.lines().find(|line| line.contains(" name=worker ")).expect(&list);
     assert!(line.contains(" flags=N ") && line.contains(" cmd=client "), "{line}");
     assert!(list.lines().any(|line| line.contains(" cmd=client|list ")), "{list}");
+
     let id = line.split([' ', '=']).nth(1).unwrap();
-    assert_eq!(served.ask(&mut own, &format!("CLIENT KILL ID {id}")), ":1\r\n");
-    assert_eq!(other.read(&mut [0; 1]).unwrap_or(0), 0, "a connection that goes on");
-    assert_eq!(served.ask(&mut own, &format!("CLIENT LIST ID {id}")), "");
-    assert_eq!(served.ask(&mut own, "CLIENT KILL 1.2.3.4:5"), "-ERR No such client\r\n");
+    assert_eq!(node.query(&mut admin, &format!("CLIENT KILL ID {id}")), ":1\r\n");
+    assert_eq!(other.read(&mut [0; 1]).unwrap_or(0), 0, "connection should be closed");
+    assert_eq!(node.query(&mut admin, &format!("CLIENT LIST ID {id}")), "");
+    assert_eq!(node.query(&mut admin, "CLIENT KILL 1.2.3.4:5"), "-ERR No such client\r\n");
+
     let refused = "-ERR Client names cannot contain spaces, newlines or special characters.\r\n";
-    assert_eq!(served.ask(&mut own, "CLIENT SETNAME \"a user=bob\""), refused);
+    assert_eq!(node.query(&mut admin, "CLIENT SETNAME \"a user=bob\""), refused);
 }
 
 #[test]
-fn a_client_gets_the_replies_that_it_wants() {
-    let served = serve(None, 10);
-    served.talk(
+fn client_reply_suppresses_replies() {
+    let node = serve(None, 10);
+    node.assert_replies(
         b"CLIENT REPLY SKIP\r\nSET a 1\r\nGET a\r\nCLIENT REPLY OFF\r\nINCR a\r\nPING\r\nCLIENT LIST\r\nMULTI\r\nINCR a\r\n\
           EXEC\r\nCLIENT REPLY ON\r\nGET a\r\n",
         "$1\r\n1\r\n+OK\r\n$1\r\n3\r\n",
@@ -147,52 +153,57 @@ fn a_client_gets_the_replies_that_it_wants() {
 }
 
 #[test]
-fn a_pause_holds_writes_and_lets_reads_pass() {
-    let served = serve(None, 10);
-    let mut own = served.connect();
-    assert_eq!(served.ask(&mut own, "CLIENT PAUSE 60000 WRITE"), "+OK\r\n");
-    let mut writer = served.connect();
+fn write_pause_allows_reads() {
+    let node = serve(None, 10);
+    let mut admin = node.connect();
+    assert_eq!(node.query(&mut admin, "CLIENT PAUSE 60000 WRITE"), "+OK\r\n");
+
+    let mut writer = node.connect();
     writer.write_all(b"GET k\r\nSET k 1\r\nGET k\r\n").unwrap();
     let mut reply = [0; 5];
     writer.read_exact(&mut reply).unwrap();
     assert_eq!(&reply, b"$-1\r\n");
-    served.wait_for("blocked_clients:1");
-    assert_eq!(served.ask(&mut own, "CLIENT UNPAUSE"), "+OK\r\n");
+    node.wait_for("blocked_clients:1");
+
+    assert_eq!(node.query(&mut admin, "CLIENT UNPAUSE"), "+OK\r\n");
     let mut reply = [0; 12];
     writer.read_exact(&mut reply).unwrap();
     assert_eq!(&reply, b"+OK\r\n$1\r\n1\r\n");
-    // It ends by itself, too.
-    assert_eq!(served.ask(&mut own, "CLIENT PAUSE 50"), "+OK\r\n");
-    assert_eq!(served.ask(&mut own, "PING"), "+PONG\r\n");
+
+    // A pause also ends at its timeout.
+    assert_eq!(node.query(&mut admin, "CLIENT PAUSE 50"), "+OK\r\n");
+    assert_eq!(node.query(&mut admin, "PING"), "+PONG\r\n");
 }
 
 #[test]
-fn frameworks_find_the_leader_as_through_sentinel() {
-    let served = serve(None, 10);
-    let port = served.server.address().port().to_string();
-    let own = format!("*2\r\n$9\r\n127.0.0.1\r\n${}\r\n{port}\r\n", port.len());
-    served.talk(b"SENTINEL GET-MASTER-ADDR-BY-NAME any\r\n", &own);
-    served.talk(b"sentinel sentinels any\r\nSENTINEL replicas any\r\n", "*0\r\n*0\r\n");
-    served
-        .talk(b"SENTINEL MASTERS\r\n", "*1\r\n*36\r\n$4\r\nname\r\n$8\r\nmymaster\r\n$2\r\nip\r\n");
+fn sentinel_returns_leader_address() {
+    let node = serve(None, 10);
+    let port = node.server.address().port().to_string();
+    let address = format!("*2\r\n$9\r\n127.0.0.1\r\n${}\r\n{port}\r\n", port.len());
+    node.assert_replies(b"SENTINEL GET-MASTER-ADDR-BY-NAME any\r\n", &address);
+    node.assert_replies(b"sentinel sentinels any\r\nSENTINEL replicas any\r\n", "*0\r\n*0\r\n");
+    node.assert_replies(
+        b"SENTINEL MASTERS\r\n",
+        "*1\r\n*36\r\n$4\r\nname\r\n$8\r\nmymaster\r\n$2\r\nip\r\n",
+    );
 }
 
 #[test]
-fn a_monitor_sees_commands_and_no_passwords() {
-    let served = serve(None, 10);
-    let mut monitor = served.connect();
-    assert_eq!(served.ask(&mut monitor, "MONITOR"), "+OK\r\n");
-    served.talk(b"SET k \"a b\"\r\nAUTH default secret\r\n", "+OK\r\n+OK\r\n");
-    for words in ["\"SET\" \"k\" \"a b\"", "\"AUTH\" \"(redacted)\" \"(redacted)\""] {
-        let line = served.ask(&mut monitor, "");
-        assert!(line.starts_with('+') && line.ends_with(&format!("] {words}\r\n")), "{line}");
+fn monitor_shows_commands_and_redacts_passwords() {
+    let node = serve(None, 10);
+    let mut monitor = node.connect();
+    assert_eq!(node.query(&mut monitor, "MONITOR"), "+OK\r\n");
+    node.assert_replies(b"SET k \"a b\"\r\nAUTH default secret\r\n", "+OK\r\n+OK\r\n");
+    for expected in ["\"SET\" \"k\" \"a b\"", "\"AUTH\" \"(redacted)\" \"(redacted)\""] {
+        let line = node.query(&mut monitor, "");
+        assert!(line.starts_with('+') && line.ends_with(&format!("] {expected}\r\n")), "{line}");
     }
 }
 
 #[test]
-fn commands_are_described() {
-    let served = serve(None, 10);
-    served.talk(
+fn command_reports_keys_and_names() {
+    let node = serve(None, 10);
+    node.assert_replies(
         b"COMMAND GETKEYS MSET a 1 b 2\r\nCOMMAND GETKEYS LMPOP 2 a b LEFT\r\nCOMMAND GETKEYS PING x\r\n\
           COMMAND LIST FILTERBY PATTERN get*e\r\nCOMMAND FOO\r\n",
         "*2\r\n$1\r\na\r\n$1\r\nb\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n-ERR The command has no key arguments\r\n\

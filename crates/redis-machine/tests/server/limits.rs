@@ -1,4 +1,4 @@
-//! Replicated settings, and pipelines and transactions at the limits.
+//! Replicated settings, and pipelines and transactions that exceed resource limits.
 
 use super::cluster::serve_three;
 use super::serve;
@@ -7,14 +7,14 @@ const ENDLESS: &str = "EVAL \"return string.rep('x', 1e12)\" 0\r\n";
 const OOM: &str = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
 
 #[test]
-fn a_setting_given_to_one_node_applies_at_all() {
+fn config_set_applies_to_all_nodes() {
     let nodes = serve_three();
     for (node, limit) in nodes.iter().zip(["1", "2", "3"]) {
         let set = format!("CONFIG SET maxmemory 0\r\nSET k v\r\nCONFIG SET maxmemory {limit}\r\n");
-        assert_eq!(node.gather(set.as_bytes()), "+OK\r\n".repeat(3));
+        assert_eq!(node.collect_replies(set.as_bytes()), "+OK\r\n".repeat(3));
         for other in &nodes {
             assert_eq!(
-                other.gather(b"CONFIG GET maxmemory\r\nSET k w\r\nDBSIZE\r\n"),
+                other.collect_replies(b"CONFIG GET maxmemory\r\nSET k w\r\nDBSIZE\r\n"),
                 format!("*2\r\n$9\r\nmaxmemory\r\n$1\r\n{limit}\r\n{OOM}:1\r\n")
             );
             other.wait_for(&format!("maxmemory:{limit}\r\n"));
@@ -23,15 +23,15 @@ fn a_setting_given_to_one_node_applies_at_all() {
 }
 
 #[test]
-fn settings_in_a_transaction_share_its_fate() {
-    let served = serve(None, 10);
+fn config_set_rolls_back_with_transaction() {
+    let node = serve(None, 10);
     let set = "MULTI\r\nCONFIG SET script-max-steps 5000 slowlog-max-len 7\r\n";
     let get = "CONFIG GET script-max-steps slowlog-max-len\r\n";
-    let replies = served.gather(format!("{set}{ENDLESS}EXEC\r\n{get}").as_bytes());
+    let replies = node.collect_replies(format!("{set}{ENDLESS}EXEC\r\n{get}").as_bytes());
     assert!(replies.contains("-EXECABORT"), "{replies}");
     assert!(replies.contains("\r\n50000000\r\n") && replies.ends_with("\r\n128\r\n"), "{replies}");
     assert_eq!(
-        served.gather(format!("{set}PING\r\n{get}EXEC\r\n").as_bytes()),
+        node.collect_replies(format!("{set}PING\r\n{get}EXEC\r\n").as_bytes()),
         "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n+OK\r\n+PONG\r\n\
          *4\r\n$16\r\nscript-max-steps\r\n$4\r\n5000\r\n$15\r\nslowlog-max-len\r\n$1\r\n7\r\n"
     );
@@ -39,36 +39,36 @@ fn settings_in_a_transaction_share_its_fate() {
 
 #[test]
 fn clients_cannot_send_internal_calls() {
-    let served = serve(None, 10);
-    served.wait_for_rules();
+    let node = serve(None, 10);
+    node.wait_for_upgrade();
     for call in ["SETTINGS maxmemory 1", "LIMIT 1 noeviction", "CANDIDATES 9 0 k", "PIECE 1 x"] {
-        let replies = served.gather(format!("{call}\r\nMULTI\r\n{call}\r\n").as_bytes());
+        let replies = node.collect_replies(format!("{call}\r\nMULTI\r\n{call}\r\n").as_bytes());
         assert_eq!(replies.matches("-ERR unknown command").count(), 2, "{replies}");
     }
 }
 
 #[test]
-fn a_pipeline_that_is_too_long_for_one_entry_continues_in_the_next() {
-    let served = serve(None, 10);
-    served.wait_for_rules();
+fn long_pipeline_spans_several_entries() {
+    let node = serve(None, 10);
+    node.wait_for_upgrade();
     let counted = format!("{ENDLESS}{ENDLESS}EVAL \"return redis.call('incr', 'n')\" 0\r\n");
     let pipeline = counted.repeat(3) + "PUBLISH channel text\r\nINCR n\r\nPING\r\nGET n\r\n";
-    let replies = served.gather(pipeline.as_bytes());
+    let replies = node.collect_replies(pipeline.as_bytes());
     let replies: Vec<&str> =
         replies.lines().filter(|line| !line.starts_with("-ERR script")).collect();
     assert_eq!(replies, [":1", ":2", ":3", ":0", ":4", "+PONG", "$1", "4"]);
 }
 
 #[test]
-fn a_transaction_that_is_rolled_back_publishes_nothing() {
-    let served = serve(None, 10);
-    served.wait_for_rules();
-    let mut listener = served.connect();
-    let confirmation = served.ask(&mut listener, "PSUBSCRIBE *");
+fn aborted_transaction_publishes_nothing() {
+    let node = serve(None, 10);
+    node.wait_for_upgrade();
+    let mut listener = node.connect();
+    let confirmation = node.query(&mut listener, "PSUBSCRIBE *");
     assert_eq!(confirmation, "*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n");
     let request =
         format!("MULTI\r\nSET k v\r\nPUBLISH c early\r\n{ENDLESS}EXEC\r\nPUBLISH c late\r\n");
-    served.gather(request.as_bytes());
+    node.collect_replies(request.as_bytes());
     let late = "*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$1\r\nc\r\n$4\r\nlate\r\n";
     super::cluster::read(&mut listener, late);
 }

@@ -1,4 +1,4 @@
-//! The server over real sockets, as clients see it.
+//! Integration tests of the server over TCP.
 #![cfg(feature = "server")]
 
 use std::io::{BufReader, Read, Write};
@@ -21,17 +21,17 @@ mod streams;
 mod subscribers;
 mod waiting;
 
-struct Served {
+struct TestServer {
     server: Server,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
-fn serve(password: Option<&str>, clients_max: usize) -> Served {
-    serve_beside(&[], password, clients_max)
+fn serve(password: Option<&str>, clients_max: usize) -> TestServer {
+    serve_with_peers(&[], password, clients_max)
 }
 
-fn serve_beside(others: &[Member], password: Option<&str>, clients_max: usize) -> Served {
-    let folder = tempfile::tempdir().unwrap();
+fn serve_with_peers(others: &[Member], password: Option<&str>, clients_max: usize) -> TestServer {
+    let dir = tempfile::tempdir().unwrap();
     let (links, listener) = (listen(), listen());
     let id = NodeId(1);
     let own = Member {
@@ -41,18 +41,19 @@ fn serve_beside(others: &[Member], password: Option<&str>, clients_max: usize) -
     };
     let members = [&[own], others].concat();
     let voters = members.iter().map(|member| member.id);
+
     let server = Server::start(ServerConfig {
-        runtime: runtime::Config::new("test", id, folder.path(), links).segment_bytes(1 << 20),
+        runtime: runtime::Config::new("test", id, dir.path(), links).segment_bytes(1 << 20),
         node: NodeConfig::new(raft_core::Config::new(id, voters).unwrap()),
         members,
         listener,
         password: password.map(str::to_owned),
         clients_max,
     });
-    Served { server: server.unwrap(), _folder: folder }
+    TestServer { server: server.unwrap(), _dir: dir }
 }
 
-/// The response to an HTTP request.
+/// Sends an HTTP `GET` request, and returns the response.
 fn get(address: std::net::SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -62,15 +63,16 @@ fn get(address: std::net::SocketAddr, path: &str) -> String {
     response
 }
 
-impl Served {
+impl TestServer {
     fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(self.server.address()).unwrap();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
         stream
     }
 
-    /// The reply to one command: the text of a bulk string, or its lines.
-    fn ask(&self, client: &mut TcpStream, command: &str) -> String {
+    /// Sends one command. Returns the content of a bulk string reply, or the raw lines of any other
+    /// reply.
+    fn query(&self, client: &mut TcpStream, command: &str) -> String {
         client.write_all(format!("{command}\r\n").as_bytes()).unwrap();
         // A larger buffer could swallow the start of the next reply.
         let frame = Frame::read(&mut BufReader::with_capacity(1, client)).unwrap();
@@ -81,22 +83,22 @@ impl Served {
     }
 
     fn info(&self, section: &str) -> String {
-        self.ask(&mut self.connect(), &format!("INFO {section}"))
+        self.query(&mut self.connect(), &format!("INFO {section}"))
     }
 
-    /// Waits until `INFO` has this text.
+    /// Waits until `INFO` contains `text`.
     fn wait_for(&self, text: &str) {
         eventually(text, || self.info("").contains(text));
     }
 
     /// Waits until the newest cluster version is in force.
-    fn wait_for_rules(&self) {
-        let known = <redis_machine::Node as transport::Process>::RULES;
-        self.wait_for(&format!("raft_rules:{known}\r\n"));
+    fn wait_for_upgrade(&self) {
+        let newest = <redis_machine::Node as transport::Process>::RULES;
+        self.wait_for(&format!("raft_rules:{newest}\r\n"));
     }
 
-    /// All replies to some lines.
-    fn gather(&self, request: &[u8]) -> String {
+    /// Sends `request` on a new connection, and returns all replies.
+    fn collect_replies(&self, request: &[u8]) -> String {
         let mut stream = self.connect();
         stream.write_all(&[request, b"QUIT\r\n"].concat()).unwrap();
         let mut replies = String::new();
@@ -104,22 +106,22 @@ impl Served {
         replies.strip_suffix("+OK\r\n").unwrap().to_owned()
     }
 
-    /// Everything that comes back until there are so many bytes, or the connection ends.
-    fn talk(&self, request: &[u8], expected: &str) {
+    /// Sends `request` on a new connection, and asserts that the replies start with `expected`.
+    fn assert_replies(&self, request: &[u8], expected: &str) {
         let mut stream = self.connect();
         stream.write_all(request).unwrap();
         let mut reply = vec![0; expected.len()];
         let read = stream.read_exact(&mut reply);
         let reply = String::from_utf8_lossy(&reply).into_owned();
-        assert!(read.is_ok(), "{expected:?} instead of {reply:?}");
+        assert!(read.is_ok(), "expected {expected:?}, got {reply:?}");
         assert_eq!(reply, expected);
     }
 }
 
 #[test]
-fn a_pipeline_is_answered_in_order() {
-    let served = serve(None, 10);
-    served.talk(
+fn pipeline_replies_keep_order() {
+    let node = serve(None, 10);
+    node.assert_replies(
         b"SET k 1\r\nPING\r\nINCR k\r\nGET k\r\nNONSENSE a\r\nGET\r\nECHO hi\r\nINCR k\r\n",
         "+OK\r\n+PONG\r\n:2\r\n$1\r\n2\r\n-ERR unknown command 'NONSENSE', with args beginning with: 'a' \r\n\
          -ERR wrong number of arguments for 'get' command\r\n$2\r\nhi\r\n:3\r\n",
@@ -127,14 +129,14 @@ fn a_pipeline_is_answered_in_order() {
 }
 
 #[test]
-fn a_request_that_waits_for_the_start_is_not_executed_if_the_node_stops() {
-    let nowhere = "0.0.0.0:0".parse().unwrap();
-    let absent = Member { id: NodeId(2), peer_address: nowhere, client_address: nowhere };
-    let served = serve_beside(&[absent], None, 10);
-    let mut client = served.connect();
-    // The server takes both commands at once.
-    assert_eq!(served.ask(&mut client, "PING\r\nINCR k"), "+PONG\r\n");
-    served.server.stop().unwrap();
+fn stop_rejects_request_held_at_startup() {
+    let unspecified = "0.0.0.0:0".parse().unwrap();
+    let absent = Member { id: NodeId(2), peer_address: unspecified, client_address: unspecified };
+    let node = serve_with_peers(&[absent], None, 10);
+    let mut client = node.connect();
+    // Both commands arrive together, so `PONG` shows that the server has also read `INCR`.
+    assert_eq!(node.query(&mut client, "PING\r\nINCR k"), "+PONG\r\n");
+    node.server.stop().unwrap();
     let mut reply = String::new();
     client.read_to_string(&mut reply).unwrap();
     // On a slow machine the wait times out first, with the same code.
@@ -142,62 +144,64 @@ fn a_request_that_waits_for_the_start_is_not_executed_if_the_node_stops() {
 }
 
 #[test]
-fn a_member_without_an_address_is_dialled_once_it_has_one() {
-    let nowhere = "0.0.0.0:0".parse().unwrap();
-    let absent = Member { id: NodeId(2), peer_address: nowhere, client_address: nowhere };
-    let served = serve_beside(&[absent], None, 10);
+fn introduced_member_is_dialled() {
+    let unspecified = "0.0.0.0:0".parse().unwrap();
+    let absent = Member { id: NodeId(2), peer_address: unspecified, client_address: unspecified };
+    let node = serve_with_peers(&[absent], None, 10);
     let dialled = || -> Vec<NodeId> {
-        let links = served.server.runtime().status().unwrap().links;
+        let links = node.server.runtime().status().unwrap().links;
         links.iter().map(|link| link.peer).collect()
     };
     assert_eq!(dialled(), []);
+
     let peer = listen();
     let peer_address = peer.local_addr().unwrap();
     for (id, expected) in [(3, &[3][..]), (2, &[3, 2])] {
-        served.server.introduce(Member { id: NodeId(id), peer_address, ..absent });
+        node.server.introduce(Member { id: NodeId(id), peer_address, ..absent });
         eventually("the dial", || dialled().len() >= expected.len());
         assert_eq!(dialled(), expected.iter().copied().map(NodeId).collect::<Vec<_>>());
     }
 }
 
 #[test]
-fn transactions_are_executed_whole_or_not_at_all() {
-    let served = serve(None, 10);
-    served.talk(
+fn transactions_are_atomic() {
+    let node = serve(None, 10);
+    node.assert_replies(
         b"MULTI\r\nINCR t\r\nLPUSH t x\r\nGET t\r\nEXEC\r\n",
         "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n:1\r\n\
          -WRONGTYPE Operation against a key holding the wrong kind of value\r\n$1\r\n1\r\n",
     );
-    served.talk(
+    node.assert_replies(
         b"MULTI\r\nINCR t\r\nGET\r\nEXEC\r\nGET t\r\nEXEC\r\n",
         "+OK\r\n+QUEUED\r\n-ERR wrong number of arguments for 'get' command\r\n\
          -EXECABORT Transaction discarded because of previous errors.\r\n$1\r\n1\r\n-ERR EXEC without MULTI\r\n",
     );
+
     // Between WATCH and EXEC the key changes, here by the same connection.
-    served.talk(
+    node.assert_replies(
         b"WATCH t\r\nINCR t\r\nMULTI\r\nINCR t\r\nEXEC\r\nGET t\r\n",
         "+OK\r\n:2\r\n+OK\r\n+QUEUED\r\n*-1\r\n$1\r\n2\r\n",
     );
-    served.talk(
+    node.assert_replies(
         b"WATCH t other\r\nMULTI\r\nINCR t\r\nEXEC\r\n",
         "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n:3\r\n",
     );
 }
 
 #[test]
-fn a_stranger_learns_nothing_without_the_password() {
-    let served = serve(Some("secret"), 10);
-    served.talk(
+fn commands_require_authentication() {
+    let node = serve(Some("secret"), 10);
+    node.assert_replies(
         b"GET k\r\nMULTI\r\nAUTH wrong\r\nAUTH secret\r\nGET k\r\n",
         "-NOAUTH Authentication required.\r\n-NOAUTH Authentication required.\r\n\
          -WRONGPASS invalid username-password pair or user is disabled.\r\n+OK\r\n$-1\r\n",
     );
-    served.talk(b"*11\r\n", "-ERR Protocol error: unauthenticated multibulk length\r\n");
+    node.assert_replies(b"*11\r\n", "-ERR Protocol error: unauthenticated multibulk length\r\n");
 }
 
 #[test]
-fn a_web_page_cannot_write() {
-    let served = serve(None, 10);
+fn http_request_cannot_execute_commands() {
+    let node = serve(None, 10);
     for (at, request) in [
         "POST / HTTP/1.1\r\nContent-Type: text/plain\r\n\r\n",
         "GET / HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n",
@@ -208,116 +212,119 @@ fn a_web_page_cannot_write() {
     .into_iter()
     .enumerate()
     {
-        let mut client = served.connect();
+        let mut client = node.connect();
         client.write_all(format!("{request}SET posted yes\r\nEXEC\r\n").as_bytes()).unwrap();
-        // Unread commands make the end a reset.
+        // Ignore errors: closing a socket with unread commands resets the connection.
         let _ = client.read_to_end(&mut Vec::new());
-        served.talk(b"EXISTS posted\r\n", ":0\r\n");
-        let warnings = served.server.warnings();
+        node.assert_replies(b"EXISTS posted\r\n", ":0\r\n");
+        let warnings = node.server.warnings();
         assert_eq!(warnings.len(), usize::from(at == 0), "{request}: {warnings:?}");
         for warning in warnings {
             let text = warning.to_string();
             assert!(text.starts_with("a client at 127.0.0.1:") && text.contains("HTTP"), "{text}");
         }
     }
+
     // Other words with a colon are unknown commands, as in Redis.
-    served.talk(
+    node.assert_replies(
         b"Origin: x\r\nPING\r\n",
         "-ERR unknown command 'Origin:', with args beginning with: 'x' \r\n+PONG\r\n",
     );
-    let served = serve(Some("secret"), 10);
-    served.connect().write_all(b"POST / HTTP/1.1\r\n").unwrap();
-    eventually("a warning", || !served.server.warnings().is_empty());
+
+    let node = serve(Some("secret"), 10);
+    node.connect().write_all(b"POST / HTTP/1.1\r\n").unwrap();
+    eventually("a warning", || !node.server.warnings().is_empty());
 }
 
 #[test]
-fn a_value_that_is_too_long_gets_an_error_and_no_reset() {
-    let served = serve(None, 10);
+fn oversized_value_fails_without_connection_reset() {
+    let node = serve(None, 10);
     let value = vec![b'x'; 9 << 20];
     for request in ["*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$9437184\r\n", "PING\r\n*x\r\n"] {
-        let mut client = served.connect();
+        let mut client = node.connect();
         client.write_all(request.as_bytes()).unwrap();
-        client.write_all(&value).expect("a server that reads on");
-        client.write_all(b"\r\nSET k v\r\n").expect("a server that reads on");
+        client.write_all(&value).expect("server should keep reading");
+        client.write_all(b"\r\nSET k v\r\n").expect("server should keep reading");
         let mut reply = String::new();
-        client.read_to_string(&mut reply).expect("an error, and the end");
+        client.read_to_string(&mut reply).expect("server should reply and close cleanly");
         assert!(reply.contains("-ERR Protocol error: invalid"), "{reply}");
         assert_eq!(reply.contains("at most 8388608 bytes"), request.contains("SET"), "{reply}");
     }
-    served.talk(b"EXISTS k\r\n", ":0\r\n");
+    node.assert_replies(b"EXISTS k\r\n", ":0\r\n");
 }
 
 #[test]
-fn one_client_too_many_is_told_so() {
-    let served = serve(None, 2);
-    let clients = [served.connect(), served.connect()];
+fn client_above_limit_receives_error() {
+    let node = serve(None, 2);
+    let clients = [node.connect(), node.connect()];
     for mut client in &clients {
         client.write_all(b"PING\r\n").unwrap();
         client.read_exact(&mut [0; 7]).unwrap();
     }
-    served.talk(b"", "-ERR max number of clients reached\r\n");
+    node.assert_replies(b"", "-ERR max number of clients reached\r\n");
     drop(clients);
-    eventually("a free slot", || served.connect().write_all(b"PING\r\n").is_ok());
+    eventually("a free slot", || node.connect().write_all(b"PING\r\n").is_ok());
 }
 
 #[test]
-fn short_connections_leave_no_place_taken() {
-    let served = serve(None, 50);
+fn short_connections_do_not_leak_slots() {
+    let node = serve(None, 50);
     for _ in 0..400 {
-        // A rejected client has its reply, and its turn is over.
-        let _ = served.connect().write_all(b"\r\n");
+        // Ignore errors: the server may already have rejected the connection.
+        let _ = node.connect().write_all(b"\r\n");
     }
-    let answers = || {
-        let mut client = served.connect();
+    let responds = || {
+        let mut client = node.connect();
         let mut reply = [0; 7];
-        let asked = client.write_all(b"PING\r\n").and_then(|()| client.read_exact(&mut reply));
-        asked.is_ok() && reply == *b"+PONG\r\n"
+        let result = client.write_all(b"PING\r\n").and_then(|()| client.read_exact(&mut reply));
+        result.is_ok() && reply == *b"+PONG\r\n"
     };
-    eventually("the slots of the clients that have left", answers);
+    eventually("the slots to be freed", responds);
 }
 
 #[test]
-fn a_client_that_ends_its_half_gets_all_replies() {
-    let served = serve(None, 10);
-    served.talk(format!("SET big {}\r\n", "x".repeat(60_000)).as_bytes(), "+OK\r\n");
+fn half_closed_client_receives_all_replies() {
+    let node = serve(None, 10);
+    node.assert_replies(format!("SET big {}\r\n", "x".repeat(60_000)).as_bytes(), "+OK\r\n");
     for count in [1, 1, 1, 1, 1, 1, 1, 1, 200] {
-        let mut client = served.connect();
+        let mut client = node.connect();
         client.write_all(&b"GET big\r\n".repeat(count)).unwrap();
         client.shutdown(Shutdown::Write).unwrap();
         let mut replies = Vec::new();
-        client.read_to_end(&mut replies).expect("the end after the replies");
+        client.read_to_end(&mut replies).expect("server should close after the replies");
         assert_eq!(replies.len(), count * 60_010);
     }
 }
 
 #[test]
-fn a_client_that_does_not_read_delays_nobody() {
-    let served = serve(None, 10);
-    served.talk(format!("SET big {}\r\n", "x".repeat(60_000)).as_bytes(), "+OK\r\n");
-    let mut lazy = served.connect();
-    lazy.set_write_timeout(Some(Duration::from_millis(200))).unwrap();
+fn stalled_reader_does_not_block_others() {
+    let node = serve(None, 10);
+    node.assert_replies(format!("SET big {}\r\n", "x".repeat(60_000)).as_bytes(), "+OK\r\n");
+    let mut stalled = node.connect();
+    stalled.set_write_timeout(Some(Duration::from_millis(200))).unwrap();
     // 600 MB of replies, of which none is read.
     for _ in 0..100 {
-        if lazy.write_all(&b"GET big\r\n".repeat(100)).is_err() {
+        if stalled.write_all(&b"GET big\r\n".repeat(100)).is_err() {
             break;
         }
     }
-    served.talk(b"PING\r\nSTRLEN big\r\n", "+PONG\r\n:60000\r\n");
+    node.assert_replies(b"PING\r\nSTRLEN big\r\n", "+PONG\r\n:60000\r\n");
 
     // The server has produced only what its buffers hold.
-    let statistics = served.info("stats");
+    let statistics = node.info("stats");
     let hits = statistics.lines().find_map(|line| line.strip_prefix("keyspace_hits:")).unwrap();
     assert!(hits.parse::<u32>().unwrap() < 5_000, "{hits}");
 }
 
 #[test]
 fn health_and_metrics_are_served() {
-    let served = serve(None, 10);
-    served.talk(b"SET k 1\r\n", "+OK\r\n");
+    let node = serve(None, 10);
+    node.assert_replies(b"SET k 1\r\n", "+OK\r\n");
     let listener = listen();
     let address = listener.local_addr().unwrap();
-    served.server.observe(listener).unwrap();
+    node.server.observe(listener).unwrap();
     let get = |path| get(address, path);
+
     assert!(get("/health").ends_with("{\"health\":\"true\"}\n"));
     let metrics = get("/metrics");
     for line in ["etcd_server_is_leader 1", "concord_keys 1"] {
@@ -328,7 +335,7 @@ fn health_and_metrics_are_served() {
     assert!(get("/other").starts_with("HTTP/1.1 404"));
 }
 
-/// The rules of `promtool check metrics` for the text format 0.0.4.
+/// Checks a page against the rules of `promtool check metrics` for the text format 0.0.4.
 fn check_metrics(page: &str) {
     assert!(page.ends_with('\n'));
     let mut families = std::collections::BTreeSet::new();
@@ -344,6 +351,7 @@ fn check_metrics(page: &str) {
             kind = kinds.and_then(|rest| rest.strip_prefix(name)).expect(line).trim_start();
             assert!(["counter", "gauge", "histogram"].contains(&kind), "{line}: {kind}");
             assert_eq!(kind == "counter", name.ends_with("_total"), "{line}");
+
             // Times in seconds, sizes in bytes, and no type in a name.
             for word in name.split('_') {
                 let units =
@@ -356,6 +364,7 @@ fn check_metrics(page: &str) {
             );
             continue;
         }
+
         let (sample, value) = line.rsplit_once(' ').expect(line);
         assert!(samples.insert(sample) && value.parse::<f64>().is_ok(), "{line}");
         let own = sample.split('{').next().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Replies that the server gives itself, as redis-server 7.0.15 gives them.
+//! Replies that the server generates locally. Expected values are from redis-server 7.0.15.
 
 use std::io::Write;
 
@@ -6,9 +6,9 @@ use super::cluster::read;
 use super::serve;
 
 #[test]
-fn no_module_is_listed() {
-    let served = serve(None, 10);
-    served.talk(
+fn module_list_is_empty() {
+    let node = serve(None, 10);
+    node.assert_replies(
         b"MODULE LIST\r\nMODULE LIST x\r\nMODULE LOAD x\r\n",
         "*0\r\n-ERR wrong number of arguments for 'module|list' command\r\n\
          -ERR this server does not support modules\r\n",
@@ -16,10 +16,10 @@ fn no_module_is_listed() {
 }
 
 #[test]
-fn subscriptions_are_confirmed_although_replies_are_off() {
-    let served = serve(None, 10);
-    served.wait_for_rules();
-    let replies = served.gather(
+fn subscribe_confirms_with_replies_off() {
+    let node = serve(None, 10);
+    node.wait_for_upgrade();
+    let replies = node.collect_replies(
         b"HELLO 3\r\nCLIENT REPLY OFF\r\nSUBSCRIBE c\r\nPING\r\nMULTI\r\nPSUBSCRIBE p\r\nEXEC\r\nCLIENT REPLY ON\r\n\
           CLIENT REPLY SKIP\r\nUNSUBSCRIBE\r\n",
     );
@@ -29,44 +29,50 @@ fn subscriptions_are_confirmed_although_replies_are_off() {
 }
 
 #[test]
-fn a_write_pause_lets_read_only_scripts_and_malformed_commands_pass() {
-    let served = serve(None, 20);
-    served.wait_for_rules();
+fn write_pause_allows_read_only_scripts() {
+    let node = serve(None, 20);
+    node.wait_for_upgrade();
     let script = r##""#!lua flags=no-writes\nreturn 1""##;
     let library = r##""#!lua name=l\nredis.register_function{function_name='r',callback=function() return 1 end,flags={'no-writes'}}
                      redis.register_function('w',function() return 1 end)""##.replace('\n', "");
-    let mut own = served.connect();
-    let sha1 = served.ask(&mut own, &format!("SCRIPT LOAD {script}"));
-    assert_eq!(served.ask(&mut own, &format!("FUNCTION LOAD {library}")), "l");
-    let mut writer = served.connect();
+    let mut admin = node.connect();
+    let sha1 = node.query(&mut admin, &format!("SCRIPT LOAD {script}"));
+    assert_eq!(node.query(&mut admin, &format!("FUNCTION LOAD {library}")), "l");
+
+    let mut writer = node.connect();
     writer.write_all(b"MULTI\r\nINCR n\r\n").unwrap();
     read(&mut writer, "+OK\r\n+QUEUED\r\n");
-    assert_eq!(served.ask(&mut own, "CLIENT PAUSE 600000 WRITE"), "+OK\r\n");
+    assert_eq!(node.query(&mut admin, "CLIENT PAUSE 600000 WRITE"), "+OK\r\n");
+
+    // Read-only scripts and malformed commands are not paused.
     let reads = format!(
         "EVAL_RO \"return 1\" 0\r\nEVAL {script} 0\r\nEVALSHA {sha1} 0\r\nFCALL r 0\r\nSET k\r\n\
          MULTI\r\nEVAL {script} 0\r\nEXEC\r\n"
     );
-    served.talk(
+    node.assert_replies(
         reads.as_bytes(),
         ":1\r\n:1\r\n:1\r\n:1\r\n-ERR wrong number of arguments for 'set' command\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n",
     );
+
+    // Commands that may write are paused.
     writer.write_all(b"EXEC\r\n").unwrap();
     let writes = ["EVAL \"return 0\" 0", "FCALL w 0", "PFCOUNT h", "PUBLISH c x"].map(|command| {
-        let mut client = served.connect();
+        let mut client = node.connect();
         client.write_all(format!("{command}\r\n").as_bytes()).unwrap();
         client
     });
-    served.wait_for("blocked_clients:5\r\n");
-    assert_eq!(served.ask(&mut own, "CLIENT UNPAUSE"), "+OK\r\n");
+    node.wait_for("blocked_clients:5\r\n");
+
+    assert_eq!(node.query(&mut admin, "CLIENT UNPAUSE"), "+OK\r\n");
     read(&mut writer, "*1\r\n:1\r\n");
     writes.into_iter().for_each(|mut client| read(&mut client, ":"));
 }
 
 #[test]
-fn publish_in_a_transaction_counts_the_subscribers_at_exec() {
-    let served = serve(None, 10);
-    served.wait_for_rules();
-    let (mut publisher, mut subscriber) = (served.connect(), served.connect());
+fn queued_publish_counts_subscribers_at_exec() {
+    let node = serve(None, 10);
+    node.wait_for_upgrade();
+    let (mut publisher, mut subscriber) = (node.connect(), node.connect());
     publisher.write_all(b"MULTI\r\nPING\r\nPUBLISH c x\r\n").unwrap();
     read(&mut publisher, "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
     subscriber.write_all(b"SUBSCRIBE c\r\n").unwrap();

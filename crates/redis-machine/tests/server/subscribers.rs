@@ -1,10 +1,10 @@
-//! Publish/subscribe, and events of keys.
+//! Pub/Sub and keyspace notifications.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use super::{Served, serve};
+use super::{TestServer, serve};
 
 fn read(client: &mut TcpStream, expected: &str) {
     let mut reply = vec![0; expected.len()];
@@ -12,27 +12,29 @@ fn read(client: &mut TcpStream, expected: &str) {
     assert_eq!(String::from_utf8_lossy(&reply), expected);
 }
 
-fn subscriber(served: &Served, request: &str, expected: &str) -> TcpStream {
-    let mut client = served.connect();
+fn subscriber(node: &TestServer, request: &str, expected: &str) -> TcpStream {
+    let mut client = node.connect();
     client.write_all(request.as_bytes()).unwrap();
     read(&mut client, expected);
     client
 }
 
 #[test]
-fn messages_reach_all_who_listen() {
-    let served = serve(None, 10);
-    served.wait_for_rules();
-    // A message from before is none for them.
-    served.talk(b"PUBLISH a early\r\n", ":0\r\n");
+fn publish_reaches_all_subscribers() {
+    let node = serve(None, 10);
+    node.wait_for_upgrade();
+
+    // A message that is published before the subscription is not delivered.
+    node.assert_replies(b"PUBLISH a early\r\n", ":0\r\n");
     let mut one = subscriber(
-        &served,
+        &node,
         "SUBSCRIBE a b\r\n",
         "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nb\r\n:2\r\n",
     );
     let mut two =
-        subscriber(&served, "PSUBSCRIBE a*\r\n", "*3\r\n$10\r\npsubscribe\r\n$2\r\na*\r\n:1\r\n");
-    served.talk(
+        subscriber(&node, "PSUBSCRIBE a*\r\n", "*3\r\n$10\r\npsubscribe\r\n$2\r\na*\r\n:1\r\n");
+
+    node.assert_replies(
         b"PUBLISH a hello\r\nPUBLISH c x\r\nMULTI\r\nPUBLISH abc 1\r\nPUBLISH b 2\r\nEXEC\r\nPUBSUB NUMSUB a c\r\n",
         ":2\r\n:0\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n*4\r\n$1\r\na\r\n:1\r\n$1\r\nc\r\n:0\r\n",
     );
@@ -42,6 +44,7 @@ fn messages_reach_all_who_listen() {
     );
     read(&mut two, "*4\r\n$8\r\npmessage\r\n$2\r\na*\r\n$1\r\na\r\n$5\r\nhello\r\n");
     read(&mut two, "*4\r\n$8\r\npmessage\r\n$2\r\na*\r\n$3\r\nabc\r\n$1\r\n1\r\n");
+
     one.write_all(b"GET a\r\nPING\r\nUNSUBSCRIBE\r\nGET a\r\n").unwrap();
     read(
         &mut one,
@@ -49,7 +52,8 @@ fn messages_reach_all_who_listen() {
          *2\r\n$4\r\npong\r\n$0\r\n\r\n*3\r\n$11\r\nunsubscribe\r\n$1\r\na\r\n:1\r\n\
          *3\r\n$11\r\nunsubscribe\r\n$1\r\nb\r\n:0\r\n$-1\r\n",
     );
-    // In protocol 3 messages are told from replies, and all commands go on.
+
+    // RESP3 distinguishes messages from replies, so subscribers may use all commands.
     one.write_all(b"HELLO 3\r\nSSUBSCRIBE s\r\nSPUBLISH s 1\r\n").unwrap();
     let mut text = String::new();
     while !text.ends_with(":1\r\n>3\r\n$8\r\nsmessage\r\n$1\r\ns\r\n$1\r\n1\r\n") {
@@ -61,15 +65,16 @@ fn messages_reach_all_who_listen() {
 }
 
 #[test]
-fn events_of_keys_are_messages() {
-    let served = serve(None, 10);
-    served.wait_for_rules();
+fn writes_publish_keyspace_events() {
+    let node = serve(None, 10);
+    node.wait_for_upgrade();
     let mut client = subscriber(
-        &served,
+        &node,
         "PSUBSCRIBE __keyevent@0__:*\r\n",
         "*3\r\n$10\r\npsubscribe\r\n$16\r\n__keyevent@0__:*\r\n:1\r\n",
     );
-    served.talk(
+
+    node.assert_replies(
         b"SET k 1\r\nSET k 2 PX 500000\r\nRPUSH l a\r\nRPOPLPUSH l l\r\nLPOP l\r\nDEL k none\r\nRENAME none x\r\nSET e 1 PX 20\r\n",
         "+OK\r\n+OK\r\n:1\r\n$1\r\na\r\n$1\r\na\r\n:1\r\n-ERR no such key\r\n+OK\r\n",
     );
@@ -93,17 +98,18 @@ fn read_events(client: &mut TcpStream, expected: &str) {
     }
 }
 
-// What redis-server 7.0.15 tells of the same commands.
+// The expected events are from redis-server 7.0.15.
 #[test]
-fn events_of_streams_are_messages() {
-    let served = serve(None, 10);
-    served.wait_for_rules();
+fn stream_commands_publish_keyspace_events() {
+    let node = serve(None, 10);
+    node.wait_for_upgrade();
     let mut client = subscriber(
-        &served,
+        &node,
         "PSUBSCRIBE __keyevent@0__:*\r\n",
         "*3\r\n$10\r\npsubscribe\r\n$16\r\n__keyevent@0__:*\r\n:1\r\n",
     );
-    served.talk(
+
+    node.assert_replies(
         b"XGROUP CREATE s g 0 MKSTREAM\r\nXADD s 1-1 a b\r\nXREADGROUP GROUP g c COUNT 0 STREAMS s 0\r\nXACK s g 1-1\r\n\
           XADD s MAXLEN 1 1-2 a b\r\nXDEL s 1-1\r\nXDEL s 1-2\r\nXSETID s 9-9\r\nXGROUP DESTROY s g\r\nXTRIM s MAXLEN 0\r\n\
           PFADD h a\r\nPFADD h a\r\nPFMERGE i h\r\nGEOADD m 13 38 a\r\nGEORADIUS m 13 38 1 km STORE n\r\n\
@@ -119,22 +125,23 @@ fn events_of_streams_are_messages() {
 }
 
 #[test]
-fn a_subscriber_that_does_not_read_loses_its_connection() {
-    let served = serve(None, 10);
-    served.wait_for_rules();
-    let client =
-        subscriber(&served, "SUBSCRIBE a\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
+fn stalled_subscriber_is_disconnected() {
+    let node = serve(None, 10);
+    node.wait_for_upgrade();
+    let client = subscriber(&node, "SUBSCRIBE a\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
+
     let text = "x".repeat(1 << 20);
     let publish = format!("*3\r\n$7\r\nPUBLISH\r\n$1\r\na\r\n$1048576\r\n{text}");
-    let mut publisher = served.connect();
+    let mut publisher = node.connect();
     let mut count = 0;
-    // Sockets hold some megabytes.
-    while served.ask(&mut publisher, &publish) == ":1\r\n" {
+    // The socket buffers absorb several megabytes first.
+    while node.query(&mut publisher, &publish) == ":1\r\n" {
         count += 1;
-        assert!(count < 64, "no end of the buffer");
+        assert!(count < 64, "the output buffer is unbounded");
         std::thread::sleep(Duration::from_millis(1));
     }
-    let warnings = served.server.warnings();
+
+    let warnings = node.server.warnings();
     assert!(
         warnings.iter().any(|it| it.to_string().starts_with("a subscriber at 127.")),
         "{warnings:?}"

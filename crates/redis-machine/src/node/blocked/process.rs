@@ -12,7 +12,7 @@ use crate::{Calls, CallsBuilder, Event, Node, Refusal, Request};
 const CONTROL: RequestId = RequestId(u64::MAX - 16);
 
 impl Request {
-    /// Creates a request for a blocking command: `BLPOP` and its relatives, or `XREAD` or
+    /// Creates a request for a blocking command: `BLPOP` and related commands, or `XREAD` or
     /// `XREADGROUP` with `BLOCK`. `command` holds one call. The request stays open until the
     /// command has a result, or ends with nil after `timeout`, which overrides the command's own
     /// timeout argument.
@@ -77,13 +77,13 @@ impl Node {
     ) {
         let now = cx.now();
         self.blocked.on_stall(self.routed.stalled(cx), cx.step_limit(), now);
-        if !matches!(&input, Input::Request(request) if self.takes_blocking(request, cx)) {
+        if !matches!(&input, Input::Request(request) if self.handle_blocking(request, cx)) {
             self.step_replica(input, cx);
         }
         self.serve_blocked(cx);
     }
 
-    /// Does what is due for the blocked clients, and gives the replica this node's own requests.
+    /// Advances the blocked clients, and submits their internal requests to the replica.
     pub(in crate::node) fn serve_blocked(&mut self, cx: &mut Context<'_, Self>) {
         if self.is_diverged() {
             self.blocked.reject_waiting();
@@ -97,11 +97,12 @@ impl Node {
         self.blocked.events.drain(..).for_each(|event| cx.emit_early(event));
     }
 
-    /// Takes a request if it is for the blocked clients.
-    fn takes_blocking(&mut self, request: &Request, cx: &mut Context<'_, Self>) -> bool {
+    /// Handles a blocking, unblock or abandon request. Returns `false` for any other request.
+    fn handle_blocking(&mut self, request: &Request, cx: &mut Context<'_, Self>) -> bool {
         if request.id != CONTROL && request.calls.first_name() != Some(b"BLOCK") {
             return false;
         }
+
         let (mut calls, now) = (request.calls.iter(), cx.now());
         let header = calls.next().unwrap_or_default();
         let argument = header.get(1).and_then(|word| unsigned(word));
@@ -114,6 +115,7 @@ impl Node {
             cx.emit_early(Event::Done { id: CONTROL, replies: Bytes::default() });
             return true;
         }
+
         let Some(call) = calls.next() else { return false };
         let mut command = CallsBuilder::default();
         command.push(call);
@@ -130,7 +132,7 @@ impl Node {
         self.emit_notifications(cx);
     }
 
-    /// Runs a step of the replica, and keeps the responses to the requests of blocked clients.
+    /// Runs a step of the replica, and intercepts the responses to the requests of blocked clients.
     fn intercept(
         &mut self,
         cx: &mut Context<'_, Self>,
@@ -139,8 +141,10 @@ impl Node {
         if self.blocked.in_flight == 0 && !self.is_diverged() {
             return step(self, cx);
         }
+
         let mut effects = Effects::<Self>::new();
         cx.nested_sharing(&mut effects, |cx| step(self, cx));
+
         let own = |event: &Event| {
             let number = event.ends()?.0.checked_sub(OWN_IDS)?;
             (number < 1 << 48).then_some(number)
@@ -161,7 +165,7 @@ impl Node {
         }
     }
 
-    /// Ends all requests: a client that only waits has not been executed.
+    /// Ends all requests. Those without an attempt in flight were not executed, and are rejected.
     pub(in crate::node) fn shut_down_with_blocked(
         &mut self,
         queued: Vec<Request>,
@@ -170,6 +174,7 @@ impl Node {
         self.intercept(cx, |node, cx| node.routed.shut_down_within(queued, cx));
         let blocked = std::mem::take(&mut self.blocked);
         blocked.events.into_iter().for_each(|event| cx.emit_early(event));
+
         for (number, wait) in blocked.waits {
             let Some(id) = wait.id else { continue };
             let is_unsent = |request: &Request| request.id.0 == OWN_IDS + number;

@@ -1,5 +1,5 @@
 //! Returning popped elements to their key when the blocked client has disconnected.
-//! `machine/receipts.rs` of `redis-commands` has the conditions.
+//! The conditions are described in `machine/receipts.rs` of `redis-commands`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -9,16 +9,16 @@ use transport::{Bytes, RequestId, Time};
 
 use crate::{Calls, CallsBuilder, Event, find_command};
 
-const VALID: Duration = Duration::from_millis(VALID_MS);
+const RECEIPT_LIFETIME: Duration = Duration::from_millis(VALID_MS);
 
-/// The most bytes of recent replies, besides the last one.
+/// The maximum total size of the recent replies, excluding the latest.
 const RECENT_BYTES_MAX: usize = 16 << 20;
 
 /// The reply to `RETURN` before cluster version 5.
 const NOT_IN_VERSION: &[u8] = b"-ERR not a command of the log\r\n";
 
-/// The time before a return is repeated.
-const PAUSE: Duration = Duration::from_millis(100);
+/// The delay before a return is retried.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The result of a wait.
 #[derive(Debug)]
@@ -26,27 +26,31 @@ pub(super) struct Popped {
     pub(super) number: u64,
     pub(super) command: Calls,
     pub(super) reply: Bytes,
-    /// `false` once the leader has said that the cluster version has no receipts. This node may be too far behind to know.
+    /// `false` once the leader has replied that the cluster version has no receipts. This node's
+    /// own state may be too stale to decide that.
     pub(super) has_receipt: bool,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Returns {
-    /// Results that were handed out, and when. The client may have left before it got one.
+    /// Recently emitted results, with their times. A client may disconnect before it receives its
+    /// result.
     recent: VecDeque<(RequestId, Time, Popped)>,
     recent_bytes: usize,
-    /// Returns to submit: when, and until when they are repeated.
+    /// Pending returns, each with the time to submit it and the deadline for retries.
     due: VecDeque<(Time, Time, Popped)>,
     in_flight: BTreeMap<u64, (Time, Popped)>,
 }
 
 impl Returns {
-    /// Takes a result: that of an open request, or one that nobody waits for.
+    /// Records the result of the request `id`. Without a request, schedules its return immediately.
     pub(super) fn keep(&mut self, id: Option<RequestId>, popped: Popped, now: Time) {
         if popped.push().is_none() {
             return;
         }
-        let Some(id) = id else { return self.due.push_front((now, now + VALID, popped)) };
+        let Some(id) = id else {
+            return self.due.push_front((now, now + RECEIPT_LIFETIME, popped));
+        };
         while self.recent.len() >= RECEIPTS_MAX || self.recent_bytes > RECENT_BYTES_MAX {
             self.take_recent(0);
         }
@@ -60,13 +64,14 @@ impl Returns {
         Some(popped)
     }
 
-    /// Drops the last result for an ID that is used again: its client has it.
+    /// Removes the last result for an ID. Reuse of the ID shows that its client received the
+    /// result.
     pub(super) fn forget(&mut self, id: RequestId) -> Option<Popped> {
         let index = self.recent.iter().rposition(|recent| recent.0 == id)?;
         self.take_recent(index)
     }
 
-    /// The last result for this ID never reached its client.
+    /// Schedules the return of the last result for this ID, which never reached its client.
     pub(super) fn undelivered(&mut self, id: RequestId, now: Time) {
         if let Some(popped) = self.forget(id) {
             self.keep(None, popped, now);
@@ -75,25 +80,28 @@ impl Returns {
 
     /// The next return to submit, with the number of its wait.
     pub(super) fn next(&mut self, node: Option<u64>, now: Time) -> Option<(u64, Calls)> {
-        while self.recent.front().is_some_and(|recent| recent.1 + VALID <= now) {
+        while self.recent.front().is_some_and(|recent| recent.1 + RECEIPT_LIFETIME <= now) {
             self.take_recent(0);
         }
+
         self.due.front().filter(|due| due.0 <= now)?;
         let (_, until, popped) = self.due.pop_front()?;
         let (name, number) = (popped.push()?, popped.number);
         let (node, client) = (node?.to_string(), number.to_string());
-        let texts = texts(&popped.reply);
-        let (key, elements) = texts.split_first()?;
+        let scalars = scalars(&popped.reply);
+        let (key, elements) = scalars.split_first()?;
+
         let mut call = match popped.has_receipt {
             true => vec![&b"RETURN"[..], node.as_bytes(), client.as_bytes(), name, key],
             false if name == b"ZADD" => vec![name, key, b"NX"],
             false => vec![name, key],
         };
-        // In reverse order the first element is pushed last, and scores stand before their members.
+        // Reversing pushes the first element last, and puts scores before their members.
         call.extend(elements.iter().rev());
         let mut builder = CallsBuilder::default();
         builder.push(call);
-        // Only a return with a receipt can be repeated without harm.
+
+        // Only a return with a receipt is safe to retry.
         if popped.has_receipt {
             self.in_flight.insert(number, (until, popped));
         }
@@ -107,7 +115,7 @@ impl Returns {
                 self.due.push_front((now, until, Popped { has_receipt: false, ..popped }));
             }
             Event::Done { .. } => {}
-            _ if now < until => self.due.push_back((now + PAUSE, until, popped)),
+            _ if now < until => self.due.push_back((now + RETRY_DELAY, until, popped)),
             _ => {}
         }
     }
@@ -118,7 +126,8 @@ impl Returns {
 }
 
 impl Popped {
-    /// The command that puts its elements back. `None`: they are in another list, or pending in a group.
+    /// The command that puts the elements back, or `None` if they were moved to another list or are
+    /// pending in a consumer group.
     fn push(&self) -> Option<&'static [u8]> {
         let call = self.command.iter().next()?;
         let is_left = || {
@@ -135,30 +144,30 @@ impl Popped {
     }
 }
 
-/// The strings and numbers of a reply, whatever arrays they are in.
-fn texts(mut reply: &[u8]) -> Vec<&[u8]> {
-    let mut texts = Vec::new();
+/// Extracts the strings and numbers of a reply, flattening nested arrays.
+fn scalars(mut reply: &[u8]) -> Vec<&[u8]> {
+    let mut scalars = Vec::new();
     while let Some(head) = reply.iter().position(|&byte| byte == b'\n') {
         let len = if reply[0] == b'$' { first_len(reply) } else { Some(head + 1) };
         let Some(len) = len else { break };
         if reply[0] == b'$' {
-            texts.push(&reply[head + 1..(len - 2).max(head + 1)]);
+            scalars.push(&reply[head + 1..(len - 2).max(head + 1)]);
         } else if reply[0] == b',' {
-            texts.push(reply[1..head].trim_ascii_end());
+            scalars.push(reply[1..head].trim_ascii_end());
         }
         reply = &reply[len..];
     }
-    texts
+    scalars
 }
 
 #[cfg(test)]
 mod tests {
-    use super::texts;
+    use super::scalars;
 
     #[test]
-    fn the_texts_of_a_reply_are_found_in_any_array() {
+    fn scalars_flattens_nested_arrays() {
         let reply = b"*2\r\n$1\r\nk\r\n*2\r\n$0\r\n\r\n$3\r\na\nb\r\n";
-        assert_eq!(texts(reply), [&b"k"[..], b"", b"a\nb"]);
-        assert_eq!(texts(b"-ERR x\r\n"), [b""; 0]);
+        assert_eq!(scalars(reply), [&b"k"[..], b"", b"a\nb"]);
+        assert_eq!(scalars(b"-ERR x\r\n"), [b""; 0]);
     }
 }

@@ -1,4 +1,5 @@
-//! The wire format of subscriber counts: calls inside a note. Numbers are little-endian.
+//! The wire format of subscriber counts: calls inside a note (a one-way message between nodes).
+//! Numbers are little-endian.
 //!
 //! | call | arguments |
 //! |---|---|
@@ -64,7 +65,7 @@ impl Note {
         calls.finish(2)
     }
 
-    /// Sends it at once: nothing in it depends on a record.
+    /// Sends the note without waiting for fsync, because it depends on no durable state.
     pub(super) fn send<'a>(
         self,
         peer: NodeId,

@@ -15,7 +15,7 @@ const DANGEROUS: &str = "BACKUP BGREWRITEAOF BGSAVE FAILOVER FLUSHALL FLUSHDB IN
 const CONNECTION: &str =
     "ASKING AUTH COMMAND ECHO HELLO PING QUIT READONLY READWRITE RESET SELECT WAIT";
 
-/// Commands of the types whose time is that of one or a few elements. All others are slow.
+/// The commands that access only one or a few elements. All others are in the category `slow`.
 const FAST: &str = "APPEND ASKING AUTH BITFIELD_RO BZPOPMAX BZPOPMIN DBSIZE DECR DECRBY DISCARD ECHO EXISTS EXPIRE EXPIREAT EXPIRETIME GET \
                     GETBIT GETDEL GETEX GETSET HDEL HELLO HEXISTS HGET HINCRBY HINCRBYFLOAT HLEN HMGET HMSET HSET HSETNX HSTRLEN INCR INCRBY \
                     INCRBYFLOAT LASTSAVE LLEN LOLWUT LPOP LPUSH LPUSHX MGET MOVE MULTI PERSIST PEXPIRE PEXPIREAT PEXPIRETIME PFADD PING PTTL \
@@ -27,7 +27,7 @@ const FAST: &str = "APPEND ASKING AUTH BITFIELD_RO BZPOPMAX BZPOPMIN DBSIZE DECR
 pub(super) fn belongs(spec: &CommandSpec, category: &str) -> bool {
     let is_in = |names: &str| names.split(' ').any(|name| name == spec.name);
     let moves = is_in("MOVE SWAPDB");
-    // Only their subcommands have categories.
+    // Container commands have no category; only their subcommands do.
     let is_container = is_in("FUNCTION MEMORY OBJECT SCRIPT WATCH XGROUP XINFO");
     match category {
         "read" => spec.access() == Access::Read && !is_container,
@@ -85,7 +85,7 @@ impl Shared {
             (b"DRYRUN", _) => {
                 replies.error(&format!("ERR User '{}' not found", String::from_utf8_lossy(call[2])))
             }
-            // Only a wrong password denies access.
+            // The log is always empty: only a wrong password denies access.
             (b"LOG", []) => replies.array(0),
             (b"LOG", [word]) if word.eq_ignore_ascii_case(b"RESET") => replies.ok(),
             (b"LOG", [count]) if crate::server::arguments::parse::<i64>(count).is_some() => {
@@ -99,7 +99,7 @@ impl Shared {
     }
 }
 
-/// Passwords are not shown.
+/// Writes the reply to `ACL GETUSER default`. Passwords are omitted.
 fn user(has_password: bool, replies: &mut Replies<'_>) {
     let flags: &[&str] = if has_password { &["on"] } else { &["on", "nopass"] };
     replies.map(6);
@@ -124,6 +124,7 @@ fn categories(word: &[u8], names: &[&[u8]], replies: &mut Replies<'_>) {
         replies.array(CATEGORIES.split(' ').count());
         return CATEGORIES.split(' ').for_each(|name| replies.bulk(name.as_bytes()));
     };
+
     let name = String::from_utf8_lossy(name).to_lowercase();
     if !is_category(&name) {
         return replies.error(&format!("ERR Unknown category '{name}'"));

@@ -1,4 +1,4 @@
-//! Blocking commands: which they are, and their timeout arguments.
+//! Recognition of blocking commands, and parsing of their timeouts.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use redis_commands::internal::block_ms;
 use crate::find_command;
 use crate::server::arguments::parse;
 
-/// The commands that wait, and whether their time stands first or last.
+/// The blocking commands, each with whether its timeout is the first argument instead of the last.
 const BLOCKING: &[(&str, bool)] = &[
     ("BLMOVE", false),
     ("BLMPOP", true),
@@ -27,23 +27,23 @@ pub(in crate::server) fn is_blocking(name: &str, call: &[&[u8]]) -> bool {
     }
 }
 
-/// The timeout of a blocking command. `None`: it waits indefinitely.
-pub(in crate::server) fn timeout_of(words: &[&[u8]]) -> Result<Option<Duration>, &'static str> {
-    let spec = find_command(words[0]);
+/// The timeout of a blocking command, or `None` if it blocks indefinitely.
+pub(in crate::server) fn timeout_of(call: &[&[u8]]) -> Result<Option<Duration>, &'static str> {
+    let spec = find_command(call[0]);
     let is_first = spec.is_some_and(|spec| BLOCKING.contains(&(spec.name, true)));
-    match block_ms(words) {
-        // The reply to another word is an error, which the machine gives.
+    match block_ms(call) {
+        // An invalid argument is left to the state machine, which replies with an error.
         Some(ms) => {
             let ms = parse(ms).filter(|&ms| ms > 0);
             Ok(ms.map(Duration::from_millis))
         }
-        None => timeout(words[if is_first { 1 } else { words.len() - 1 }]),
+        None => timeout(call[if is_first { 1 } else { call.len() - 1 }]),
     }
 }
 
-/// The seconds that a client waits at most. `None`: for ever.
-fn timeout(word: &[u8]) -> Result<Option<Duration>, &'static str> {
-    let seconds = parse::<f64>(word).filter(|seconds| !seconds.is_nan());
+/// Parses a timeout in seconds. Zero yields `None`, which means no timeout.
+fn timeout(argument: &[u8]) -> Result<Option<Duration>, &'static str> {
+    let seconds = parse::<f64>(argument).filter(|seconds| !seconds.is_nan());
     let seconds = seconds.ok_or("ERR timeout is not a float or out of range")?;
     if seconds < 0.0 {
         return Err("ERR timeout is negative");
@@ -51,7 +51,7 @@ fn timeout(word: &[u8]) -> Result<Option<Duration>, &'static str> {
     let timeout = Duration::try_from_secs_f64(seconds);
     let timeout = timeout.ok().filter(|timeout| timeout.as_millis() < i64::MAX as u128);
     let timeout = timeout.ok_or("ERR timeout is out of range")?;
-    // Less than a millisecond is a millisecond, and not for ever.
+    // Round up to one millisecond, so that a tiny timeout does not become infinite.
     Ok((seconds > 0.0).then_some(timeout.max(Duration::from_millis(1))))
 }
 
@@ -60,12 +60,12 @@ mod tests {
     use super::timeout;
 
     #[test]
-    fn a_time_is_a_number_of_seconds() {
+    fn timeout_parses_fractional_seconds() {
         assert_eq!(timeout(b"0"), Ok(None));
         assert_eq!(timeout(b"0.0001").unwrap().unwrap().as_micros(), 1_000);
         assert_eq!(timeout(b"1.5").unwrap().unwrap().as_millis(), 1_500);
-        for word in ["x", "nan", "-1", "inf", "1e300", "9223372036854775807"] {
-            assert!(timeout(word.as_bytes()).is_err(), "{word}");
+        for argument in ["x", "nan", "-1", "inf", "1e300", "9223372036854775807"] {
+            assert!(timeout(argument.as_bytes()).is_err(), "{argument}");
         }
     }
 }

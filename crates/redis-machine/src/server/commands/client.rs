@@ -11,26 +11,25 @@ use crate::server::shared::{Pause, Shared};
 use crate::server::subcommands;
 use crate::server::subscriptions::Kind;
 
-/// The longest pause: a client that gives too great a number does not lock everybody out for ever.
+/// The longest pause, so that an excessive timeout cannot block all clients forever.
 const PAUSE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Which connections `CLIENT KILL` and `CLIENT LIST` mean.
+/// The connection filter of `CLIENT KILL` and `CLIENT LIST`.
 #[derive(Default)]
 struct Filter {
     ids: Option<Vec<u64>>,
     address: Option<String>,
     own_address: Option<String>,
     kind: Option<&'static str>,
-    /// Nobody has this property.
-    is_empty: bool,
+    matches_nothing: bool,
 }
 
 impl Filter {
-    fn fits(&self, connection: &Connection) -> bool {
+    fn accepts(&self, connection: &Connection) -> bool {
         let is = |wanted: &Option<String>, found: std::io::Result<std::net::SocketAddr>| {
             wanted.as_ref().is_none_or(|wanted| found.is_ok_and(|it| it.to_string() == *wanted))
         };
-        !self.is_empty
+        !self.matches_nothing
             && self.ids.as_ref().is_none_or(|ids| ids.contains(&connection.id))
             && self.kind.is_none_or(|wanted| wanted == kind(connection))
             && is(&self.address, connection.peer_address())
@@ -54,7 +53,7 @@ impl Filter {
             b"TYPE" => match &value.to_ascii_lowercase()[..] {
                 b"normal" => self.kind = Some("normal"),
                 b"pubsub" => self.kind = Some("pubsub"),
-                b"master" | b"slave" | b"replica" => self.is_empty = true,
+                b"master" | b"slave" | b"replica" => self.matches_nothing = true,
                 _ => {
                     let value = String::from_utf8_lossy(value);
                     return Err(format!("ERR Unknown client type '{value}'"));
@@ -75,8 +74,8 @@ pub(in crate::server) struct Clients<'a> {
 }
 
 impl Clients<'_> {
-    /// Answers a command about all connections.
-    pub(in crate::server) fn survey(&mut self, at: usize, call: &[&[u8]]) {
+    /// Executes `CLIENT` or `INFO`, which need access to all connections.
+    pub(in crate::server) fn introspect(&mut self, caller: usize, call: &[&[u8]]) {
         if call[0].eq_ignore_ascii_case(b"INFO") {
             self.shared.rate.measure(self.shared.commands, Instant::now());
             // Without a pause, a held command only waits for a step of the node.
@@ -84,32 +83,34 @@ impl Clients<'_> {
                 |it: &&Connection| is_blocked(it) && (!it.is_held || self.shared.pause.is_some());
             let blocked = self.connections.iter().flatten().filter(counts).count();
             let text = info::text(self.shared, blocked, &call[1..]);
-            return self.reply(at, |connection| connection.replies().bulk(text.as_bytes()));
+            return self.reply(caller, |connection| connection.replies().bulk(text.as_bytes()));
         }
-        let word = call[1].to_ascii_uppercase();
-        match (&word[..], &call[2..]) {
-            (b"LIST", options) => self.list(at, options),
-            (b"KILL", options) if !options.is_empty() => self.kill(at, options),
-            (b"PAUSE", options @ ([_] | [_, _])) => self.pause(at, options),
+
+        let subcommand = call[1].to_ascii_uppercase();
+        match (&subcommand[..], &call[2..]) {
+            (b"LIST", options) => self.list(caller, options),
+            (b"KILL", options) if !options.is_empty() => self.kill(caller, options),
+            (b"PAUSE", options @ ([_] | [_, _])) => self.pause(caller, options),
             (b"UNPAUSE", []) => {
                 self.resume();
-                self.reply(at, |connection| connection.replies().ok());
+                self.reply(caller, |connection| connection.replies().ok());
             }
-            (b"INFO", []) => self.reply(at, |connection| {
+            (b"INFO", []) => self.reply(caller, |connection| {
                 let text = line(connection, Some("client|info"));
                 connection.replies().bulk(text.as_bytes());
             }),
-            (word, options) => self.reply(at, |connection| own(word, options, connection)),
+            (subcommand, options) => self
+                .reply(caller, |connection| execute_on_connection(subcommand, options, connection)),
         }
     }
 
-    fn reply(&mut self, at: usize, write: impl FnOnce(&mut Connection)) {
-        if let Some(Some(connection)) = self.connections.get_mut(at) {
+    fn reply(&mut self, caller: usize, write: impl FnOnce(&mut Connection)) {
+        if let Some(Some(connection)) = self.connections.get_mut(caller) {
             write(connection);
         }
     }
 
-    fn list(&mut self, at: usize, options: &[&[u8]]) {
+    fn list(&mut self, caller: usize, options: &[&[u8]]) {
         let filter = match options {
             [] => Ok(Filter::default()),
             [option, kind] if option.eq_ignore_ascii_case(b"TYPE") => {
@@ -123,21 +124,22 @@ impl Clients<'_> {
             }
             _ => Err("ERR syntax error".into()),
         };
+
         let text = filter.map(|filter| {
             let each = self.connections.iter().enumerate();
-            let each = each.filter_map(|(place, it)| Some((place, it.as_ref()?)));
-            let found = each.filter(|(_, connection)| filter.fits(connection));
-            let line = |(place, it)| line(it, (place == at).then_some("client|list"));
+            let each = each.filter_map(|(slot, it)| Some((slot, it.as_ref()?)));
+            let found = each.filter(|(_, connection)| filter.accepts(connection));
+            let line = |(slot, it)| line(it, (slot == caller).then_some("client|list"));
             found.map(line).collect::<String>()
         });
-        self.reply(at, |connection| match text {
+        self.reply(caller, |connection| match text {
             Ok(text) => connection.replies().bulk(text.as_bytes()),
             Err(text) => connection.replies().error(&text),
         });
     }
 
-    /// `CLIENT KILL address`, or with options.
-    fn kill(&mut self, at: usize, options: &[&[u8]]) {
+    /// `CLIENT KILL`, with an address or with filter options.
+    fn kill(&mut self, caller: usize, options: &[&[u8]]) {
         let (mut filter, mut skips_own) = (Filter::default(), options.len() > 1);
         let mut outcome = Ok(());
         for option in options.chunks(2) {
@@ -145,36 +147,39 @@ impl Clients<'_> {
                 [address] if options.len() == 1 => filter.add(b"ADDR", address),
                 [option, value] if option.eq_ignore_ascii_case(b"SKIPME") => {
                     skips_own = value.eq_ignore_ascii_case(b"YES");
-                    let is_word = skips_own || value.eq_ignore_ascii_case(b"NO");
-                    is_word.then_some(()).ok_or("ERR syntax error".into())
+                    let is_valid = skips_own || value.eq_ignore_ascii_case(b"NO");
+                    is_valid.then_some(()).ok_or("ERR syntax error".into())
                 }
                 [option, value] => filter.add(option, value),
                 _ => Err("ERR syntax error".into()),
             });
         }
         if let Err(text) = outcome {
-            return self.reply(at, |connection| connection.replies().error(&text));
+            return self.reply(caller, |connection| connection.replies().error(&text));
         }
+
         let mut count = 0;
-        for (place, connection) in self.connections.iter_mut().enumerate() {
+        for (slot, connection) in self.connections.iter_mut().enumerate() {
             let Some(connection) = connection else { continue };
-            if !filter.fits(connection) || place == at && skips_own {
+            if !filter.accepts(connection) || slot == caller && skips_own {
                 continue;
             }
             count += 1;
-            // Its client gets the reply before the end.
-            connection.stage = if place == at { Stage::Closing } else { Stage::Lost };
-            self.woken.push(place);
+            // The caller receives its reply before its connection closes.
+            connection.stage = if slot == caller { Stage::Closing } else { Stage::Lost };
+            self.woken.push(slot);
         }
-        self.reply(at, |connection| match (options.len(), count) {
+
+        self.reply(caller, |connection| match (options.len(), count) {
             (1, 0) => connection.replies().error("ERR No such client"),
             (1, _) => connection.replies().ok(),
             _ => connection.replies().integer(count),
         });
     }
 
-    /// `CLIENT PAUSE milliseconds`, for all commands or for writes. A pause that lasts longer stays.
-    fn pause(&mut self, at: usize, options: &[&[u8]]) {
+    /// `CLIENT PAUSE milliseconds`, for all commands or for writes. It never shortens an active
+    /// pause.
+    fn pause(&mut self, caller: usize, options: &[&[u8]]) {
         let mode = options.get(1).map(|mode| mode.to_ascii_uppercase());
         let timeout = parse::<i64>(options[0]);
         let text = match (timeout, mode.as_deref()) {
@@ -184,6 +189,7 @@ impl Clients<'_> {
             (None, _) => Err("ERR timeout is not an integer or out of range"),
             (Some(timeout), _) => u64::try_from(timeout).map_err(|_| "ERR timeout is negative"),
         };
+
         if let Ok(timeout) = text {
             let until = Instant::now() + Duration::from_millis(timeout).min(PAUSE_MAX);
             let is_for_writes = mode.as_deref() == Some(b"WRITE");
@@ -194,7 +200,8 @@ impl Clients<'_> {
                 is_for_writes: old.is_for_writes && is_for_writes,
             }));
         }
-        self.reply(at, |connection| match text {
+
+        self.reply(caller, |connection| match text {
             Ok(_) => connection.replies().ok(),
             Err(text) => connection.replies().error(text),
         });
@@ -209,14 +216,14 @@ impl Clients<'_> {
     pub(in crate::server) fn retry_held(&mut self) {
         let held = self.connections.iter().enumerate();
         let held = held.filter(|(_, it)| it.as_ref().is_some_and(|it| it.is_held));
-        self.woken.extend(held.map(|(place, _)| place));
+        self.woken.extend(held.map(|(slot, _)| slot));
     }
 }
 
-/// Subcommands about the connection alone.
-fn own(word: &[u8], options: &[&[u8]], connection: &mut Connection) {
+/// Executes a subcommand that concerns only the calling connection.
+fn execute_on_connection(subcommand: &[u8], options: &[&[u8]], connection: &mut Connection) {
     let id = connection.id as i64;
-    match (word, options) {
+    match (subcommand, options) {
         (b"ID", []) => connection.replies().integer(id),
         (b"GETNAME", []) => {
             let name = connection.name.clone();
@@ -225,11 +232,11 @@ fn own(word: &[u8], options: &[&[u8]], connection: &mut Connection) {
         }
         (b"SETNAME", [name]) => handshake::set_name(name, connection),
         (b"SETINFO", [field, value]) => {
-            let places = ["LIB-NAME", "LIB-VER"];
-            let place = places.iter().position(|it| field.eq_ignore_ascii_case(it.as_bytes()));
-            match place {
-                Some(place) if handshake::is_name(value) => {
-                    connection.library[place] = value.to_vec();
+            let fields = ["LIB-NAME", "LIB-VER"];
+            let index = fields.iter().position(|it| field.eq_ignore_ascii_case(it.as_bytes()));
+            match index {
+                Some(index) if handshake::is_name(value) => {
+                    connection.library[index] = value.to_vec();
                     connection.replies().ok();
                 }
                 Some(_) => connection.replies().error(
@@ -238,7 +245,7 @@ fn own(word: &[u8], options: &[&[u8]], connection: &mut Connection) {
                 None => connection.replies().error("ERR Unrecognized option"),
             }
         }
-        // There is no eviction, and no tracking.
+        // Client eviction and tracking are not implemented.
         (b"NO-EVICT", [mode]) if is_switch(mode) => connection.replies().ok(),
         (b"TRACKING", [mode]) if mode.eq_ignore_ascii_case(b"OFF") => connection.replies().ok(),
         (b"TRACKING", [mode, ..]) if mode.eq_ignore_ascii_case(b"ON") => {
@@ -282,12 +289,12 @@ fn kind(connection: &Connection) -> &'static str {
     if connection.subscriptions.is_empty() { "normal" } else { "pubsub" }
 }
 
-/// Whether its client waits for another one, or for the end of a pause.
+/// Whether the client is in a blocking command, or is held by a pause.
 fn is_blocked(connection: &Connection) -> bool {
     connection.is_held || matches!(connection.stage, Stage::Waiting(Pending::Pop(_)))
 }
 
-/// A connection as `CLIENT LIST` shows it. `command`: it asks for itself.
+/// Formats a connection for `CLIENT LIST`. `command` is set if it is the calling connection.
 fn line(connection: &Connection, command: Option<&str>) -> String {
     let activity = &connection.activity;
     let address = |found: std::io::Result<std::net::SocketAddr>| {
@@ -295,6 +302,7 @@ fn line(connection: &Connection, command: Option<&str>) -> String {
     };
     let count = |kind| connection.subscriptions.len(kind);
     let transaction = connection.transaction.as_ref();
+
     let mut flags = String::new();
     let marks = [
         ('P', kind(connection) == "pubsub"),
@@ -305,6 +313,7 @@ fn line(connection: &Connection, command: Option<&str>) -> String {
     if flags.is_empty() {
         flags.push('N');
     }
+
     let request = if command.is_some() { activity.request_bytes } else { connection.input.len() };
     let name = String::from_utf8_lossy(&connection.name);
     let mut line = String::new();
@@ -317,8 +326,8 @@ fn line(connection: &Connection, command: Option<&str>) -> String {
         connection.id,
         address(connection.peer_address()),
         address(connection.local_address()),
-        // The place in the table tells connections apart as a file descriptor does.
-        connection.place(),
+        // The slot identifies a connection, as the file descriptor does in Redis.
+        connection.slot(),
         activity.begin.elapsed().as_secs(),
         activity.last.elapsed().as_secs(),
         count(Kind::Channel),

@@ -22,7 +22,7 @@ pub(super) fn cluster(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_>
             replies.bulk(lines.as_bytes());
         }
         b"COMPACT" => super::compact::compact(&call[2..], &shared.runtime, replies),
-        // For `serve --join`: each member as `--member` takes it, with its host name.
+        // For `serve --join`: each member in the format of `--member`, with its host name.
         b"ADDRESSES" => {
             let known = shared.members().into_iter().filter_map(|it| shared.addresses.of(it.id));
             let lines: String = known.map(|it| format!("{}={it}\n", it.id().0)).collect();
@@ -46,35 +46,37 @@ pub(super) fn cluster(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_>
 /// | `FAILOVER [TO node]` | transfers leadership |
 ///
 /// A node is given by its ID, or by the 40 digits of `CLUSTER NODES`.
-pub(super) fn order(call: &[&[u8]]) -> Option<Calls> {
-    let node = |word: &[u8]| {
-        let text = std::str::from_utf8(word).ok()?;
+pub(super) fn admin_command(call: &[&[u8]]) -> Option<Calls> {
+    let node = |argument: &[u8]| {
+        let text = std::str::from_utf8(argument).ok()?;
         let number = match text.len() {
             40 => u32::from_str_radix(text.trim_start_matches('0'), 16),
             _ => text.parse(),
         };
         number.ok().map(|number: u32| number.to_string())
     };
-    let words: Vec<Vec<u8>> =
-        call[..call.len().min(2)].iter().map(|word| word.to_ascii_uppercase()).collect();
-    let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-    let order = |name: &str, word| Some(Calls::new([&[name, &node(word)?][..]]));
-    match (&words[..], &call[2.min(call.len())..]) {
+
+    let prefix: Vec<Vec<u8>> =
+        call[..call.len().min(2)].iter().map(|argument| argument.to_ascii_uppercase()).collect();
+    let prefix: Vec<&[u8]> = prefix.iter().map(Vec::as_slice).collect();
+    let with_node = |name: &str, argument| Some(Calls::new([&[name, &node(argument)?][..]]));
+    match (&prefix[..], &call[2.min(call.len())..]) {
         ([b"FAILOVER"], []) => Some(Calls::failover()),
-        ([b"FAILOVER", b"TO"], [word]) => order("FAILOVER", word),
+        ([b"FAILOVER", b"TO"], [argument]) => with_node("FAILOVER", argument),
         ([b"CLUSTER", b"COMPARE"], []) => Some(Calls::new([&["COMPARE"][..]])),
-        ([b"CLUSTER", b"LEARN"], [word]) => order("LEARN", word),
-        ([b"CLUSTER", b"VOTE"], [word]) => order("VOTE", word),
-        ([b"CLUSTER", b"FORGET"], [word]) => order("FORGET", word),
+        ([b"CLUSTER", b"LEARN"], [argument]) => with_node("LEARN", argument),
+        ([b"CLUSTER", b"VOTE"], [argument]) => with_node("VOTE", argument),
+        ([b"CLUSTER", b"FORGET"], [argument]) => with_node("FORGET", argument),
         ([b"CLUSTER", b"JOIN"], [client, peer]) => {
-            let [client, peer] = [client, peer].map(|word| String::from_utf8_lossy(word));
+            let [client, peer] = [client, peer].map(|argument| String::from_utf8_lossy(argument));
             Some(Calls::new([&["MEET", &client, &peer][..]]))
         }
         _ => None,
     }
 }
 
-/// The members, the leader first. Without a known leader this node stands first: it forwards.
+/// The members, leader first. If no leader is known, this node is first, since it forwards
+/// requests.
 pub(super) fn ordered(shared: &Shared) -> Vec<Member> {
     let first = shared.leader.unwrap_or(shared.settings.id);
     let mut members = shared.members();
@@ -90,7 +92,7 @@ fn slots(shared: &Shared, replies: &mut Replies<'_>) {
     replies.integer(SLOTS - 1);
     for member in members {
         replies.array(3);
-        let (host, port) = shared.shown(&member);
+        let (host, port) = shared.advertised_address(&member);
         replies.bulk(host.as_bytes());
         replies.integer(port.into());
         replies.bulk(name(member.id.0).as_bytes());
@@ -116,8 +118,8 @@ fn line(shared: &Shared, at: usize, member: &Member) -> String {
     };
     let bus = peer_address.port();
     let name = name(id.0);
-    // Redis writes no brackets around an address of IPv6.
-    let (ip, port) = shared.shown(member);
+    // Redis writes IPv6 addresses without brackets.
+    let (ip, port) = shared.advertised_address(member);
     format!("{name} {ip}:{port}@{bus} {myself}{role} {master} 0 0 1 connected{slots}\n")
 }
 
@@ -128,13 +130,13 @@ pub(in crate::server) fn shutdown_error(shared: &Shared) -> String {
         return Failure::Unknown.text().to_owned();
     };
     let member = shared.settings.members.iter().find(|member| member.id == peer);
-    let other = member.map_or("another node".to_owned(), |it| shared.located(it));
+    let other = member.map_or("another node".to_owned(), |it| shared.display_address(it));
     format!(
         "UNKNOWN This node was removed from the cluster: connect to {other}. The command may have been executed"
     )
 }
 
-/// Clients expect 40 hexadecimal digits.
+/// Formats a node ID as the 40 hexadecimal digits that clients expect.
 pub(super) fn name(id: u32) -> String {
     format!("{id:040x}")
 }
@@ -147,6 +149,7 @@ fn key_slot(key: &[u8]) -> i64 {
         let close = rest.iter().position(|&byte| byte == b'}')?;
         (close > 0).then(|| &rest[..close])
     });
+
     let mut sum = 0_u16;
     for &byte in tag.unwrap_or(key) {
         sum ^= u16::from(byte) << 8;
@@ -164,7 +167,7 @@ mod tests {
 
     // From the specification of Redis Cluster.
     #[test]
-    fn slots_are_those_of_redis() {
+    fn key_slots_match_redis() {
         assert_eq!(key_slot(b"123456789"), 0x31c3);
         assert_eq!(key_slot(b"{user1000}.following"), key_slot(b"{user1000}.followers"));
         assert_eq!(key_slot(b"foo{}{bar}"), key_slot(b"foo{}{bar}"));

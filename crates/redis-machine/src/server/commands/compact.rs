@@ -1,6 +1,6 @@
 //! `CLUSTER COMPACT`: replaces this node's log with a snapshot.
 //!
-//! | call | asks for a snapshot that covers |
+//! | call | requests a snapshot that covers |
 //! |---|---|
 //! | `CLUSTER COMPACT` | the last applied entry |
 //! | `CLUSTER COMPACT index` | that entry, or the last applied one if it is earlier |
@@ -15,8 +15,8 @@ use raft_core::Index;
 use crate::server::node_handle::NodeHandle;
 use crate::{Compacting, Node, Replies};
 
-/// All clients of this node wait meanwhile.
-const PATIENCE: Duration = Duration::from_millis(250);
+/// How long to wait for the node. All of its clients are blocked meanwhile.
+const INSPECT_TIMEOUT: Duration = Duration::from_millis(250);
 
 pub(super) fn compact(arguments: &[&[u8]], runtime: &NodeHandle, replies: &mut Replies<'_>) {
     let index = match arguments {
@@ -27,11 +27,12 @@ pub(super) fn compact(arguments: &[&[u8]], runtime: &NodeHandle, replies: &mut R
     let Some(index) = index else {
         return replies.error("ERR syntax error");
     };
-    let look = move |node: &Node| {
+
+    let query = move |node: &Node| {
         let index = node.machine().applied().min(Index(index));
         (node.compact(index), index.0)
     };
-    match runtime.inspect_within(PATIENCE, look) {
+    match runtime.inspect_within(INSPECT_TIMEOUT, query) {
         Ok((Compacting::Done, index)) => replies.status(&format!("done {index}")),
         // The index of the snapshot that is being loaded is not known yet.
         Ok((Compacting::Pending, 0)) => replies.error("TRYAGAIN the node is loading a snapshot"),

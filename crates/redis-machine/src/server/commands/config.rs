@@ -3,9 +3,9 @@
 //!
 //! | setting | `CONFIG SET` |
 //! |---|---|
-//! | those of [`Settings::NAMES`] | is an entry of the log, and `CONFIG GET` is a linearizable read |
+//! | those of [`Settings::NAMES`] | is a log entry, and `CONFIG GET` is a linearizable read |
 //! | client limit, slow log, latency monitor | applies to this node until it exits, once the cluster has accepted the other pairs |
-//! | all others | accepts only the present value |
+//! | all others | accepts only the current value |
 //!
 //! Before cluster version 5 nothing is replicated: the memory settings apply to this node, `notify-keyspace-events` has no effect, and
 //! `script-max-steps` is rejected.
@@ -19,7 +19,7 @@ use crate::server::slowlog;
 use crate::server::subcommands;
 use crate::{CallsBuilder, Replies, VALUE_BYTES_MAX};
 
-/// A valid new value.
+/// A validated change to one setting.
 enum Change {
     Nothing,
     ClientsMax(usize),
@@ -30,44 +30,47 @@ enum Change {
 }
 
 impl Shared {
-    /// Answers `CONFIG`, or asks the cluster first.
+    /// Executes `CONFIG` locally, or returns the request that the cluster must execute first.
     pub(super) fn config(&mut self, call: &[&[u8]], connection: &mut Connection) -> Option<Next> {
         let mut calls = CallsBuilder::default();
         let Some(part) = self.replicate_config(call, &mut calls) else {
             self.finish_config(call, b"", &mut connection.replies());
             return None;
         };
-        connection.stage = Stage::Waiting(Pending::Calls(1, vec![Addition { place: 0, part }]));
+        connection.stage = Stage::Waiting(Pending::Calls(1, vec![Addition { index: 0, part }]));
         let is_read = call[1].eq_ignore_ascii_case(b"GET");
-        Some(Next::Ask { calls: calls.finish(connection.protocol), is_read })
+        Some(Next::Submit { calls: calls.finish(connection.protocol), is_read })
     }
 
-    /// Appends the call that a valid `CONFIG` needs from the cluster, if any. Its reply belongs to [`Self::finish_config`].
+    /// Appends the call that a valid `CONFIG` needs from the cluster, if any. Pass its reply to
+    /// [`Self::finish_config`].
     pub(super) fn replicate_config(
         &self,
         call: &[&[u8]],
         calls: &mut CallsBuilder,
     ) -> Option<Part> {
         match (&call[1].to_ascii_uppercase()[..], &call[2..]) {
-            (b"GET", patterns) if Settings::NAMES.iter().any(|name| is_asked(patterns, name)) => {
+            (b"GET", patterns)
+                if Settings::NAMES.iter().any(|name| is_requested(patterns, name)) =>
+            {
                 calls.push([SETTINGS]);
             }
             (b"SET", pairs) if pairs.len().is_multiple_of(2) => {
                 let changes = self.changes(pairs).ok()?;
-                let mut words = vec![SETTINGS];
+                let mut arguments = vec![SETTINGS];
                 for change in &changes {
                     if let Change::Replicated(name, value) = change {
-                        words.extend([name.as_bytes(), value]);
+                        arguments.extend([name.as_bytes(), value]);
                     }
                 }
-                (words.len() > 1).then(|| calls.push(words))?;
+                (arguments.len() > 1).then(|| calls.push(arguments))?;
             }
             _ => return None,
         }
-        Some(Part::Config(call.iter().map(|word| word.to_vec()).collect()))
+        Some(Part::Config(call.iter().map(|argument| argument.to_vec()).collect()))
     }
 
-    /// Answers `CONFIG`. `cluster` is the reply to `SETTINGS`, which is an error before cluster version 5, or empty if none was needed.
+    /// Completes `CONFIG`. `cluster` is the reply to `SETTINGS`, which is an error before cluster version 5, or empty if none was needed.
     pub(in crate::server) fn finish_config(
         &mut self,
         call: &[&[u8]],
@@ -77,8 +80,8 @@ impl Shared {
         let cluster = cluster.strip_prefix(b"+").and_then(|line| std::str::from_utf8(line).ok());
         match (&call[1].to_ascii_uppercase()[..], &call[2..]) {
             (b"GET", patterns) => {
-                let mut found = self.settings_known();
-                found.retain(|(name, _)| is_asked(patterns, name));
+                let mut found = self.local_settings();
+                found.retain(|(name, _)| is_requested(patterns, name));
                 replies.map(found.len());
                 for (name, own) in &found {
                     let mut pairs = cluster.unwrap_or_default().split_whitespace();
@@ -109,19 +112,20 @@ impl Shared {
 
     /// Validates all new values. If one is rejected, none is applied.
     fn changes(&self, pairs: &[&[u8]]) -> Result<Vec<Change>, String> {
-        let known = self.settings_known();
+        let known = self.local_settings();
         let names =
             pairs.iter().step_by(2).map(|name| String::from_utf8_lossy(name).to_lowercase());
         let names: Vec<String> = names.collect();
+
         let mut changes = Vec::new();
-        for (place, (name, value)) in names.iter().zip(pairs.iter().skip(1).step_by(2)).enumerate()
+        for (index, (name, value)) in names.iter().zip(pairs.iter().skip(1).step_by(2)).enumerate()
         {
             let Some((_, old)) = known.iter().find(|(own, _)| own == name) else {
                 return Err(format!(
                     "ERR Unknown option or number of arguments for CONFIG SET - '{name}'"
                 ));
             };
-            let change = match names[..place].contains(name) {
+            let change = match names[..index].contains(name) {
                 true => Err("duplicate parameter".to_owned()),
                 false => change(name, old, value),
             };
@@ -153,7 +157,7 @@ impl Shared {
         self.runtime.inspect(move |node| node.limit_memory(memory));
     }
 
-    fn settings_known(&self) -> Vec<(&'static str, String)> {
+    fn local_settings(&self) -> Vec<(&'static str, String)> {
         let text = str::to_owned;
         vec![
             ("appendfsync", text("always")),
@@ -178,24 +182,25 @@ impl Shared {
 }
 
 impl Change {
-    /// Whether it has no meaning before cluster version 5.
+    /// Whether the change requires cluster version 5.
     fn needs_cluster(&self) -> bool {
         matches!(self, Self::Replicated(name, _) if name == "script-max-steps")
     }
 }
 
-fn is_asked(patterns: &[&[u8]], name: &str) -> bool {
+fn is_requested(patterns: &[&[u8]], name: &str) -> bool {
     patterns.iter().any(|pattern| glob_matches(&pattern.to_ascii_lowercase(), name.as_bytes()))
 }
 
 fn change(name: &str, old: &str, value: &[u8]) -> Result<Change, String> {
-    let number = |least: i64, most: i64| {
+    let number = |min: i64, max: i64| {
         let number: i64 = parse(value).ok_or("argument couldn't be parsed into an integer")?;
-        let is_right = (least..=most).contains(&number);
-        is_right
+        let is_valid = (min..=max).contains(&number);
+        is_valid
             .then_some(number)
-            .ok_or_else(|| format!("argument must be between {least} and {most} inclusive"))
+            .ok_or_else(|| format!("argument must be between {min} and {max} inclusive"))
     };
+
     Ok(match name {
         "latency-monitor-threshold" => Change::LatencyThreshold(number(0, i64::MAX)? as u64),
         "maxclients" => Change::ClientsMax(number(1, CLIENTS_MAX as i64)? as usize),

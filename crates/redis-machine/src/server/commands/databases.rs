@@ -6,8 +6,8 @@ use crate::server::connection::Connection;
 
 const OUT_OF_RANGE: &str = "ERR DB index is out of range";
 
-/// `SELECT`. There is one database. A client that asks for another must not work on this one: `redis-cli -n 1 flushdb` goes on after the
-/// error.
+/// `SELECT`. A client that selects another database must not operate on database 0, because
+/// `redis-cli -n 1 flushdb` continues after the error.
 pub(super) fn select(database: &[u8], connection: &mut Connection) {
     connection.has_wrong_database = database != b"0";
     match std::str::from_utf8(database).map(str::parse::<i32>) {

@@ -22,6 +22,7 @@ impl Shared {
                 });
             }
         };
+
         let mut name = None;
         let mut options = call.get(2..).unwrap_or_default();
         while let Some((option, rest)) = options.split_first() {
@@ -32,11 +33,11 @@ impl Shared {
                     }
                     rest
                 }
-                [own, rest @ ..] if option.eq_ignore_ascii_case(b"SETNAME") => {
-                    if !is_name(own) {
+                [new_name, rest @ ..] if option.eq_ignore_ascii_case(b"SETNAME") => {
+                    if !is_name(new_name) {
                         return connection.replies().error(BAD_NAME);
                     }
-                    name = Some(own.to_vec());
+                    name = Some(new_name.to_vec());
                     rest
                 }
                 _ => {
@@ -46,15 +47,18 @@ impl Shared {
                 }
             };
         }
+
         if !connection.is_authenticated {
             let text = "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> \
                         AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol \
                         version at the same time";
             return connection.replies().error(text);
         }
+
         connection.protocol = protocol;
         connection.name = name.unwrap_or(std::mem::take(&mut connection.name));
         let id = connection.id as i64;
+
         let mut replies = connection.replies();
         replies.map(7);
         for (key, value) in [("server", "redis"), ("version", info::REDIS_VERSION)] {
@@ -85,7 +89,8 @@ impl Shared {
         }
     }
 
-    /// There is one user, `default`. Without a password of the server, it has any.
+    /// Authenticates the only user, `default`. If the server has no password, any password is
+    /// accepted.
     fn authenticate(
         &self,
         user: Option<&[u8]>,
@@ -93,7 +98,7 @@ impl Shared {
         connection: &mut Connection,
     ) -> Result<(), &'static str> {
         let is_user = user.is_none_or(|user| user == b"default");
-        let is_right = match &self.settings.password {
+        let is_valid = match &self.settings.password {
             None if user.is_none() => {
                 return Err(
                     "ERR AUTH <password> called without any password configured for the default user. Are you sure your \
@@ -107,7 +112,8 @@ impl Shared {
                     && given.iter().zip(password.bytes()).fold(0, |sum, (a, b)| sum | (a ^ b)) == 0
             }
         };
-        if !is_user || !is_right {
+
+        if !is_user || !is_valid {
             return Err(WRONG_PASS);
         }
         connection.is_authenticated = true;
@@ -118,7 +124,7 @@ impl Shared {
     pub(super) fn reset(&mut self, connection: &mut Connection) {
         self.channels.forget(connection);
         self.monitor.forget(connection);
-        self.tell_interest();
+        self.update_interest();
         connection.transaction = None;
         connection.watched.clear();
         connection.name.clear();
@@ -140,7 +146,8 @@ pub(super) fn set_name(name: &[u8], connection: &mut Connection) {
     }
 }
 
-/// `CLIENT LIST` puts names between spaces.
+/// Whether a client name is valid. Spaces are excluded because they separate the fields of
+/// `CLIENT LIST`.
 pub(super) fn is_name(name: &[u8]) -> bool {
     name.iter().all(|byte| (b'!'..=b'~').contains(byte))
 }

@@ -18,11 +18,12 @@ use crate::{Comparison, Digest};
 /// The version whose commands and replies this server follows.
 pub(super) const REDIS_VERSION: &str = "7.0.15";
 
-/// The sections of these names, or the usual ones.
+/// Returns the named sections, or the default sections if `names` is empty.
 pub(super) fn text(shared: &Shared, blocked: usize, names: &[&[u8]]) -> String {
     let mut text = String::new();
     // Writing to a string does not fail.
     let _ = write(shared, blocked, &mut text);
+
     let is_wanted = |section: &&str| {
         let title = section.lines().next().unwrap_or_default();
         let title = title.trim_start_matches("# ").as_bytes();
@@ -38,7 +39,7 @@ pub(super) fn text(shared: &Shared, blocked: usize, names: &[&[u8]]) -> String {
     sections.join("\r\n\r\n") + end
 }
 
-/// What the node knows, all at one moment.
+/// A consistent view of the node's state.
 struct NodeStatus {
     role: String,
     term: u64,
@@ -60,7 +61,7 @@ struct NodeStatus {
     comparisons: Vec<Comparison>,
 }
 
-fn look(node: &crate::Node) -> NodeStatus {
+fn node_status(node: &crate::Node) -> NodeStatus {
     let (raft, machine) = (node.raft(), node.machine());
     NodeStatus {
         role: format!("{:?}", raft.role()).to_lowercase(),
@@ -85,7 +86,7 @@ fn look(node: &crate::Node) -> NodeStatus {
 }
 
 fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
-    let seen = shared.runtime.inspect(look);
+    let status = shared.runtime.inspect(node_status);
     server(shared, text)?;
     write!(
         text,
@@ -93,9 +94,11 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
         shared.clients(),
         shared.settings.clients_max,
     )?;
-    let settings = seen.as_ref().map(|seen| seen.settings).unwrap_or_default();
+
+    let settings = status.as_ref().map(|status| status.settings).unwrap_or_default();
     let limit = settings.memory(shared.settings.memory);
-    memory(limit, seen.as_ref().map_or(0, |seen| seen.weight_bytes), text)?;
+    memory(limit, status.as_ref().map_or(0, |status| status.weight_bytes), text)?;
+
     // Every acknowledged write is durable, so nothing is ever left to save.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     write!(
@@ -103,14 +106,16 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
         "# Persistence\r\nloading:0\r\nrdb_changes_since_last_save:0\r\nrdb_bgsave_in_progress:0\r\n\
          rdb_last_save_time:{now}\r\nrdb_last_bgsave_status:ok\r\naof_enabled:1\r\naof_rewrite_in_progress:0\r\n\r\n"
     )?;
-    let totals = seen.as_ref().map(|seen| seen.totals.clone().since(&shared.totals_before));
+
+    let totals = status.as_ref().map(|status| status.totals.clone().since(&shared.totals_before));
     let totals = totals.unwrap_or_default();
     stats(shared, &totals, text)?;
     write!(
         text,
         "# Replication\r\nrole:master\r\nconnected_slaves:0\r\nmaster_repl_offset:{}\r\n\r\n",
-        seen.as_ref().map_or(0, |seen| seen.applied),
+        status.as_ref().map_or(0, |status| status.applied),
     )?;
+
     if let Some(usage) = Usage::now() {
         let Usage { system_seconds, user_seconds } = usage;
         write!(
@@ -118,8 +123,10 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
             "# CPU\r\nused_cpu_sys:{system_seconds:.6}\r\nused_cpu_user:{user_seconds:.6}\r\n\r\n"
         )?;
     }
+
     shared.command_stats.write(&totals.script_calls, text)?;
     text.push_str("\r\n");
+
     let leader = shared.leader.map_or("none".into(), |leader| leader.to_string());
     write!(
         text,
@@ -128,41 +135,42 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
         shared.settings.id.0,
         shared.members().len(),
     )?;
-    if let Some(seen) = seen {
-        let (taken, loaded) = seen.snapshots;
+    if let Some(status) = status {
+        let (taken, loaded) = status.snapshots;
         write!(
             text,
             "raft_role:{}\r\nraft_current_term:{}\r\nraft_commit_index:{}\r\nraft_applied_index:{}\r\n\
              raft_open_requests:{}\r\nraft_is_voter:{}\r\nraft_learners:{}\r\n\
              raft_snapshots_taken:{taken}\r\nraft_snapshots_loaded:{loaded}\r\n\
              raft_rules:{}\r\nraft_rules_known:{}\r\n",
-            seen.role,
-            seen.term,
-            seen.commit,
-            seen.applied,
-            seen.open,
-            u8::from(seen.is_voter),
-            list(&seen.learners),
-            seen.rules,
+            status.role,
+            status.term,
+            status.commit,
+            status.applied,
+            status.open,
+            u8::from(status.is_voter),
+            list(&status.learners),
+            status.rules,
             <crate::Node as transport::Process>::RULES,
         )?;
-        health(&seen, shared.runtime.is_disk_full(), text)?;
-        digests(&seen, text)?;
+        health(&status, shared.runtime.is_disk_full(), text)?;
+        digests(&status, text)?;
         write!(
             text,
             "\r\n# Keyspace\r\ndb0:keys={},expires={},avg_ttl=0\r\n",
-            seen.keys, seen.expiring
+            status.keys, status.expiring
         )?;
     }
+
     log(shared, text)
 }
 
-fn health(seen: &NodeStatus, is_disk_full: bool, text: &mut String) -> fmt::Result {
-    let readiness = seen.readiness.with_disk(is_disk_full);
+fn health(status: &NodeStatus, is_disk_full: bool, text: &mut String) -> fmt::Result {
+    let readiness = status.readiness.with_disk(is_disk_full);
     write!(
         text,
         "raft_members:{}\r\nraft_is_ready:{}\r\nraft_readiness:{readiness}\r\n",
-        list(&seen.members),
+        list(&status.members),
         u8::from(readiness.is_ready()),
     )
 }
@@ -171,10 +179,10 @@ fn list(nodes: &[NodeId]) -> String {
     nodes.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join(",")
 }
 
-fn digests(seen: &NodeStatus, text: &mut String) -> fmt::Result {
-    let (version, is_comparing) = (Digest::VERSION, u8::from(seen.is_comparing));
+fn digests(status: &NodeStatus, text: &mut String) -> fmt::Result {
+    let (version, is_comparing) = (Digest::VERSION, u8::from(status.is_comparing));
     write!(text, "raft_digest_version:{version}\r\nraft_digest_in_progress:{is_comparing}\r\n")?;
-    for row in &seen.comparisons {
+    for row in &status.comparisons {
         let (verdict, verdict_index) = row.verdict();
         write!(
             text,
@@ -270,7 +278,7 @@ fn log(shared: &Shared, text: &mut String) -> fmt::Result {
     Ok(())
 }
 
-/// Bytes as Redis shows them to people: `1.50M`.
+/// Formats a size in Redis's human-readable form, such as `1.50M`.
 fn human(bytes: u64) -> String {
     let units = [("G", 1_u64 << 30), ("M", 1 << 20), ("K", 1 << 10)];
     match units.iter().find(|&&(_, size)| bytes >= size) {
@@ -284,7 +292,7 @@ mod tests {
     use super::human;
 
     #[test]
-    fn sizes_are_written_as_in_redis() {
+    fn human_sizes_match_redis() {
         assert_eq!([0, 1_014_616, 12_574_720].map(human), ["0B", "990.84K", "11.99M"]);
     }
 }

@@ -20,7 +20,7 @@ pub(super) fn command(call: &[&[u8]], replies: &mut Replies<'_>) {
         }
         (b"LIST", filter) => list(filter, replies),
         (b"GETKEYS", call) => keys(call, replies),
-        // With an error, redis-cli shows its own texts.
+        // On an error, redis-cli falls back to its built-in help.
         (b"DOCS", _) => {
             replies.error("ERR the documentation of the commands is at https://redis.io/commands")
         }
@@ -28,7 +28,7 @@ pub(super) fn command(call: &[&[u8]], replies: &mut Replies<'_>) {
     }
 }
 
-/// A command, or a subcommand such as `object|encoding`.
+/// Describes a command, or a subcommand such as `object|encoding`.
 fn look_up(name: &[u8], replies: &mut Replies<'_>) {
     let name = String::from_utf8_lossy(name).to_lowercase();
     let command = name.split('|').next().unwrap_or_default();
@@ -44,7 +44,7 @@ fn look_up(name: &[u8], replies: &mut Replies<'_>) {
     }
 }
 
-/// `COMMAND LIST`: with their subcommands, as Redis lists them.
+/// `COMMAND LIST`. As in Redis, the list includes subcommands.
 fn list(filter: &[&[u8]], replies: &mut Replies<'_>) {
     let is = |word: &[u8], name: &str| word.eq_ignore_ascii_case(name.as_bytes());
     let (kind, wanted) = match filter {
@@ -59,6 +59,7 @@ fn list(filter: &[&[u8]], replies: &mut Replies<'_>) {
     if kind.is_empty() {
         return replies.error("ERR syntax error");
     }
+
     let mut names = Vec::new();
     for spec in commands() {
         if kind == "ACLCAT" && !(acl::is_category(&wanted) && acl::belongs(spec, &wanted)) {
@@ -67,7 +68,8 @@ fn list(filter: &[&[u8]], replies: &mut Replies<'_>) {
         names.push(spec.name.to_lowercase());
         names.extend(subcommands::listed(spec.name).map(|(name, _)| name));
     }
-    // No command is of a module.
+
+    // There are no modules, so the `MODULE` filter matches nothing.
     names.retain(|name| match kind {
         "PATTERN" => glob_matches(wanted.as_bytes(), name.as_bytes()),
         kind => kind == "ACLCAT",
@@ -88,10 +90,10 @@ fn keys(call: &[&[u8]], replies: &mut Replies<'_>) {
         return replies.error("ERR The command has no key arguments");
     }
     replies.array(keys.len());
-    keys.iter().for_each(|&place| replies.bulk(call[place]));
+    keys.iter().for_each(|&index| replies.bulk(call[index]));
 }
 
-/// `subcommand`: its name and its arity, if it is one of this command.
+/// Writes the description of a command, or of `subcommand` (a name and an arity) if it is given.
 fn describe(spec: &CommandSpec, subcommand: Option<(String, i8)>, replies: &mut Replies<'_>) {
     let access = match spec.access() {
         Access::Write => "write",
@@ -100,6 +102,7 @@ fn describe(spec: &CommandSpec, subcommand: Option<(String, i8)>, replies: &mut 
     };
     let flags = [access, "movablekeys"];
     let flags = &flags[..1 + usize::from(spec.counts_keys())];
+
     replies.array(6);
     let (name, arity) = subcommand.unwrap_or((spec.name.to_lowercase(), spec.arity));
     replies.bulk(name.as_bytes());
@@ -107,7 +110,7 @@ fn describe(spec: &CommandSpec, subcommand: Option<(String, i8)>, replies: &mut 
     replies.set(flags.len());
     flags.iter().for_each(|flag| replies.status(flag));
     let (first, last, step) = spec.keys;
-    for place in [first, last, step] {
-        replies.integer(place.into());
+    for index in [first, last, step] {
+        replies.integer(index.into());
     }
 }

@@ -9,21 +9,21 @@ impl Shared {
     pub(super) fn memory(&self, call: &[&[u8]], replies: &mut Replies<'_>) {
         match &call[1].to_ascii_uppercase()[..] {
             b"DOCTOR" => replies.bulk(self.doctor().as_bytes()),
-            // The system has what is free.
+            // Freed memory is already returned to the system.
             b"PURGE" => replies.ok(),
             b"MALLOC-STATS" => replies.bulk(b"Stats not supported for the current allocator"),
             b"STATS" => {
                 let (weight, keys) = self.weight();
                 let resident = counters::resident_bytes().unwrap_or(0) as i64;
-                let facts = [
+                let stats = [
                     ("total.allocated", weight),
                     ("keys.count", keys),
                     ("keys.bytes-per-key", weight / keys.max(1)),
                     ("dataset.bytes", weight),
                     ("allocator.resident", resident),
                 ];
-                replies.map(facts.len());
-                for (name, value) in facts {
+                replies.map(stats.len());
+                for (name, value) in stats {
                     replies.bulk(name.as_bytes());
                     replies.integer(value);
                 }
@@ -34,10 +34,10 @@ impl Shared {
 
     /// The memory that the keys may need, and their number.
     fn weight(&self) -> (i64, i64) {
-        let look = |node: &crate::Node| {
+        let query = |node: &crate::Node| {
             (node.machine().weight_bytes() as i64, node.machine().keys_len() as i64)
         };
-        self.runtime.inspect(look).unwrap_or_default()
+        self.runtime.inspect(query).unwrap_or_default()
     }
 
     fn doctor(&self) -> String {

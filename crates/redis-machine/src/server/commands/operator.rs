@@ -5,7 +5,7 @@
 //! | `CLUSTER ID` | the cluster ID as 16 hexadecimal digits; nil until the cluster has one |
 //! | `CLUSTER RELAY node command...` | that member's reply, in RESP2 |
 //! | `CLUSTER POSITION` | the index of a log entry at or after every acknowledged write; a linearizable read |
-//! | `CLUSTER SNAPSHOT index` | the last entry that this node has applied. If that is `index` or later, also as `BACKUP BEGIN` |
+//! | `CLUSTER SNAPSHOT index` | the last entry that this node has applied. If that is `index` or later, the call also acts as `BACKUP BEGIN` |
 
 use transport::NodeId;
 
@@ -18,11 +18,11 @@ use crate::server::subcommands;
 use crate::{Access, Calls, Replies, find_command};
 
 pub(in crate::server) const TOO_MANY_CLIENTS: &str = "ERR max number of clients reached";
-/// The name with which a connection keeps a reserved place.
+/// The client name that allows a connection to keep a reserved slot.
 const OPERATOR: &[u8] = b"concord-ctl";
 const BUSY: &str = "TRYAGAIN the node is busy";
 
-/// Whether a call is one of those that need a connection of their own.
+/// Whether a call is an operator command that needs access to its connection.
 pub(super) fn is_for_connection(call: &[&[u8]]) -> bool {
     ["RELAY", "POSITION", "SNAPSHOT"].iter().any(|word| is(call, "CLUSTER", word))
 }
@@ -33,8 +33,12 @@ pub(super) fn is(call: &[&[u8]], name: &str, subcommand: &str) -> bool {
 }
 
 impl Shared {
-    /// Answers a call for which [`is_for_connection`] holds.
-    pub(super) fn operate(&self, call: &[&[u8]], connection: &mut Connection) -> Option<Next> {
+    /// Executes a call for which [`is_for_connection`] holds.
+    pub(super) fn execute_operator_command(
+        &self,
+        call: &[&[u8]],
+        connection: &mut Connection,
+    ) -> Option<Next> {
         let number = call.get(2).and_then(|word| parse::<u64>(word));
         let node = number.and_then(|number| number.try_into().ok()).map(NodeId);
         let next = match (&call[1].to_ascii_uppercase()[..], call.len(), number, node) {
@@ -42,7 +46,7 @@ impl Shared {
                 Next::Relay(node, call[3..].iter().map(|word| word.to_vec()).collect())
             }
             (b"POSITION", 2, ..) => {
-                Next::Ask { calls: Calls::new([&["POSITION"][..]]), is_read: true }
+                Next::Submit { calls: Calls::new([&["POSITION"][..]]), is_read: true }
             }
             (b"SNAPSHOT", 3, Some(index), _) => {
                 self.snapshot_from(index, connection);
@@ -54,15 +58,16 @@ impl Shared {
         Some(next)
     }
 
-    /// The index and the state come from one inspection: between two, a follower may begin to load a snapshot.
+    /// Reads the index and the state in a single inspection, because a follower may start to load a
+    /// snapshot between two inspections.
     fn snapshot_from(&self, index: u64, connection: &mut Connection) {
-        let look = move |node: &crate::Node| {
-            // The state of a diverged node covers no entry, so `ctl` turns to the leader.
+        let query = move |node: &crate::Node| {
+            // A diverged node reports index 0, so that `ctl` falls back to the leader.
             let applied = if node.is_diverged() { 0 } else { node.machine().applied().0 };
             (applied, (applied >= index.max(1)).then(|| Box::new(node.machine().snapshot())))
         };
         let Some((applied, snapshot)) =
-            self.is_idle().then(|| self.runtime.inspect(look)).flatten()
+            self.is_idle().then(|| self.runtime.inspect(query)).flatten()
         else {
             return connection.replies().error(BUSY);
         };
@@ -76,13 +81,13 @@ impl Shared {
     }
 
     /// The reply to a relayed command. `blocked` is the number of blocked clients.
-    pub(in crate::server) fn answer_relayed(&self, call: &[&[u8]], blocked: usize) -> Vec<u8> {
+    pub(in crate::server) fn reply_to_relayed(&self, call: &[&[u8]], blocked: usize) -> Vec<u8> {
         let mut reply = Vec::new();
         let mut replies = Replies::new(&mut reply, 2);
         let spec = call.first().and_then(|name| find_command(name)).filter(|spec| {
             spec.access() == Access::Connection
                 && spec.takes(call.len())
-                && subcommands::fault(spec.name, call).is_none()
+                && subcommands::syntax_error(spec.name, call).is_none()
         });
         match spec {
             None => replies.error("ERR this command cannot be relayed"),
@@ -90,7 +95,7 @@ impl Shared {
             Some(spec) if spec.name == "INFO" => {
                 replies.bulk(info::text(self, blocked, &call[1..]).as_bytes());
             }
-            Some(spec) => self.report(spec.name.as_bytes(), call, &mut replies),
+            Some(spec) => self.execute_stateless(spec.name.as_bytes(), call, &mut replies),
         }
         reply
     }
@@ -105,7 +110,7 @@ impl Shared {
         if is(call, "CLIENT", "SETNAME") && call[2..] == [OPERATOR] {
             connection.is_on_probation = !connection.is_authenticated;
         } else if !call[0].eq_ignore_ascii_case(b"AUTH") {
-            self.warn_of_clients();
+            self.record_rejected_client();
             connection.replies().error(TOO_MANY_CLIENTS);
             (connection.stage, connection.is_on_probation) = (Stage::Closing, false);
             return false;

@@ -1,9 +1,10 @@
 //! `SENTINEL`: emulation of Redis Sentinel, for clients that discover their server through it.
 //!
-//! Each node answers from its own view. The master is the leader, or this node while none is known. The other members are the
-//! other sentinels. One is flagged `s_down` if its link is down, or if it has missed five of the announcements that each node
-//! sends every second: the link to a paused process stays up. Every node accepts writes, so a client that
-//! stays with a former leader is served too.
+//! Each node replies from its own view. The master is the leader, or this node while no leader is
+//! known. The other members appear as the other sentinels. A member is flagged `s_down` if its link
+//! is down. Because the link to a paused process stays up, it is also flagged after missing five of
+//! the announcements that each node sends every second. Every node accepts writes, so a client that
+//! stays connected to a former leader is still served.
 //!
 //! No replica is listed: every node reports the role `master`, and clients reject a replica that does.
 //!
@@ -18,15 +19,15 @@ use crate::{Member, News, Replies};
 const MASTER: &str = "mymaster";
 
 pub(super) fn sentinel(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_>) {
-    let word = call[1].to_ascii_uppercase();
-    match (&word[..], &call[2..]) {
+    let subcommand = call[1].to_ascii_uppercase();
+    match (&subcommand[..], &call[2..]) {
         (b"MASTERS", []) => {
             replies.array(1);
             describe_master(shared, MASTER.as_bytes(), replies);
         }
         (b"MASTER", [name]) => describe_master(shared, name, replies),
         (b"GET-MASTER-ADDR-BY-NAME", [_]) => {
-            let (host, port) = shared.shown(&master(shared));
+            let (host, port) = shared.advertised_address(&master(shared));
             replies.array(2);
             replies.bulk(host.as_bytes());
             replies.bulk(port.to_string().as_bytes());
@@ -46,7 +47,7 @@ pub(super) fn sentinel(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_
     }
 }
 
-/// The message for clients that wait for another master.
+/// Builds the `+switch-master` message.
 pub(in crate::server) fn switched(old: (String, u16), new: (String, u16)) -> News {
     let text = format!("{MASTER} {} {} {} {}", old.0, old.1, new.0, new.1);
     News::local("+switch-master", &text)
@@ -69,8 +70,8 @@ fn reachable(shared: &Shared) -> Vec<NodeId> {
     let links = shared.runtime.status().map_or(Vec::new(), |status| status.links);
     let is_up = |id: &NodeId| links.iter().any(|link| link.peer == *id && link.down.is_none());
     let others = others(shared).into_iter().map(|member| member.id);
-    let is_heard = |id: &NodeId| shared.leader == Some(*id) || !shared.liveness.is_silent(*id);
-    others.filter(is_up).filter(is_heard).chain([shared.settings.id]).collect()
+    let is_responsive = |id: &NodeId| shared.leader == Some(*id) || !shared.liveness.is_silent(*id);
+    others.filter(is_up).filter(is_responsive).chain([shared.settings.id]).collect()
 }
 
 fn check_quorum(shared: &Shared, replies: &mut Replies<'_>) {
@@ -115,7 +116,7 @@ fn fields(
 ) -> Vec<(&'static str, String)> {
     let is_up = reachable.contains(&member.id);
     let flags = if is_up { role.to_owned() } else { format!("s_down,{role},disconnected") };
-    let (host, port) = shared.shown(member);
+    let (host, port) = shared.advertised_address(member);
     vec![
         ("ip", host),
         ("port", port.to_string()),

@@ -9,53 +9,56 @@ use crate::node::LongReply;
 use crate::server::counters::Failure;
 use crate::server::node_handle::NodeHandle;
 
-/// The replies that are coming, by the connections that wait for them.
+/// The replies that are being fetched, by connection ID.
 #[derive(Debug, Default)]
 pub(super) struct PartialReplies(BTreeMap<u64, LongReply>);
 
-/// The answer to a request.
-pub(super) enum Answer {
-    /// As the node gave it.
-    Given(Result<Bytes, Failure>),
-    /// Put together.
-    Whole(LongReply),
-    /// The command was executed, and its reply cannot be had here.
-    OutOfReach(LongReply),
-    /// The next part is on its way.
-    Later,
+/// The state of the response to a request.
+pub(super) enum Response {
+    /// An ordinary response, unchanged.
+    Direct(Result<Bytes, Failure>),
+    /// An oversized reply, reassembled from its parts.
+    Reassembled(LongReply),
+    /// The command was executed, but its reply cannot be fetched.
+    Unavailable(LongReply),
+    /// The next part has been requested.
+    Incomplete,
 }
 
 impl PartialReplies {
-    /// Takes the answer to a request of a connection. `is_open`: its client waits for it.
-    pub(super) fn hear(
+    /// Handles a response for the connection `id`. `is_open` is `false` if the client has
+    /// disconnected.
+    pub(super) fn on_response(
         &mut self,
         id: u64,
         outcome: Result<Bytes, Failure>,
         is_open: bool,
         runtime: &NodeHandle,
-    ) -> Answer {
+    ) -> Response {
         let long = match (self.0.remove(&id), &outcome) {
             (None, Ok(replies)) => match LongReply::announced(replies) {
                 Some(long) => long,
-                None => return Answer::Given(outcome),
+                None => return Response::Direct(outcome),
             },
-            (None, Err(_)) => return Answer::Given(outcome),
+            (None, Err(_)) => return Response::Direct(outcome),
             (Some(mut long), part) => {
                 if !part.as_ref().is_ok_and(|part| long.add(part)) {
-                    return Answer::OutOfReach(long);
+                    return Response::Unavailable(long);
                 }
                 long
             }
         };
-        if long.is_whole() {
-            return Answer::Whole(long);
+        if long.is_complete() {
+            return Response::Reassembled(long);
         }
-        let question = long.question().filter(|_| is_open);
-        let request = question.map(|calls| Request { id: RequestId(id), calls, is_read: false });
+
+        let next_request = long.next_request().filter(|_| is_open);
+        let request =
+            next_request.map(|calls| Request { id: RequestId(id), calls, is_read: false });
         if request.is_none_or(|request| runtime.request(request).is_err()) {
-            return Answer::OutOfReach(long);
+            return Response::Unavailable(long);
         }
         self.0.insert(id, long);
-        Answer::Later
+        Response::Incomplete
     }
 }

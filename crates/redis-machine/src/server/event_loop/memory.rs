@@ -1,7 +1,7 @@
-//! The event loop without I/O, for simulations: the caller carries its bytes, requests and events.
+//! The event loop without I/O, for simulations: the caller delivers bytes, requests and events.
 //!
-//! The loop's timers do not run, and a command that inspects the node finds none. The system clock
-//! enters only statistics, and commands that report the time.
+//! Timers do not run, and commands cannot inspect the node. The system clock affects only
+//! statistics and commands that report the time.
 
 use std::cell::RefCell;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -12,7 +12,7 @@ use transport::{NodeId, RequestId};
 
 use super::EventLoop;
 use crate::server::Naming;
-use crate::server::connection::{CLIENTS_MAX, PLACE_BITS};
+use crate::server::connection::{CLIENTS_MAX, SLOT_BITS};
 use crate::server::mailbox::Mailbox;
 use crate::server::node_handle::NodeHandle;
 use crate::server::shared::{Settings, Shared};
@@ -22,8 +22,8 @@ use crate::{Event, Eviction, Request};
 /// The connections of one server, in memory.
 pub struct MemoryServer(EventLoop);
 
-/// The client's end of a connection to a [`MemoryServer`]. The server notices what the client has
-/// done at the next [`MemoryServer::poll`].
+/// The client's end of a connection to a [`MemoryServer`]. The client's actions take effect at the
+/// next [`MemoryServer::poll`].
 #[derive(Debug)]
 pub struct MemoryClient {
     id: u64,
@@ -31,7 +31,7 @@ pub struct MemoryClient {
 }
 
 impl MemoryServer {
-    /// The reply of a node to a command that it leaves to a later entry.
+    /// The node's reply to a command that is postponed to a later log entry.
     pub const POSTPONED: &[u8] = POSTPONED;
 
     /// Creates the server of a node. The IDs of its connections are greater than `ids_from`.
@@ -51,7 +51,7 @@ impl MemoryServer {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
 
         let mut event_loop = EventLoop::new(Shared::new(mailbox, node, settings, address));
-        event_loop.accepted = ids_from.0 >> PLACE_BITS;
+        event_loop.accepted = ids_from.0 >> SLOT_BITS;
         Self(event_loop)
     }
 
@@ -59,18 +59,18 @@ impl MemoryServer {
     pub fn connect(&mut self, window_bytes: usize) -> MemoryClient {
         let pipe = Pipe::default();
         pipe.buffers().window_bytes = window_bytes;
-        let at = self.0.take_place();
-        let id = self.0.open(at, Socket::Memory(pipe.clone())).id;
+        let slot = self.0.allocate_slot();
+        let id = self.0.open(slot, Socket::Memory(pipe.clone())).id;
         MemoryClient { id, pipe }
     }
 
-    /// Lets the connection of a client read and write.
+    /// Performs the pending reads and writes of a client's connection.
     pub fn poll(&mut self, client: &MemoryClient) {
-        if let Some(at) = self.0.place(client.id)
-            && let Some(connection) = &mut self.0.connections[at]
+        if let Some(slot) = self.0.slot_of(client.id)
+            && let Some(connection) = &mut self.0.connections[slot]
         {
             connection.is_writable = true;
-            self.0.advance(at);
+            self.0.advance(slot);
         }
         self.0.end_round();
     }
@@ -108,7 +108,7 @@ impl MemoryClient {
         self.pipe.buffers().requests.extend_from_slice(bytes);
     }
 
-    /// Closes the client's direction.
+    /// Shuts down the client's write side.
     pub fn close(&self) {
         self.pipe.buffers().have_requests_ended = true;
     }
@@ -119,7 +119,7 @@ impl MemoryClient {
         std::mem::take(&mut self.pipe.buffers().replies)
     }
 
-    /// Returns `true` if the server has closed its direction in an orderly way.
+    /// Returns `true` if the server has gracefully shut down its write side.
     #[must_use]
     pub fn is_closed(&self) -> bool {
         self.pipe.buffers().have_replies_ended

@@ -4,9 +4,9 @@
 //! |---|---|
 //! | is that member | it replies at once |
 //! | has no link to it | an error with the reason |
-//! | otherwise | the connection waits for the member's reply, at most for [`PATIENCE`] |
+//! | otherwise | the connection waits for the member's reply, at most for [`RELAY_TIMEOUT`] |
 //!
-//! Only commands that need neither the keys nor a connection are relayed: see `Shared::answer_relayed`.
+//! Only commands that need neither the keys nor a connection are relayed: see `Shared::reply_to_relayed`.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ use crate::server::connection::Call;
 use crate::server::mailbox::INSPECTION_MAX;
 use crate::{Calls, CallsBuilder, Request};
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const RELAY_TIMEOUT: Duration = Duration::from_secs(5);
 const OPEN_MAX: usize = 256;
 const COMMAND_BYTES_MAX: usize = 4_096;
 
@@ -47,34 +47,36 @@ impl Relays {
 
 impl EventLoop {
     /// Sends a waiting connection's command to a member.
-    pub(super) fn relay(&mut self, at: usize, node: NodeId, call: &Call) {
-        let Some(Some(connection)) = self.connections.get(at) else {
+    pub(super) fn relay(&mut self, slot: usize, node: NodeId, call: &Call) {
+        let Some(Some(connection)) = self.connections.get(slot) else {
             return;
         };
         let (connection, call) =
             (connection.id, call.iter().map(Vec::as_slice).collect::<Vec<_>>());
         if node == self.shared.settings.id {
             let reply = self.execute_relayed(&call);
-            return self.answer(at, &reply);
+            return self.write_response(slot, &reply);
         }
-        if let Some(error) = self.obstacle(node, &call) {
-            return self.end_with(at, &error);
+        if let Some(error) = self.relay_error(node, &call) {
+            return self.end_with(slot, &error);
         }
+
         self.relays.last_ticket += 1;
-        let (ticket, due) = (self.relays.last_ticket, Instant::now() + PATIENCE);
+        let (ticket, due) = (self.relays.last_ticket, Instant::now() + RELAY_TIMEOUT);
         self.relays.open.push_back(Relay { ticket, node, connection, due });
         self.send_note(COMMAND, node, ticket, &call);
     }
 
-    /// Why a command cannot be sent to a member.
-    fn obstacle(&self, node: NodeId, call: &[&[u8]]) -> Option<String> {
+    /// The error reply, if a command cannot be sent to a member.
+    fn relay_error(&self, node: NodeId, call: &[&[u8]]) -> Option<String> {
         if call.iter().map(|word| word.len() + 1).sum::<usize>() > COMMAND_BYTES_MAX {
             return Some("ERR the command is too long to be relayed".into());
         }
         if self.relays.open.len() == OPEN_MAX {
             return Some("TRYAGAIN too many commands are being relayed".into());
         }
-        // The note waits for a node that is busy.
+
+        // If the node is busy, skip the link check. The note is queued until the node is free.
         let links = self.shared.runtime.status_within(INSPECTION_MAX).ok()?.links;
         let reason = match links.iter().find(|link| link.peer == node) {
             Some(link) => link.down.as_deref()?,
@@ -86,8 +88,9 @@ impl EventLoop {
         ))
     }
 
-    /// Takes a command of another member, or its reply.
-    pub(super) fn hear_relayed(&mut self, node: NodeId, calls: &Calls) -> Option<usize> {
+    /// Handles a relayed command from another member, or the reply to a command that this node
+    /// relayed.
+    pub(super) fn on_relayed(&mut self, node: NodeId, calls: &Calls) -> Option<usize> {
         let mut calls = calls.iter();
         let (head, body) = (calls.next()?, calls.next()?);
         let ticket = parse(head.get(2)?)?;
@@ -96,38 +99,39 @@ impl EventLoop {
             self.send_note(REPLY, node, ticket, &[&reply]);
             return None;
         }
+
         let (open, reply) = (&mut self.relays.open, body.first()?);
         let relay =
             open.remove(open.iter().position(|it| (it.ticket, it.node) == (ticket, node))?)?;
-        let at = self.place(relay.connection)?;
-        self.answer(at, reply);
-        Some(at)
+        let slot = self.slot_of(relay.connection)?;
+        self.write_response(slot, reply);
+        Some(slot)
     }
 
     pub(super) fn expire_relays(&mut self, now: Instant) {
         while self.relays.due().is_some_and(|due| due <= now) {
             if let Some(Relay { node, connection, .. }) = self.relays.open.pop_front()
-                && let Some(at) = self.place(connection)
+                && let Some(slot) = self.slot_of(connection)
             {
                 let text = format!(
                     "ERR node {} has not replied: it hangs, or runs an earlier release",
                     node.0
                 );
-                self.end_with(at, &text);
+                self.end_with(slot, &text);
             }
         }
     }
 
     fn execute_relayed(&self, call: &[&[u8]]) -> Vec<u8> {
         let blocked = self.connections.iter().flatten().filter(|it| it.is_waiting()).count();
-        self.shared.answer_relayed(call, blocked)
+        self.shared.reply_to_relayed(call, blocked)
     }
 
     fn send_note(&self, verb: &[u8], node: NodeId, ticket: u64, body: &[&[u8]]) {
         let mut calls = CallsBuilder::default();
         calls.push([verb, node.0.to_string().as_bytes(), ticket.to_string().as_bytes()]);
         calls.push(body.iter().copied());
-        // A note that the node cannot take is lost, and its command times out.
+        // If the node does not accept the note, the command times out.
         let _ = self.shared.runtime.request(Request {
             id: RELAY,
             calls: calls.finish(2),

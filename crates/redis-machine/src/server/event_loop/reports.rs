@@ -1,4 +1,4 @@
-//! Output at the end of a round of the loop: subscriber counts for the node, and `MONITOR` lines.
+//! Output at the end of a loop iteration: subscriber counts for the node, and `MONITOR` lines.
 
 use super::EventLoop;
 use crate::server::connection::Stage;
@@ -7,12 +7,13 @@ use crate::server::subscribers::REPORT;
 use crate::{Request, SubscriberCount};
 
 impl EventLoop {
-    /// Gives the changed counts to the node. If its queue is full, the next round tries again.
+    /// Submits the changed counts to the node. If its queue is full, the next iteration retries.
     pub(super) fn report_subscribers(&mut self) {
         let channels = &mut self.shared.channels;
         if !channels.reports.is_due() {
             return;
         }
+
         let counts = channels.reports.next.names.iter().map(|(kind, name)| {
             let count = channels.local_count(*kind, name) as u32;
             SubscriberCount { kind: *kind, name: name.clone(), count }
@@ -23,33 +24,35 @@ impl EventLoop {
         }
     }
 
-    /// Resumes the connections that waited for the open report. With one report at a time, only a node that exits rejects it.
+    /// Resumes the connections that waited for the open report. Only one report is open at a time,
+    /// so the node rejects it only when exiting.
     pub(super) fn end_report(&mut self) {
         for id in self.shared.channels.reports.open.take().unwrap_or_default() {
-            if let Some(at) = self.place(id)
-                && let Some(connection) = &mut self.connections[at]
+            if let Some(slot) = self.slot_of(id)
+                && let Some(connection) = &mut self.connections[slot]
             {
                 connection.awaits_report = false;
-                self.woken.push(at);
+                self.woken.push(slot);
             }
         }
     }
 
-    /// Gives the commands of a round to those who watch.
+    /// Sends the commands of this iteration to the `MONITOR` clients.
     pub(super) fn report_commands(&mut self) {
         self.shared.monitor.trace_scripts(&self.shared.runtime);
         if self.shared.monitor.text.is_empty() {
             return;
         }
+
         let text = std::mem::take(&mut self.shared.monitor.text);
         for id in self.shared.monitor.clients.clone() {
-            let Some(at) = self.place(id) else { continue };
-            if let Some(connection) = &mut self.connections[at] {
+            let Some(slot) = self.slot_of(id) else { continue };
+            if let Some(connection) = &mut self.connections[slot] {
                 connection.output.extend_from_slice(text.as_bytes());
                 if connection.unread_len() > 8 * monitor::BYTES_MAX {
                     connection.stage = Stage::Lost;
                 }
-                self.woken.push(at);
+                self.woken.push(slot);
             }
         }
     }

@@ -1,7 +1,8 @@
 //! Reserved connections, with which an operator can reach a node at its client limit.
 //!
-//! A connection above the limit gets one of [`RESERVED_MAX`] places *on probation*. It keeps the place if it names itself as `ctl`
-//! does, within [`PROBATION`] and before any command but `AUTH`. Otherwise it gets the error that it would have got at once.
+//! A connection above the limit gets one of [`RESERVED_MAX`] slots *on probation*. It keeps the
+//! slot if it sets the client name that `ctl` uses, within [`PROBATION`] and before any command
+//! other than `AUTH`. Otherwise it gets the usual error for too many clients.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +12,8 @@ use crate::server::commands::operator::TOO_MANY_CLIENTS;
 const RESERVED_MAX: usize = 8;
 const PROBATION: Duration = Duration::from_secs(2);
 
-/// The connections in reserved places, each with the end of its probation until that has passed.
+/// The connections in reserved slots, each with its probation deadline, or `None` once that has
+/// passed.
 #[derive(Debug, Default)]
 pub(super) struct Reserve(Vec<(u64, Option<Instant>)>);
 
@@ -42,16 +44,17 @@ impl Reserve {
 }
 
 impl EventLoop {
-    /// Closes the connections that have not named themselves in time.
+    /// Closes the connections that have not identified themselves in time.
     pub(super) fn end_probations(&mut self, now: Instant) {
         while let Some(id) = self.reserve.take_expired(now) {
-            let Some(at) = self.place(id) else { continue };
-            if let Some(connection) = self.connections[at].as_mut().filter(|it| it.is_on_probation)
+            let Some(slot) = self.slot_of(id) else { continue };
+            if let Some(connection) =
+                self.connections[slot].as_mut().filter(|it| it.is_on_probation)
             {
                 connection.replies().error(TOO_MANY_CLIENTS);
                 let _ = connection.write();
-                self.shared.warn_of_clients();
-                self.close(at);
+                self.shared.record_rejected_client();
+                self.close(slot);
             }
         }
     }

@@ -5,7 +5,7 @@ use std::time::Instant;
 use redis_commands::internal::{NOT_BEGUN, first_len};
 use transport::{Ends, NodeId};
 
-use super::long_replies::Answer;
+use super::long_replies::Response;
 use super::{EventLoop, LEADERLESS_MAX};
 use crate::node::ANNOUNCEMENT;
 use crate::node::relay::RELAY;
@@ -18,27 +18,29 @@ use crate::server::subscriptions::Kind;
 use crate::server::warning::Warning;
 use crate::{Event, News, Refusal};
 
-/// What a leader of an earlier build answers to a command that it does not know.
-const EARLY_REPLIES: [&[u8]; 2] =
+/// The replies of a leader of an earlier release to a command that it does not support.
+const UNSUPPORTED_REPLIES: [&[u8]; 2] =
     [b"-ERR not a command of the log\r\n", b"-ERR not a command that reads\r\n"];
 
-/// A subscriber that has not read so many bytes loses its connection.
+/// A subscriber with more pending output than this is disconnected.
 const SUBSCRIBER_BYTES_MAX: usize = 8 << 20;
 
 impl EventLoop {
-    /// Gives an answer to its connection, and returns the place of that.
-    pub(super) fn settle(&mut self, event: Event) -> Option<usize> {
+    /// Handles an event of the node. Returns the slot of the connection whose request it completes,
+    /// if any.
+    pub(super) fn dispatch_event(&mut self, event: Event) -> Option<usize> {
         if event.ends() == Some(subscribers::REPORT) {
             self.end_report();
             return None;
         }
+
         let (id, outcome) = match event {
             Event::Done { id: ANNOUNCEMENT, .. } => {
                 self.shared.liveness.count_round(Instant::now());
                 return None;
             }
             Event::Done { id: RELAY, .. } => return None,
-            Event::Relayed { node, calls } => return self.hear_relayed(node, &calls),
+            Event::Relayed { node, calls } => return self.on_relayed(node, &calls),
             Event::Done { id, replies } => (id, Ok(replies)),
             Event::Refused { id, refusal: Refusal::NoLeader } => (id, Err(Failure::NoLeader)),
             Event::Refused { id, refusal: Refusal::Overloaded } => (id, Err(Failure::Overloaded)),
@@ -46,11 +48,11 @@ impl EventLoop {
             Event::Refused { id, refusal: Refusal::Diverged } => (id, Err(Failure::Diverged)),
             Event::Unknown { id } => (id, Err(Failure::Unknown)),
             Event::Leader { leader } => {
-                self.follow(leader);
+                self.on_leader_change(leader);
                 return None;
             }
             Event::Members { ids, joined } => {
-                self.shared.renew_members(&ids, joined);
+                self.shared.update_members(&ids, joined);
                 return None;
             }
             Event::News(news) => {
@@ -58,11 +60,11 @@ impl EventLoop {
                 return None;
             }
             Event::Address(member) => {
-                self.shared.hear_address(member.into());
+                self.shared.on_address(member.into());
                 return None;
             }
             Event::NamedAddress(endpoint) => {
-                self.shared.hear_address(endpoint);
+                self.shared.on_address(endpoint);
                 return None;
             }
             Event::LoggedNames(named) => {
@@ -73,7 +75,7 @@ impl EventLoop {
                 self.shared.monitor.show_script_calls(&calls);
                 return None;
             }
-            // The node's thread has applied it.
+            // Already applied on the node's thread.
             Event::Subscribers { .. } => return None,
             Event::Missed => {
                 self.close_subscribers();
@@ -81,71 +83,74 @@ impl EventLoop {
             }
             Event::Ready { .. } => return None,
         };
-        let place = self.place(id.0);
-        let answer = self.parts.hear(id.0, outcome, place.is_some(), &self.shared.runtime);
-        let at = place?;
-        let outcome = match answer {
-            Answer::Given(outcome) => outcome,
-            Answer::Later => return None,
-            Answer::Whole(long) => {
-                self.answer(at, long.bytes());
-                return Some(at);
+
+        let slot = self.slot_of(id.0);
+        let response = self.parts.on_response(id.0, outcome, slot.is_some(), &self.shared.runtime);
+        let slot = slot?;
+        let outcome = match response {
+            Response::Direct(outcome) => outcome,
+            Response::Incomplete => return None,
+            Response::Reassembled(long) => {
+                self.write_response(slot, long.bytes());
+                return Some(slot);
             }
-            Answer::OutOfReach(long) => {
-                // The leader does not know where its clients connect.
+            Response::Unavailable(long) => {
+                // Append the leader's client address, which is not available to its state machine.
                 let text = format!("{}{}", long.error(), self.shared.leader_address());
-                self.end_with(at, &text);
-                return Some(at);
+                self.end_with(slot, &text);
+                return Some(slot);
             }
         };
+
         match outcome {
-            // The leader is of an earlier build.
-            Ok(replies) if EARLY_REPLIES.contains(&&replies[..]) && !self.is_config(at) => {
-                self.end_with(at, NOT_BEGUN);
+            // The leader runs an earlier release.
+            Ok(replies) if UNSUPPORTED_REPLIES.contains(&&replies[..]) && !self.is_config(slot) => {
+                self.end_with(slot, NOT_BEGUN);
             }
-            Ok(replies) => self.answer(at, &replies),
+            Ok(replies) => self.write_response(slot, &replies),
             Err(Failure::NoLeader) => {
                 let text = format!("{}{}", Failure::NoLeader.text(), self.shared.missing());
-                self.refuse(at, Failure::NoLeader, Some(&text));
+                self.refuse(slot, Failure::NoLeader, Some(&text));
             }
-            Err(failure) => self.refuse(at, failure, None),
+            Err(failure) => self.refuse(slot, failure, None),
         }
-        Some(at)
+        Some(slot)
     }
 
     /// Whether a connection waits for `CONFIG`, which has a reply under any cluster version.
-    fn is_config(&self, at: usize) -> bool {
-        let stage = self.connections[at].as_ref().map(|connection| &connection.stage);
+    fn is_config(&self, slot: usize) -> bool {
+        let stage = self.connections[slot].as_ref().map(|connection| &connection.stage);
         matches!(stage, Some(Stage::Waiting(Pending::Calls(_, additions)))
             if matches!(additions[..], [Addition { part: Part::Config(_), .. }]))
     }
 
-    /// The node has executed what was asked.
-    pub(super) fn answer(&mut self, at: usize, replies: &[u8]) {
-        let Some(Some(connection)) = self.connections.get_mut(at) else {
+    /// Writes the replies to a request that the node has executed.
+    pub(super) fn write_response(&mut self, slot: usize, replies: &[u8]) {
+        let Some(Some(connection)) = self.connections.get_mut(slot) else {
             return;
         };
-        let Stage::Waiting(question) = std::mem::replace(&mut connection.stage, Stage::Ready)
-        else {
+        let Stage::Waiting(pending) = std::mem::replace(&mut connection.stage, Stage::Ready) else {
             return;
         };
+
         let begin = connection.output.len();
-        let asked = connection.asked.take();
-        let (question, replies) = connection.postpone(question, asked.as_ref(), replies);
-        if !matches!(question, Pending::Pop(_)) {
+        let submitted = connection.submitted.take();
+        let (pending, replies) = connection.postpone(pending, submitted.as_ref(), replies);
+        if !matches!(pending, Pending::Pop(_)) {
             let Activity { command, last, .. } = connection.activity;
             let time = last.elapsed();
-            self.shared.command_stats.end(command, time, replies, question.replies());
-            let asked = asked.as_ref().filter(|_| self.shared.slow.wants(time));
-            if let Some(call) = asked.and_then(|asked| asked.iter().last()) {
-                self.shared.slow.note(&call, time, connection);
+            self.shared.command_stats.end(command, time, replies, pending.replies());
+            let submitted = submitted.as_ref().filter(|_| self.shared.slow.wants(time));
+            if let Some(call) = submitted.and_then(|submitted| submitted.iter().last()) {
+                self.shared.slow.record(&call, time, connection);
             }
         }
-        match question {
+
+        match pending {
             Pending::Calls(_, additions) if additions.is_empty() => {
                 connection.output.extend_from_slice(replies);
             }
-            Pending::Calls(len, additions) => self.complete(at, replies, len, additions),
+            Pending::Calls(len, additions) => self.complete(slot, replies, len, additions),
             // A watched key has changed, or nothing was executed for another reason.
             Pending::Exec(_) if !replies.starts_with(b"*") || replies.starts_with(b"*-1") => {
                 connection.output.extend_from_slice(replies);
@@ -156,7 +161,7 @@ impl EventLoop {
                 let len = std::str::from_utf8(&replies[1..head]).unwrap_or_default();
                 let len = len.trim_end().parse().unwrap_or(0) + own;
                 connection.replies().array(len);
-                self.complete(at, &replies[head..], len, additions);
+                self.complete(slot, &replies[head..], len, additions);
             }
             Pending::Watch(keys) => {
                 let text = String::from_utf8_lossy(replies);
@@ -174,31 +179,33 @@ impl EventLoop {
                 match entry {
                     Some(entry) => {
                         self.shared.channels.subscribe(kind, &names, entry, connection);
-                        self.shared.tell_interest();
+                        self.shared.update_interest();
                     }
                     None => connection.output.extend_from_slice(replies),
                 }
             }
             Pending::Pop(pop) => Self::popped(connection, pop, replies),
         }
-        if let Some(Some(connection)) = self.connections.get_mut(at) {
+
+        if let Some(Some(connection)) = self.connections.get_mut(slot) {
             connection.suppress_reply(begin);
         }
     }
 
-    /// Writes replies of the log together with those that this node adds.
-    fn complete(&mut self, at: usize, mut replies: &[u8], len: usize, additions: Vec<Addition>) {
+    /// Writes the state machine's replies, merged with the local additions.
+    fn complete(&mut self, slot: usize, mut replies: &[u8], len: usize, additions: Vec<Addition>) {
         let mut additions = additions.into_iter().peekable();
-        for place in 0..len {
-            let addition = additions.next_if(|addition| addition.place == place);
+        for index in 0..len {
+            let addition = additions.next_if(|addition| addition.index == index);
             if let Some(Addition { part: Part::Call(call), .. }) = &addition {
                 let call: Vec<&[u8]> = call.iter().map(Vec::as_slice).collect();
-                self.answer_in_place(at, &call);
+                self.execute_queued(slot, &call);
                 continue;
             }
+
             let reply;
             (reply, replies) = replies.split_at(first_len(replies).unwrap_or(replies.len()));
-            let Some(Some(connection)) = self.connections.get_mut(at) else {
+            let Some(Some(connection)) = self.connections.get_mut(slot) else {
                 return;
             };
             match addition {
@@ -214,46 +221,53 @@ impl EventLoop {
         }
     }
 
-    /// Answers a command of the connection inside a transaction.
-    fn answer_in_place(&mut self, at: usize, call: &[&[u8]]) {
-        let Some(Some(connection)) = self.connections.get_mut(at) else {
+    /// Executes a connection command that was queued in a transaction.
+    fn execute_queued(&mut self, slot: usize, call: &[&[u8]]) {
+        let Some(Some(connection)) = self.connections.get_mut(slot) else {
             return;
         };
         if let Some((kind, true)) = Kind::of(&call[0].to_ascii_uppercase()) {
-            // The node has not applied the entries that come now, so their messages do.
+            // The subscription covers all entries that the node has not applied yet.
             let entry = self.shared.runtime.inspect(|node| node.machine().applied().0);
             let names = channels::names(call);
             self.shared.channels.subscribe(kind, &names, entry.unwrap_or(0), connection);
-            return self.shared.tell_interest();
+            return self.shared.update_interest();
         }
-        if let Some(Next::Survey(call)) = self.shared.answer_here(call, connection) {
+
+        if let Some(Next::Introspect(call)) = self.shared.execute_locally(call, connection) {
             let call: Vec<&[u8]> = call.iter().map(Vec::as_slice).collect();
-            self.survey(at, &call);
+            self.introspect(slot, &call);
         }
     }
 
-    /// Another node leads, or none.
-    fn follow(&mut self, leader: Option<NodeId>) {
+    /// Handles a change or loss of the leader.
+    fn on_leader_change(&mut self, leader: Option<NodeId>) {
         self.shared.leader = leader;
         let cut_off_at = self.cut_off_at.unwrap_or_else(|| Instant::now() + LEADERLESS_MAX);
         self.cut_off_at = leader.is_none().then_some(cut_off_at);
-        // A moment without any is no news for clients that wait for another master.
+
+        // Publish `+switch-master` only once there is a new leader.
         let Some(new) = self.shared.leader_member() else { return };
         let old = self.shared.last_leader.replace(new);
-        let (old, new) = (old.map(|old| self.shared.shown(&old)), self.shared.shown(&new));
+        let (old, new) = (
+            old.map(|old| self.shared.advertised_address(&old)),
+            self.shared.advertised_address(&new),
+        );
         if let Some(old) = old.filter(|old| *old != new) {
             self.deliver(&sentinel::switched(old, new));
         }
     }
 
-    /// Writes a message to all who listen. A client that does not read loses its connection: others must not wait for it.
+    /// Writes a message to its subscribers. A client that does not read is disconnected, so that it
+    /// cannot delay the others.
     fn deliver(&mut self, news: &News) {
         for (id, kind, name) in self.shared.channels.deliver(news) {
-            let Some(at) = self.place(id) else { continue };
-            let Some(connection) = &mut self.connections[at] else { continue };
+            let Some(slot) = self.slot_of(id) else { continue };
+            let Some(connection) = &mut self.connections[slot] else { continue };
             channels::write(kind, &name, news, &mut connection.replies());
             if connection.unread_len() > SUBSCRIBER_BYTES_MAX {
-                // What the socket takes now does not count, and a silent peer is no reason to lose a subscriber.
+                // Flush before enforcing the limit. Stop waiting for the report, so that an
+                // unresponsive peer cannot cause a disconnect.
                 connection.awaits_report = false;
                 let _ = connection.write();
             }
@@ -262,18 +276,19 @@ impl EventLoop {
                 let client = connection.peer_address().ok();
                 self.shared.mailbox.warn(Warning::Subscriber { client });
             }
-            self.woken.push(at);
+            self.woken.push(slot);
         }
     }
 
-    /// This node misses messages: it has loaded a snapshot in place of entries, or is cut off.
+    /// Disconnects all subscribers, because this node misses messages: it has installed a snapshot,
+    /// or is cut off from the cluster.
     pub(super) fn close_subscribers(&mut self) {
-        for (at, connection) in self.connections.iter_mut().enumerate() {
+        for (slot, connection) in self.connections.iter_mut().enumerate() {
             if let Some(connection) = connection
                 && !connection.subscriptions.is_empty()
             {
                 connection.stage = Stage::Lost;
-                self.woken.push(at);
+                self.woken.push(slot);
             }
         }
     }

@@ -22,23 +22,26 @@ use crate::{Event, Node};
 
 pub(in crate::server) const WAKER: Token = Token(0);
 const LISTENER: Token = Token(1);
-const FIRST: usize = 2;
+const FIRST_CLIENT_TOKEN: usize = 2;
 
-/// How long a server that stops waits for the answers to open requests, and for clients to read them.
-const LEAVE_MAX: Duration = Duration::from_secs(2);
-/// How long an idle connection outlasts a client that has vanished, or a silent network.
-const SILENCE_MAX: Duration = Duration::from_secs(20);
-/// How soon a failed `accept` is repeated. Another thread may free a file descriptor.
+/// How long a stopping server waits for the responses to open requests, and for clients to read
+/// them.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long TCP keepalive takes to close an idle connection whose client is unreachable.
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
+/// The delay before a failed `accept` is retried. Another thread may free a file descriptor.
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
-/// The most clients that are accepted in a row. A storm of them might never empty the queue.
+/// The maximum number of consecutive accepts. During a connection storm, the backlog might never
+/// empty.
 const ACCEPTS_MAX: usize = 1_024;
 
 /// An event loop on TCP sockets.
 pub(in crate::server) struct SocketLoop {
     poll: Poll,
     listener: mio::net::TcpListener,
-    /// Clients wait for a place, because no file descriptor was left or too many came at once.
-    is_queue_open: bool,
+    /// Whether the backlog may hold connections, because `accept` failed or `ACCEPTS_MAX` was
+    /// reached.
+    has_backlog: bool,
     event_loop: EventLoop,
 }
 
@@ -57,46 +60,47 @@ impl SocketLoop {
 
         settings.clients_max = settings.clients_max.min(CLIENTS_MAX);
         let shared = Shared::new(mailbox, NodeHandle::Runtime(runtime), settings, address);
-        Ok(Self { poll, listener, is_queue_open: false, event_loop: EventLoop::new(shared) })
+        Ok(Self { poll, listener, has_backlog: false, event_loop: EventLoop::new(shared) })
     }
 
     pub(in crate::server) fn run(mut self) {
         let mailbox = Arc::clone(&self.event_loop.shared.mailbox);
         let Some(alarm) = &mailbox.alarm else { return };
         let mut events = Events::with_capacity(1_024);
-        let mut answers = Vec::new();
+        let mut node_events = Vec::new();
         while !mailbox.is_closed.load(Ordering::SeqCst) {
             alarm.arm();
-            let has_answers = !self.event_loop.answers().is_empty();
-            let has_work = has_answers
+            let has_node_events = !self.event_loop.node_events().is_empty();
+            let has_work = has_node_events
                 || !self.event_loop.unread.is_empty()
                 || mailbox.is_closed.load(Ordering::SeqCst);
             let timeout = if has_work { Some(Duration::ZERO) } else { self.event_loop.timeout() };
-            let retry = self.is_queue_open.then_some(ACCEPT_RETRY);
+            let retry = self.has_backlog.then_some(ACCEPT_RETRY);
             let polled = self.poll.poll(&mut events, timeout.into_iter().chain(retry).min());
             alarm.disarm();
             if polled.is_err_and(|error| error.kind() != ErrorKind::Interrupted) {
                 return;
             }
 
-            std::mem::swap(&mut *self.event_loop.answers(), &mut answers);
-            self.event_loop.take_early();
-            answers.drain(..).for_each(|event| self.event_loop.on_event(event));
-            for at in std::mem::take(&mut self.event_loop.unread) {
-                self.event_loop.advance(at);
+            std::mem::swap(&mut *self.event_loop.node_events(), &mut node_events);
+            self.event_loop.release_startup_queue();
+            node_events.drain(..).for_each(|event| self.event_loop.on_event(event));
+            for slot in std::mem::take(&mut self.event_loop.unread) {
+                self.event_loop.advance(slot);
             }
             for event in &events {
                 match event.token() {
                     WAKER => {}
                     LISTENER => self.accept(),
-                    Token(token) => self.event_loop.on_readiness(token - FIRST, event),
+                    Token(token) => self.event_loop.on_readiness(token - FIRST_CLIENT_TOKEN, event),
                 }
             }
-            self.event_loop.watch_time();
+            self.event_loop.run_timers();
             self.event_loop.end_round();
 
-            // A connection may have closed, and the listener does not report its queue again.
-            if std::mem::take(&mut self.is_queue_open) {
+            // A file descriptor may have been freed, and the listener does not signal its backlog
+            // again.
+            if std::mem::take(&mut self.has_backlog) {
                 self.accept();
             }
         }
@@ -108,11 +112,11 @@ impl SocketLoop {
             match self.listener.accept() {
                 Ok((stream, _)) => self.event_loop.admit(stream, self.poll.registry()),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return,
-                Err(error) if is_passing(&error) => {}
+                Err(error) if is_transient(&error) => {}
                 Err(_) => break,
             }
         }
-        self.is_queue_open = true;
+        self.has_backlog = true;
     }
 }
 
@@ -122,8 +126,8 @@ impl EventLoop {
         let clients = self.shared.clients();
         let is_beyond_limit = clients - self.reserve.len() >= self.shared.settings.clients_max;
         if is_beyond_limit && self.reserve.is_full() || clients == CLIENTS_MAX {
-            self.shared.warn_of_clients();
-            // Before the handshake of TLS there is no way to say so.
+            self.shared.record_rejected_client();
+            // An error cannot be sent before the TLS handshake.
             if self.shared.settings.tls.is_none() {
                 let text = format!("-{TOO_MANY_CLIENTS}\r\n");
                 let _ = io::Write::write(&mut stream, text.as_bytes());
@@ -131,22 +135,22 @@ impl EventLoop {
             return;
         }
 
-        let at = self.take_place();
+        let slot = self.allocate_slot();
         let interest = Interest::READABLE | Interest::WRITABLE;
         let ready = registry
-            .register(&mut stream, Token(FIRST + at), interest)
+            .register(&mut stream, Token(FIRST_CLIENT_TOKEN + slot), interest)
             .and_then(|()| stream.set_nodelay(true));
         let tls = self.shared.settings.tls.as_ref();
         let stream = ready.and_then(|()| Stream::accept(stream, tls)).and_then(|stream| {
             // A user timeout would also reset a live client whose receive window stays closed.
-            stream.keep_alive(SILENCE_MAX)?;
+            stream.keep_alive(KEEPALIVE_TIMEOUT)?;
             Ok(stream)
         });
         let Ok(stream) = stream else {
-            return self.free.push(at);
+            return self.free.push(slot);
         };
 
-        let connection = self.open(at, Socket::Tcp(stream));
+        let connection = self.open(slot, Socket::Tcp(stream));
         if is_beyond_limit {
             connection.is_on_probation = true;
             let id = connection.id;
@@ -154,11 +158,11 @@ impl EventLoop {
         }
     }
 
-    fn on_readiness(&mut self, at: usize, event: &mio::event::Event) {
-        if let Some(Some(connection)) = self.connections.get_mut(at) {
+    fn on_readiness(&mut self, slot: usize, event: &mio::event::Event) {
+        if let Some(Some(connection)) = self.connections.get_mut(slot) {
             connection.stream.on_event(event);
             connection.is_writable |= event.is_writable();
-            self.advance(at);
+            self.advance(slot);
         }
     }
 
@@ -167,30 +171,32 @@ impl EventLoop {
     /// been executed.
     fn shut_down(&mut self) {
         let begin = Instant::now();
-        for at in 0..self.connections.len() {
-            self.end_wait(at, Pop::Stopping);
+        for slot in 0..self.connections.len() {
+            self.end_wait(slot, Pop::Stopping);
         }
-        for id in self.early.clear() {
-            if let Some(at) = self.place(id.0) {
-                self.refuse(at, Failure::Stopping, None);
+        for id in self.startup_queue.clear() {
+            if let Some(slot) = self.slot_of(id.0) {
+                self.refuse(slot, Failure::Stopping, None);
             }
         }
+
         loop {
             self.send_unsent();
-            let is_last = begin.elapsed() > LEAVE_MAX || !self.shared.runtime.is_running();
+            let is_last = begin.elapsed() > DRAIN_TIMEOUT || !self.shared.runtime.is_running();
             std::thread::sleep(Duration::from_millis(1));
-            let answers = std::mem::take(&mut *self.answers());
-            for event in answers {
-                self.settle(event);
+            let node_events = std::mem::take(&mut *self.node_events());
+            for event in node_events {
+                self.dispatch_event(event);
             }
+
             let mut is_open = false;
-            for place in &mut self.connections {
-                let Some(connection) = place else {
+            for entry in &mut self.connections {
+                let Some(connection) = entry else {
                     continue;
                 };
                 (connection.is_writable, connection.awaits_report) = (true, false);
                 if connection.write().is_err() {
-                    *place = None;
+                    *entry = None;
                 } else {
                     is_open |= connection.is_open();
                 }
@@ -199,9 +205,10 @@ impl EventLoop {
                 break;
             }
         }
+
         let text = cluster::shutdown_error(&self.shared);
         for connection in self.connections.iter_mut().flatten() {
-            if connection.is_asking() {
+            if connection.has_open_request() {
                 connection.refuse(&text);
                 self.shared.mailbox.counts.failed(Failure::Unknown);
             }
@@ -210,12 +217,12 @@ impl EventLoop {
         }
     }
 
-    fn answers(&self) -> std::sync::MutexGuard<'_, Vec<Event>> {
+    fn node_events(&self) -> std::sync::MutexGuard<'_, Vec<Event>> {
         let events = self.shared.mailbox.events.lock();
         events.unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn is_passing(error: &io::Error) -> bool {
+fn is_transient(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::Interrupted | ErrorKind::ConnectionAborted)
 }

@@ -1,4 +1,4 @@
-//! The startup queue: holds requests until a new node has met the other initial members (see
+//! The startup queue: holds requests until a new node has contacted the other initial members (see
 //! `runtime::Runtime::awaited`).
 //!
 //! At the first start of a cluster this takes a moment. If a member stays missing, the held
@@ -6,8 +6,8 @@
 //!
 //! The newest cluster version takes effect a moment later. An empty store holds all requests until
 //! then, so that a new cluster never responds with the limits and results of an earlier version.
-//! Other stores hold only commands that need a later version. During a rolling upgrade it may be far
-//! off; the leader then responds with an error.
+//! Other stores hold only commands that need a later version. During a rolling upgrade that version
+//! may not take effect for a long time; the leader then responds with an error.
 
 use std::time::{Duration, Instant};
 
@@ -18,14 +18,14 @@ use transport::{NodeId, Process, RequestId, Time};
 
 use crate::{CommandSpec, Node, Request, find_command};
 
-/// How long a command waits, as for a leader.
-const PATIENCE: Duration = Duration::from_secs(4);
+/// How long requests are held. It equals the timeout for finding a leader.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// The state of a node's start, as last observed.
+/// The startup state of a node, as last observed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Progress {
     /// The node waits for the other initial members.
-    Meeting,
+    AwaitingMembers,
     /// The wait for these members has timed out.
     Missing(Vec<NodeId>),
     /// The node runs at an earlier cluster version.
@@ -38,8 +38,8 @@ pub(super) enum Progress {
 impl Progress {
     /// Inspects the node of a server that started at `begin`.
     pub(super) fn of(runtime: &Runtime<Node>, begin: Instant) -> Self {
-        match (runtime.has_begun(), begin.elapsed() > PATIENCE) {
-            (false, false) => Self::Meeting,
+        match (runtime.has_begun(), begin.elapsed() > STARTUP_TIMEOUT) {
+            (false, false) => Self::AwaitingMembers,
             (false, true) => Self::Missing(runtime.awaited()),
             (true, true) => Self::Ready,
             (true, false) => {
@@ -59,7 +59,7 @@ impl Progress {
 #[derive(Debug)]
 pub(super) struct StartupQueue {
     begin: Instant,
-    /// One at most of each connection.
+    /// At most one request per connection.
     requests: replica::StartupQueue<Request>,
 }
 
@@ -72,7 +72,8 @@ impl StartupQueue {
         self.requests.is_empty()
     }
 
-    /// Keeps a new request if the node is not ready for it. An error is the reply to it.
+    /// Holds a new request and returns `None` if the node is not ready for it. Otherwise returns
+    /// the request, or its error reply.
     pub(super) fn hold(
         &mut self,
         request: Request,
@@ -84,13 +85,14 @@ impl StartupQueue {
 
         let is_first = self.requests.is_empty();
         let version = needed_version(&request);
-        match self.requests.push(request, version, Time::ZERO + PATIENCE) {
+        match self.requests.push(request, version, Time::ZERO + STARTUP_TIMEOUT) {
             None if is_first => self.release(observe).pop().map(|(_, outcome)| outcome),
             passed => passed.map(Ok),
         }
     }
 
-    /// Removes the requests whose wait has ended, oldest first. An error is the reply to its request.
+    /// Removes the requests whose wait has ended, oldest first. A request that has timed out yields
+    /// its error reply.
     pub(super) fn release(
         &mut self,
         observe: impl FnOnce(Instant) -> Progress,
@@ -106,7 +108,7 @@ impl StartupQueue {
             _ => StartupPhase::Forming,
         };
 
-        // All requests have one deadline, and the observation tells whether it has passed.
+        // All requests share one deadline, and `Missing` means that it has passed.
         let (now, awaited) = match &progress {
             Progress::Missing(awaited) => (Time::MAX, &awaited[..]),
             _ => (Time::ZERO, &[][..]),
@@ -160,8 +162,10 @@ mod tests {
     }
 
     #[test]
-    fn a_new_request_does_not_overtake_a_held_one() {
-        for before in [Progress::Meeting, Progress::Upgrading { version: 1, is_empty: true }] {
+    fn new_request_does_not_overtake_held_request() {
+        for before in
+            [Progress::AwaitingMembers, Progress::Upgrading { version: 1, is_empty: true }]
+        {
             let mut queue = StartupQueue::new();
             assert!(queue.hold(request(1, &["INCR", "k"]), |_| before).is_none());
             assert!(queue.hold(request(2, &["INCR", "k"]), |_| Progress::Ready).is_none());
@@ -171,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_with_keys_holds_only_commands_of_a_later_version() {
+    fn nonempty_store_holds_only_newer_commands() {
         let (mut queue, old) =
             (StartupQueue::new(), Progress::Upgrading { version: 1, is_empty: false });
         assert!(queue.hold(request(1, &["XADD", "s", "*", "f", "v"]), |_| old.clone()).is_none());
@@ -181,9 +185,9 @@ mod tests {
     }
 
     #[test]
-    fn requests_fail_until_a_missing_member_appears() {
+    fn requests_fail_while_member_is_missing() {
         let mut queue = StartupQueue::new();
-        assert!(queue.hold(request(1, &["INCR", "k"]), |_| Progress::Meeting).is_none());
+        assert!(queue.hold(request(1, &["INCR", "k"]), |_| Progress::AwaitingMembers).is_none());
         assert_eq!(released(&mut queue, Progress::Missing(vec![NodeId(2)])), [(1, false)]);
         let outcome = queue.hold(request(2, &["INCR", "k"]), |_| Progress::Ready);
         assert!(outcome.is_some_and(|it| it.is_ok()));

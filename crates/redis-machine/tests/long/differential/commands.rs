@@ -1,14 +1,14 @@
 //! The pattern of each command, and how its replies are compared. `grammar.rs` describes the patterns.
 
 use super::reply::Compare::{
-    self, Elements, Pairs, Random, Removed, Same, Scan, ScanPairs, Time, Timeless,
+    self, Elements, IgnoreTimes, Pairs, Random, Removed, Same, Scan, ScanPairs, Time,
 };
 
-/// Commands that no pattern can have.
+/// Commands that have no pattern.
 pub(super) const NOT_COMPARED: [&str; 12] = [
-    // It writes an older form than this `redis-server`.
+    // The state machine writes an older format than `redis-server` does.
     "DUMP",
-    // Random scripts have tests of their own.
+    // Scripts have their own randomized tests.
     "EVAL",
     "EVALSHA",
     "EVALSHA_RO",
@@ -17,16 +17,16 @@ pub(super) const NOT_COMPARED: [&str; 12] = [
     "FCALL_RO",
     "FUNCTION",
     "SCRIPT",
-    // The memory of this machine is another one.
+    // Memory usage differs from that of Redis.
     "MEMORY",
-    // Each sequence has transactions.
+    // The generator adds transactions to each sequence by itself.
     "WATCH",
-    // Some encodings have another name here, as that of a sum with a point.
+    // Some encodings are named differently, such as that of a floating-point sum.
     "OBJECT",
 ];
 
-/// Commands that come more often than others, so that there is something to read.
-pub(super) const FILLING: [&str; 10] =
+/// Writes that are generated more often, so that reads find data.
+pub(super) const FREQUENT_WRITES: [&str; 10] =
     ["SET", "RPUSH", "HSET", "SADD", "ZADD", "EXPIRE", "XADD", "XADD", "XREADGROUP", "GEOADD"];
 
 pub(super) const PATTERNS: &[(&str, Compare)] = &[
@@ -54,18 +54,18 @@ pub(super) const PATTERNS: &[(&str, Compare)] = &[
     ("SETNX string text", Same),
     ("SETRANGE string count text", Same),
     ("STRLEN string", Same),
-    // Bits and common parts.
+    // Bitmaps and substrings.
     ("BITCOUNT string [int int [BYTE | BIT]]", Same),
     (
-        "BITFIELD string (GET bits place | SET bits place int | INCRBY bits place int | OVERFLOW (WRAP | SAT | FAIL))+",
+        "BITFIELD string (GET bits offset | SET bits offset int | INCRBY bits offset int | OVERFLOW (WRAP | SAT | FAIL))+",
         Same,
     ),
-    ("BITFIELD_RO string (GET bits place)+", Same),
+    ("BITFIELD_RO string (GET bits offset)+", Same),
     ("BITOP (AND | OR | XOR | NOT) string string+", Same),
     ("BITPOS string (0 | 1) [int [int [BYTE | BIT]]]", Same),
-    ("GETBIT string place", Same),
+    ("GETBIT string offset", Same),
     ("LCS string string [LEN | IDX [MINMATCHLEN count] [WITHMATCHLEN]]", Same),
-    ("SETBIT string place (0 | 1)", Same),
+    ("SETBIT string offset (0 | 1)", Same),
     ("SUBSTR string int int", Same),
     // Lists.
     ("LINDEX list int", Same),
@@ -176,10 +176,10 @@ pub(super) const PATTERNS: &[(&str, Compare)] = &[
     ),
     (
         "XINFO (STREAM stream | STREAM stream FULL [COUNT count] | GROUPS stream | CONSUMERS stream group | HELP)",
-        Timeless,
+        IgnoreTimes,
     ),
     ("XLEN stream", Same),
-    ("XPENDING stream group [[IDLE idle] edge edge count [consumer]]", Timeless),
+    ("XPENDING stream group [[IDLE idle] edge edge count [consumer]]", IgnoreTimes),
     ("XRANGE stream edge edge [COUNT count]", Same),
     ("XREAD [COUNT count] STREAMS (stream id | stream stream id id)", Same),
     (
@@ -189,7 +189,7 @@ pub(super) const PATTERNS: &[(&str, Compare)] = &[
     ("XREVRANGE stream edge edge [COUNT count]", Same),
     ("XSETID stream id [ENTRIESADDED count] [MAXDELETEDID id]", Same),
     ("XTRIM stream (MAXLEN [= | ~] count | MINID [= | ~] id) [LIMIT count]", Same),
-    // Places.
+    // Geospatial indexes.
     ("GEOADD geo [NX | XX] [CH] (east north member)+", Same),
     ("GEODIST geo member member [unit]", Same),
     ("GEOHASH geo member+", Same),
@@ -213,12 +213,12 @@ pub(super) const PATTERNS: &[(&str, Compare)] = &[
         Same,
     ),
     ("ZRANGE geo int int WITHSCORES", Same),
-    // Numbers of different elements.
+    // HyperLogLog.
     ("PFADD hll word+", Same),
     ("PFCOUNT hll+", Same),
     ("PFMERGE hll hll+", Same),
     ("GETRANGE hll 16 -1", Same),
-    // Commands that may wait. They stand in transactions, where they do not.
+    // Blocking commands. They are wrapped in transactions, where they do not block.
     ("BLMOVE list list (LEFT | RIGHT) (LEFT | RIGHT) 0", Same),
     ("BLMPOP 0 #list (LEFT | RIGHT) [COUNT count]", Same),
     ("BLPOP list+ 0", Same),
@@ -227,7 +227,7 @@ pub(super) const PATTERNS: &[(&str, Compare)] = &[
     ("BZMPOP 0 #zset (MIN | MAX) [COUNT count]", Same),
     ("BZPOPMAX zset+ 0", Same),
     ("BZPOPMIN zset+ 0", Same),
-    // Messages, to which nobody listens.
+    // Pub/Sub, without subscribers.
     ("PUBLISH text text", Same),
     ("SPUBLISH text text", Same),
     // Keys.

@@ -1,40 +1,41 @@
-//! Calls drawn from patterns.
+//! Grammar-based generator of random commands.
 //!
-//! | in a pattern | drawn |
+//! | pattern syntax | generates |
 //! |---|---|
-//! | `WORD`, `0` | this word, sometimes in small letters |
+//! | `WORD`, `0` | this word, sometimes in lowercase |
 //! | `'two words'` | this text |
 //! | `name` | an argument of this kind: see [`argument`] |
 //! | `[A | b c]` | one of these, or none |
 //! | `(A | b c)` | one of these |
 //! | `name+`, `(a b)+` | one to four of these |
-//! | `#set` | one to three keys, after their number |
+//! | `#set` | one to three keys, preceded by their count |
 
 use std::collections::VecDeque;
 
 use redis_machine::find_command;
+use transport::environment::{Choose, Seeded};
 
-use super::commands::FILLING;
-use super::ours::is_taken;
+use super::commands::FREQUENT_WRITES;
+use super::ours::is_comparable;
 use super::reply::Compare;
 
-/// A command with its arguments, or `# a snapshot`: the machine goes on with the state that one gives.
+/// A command with its arguments, or the marker `# a snapshot`, at which the state machine is
+/// reloaded from a snapshot.
 pub(super) type Call = Vec<Vec<u8>>;
 
-/// SplitMix64. The seeds of the tests avoid a known difference from Redis 7.0: the `lag` of a group
-/// behind the first entry of its stream.
-pub(super) struct Random(pub(super) u64);
+/// The random number generator. Its sequence must not change: the tests' seeds avoid a known
+/// difference from Redis 7.0, in the `lag` of a group that is behind the first entry of its stream.
+pub(super) struct Random(Seeded);
 
 impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+    pub(super) const fn new(seed: u64) -> Self {
+        Self(Seeded::new(seed))
     }
 
     fn below(&mut self, end: usize) -> usize {
-        (self.next() % end as u64) as usize
+        // Recover the raw 64-bit output, because `choose(end)` would yield a different sequence.
+        let raw = self.0.choose(u64::MAX) + 1;
+        (raw % end as u64) as usize
     }
 
     fn one_in(&mut self, count: usize) -> bool {
@@ -50,7 +51,7 @@ enum Part {
     Word(String),
     Kind(String),
     Keys(String),
-    /// One of several; `true`: or none.
+    /// One of several alternatives. If the flag is `true`, the choice is optional.
     Choice(Vec<Vec<Self>>, bool),
     Many(Box<Self>),
 }
@@ -65,7 +66,7 @@ pub(super) struct Grammar {
     patterns: Vec<Pattern>,
 }
 
-/// Types of values. Each has keys of its own, which other commands meet now and then.
+/// The value types. Each has its own keys, which commands for other types occasionally use too.
 const TYPES: [&str; 7] = ["string", "list", "hash", "set", "zset", "stream", "geo"];
 
 impl Grammar {
@@ -78,26 +79,27 @@ impl Grammar {
         Self { patterns: patterns.iter().map(parse).filter(is_known).collect() }
     }
 
-    pub(super) fn knows(&self, name: &str) -> bool {
+    pub(super) fn has_pattern(&self, name: &str) -> bool {
         self.patterns.iter().any(|pattern| pattern.name() == name)
     }
 
-    /// Calls about one or two types of values, so that these have elements.
+    /// Generates calls that focus on one or two value types, so that their keys are populated.
     pub(super) fn sequence(&self, len: usize, random: &mut Random) -> Vec<Call> {
         let types = [random.pick(&TYPES), random.pick(&TYPES)];
-        let concerns = |pattern: &&Pattern| {
+        let is_relevant = |pattern: &&Pattern| {
             let is_of = |name: &&str| pattern.has_keys_of(name);
             types.iter().any(is_of) || !TYPES.iter().any(is_of)
         };
-        let patterns: Vec<&Pattern> = self.patterns.iter().filter(concerns).collect();
-        let is_filling = |pattern: &&&Pattern| FILLING.contains(&pattern.name());
+        let patterns: Vec<&Pattern> = self.patterns.iter().filter(is_relevant).collect();
+        let is_filling = |pattern: &&&Pattern| FREQUENT_WRITES.contains(&pattern.name());
         let filling: Vec<&Pattern> = patterns.iter().filter(is_filling).copied().collect();
+
         let mut calls = Vec::new();
         while calls.len() < len {
             let draw = |calls: &mut Vec<Call>, random: &mut Random, is_queued: bool| {
                 let is_filling = random.below(10) < 3;
                 let pattern = random.pick(if is_filling { &filling } else { &patterns });
-                if pattern.waits() && !is_queued {
+                if pattern.is_blocking() && !is_queued {
                     calls.push(vec![b"MULTI".to_vec()]);
                     pattern.draw(calls, random);
                     calls.push(vec![b"EXEC".to_vec()]);
@@ -105,6 +107,7 @@ impl Grammar {
                     pattern.draw(calls, random);
                 }
             };
+
             if random.one_in(40) {
                 calls.push(vec![b"# a snapshot".to_vec()]);
             }
@@ -112,6 +115,8 @@ impl Grammar {
                 draw(&mut calls, random, false);
                 continue;
             }
+
+            // Occasionally generate a transaction, half of the time with `WATCH`.
             if random.one_in(2) {
                 let keys = (0..=random.below(2)).map(|_| argument("key", random));
                 calls.push([b"WATCH".to_vec()].into_iter().chain(keys).collect());
@@ -130,51 +135,54 @@ impl Pattern {
         self.text.split(' ').next().unwrap()
     }
 
-    fn waits(&self) -> bool {
-        waits(self.name().as_bytes())
+    fn is_blocking(&self) -> bool {
+        is_blocking(self.name().as_bytes())
     }
 
-    /// Whether this type of value is one of its kinds of arguments.
+    /// Whether the pattern takes a key of this value type.
     fn has_keys_of(&self, name: &str) -> bool {
-        let mut words = self.text.split(|letter: char| !letter.is_ascii_alphabetic());
+        let mut words = self.text.split(|character: char| !character.is_ascii_alphabetic());
         words.any(|word| word == name || name == "zset" && word == "lex")
     }
 
     fn draw(&self, calls: &mut Vec<Call>, random: &mut Random) {
-        // An empty store teaches little.
+        // Flush rarely, because an empty store exercises little code.
         if self.name().starts_with("FLUSH") && !random.one_in(5) {
             return;
         }
+
         let mut call = Vec::new();
         self.parts.iter().for_each(|part| part.draw(&mut call, random));
-        // A cursor may have a sign in Redis, and the scores of `lex` stay equal.
+        // Do not mutate scans, whose cursor may have a sign in Redis, or `lex`, whose scores must
+        // stay equal.
         if random.one_in(20)
-            && !self.waits()
+            && !self.is_blocking()
             && !self.text.contains(" lex ")
             && !self.name().ends_with("SCAN")
         {
-            make_odd(&mut call, random);
+            mutate(&mut call, random);
         }
-        if !is_taken(&call) {
+        if !is_comparable(&call) {
             return;
         }
+
         let key = call.get(1).cloned();
         calls.push(call);
-        // What a random element leaves behind is random.
+        // After a random removal the two servers hold different elements, so delete the key.
         if let Compare::Removed(_) = self.compare {
             calls.push([b"DEL".to_vec()].into_iter().chain(key).collect());
         }
     }
 }
 
-fn waits(name: &[u8]) -> bool {
+fn is_blocking(name: &[u8]) -> bool {
     ["BL", "BR", "BZ"]
         .iter()
         .any(|start| name.get(..2).is_some_and(|name| name.eq_ignore_ascii_case(start.as_bytes())))
 }
 
-/// Whether a command may wait for an element: it stands outside of a transaction.
-pub(super) fn can_wait(calls: &[Call]) -> bool {
+/// Whether a sequence has a blocking command outside a transaction.
+pub(super) fn can_block(calls: &[Call]) -> bool {
     let mut is_queued = false;
     calls.iter().any(|call| {
         match &call[0][..] {
@@ -182,19 +190,19 @@ pub(super) fn can_wait(calls: &[Call]) -> bool {
             b"EXEC" => is_queued = false,
             _ => {}
         }
-        !is_queued && waits(&call[0])
+        !is_queued && is_blocking(&call[0])
     })
 }
 
-/// Takes an argument away, or adds or changes one.
-fn make_odd(call: &mut Call, random: &mut Random) {
-    let odd = argument("odd", random);
+/// Removes, adds or replaces one argument.
+fn mutate(call: &mut Call, random: &mut Random) {
+    let unusual = argument("odd", random);
     let at = 1 + random.below(call.len());
     match random.below(4) {
         0 if at < call.len() => drop(call.remove(at)),
-        1 => call.push(odd),
-        2 => call.insert(at, odd),
-        _ if at < call.len() => call[at] = odd,
+        1 => call.push(unusual),
+        2 => call.insert(at, unusual),
+        _ if at < call.len() => call[at] = unusual,
         _ => {}
     }
 }
@@ -212,8 +220,8 @@ impl Part {
                 call.push(count.to_string().into_bytes());
                 call.extend((0..count).map(|_| argument(kind, random)));
             }
-            Self::Choice(parts, can_lack) => {
-                if !can_lack || random.one_in(3) {
+            Self::Choice(parts, is_optional) => {
+                if !is_optional || random.one_in(3) {
                     let parts = &parts[random.below(parts.len())];
                     parts.iter().for_each(|part| part.draw(call, random));
                 }
@@ -266,8 +274,9 @@ fn alternatives(tokens: &mut VecDeque<String>) -> Vec<Vec<Part>> {
     all
 }
 
-/// What few people send, but no small number: a key would expire at another moment there than here.
-const ODD: [&[u8]; 14] = [
+/// Unusual arguments. Small positive integers are excluded: as TTLs, they would expire at different
+/// moments on the two servers.
+const UNUSUAL: [&[u8]; 14] = [
     b"",
     b"x",
     b"0",
@@ -322,9 +331,9 @@ const SCORES: [&[u8]; 18] = [
     b"2.98023223876953125e-8",
 ];
 
-/// An argument of a kind.
+/// Generates an argument of the given kind.
 fn argument(kind: &str, random: &mut Random) -> Vec<u8> {
-    // Listpacks of Redis end at 64 bytes, and other code follows.
+    // Beyond 64 bytes, Redis switches from listpacks to other encodings.
     let is_long = random.one_in(30);
     let long = |text: &[u8]| if is_long { text.repeat(70) } else { text.to_vec() };
     match kind {
@@ -336,15 +345,15 @@ fn argument(kind: &str, random: &mut Random) -> Vec<u8> {
             let kind = if random.one_in(20) { random.pick(&TYPES) } else { kind };
             format!("{kind}{}", 1 + random.below(2)).into_bytes()
         }
-        // Ranges of texts have a meaning only where all scores are equal.
+        // Lexicographic ranges are defined only if all scores are equal.
         "lex" => b"lex".to_vec(),
         "hll" => format!("hll{}", 1 + random.below(2)).into_bytes(),
         "word" => random.below(100_000).to_string().into_bytes(),
         "group" => random.pick(&["g", "h"]).into(),
         "consumer" => random.pick(&["one", "two", "a"]).into(),
-        "id" | "newid" | "edge" if random.one_in(40) => random.pick(&ODD).to_vec(),
+        "id" | "newid" | "edge" if random.one_in(40) => random.pick(&UNUSUAL).to_vec(),
         "id" => format!("{}-{}", random.pick(&["3", "3", "1"]), random.below(12)).into_bytes(),
-        // Most of them are greater than the last one.
+        // Most of these IDs are greater than the stream's last ID.
         "newid" => random.pick(&["3-*", "3-*", "3-*", "2-*", "3-7", "3-40", "1-1"]).into(),
         "edge" => match random.below(6) {
             0 => b"+".to_vec(),
@@ -356,26 +365,26 @@ fn argument(kind: &str, random: &mut Random) -> Vec<u8> {
         "idle" => random.pick(&["0", "0", "10000000", "-1"]).into(),
         "east" if random.one_in(8) => random.pick(&["-179.9", "180", "181", "x"]).into(),
         "east" => format!("{}.{}", random.pick(&["13", "14", "-2"]), random.below(10_000)).into(),
-        // No two places have one distance: their order would be left open.
+        // Avoid points at equal distances, whose order is unspecified.
         "north" if random.one_in(20) => random.pick(&["90", "x"]).into(),
         "north" => {
             format!("{}.{}", random.pick(&["38", "37", "0", "-84"]), random.below(1_000_000)).into()
         }
         "radius" => random.pick(&["0", "1", "100", "200.5", "3000", "20000", "-1"]).into(),
         "unit" => random.pick(&["m", "km", "km", "mi", "ft"]).into(),
-        "odd" => random.pick(&ODD).to_vec(),
+        "odd" => random.pick(&UNUSUAL).to_vec(),
         "text" if random.one_in(3) => random.pick(&SCORES).to_vec(),
         "text" | "member" => long(random.pick(&MEMBERS)),
-        "int" => number(-3, 1, &ODD, random),
-        "count" => number(0, 1, &ODD, random),
-        "score" | "float" if random.one_in(20) => random.pick(&ODD).to_vec(),
+        "int" => number(-3, 1, &UNUSUAL, random),
+        "count" => number(0, 1, &UNUSUAL, random),
+        "score" | "float" if random.one_in(20) => random.pick(&UNUSUAL).to_vec(),
         "score" | "float" => random.pick(&SCORES).to_vec(),
         "bits" => {
             let sign = random.pick(&["u", "i"]);
             format!("{sign}{}", random.pick(&["1", "4", "8", "13", "63", "64", "0"])).into_bytes()
         }
-        "place" if random.one_in(4) => format!("#{}", random.below(5)).into_bytes(),
-        "place" => number(0, 2, &ODD, random),
+        "offset" if random.one_in(4) => format!("#{}", random.below(5)).into_bytes(),
+        "offset" => number(0, 2, &UNUSUAL, random),
         "bound" => match random.below(6) {
             0 => b"-inf".to_vec(),
             1 => b"+inf".to_vec(),
@@ -385,33 +394,33 @@ fn argument(kind: &str, random: &mut Random) -> Vec<u8> {
         "lexbound" => match random.below(12) {
             0 | 1 => b"-".to_vec(),
             2 | 3 => b"+".to_vec(),
-            4 => random.pick(&ODD).to_vec(),
+            4 => random.pick(&UNUSUAL).to_vec(),
             at => [if at % 2 == 0 { &b"["[..] } else { b"(" }, random.pick(&MEMBERS)].concat(),
         },
         // Durations and dates are far away, so that nothing depends on the speed of this test.
-        "seconds" => number(1_000, 8, &ENDS, random),
-        "ms" => number(1_000_000, 11, &ENDS, random),
-        "date" => number(5_000_000_000, 8, &ENDS, random),
-        "datems" => number(5_000_000_000_000, 11, &ENDS, random),
+        "seconds" => number(1_000, 8, &TIME_BOUNDARIES, random),
+        "ms" => number(1_000_000, 11, &TIME_BOUNDARIES, random),
+        "date" => number(5_000_000_000, 8, &TIME_BOUNDARIES, random),
+        "datems" => number(5_000_000_000_000, 11, &TIME_BOUNDARIES, random),
         "pattern" => random.pick(&PATTERNS).to_vec(),
         "type" => random.pick(&TYPES).as_bytes().to_vec(),
-        _ => panic!("`{kind}` is no kind of argument"),
+        _ => panic!("unknown argument kind `{kind}`"),
     }
 }
 
-/// A number from `least` on with up to so many digits more, or one of the odd ones.
-fn number(least: i64, digits: usize, odd: &[&[u8]], random: &mut Random) -> Vec<u8> {
+/// Returns `min` plus an offset of up to `digits` digits, or occasionally one of `unusual`.
+fn number(min: i64, digits: usize, unusual: &[&[u8]], random: &mut Random) -> Vec<u8> {
     if random.one_in(10) {
-        return random.pick(odd).to_vec();
+        return random.pick(unusual).to_vec();
     }
     let spread = 10_usize.pow(1 + random.below(digits) as u32);
-    (least + random.below(spread) as i64).to_string().into_bytes()
+    (min + random.below(spread) as i64).to_string().into_bytes()
 }
 
 const PATTERNS: [&[u8]; 9] = [b"*", b"*1", b"[a-c]*", b"s*", b"?", b"[^a]", b"\\a", b"", b"{a,b}*"];
 
-/// The ends of the range of times.
-const ENDS: [&[u8]; 7] = [
+/// Boundary values for times.
+const TIME_BOUNDARIES: [&[u8]; 7] = [
     b"0",
     b"-1",
     b"x",
@@ -421,7 +430,7 @@ const ENDS: [&[u8]; 7] = [
     b"-9223372036854775808",
 ];
 
-/// A call as a line for `redis-cli`.
+/// Formats a call as a line for `redis-cli`.
 pub(super) fn line(call: &Call) -> String {
     if super::is_snapshot(call) {
         return String::from_utf8_lossy(&call[0]).into_owned();

@@ -6,13 +6,13 @@
 //!
 //! | part | purpose |
 //! |---|---|
-//! | `backup.rs` | backups of random states, restored here and there |
+//! | `backup.rs` | backups of random states, restored into both implementations |
 //! | `commands.rs` | the pattern of each command, and how its replies are compared |
-//! | `grammar.rs` | calls drawn from patterns |
-//! | `real.rs` | a `redis-server` of this test |
-//! | `reply.rs` | replies as values, and when two of them agree |
-//! | `stored.rs` | values that move from one to the other |
-//! | `ours.rs` | the machine, with the part of a connection that `WATCH` and `MULTI` need |
+//! | `grammar.rs` | the generator of random commands |
+//! | `real.rs` | the `redis-server` process that the test starts |
+//! | `reply.rs` | parsed replies, and their comparison |
+//! | `stored.rs` | transfer of serialized values between the implementations |
+//! | `ours.rs` | the state machine, with the connection state for `WATCH` and `MULTI` |
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -21,8 +21,8 @@ use redis_machine::{Access, commands};
 
 use commands::{NOT_COMPARED, PATTERNS};
 use grammar::{Call, Grammar, Random};
-use ours::Ours;
-use real::Real;
+use ours::TestMachine;
+use real::RedisServer;
 use reply::Value;
 
 mod backup;
@@ -35,7 +35,7 @@ mod stored;
 
 const SEQUENCES: u64 = 3_000;
 const CALLS: usize = 120;
-/// Different commands whose differences are shown together.
+/// The maximum number of commands for which one run reports differences.
 const SHOWN_MAX: usize = 16;
 
 /// How a sequence is executed.
@@ -51,49 +51,53 @@ struct Difference {
     ours: Value,
 }
 
-/// What a campaign found.
+/// The results of a test campaign.
 #[derive(Default)]
-struct Found {
+struct Findings {
     /// The shortest sequence for each command whose reply differed.
     differences: BTreeMap<String, String>,
-    /// Differences that did not come again.
-    passing: Vec<(u64, Difference)>,
+    /// Differences that could not be reproduced.
+    flaky: Vec<(u64, Difference)>,
     calls_len: usize,
 }
 
-fn first_difference(calls: &[Call], mode: Mode, real: &mut Real) -> Option<Difference> {
-    if grammar::can_wait(calls) {
+fn first_difference(calls: &[Call], mode: Mode, real: &mut RedisServer) -> Option<Difference> {
+    if grammar::can_block(calls) {
         return None;
     }
+
     let sent = calls.iter().filter(|call| !is_snapshot(call));
     let mut replies = real.execute(sent, mode.protocol).into_iter();
-    let mut ours = Ours::new(mode.protocol);
+    let mut ours = TestMachine::new(mode.protocol);
     calls.iter().enumerate().find_map(|(at, call)| {
         if is_snapshot(call) {
             let text = |text: &str| Value { kind: ' ', text: text.into(), parts: Vec::new() };
             let (real, ours) =
-                (text("the same state"), (!ours.reload()).then(|| text("another state"))?);
+                (text("the same state"), (!ours.reload()).then(|| text("a different state"))?);
             return Some(Difference { at, real, ours });
         }
         let real = replies.next()?;
-        let (ours, agrees) = ours.answer(call, &real)?;
+        let (ours, agrees) = ours.check_reply(call, &real)?;
         (!agrees).then_some(Difference { at, real, ours })
     })
 }
 
-/// The shortest sequence found that still shows a difference at its end. `None`: it did not come again.
-fn shrink(calls: &[Call], mode: Mode, real: &mut Real) -> Option<(Vec<Call>, Difference)> {
-    let mut try_it = |calls: &[Call]| {
+/// Shrinks a sequence to the shortest one found that still ends with a difference. Returns `None`
+/// if the difference is not reproducible.
+fn shrink(calls: &[Call], mode: Mode, real: &mut RedisServer) -> Option<(Vec<Call>, Difference)> {
+    let mut reproduce = |calls: &[Call]| {
         let found = first_difference(calls, mode, real)?;
         Some((calls[..=found.at].to_vec(), found))
     };
-    let mut best = try_it(calls).and_then(|(calls, _)| try_it(&calls))?;
+    let mut best = reproduce(calls).and_then(|(calls, _)| reproduce(&calls))?;
+
+    // Remove chunks of calls, in decreasing sizes.
     let mut size = best.0.len() / 2;
     while size > 0 {
         let (mut start, mut is_shorter) = (0, false);
         while start + size < best.0.len() {
             let rest = [&best.0[..start], &best.0[start + size..]].concat();
-            match try_it(&rest) {
+            match reproduce(&rest) {
                 Some(better) => (best, is_shorter) = (better, true),
                 None => start += size,
             }
@@ -102,13 +106,14 @@ fn shrink(calls: &[Call], mode: Mode, real: &mut Real) -> Option<(Vec<Call>, Dif
             size /= 2;
         }
     }
-    // Arguments go one by one, the last ones first.
+
+    // Then remove single arguments, starting from the end.
     for at in (0..best.0.len()).rev() {
         for argument in (1..best.0.get(at).map_or(0, Vec::len)).rev() {
             let mut calls = best.0.clone();
             calls[at].remove(argument);
-            if ours::is_taken(&calls[at])
-                && let Some(better) = try_it(&calls)
+            if ours::is_comparable(&calls[at])
+                && let Some(better) = reproduce(&calls)
                 && better.0.len() == calls.len()
             {
                 best = better;
@@ -118,13 +123,14 @@ fn shrink(calls: &[Call], mode: Mode, real: &mut Real) -> Option<(Vec<Call>, Dif
     Some(best)
 }
 
-fn campaign(seeds: Range<u64>, real: &mut Real) -> Found {
+fn campaign(seeds: Range<u64>, real: &mut RedisServer) -> Findings {
     let grammar = Grammar::new(PATTERNS);
-    let mut found = Found::default();
+    let mut found = Findings::default();
     for seed in seeds {
-        let calls = grammar.sequence(CALLS, &mut Random(seed));
+        let calls = grammar.sequence(CALLS, &mut Random::new(seed));
         let mode = Mode { protocol: 2 + (seed % 2) as u8 };
         found.calls_len += calls.len();
+
         let Some(difference) = first_difference(&calls, mode, real) else {
             continue;
         };
@@ -132,9 +138,10 @@ fn campaign(seeds: Range<u64>, real: &mut Real) -> Found {
             continue;
         }
         let Some((shortest, Difference { real, ours, .. })) = shrink(&calls, mode, real) else {
-            found.passing.push((seed, difference));
+            found.flaky.push((seed, difference));
             continue;
         };
+
         let lines: String = shortest.iter().map(|call| grammar::line(call) + "\n").collect();
         let text =
             format!("seed {seed}, {mode:?}\n{lines}  redis-server {real}\n  machine      {ours}\n");
@@ -146,7 +153,7 @@ fn campaign(seeds: Range<u64>, real: &mut Real) -> Found {
     found
 }
 
-/// Whether the machine goes through a snapshot here.
+/// Whether this is the marker at which the state machine is reloaded from a snapshot.
 fn is_snapshot(call: &Call) -> bool {
     call[0].starts_with(b"#")
 }
@@ -155,33 +162,35 @@ fn name(call: &Call) -> String {
     String::from_utf8_lossy(&call[0]).to_uppercase()
 }
 
-// The gate reads the line that this test prints.
+// CI parses the line that this test prints.
 #[test]
-fn every_reply_is_the_one_of_redis_server() {
-    let Some(mut real) = Real::start() else { return };
-    // `SEED=46` tries a few sequences from there on.
+fn random_commands_match_redis_server() {
+    let Some(mut real) = RedisServer::start() else { return };
+    // `SEED=46` runs 200 sequences, starting from that seed.
     let first: Option<u64> = std::env::var("SEED").ok().and_then(|seed| seed.parse().ok());
     let seeds = first.map_or(0..transport::testing::times(SEQUENCES), |first| first..first + 200);
     let found = campaign(seeds, &mut real);
     println!("redis-server tested: {} with {} random calls", real.version(), found.calls_len);
+
     let texts: Vec<String> = found.differences.into_values().collect();
     assert!(texts.is_empty(), "{} differences\n\n{}", texts.len(), texts.join("\n"));
-    // A key can expire at another moment there than here; more than that has another reason.
-    assert!(found.passing.len() < 3, "differences that did not come again: {:?}", found.passing);
+    // Tolerate a few flaky differences, because a key can expire at different moments on the two
+    // servers.
+    assert!(found.flaky.len() < 3, "unreproducible differences: {:?}", found.flaky);
 }
 
 #[test]
-fn every_command_of_the_log_has_a_pattern() {
+fn every_keyspace_command_has_pattern() {
     let grammar = Grammar::new(PATTERNS);
-    let has_none = |name: &&str| !grammar.knows(name) && !NOT_COMPARED.contains(name);
+    let has_none = |name: &&str| !grammar.has_pattern(name) && !NOT_COMPARED.contains(name);
     let names = commands().iter().filter(|spec| spec.access() != Access::Connection);
     let without: Vec<&str> = names.map(|spec| spec.name).filter(has_none).collect();
     assert!(without.is_empty(), "add a line to `commands.rs` for each of {without:?}");
 }
 
 #[test]
-fn the_table_of_commands_is_the_one_of_redis_server() {
-    let Some(mut real) = Real::start() else {
+fn command_table_matches_redis_server() {
+    let Some(mut real) = RedisServer::start() else {
         return;
     };
     let mut differences = Vec::new();
@@ -192,13 +201,14 @@ fn the_table_of_commands_is_the_one_of_redis_server() {
         let Some(info) = reply.parts.first().filter(|info| info.parts.len() > 5) else {
             continue;
         };
+
         let numbers =
             [1, 3, 4, 5].map(|at| String::from_utf8_lossy(&info.parts[at].text).into_owned());
         let (first, last, step) = spec.keys;
         let own = [spec.arity, first, last, step].map(|number| number.to_string());
-        // A command with subcommands has no keys there; they do.
-        let has_more = info.parts.get(9).is_some_and(|more| !more.parts.is_empty());
-        if numbers != own && !has_more {
+        // For a command with subcommands, Redis lists the keys under the subcommands.
+        let has_subcommands = info.parts.get(9).is_some_and(|more| !more.parts.is_empty());
+        if numbers != own && !has_subcommands {
             differences.push(format!("{}: redis-server {numbers:?}, here {own:?}", spec.name));
         }
     }

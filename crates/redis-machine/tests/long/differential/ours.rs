@@ -1,4 +1,4 @@
-//! The machine, with the part of a connection that `WATCH` and `MULTI` need.
+//! The system under test: the state machine, with the connection state for `WATCH` and `MULTI`.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -9,7 +9,7 @@ use super::commands::PATTERNS;
 use super::grammar::Call;
 use super::reply::{Compare, Value};
 
-pub(super) struct Ours {
+pub(super) struct TestMachine {
     machine: Machine,
     protocol: u8,
     /// Watched keys and their revisions.
@@ -18,12 +18,12 @@ pub(super) struct Ours {
     queued: Option<Vec<Call>>,
 }
 
-impl Ours {
+impl TestMachine {
     pub(super) fn new(protocol: u8) -> Self {
         Self { machine: Machine::newest(), protocol, watched: Vec::new(), queued: None }
     }
 
-    /// Goes on with the state that a snapshot gives. `false`: it is another one.
+    /// Reloads the state from a snapshot. Returns `false` if that has changed the state.
     pub(super) fn reload(&mut self) -> bool {
         let (mut copy, mut snapshot) = (Machine::default(), self.machine.snapshot());
         for command in snapshot.by_ref() {
@@ -36,8 +36,9 @@ impl Ours {
         is_equal
     }
 
-    /// The reply, and whether it agrees with the one of `redis-server`. `None`: the connection answers, not the machine.
-    pub(super) fn answer(&mut self, call: &Call, real: &Value) -> Option<(Value, bool)> {
+    /// Executes a call, and returns the reply and whether it matches `real`. Returns `None` for
+    /// calls to which a connection replies by itself.
+    pub(super) fn check_reply(&mut self, call: &Call, real: &Value) -> Option<(Value, bool)> {
         match &call[0].to_ascii_uppercase()[..] {
             b"MULTI" => {
                 self.queued.get_or_insert_default();
@@ -49,9 +50,10 @@ impl Ours {
             }
             _ => {}
         }
+
         let is_watch = call[0].eq_ignore_ascii_case(b"WATCH");
         if let Some(queued) = &mut self.queued {
-            // `WATCH` is rejected there, and the transaction continues.
+            // Inside a transaction `WATCH` is rejected, and the transaction continues.
             if !is_watch {
                 queued.push(call.clone());
             }
@@ -64,6 +66,7 @@ impl Ours {
             }
             return None;
         }
+
         let compare = compare(call);
         let all = match compare {
             Compare::Random(list) | Compare::Removed(list) => Some(self.elements(list, call)),
@@ -74,13 +77,13 @@ impl Ours {
         let own = self.apply(&[call]);
         let agrees = match &all {
             Some(all) => own.agrees(real, compare) && has_only(&own, all, call),
-            // A read and an entry of the log execute the same code.
+            // A read must return the same reply whether or not it goes through the log.
             None => own.agrees(real, compare) && read.is_none_or(|read| read.agrees(&own, compare)),
         };
         Some((own, agrees))
     }
 
-    /// The reply to a call alone.
+    /// Executes a single call, without comparing its reply.
     pub(super) fn reply(&mut self, call: &Call) -> Value {
         self.apply(&[call])
     }
@@ -107,7 +110,7 @@ impl Ours {
         (own, agrees)
     }
 
-    /// All elements of the key, from which a command takes random ones.
+    /// Runs the command `list` to get all elements from which `call` chooses at random.
     fn elements(&self, list: &str, call: &Call) -> Vec<Vec<u8>> {
         let words = list.split(' ').map(|word| match word {
             "key" => call.get(1).cloned().unwrap_or_default(),
@@ -130,6 +133,7 @@ impl Ours {
         let index = Index(self.machine.applied().0 + 1);
         let mut replies = Vec::new();
         self.machine.apply(index, &command, Some(&mut replies));
+
         let mut rest = &replies[..];
         let reply = Value::read(&mut rest).expect("a reply");
         assert!(rest.is_empty(), "more than one reply: {}", replies.escape_ascii());
@@ -147,11 +151,12 @@ impl Ours {
 
 fn compare(call: &Call) -> Compare {
     let name = String::from_utf8_lossy(&call[0]).to_uppercase();
-    let is_its = |text: &str| text.split(' ').next() == Some(&name);
-    PATTERNS.iter().find(|(text, _)| is_its(text)).map_or(Compare::Same, |row| row.1)
+    let is_match = |text: &str| text.split(' ').next() == Some(&name);
+    PATTERNS.iter().find(|(text, _)| is_match(text)).map_or(Compare::Same, |row| row.1)
 }
 
-/// Whether the elements of a reply are among these; each one once, unless a negative count allows repetitions.
+/// Whether all elements of a reply are in `all`, and are distinct unless a negative count allows
+/// repetitions.
 fn has_only(own: &Value, all: &[Vec<u8>], call: &Call) -> bool {
     let texts = own.texts();
     let can_repeat = call.get(2).is_some_and(|count| count.starts_with(b"-"));
@@ -162,7 +167,7 @@ fn has_only(own: &Value, all: &[Vec<u8>], call: &Call) -> bool {
             && (can_repeat || call.len() > 3 || !is_repeated)
 }
 
-/// The subcommands of `XGROUP` and `XINFO` with the least and the greatest number of their arguments.
+/// The subcommands of `XGROUP` and `XINFO`, with their minimum and maximum arity.
 const SUBCOMMANDS: [(&str, usize, usize); 9] = [
     ("CONSUMERS", 4, 4),
     ("CREATE", 5, usize::MAX),
@@ -175,22 +180,24 @@ const SUBCOMMANDS: [(&str, usize, usize); 9] = [
     ("STREAM", 3, usize::MAX),
 ];
 
-/// `redis-server` looks at subcommands before a transaction begins.
-fn has_subcommand(call: &Call) -> bool {
-    let is_it = |&&(name, least, most): &&(&str, usize, usize)| {
-        call[1].eq_ignore_ascii_case(name.as_bytes()) && (least..=most).contains(&call.len())
+/// Whether the subcommand, if any, is valid. `redis-server` checks this before it executes a
+/// transaction.
+fn is_subcommand_valid(call: &Call) -> bool {
+    let accepts = |&&(name, min, max): &&(&str, usize, usize)| {
+        call[1].eq_ignore_ascii_case(name.as_bytes()) && (min..=max).contains(&call.len())
     };
-    let has_some =
+    let is_container =
         ["XGROUP", "XINFO"].iter().any(|name| call[0].eq_ignore_ascii_case(name.as_bytes()));
-    !has_some || call.len() > 1 && SUBCOMMANDS.iter().any(|row| is_it(&row))
+    !is_container || call.len() > 1 && SUBCOMMANDS.iter().any(|row| accepts(&row))
 }
 
-/// Whether the number of arguments is right: the server answers all others before the machine. In Redis 7.0 the least rank of
-/// `LPOS` overflows.
-pub(super) fn is_taken(call: &Call) -> bool {
-    let least = i64::MIN.to_string();
-    let overflows = call[0] == b"LPOS" && call.iter().any(|word| *word == least.as_bytes());
-    has_subcommand(call)
+/// Whether a call can be compared. Its arity must be valid, because the server rejects other calls
+/// before they reach the state machine. `LPOS` with the minimum rank is excluded, because it
+/// overflows in Redis 7.0.
+pub(super) fn is_comparable(call: &Call) -> bool {
+    let min = i64::MIN.to_string();
+    let overflows = call[0] == b"LPOS" && call.iter().any(|word| *word == min.as_bytes());
+    is_subcommand_valid(call)
         && !overflows
         && find_command(&call[0]).is_some_and(|spec| spec.takes(call.len()))
 }

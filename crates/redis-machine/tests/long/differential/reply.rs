@@ -1,33 +1,33 @@
-//! Replies as values.
+//! Parsed RESP replies, and the rules for comparing them.
 
 use std::fmt;
 
 use testkit::resp::{Body, Frame};
 
-/// When a reply agrees with the one of `redis-server`.
+/// How a reply is compared with that of `redis-server`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Compare {
-    /// It is equal.
+    /// Exact equality.
     Same,
-    /// It has the same elements in any order.
+    /// The same elements, in any order.
     Elements,
-    /// It has the same pairs in any order.
+    /// The same pairs, in any order.
     Pairs,
-    /// It is a whole scan with the same elements.
+    /// The same elements, if both scans are complete.
     Scan,
-    /// It is a whole scan with the same pairs.
+    /// The same pairs, if both scans are complete.
     ScanPairs,
-    /// It is equal but for times and for the sizes of trees.
-    Timeless,
-    /// It is a time in seconds or milliseconds that is nearly equal.
+    /// Equality, except for times and radix tree sizes.
+    IgnoreTimes,
+    /// A time in seconds or milliseconds, equal within this tolerance.
     Time(i64),
-    /// It has as many elements, and they are among those that this command returns for the key.
+    /// The same number of elements, all of which the given command also returns for the key.
     Random(&'static str),
-    /// The same, and these elements are gone.
+    /// Like `Random`, for a command that also removes the elements.
     Removed(&'static str),
 }
 
-/// A reply: the sign of its type, its text, and its elements.
+/// A reply: its RESP type byte, its text, and its elements.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Value {
     pub(super) kind: char,
@@ -44,14 +44,14 @@ impl From<Frame> for Value {
             Body::Frames(frames) => (Vec::new(), frames.into_iter().map(Self::from).collect()),
         };
 
-        // A large sorted set of Redis keeps the sign of zero, and a small one loses it.
+        // Redis keeps the sign of zero in a large sorted set, but not in a small one.
         let text = if text == b"-0" { b"0".to_vec() } else { text };
         Self { kind, text, parts }
     }
 }
 
 impl Value {
-    /// The next reply; `None`: it is not whole.
+    /// Parses the next reply. Returns `None` if it is incomplete.
     pub(super) fn read(input: &mut &[u8]) -> Option<Self> {
         let mut rest = *input;
         let frame = Frame::read(&mut rest).ok()?;
@@ -62,16 +62,16 @@ impl Value {
     pub(super) fn agrees(&self, real: &Self, compare: Compare) -> bool {
         let number = |value: &Self| std::str::from_utf8(&value.text).ok()?.parse::<i64>().ok();
         match compare {
-            Compare::Timeless => self.without_times() == real.without_times(),
+            Compare::IgnoreTimes => self.without_times() == real.without_times(),
             Compare::Elements => self.sorted(1) == real.sorted(1),
             Compare::Pairs => self.sorted(2) == real.sorted(2),
             Compare::Scan | Compare::ScanPairs => {
                 let step = if compare == Compare::Scan { 1 } else { 2 };
                 match (&self.parts[..], &real.parts[..]) {
                     ([cursor, found], [real_cursor, real_found]) => {
-                        // A scan that goes on has another order there than here.
-                        let is_whole = cursor.text == b"0" && real_cursor.text == b"0";
-                        !is_whole || found.sorted(step) == real_found.sorted(step)
+                        // Partial scans are not comparable, because the iteration orders differ.
+                        let is_complete = cursor.text == b"0" && real_cursor.text == b"0";
+                        !is_complete || found.sorted(step) == real_found.sorted(step)
                     }
                     _ => self == real,
                 }
@@ -101,7 +101,7 @@ impl Value {
         value
     }
 
-    /// All texts in it.
+    /// Returns all scalar values, flattening nested replies.
     pub(super) fn texts(&self) -> Vec<&[u8]> {
         let own = self.parts.is_empty().then_some(&self.text[..]);
         own.into_iter().chain(self.parts.iter().flat_map(Self::texts)).collect()

@@ -1,4 +1,4 @@
-//! Requests that the server makes for itself: its own address, and its handover.
+//! Internal requests of the server: recording its own address, and transferring leadership.
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -8,11 +8,11 @@ use transport::{Ends, RequestId};
 
 use crate::{Calls, Event, Node, Request};
 
-/// Between the IDs of connections and the fixed IDs at the end of the range.
+/// The IDs of internal requests: above the connection IDs, and below the fixed IDs near `u64::MAX`.
 const IDS: std::ops::Range<u64> = 0xe << 60..0xf << 60;
 
 #[derive(Debug, Default)]
-pub(super) struct Errands {
+pub(super) struct InternalRequests {
     table: Mutex<Table>,
     ended: Condvar,
 }
@@ -20,12 +20,13 @@ pub(super) struct Errands {
 #[derive(Debug, Default)]
 struct Table {
     count: u64,
-    /// One for each thread that waits, with the reply once it has come.
+    /// One entry per waiting thread, with the reply once it has arrived.
     open: Vec<(RequestId, Option<String>)>,
 }
 
-impl Errands {
-    /// Returns the first line of the reply. `None`: there is none within `timeout`.
+impl InternalRequests {
+    /// Submits a request, and returns the first line of its reply, or `None` if there is no reply
+    /// within `timeout`.
     pub(super) fn run(
         &self,
         runtime: &Runtime<Node>,
@@ -37,16 +38,17 @@ impl Errands {
         table.count += 1;
         table.open.push((id, None));
         drop(table);
-        let is_taken = runtime.request(Request { id, calls, is_read }).is_ok();
-        let waits = |table: &mut Table| is_taken && table.open.contains(&(id, None));
+
+        let is_accepted = runtime.request(Request { id, calls, is_read }).is_ok();
+        let waits = |table: &mut Table| is_accepted && table.open.contains(&(id, None));
         let waited = self.ended.wait_timeout_while(self.table(), timeout, waits);
         let mut table = waited.unwrap_or_else(PoisonError::into_inner).0;
         let at = table.open.iter().position(|open| open.0 == id)?;
         table.open.swap_remove(at).1.filter(|line| !line.is_empty())
     }
 
-    /// Takes the event if it ends one of these requests.
-    pub(super) fn takes(&self, event: &Event) -> bool {
+    /// Consumes the event and returns `true` if it completes an internal request.
+    pub(super) fn try_complete(&self, event: &Event) -> bool {
         let Some(id) = event.ends().filter(|id| IDS.contains(&id.0)) else {
             return false;
         };
