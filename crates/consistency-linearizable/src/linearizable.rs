@@ -17,7 +17,7 @@ mod ties;
 
 pub(crate) use attempt::Attempt;
 pub use fast::order_of_events;
-pub(crate) use memo::{Configuration, Memo};
+pub(crate) use memo::{ClassCounts, Configuration, Memo};
 pub(crate) use search::{Outcome, Stuck};
 pub(crate) use shrink::forget;
 
@@ -63,7 +63,7 @@ pub fn check_linearizable<M: Model>(
     check_linearizable_in_full(model, history, limits, keep_going).verdict
 }
 
-/// As [`check_linearizable`], and also returns the algorithm that decided each key.
+/// Like [`check_linearizable`], but also returns the algorithm that decided each key.
 ///
 /// ```
 /// # use consistency_linearizable as consistency;
@@ -82,8 +82,8 @@ pub fn check_linearizable_in_full<M: Model>(
     split_by_key(model, history).check_all(limits, keep_going)
 }
 
-/// As [`check_linearizable_in_full`], but with the general search only. It is a test oracle for the
-/// log-linear checkers, and serves to benchmark the search.
+/// Like [`check_linearizable_in_full`], but uses only the general search. Useful as a test oracle
+/// for the log-linear checkers, and for benchmarking the search.
 ///
 /// ```
 /// # use consistency_linearizable as consistency;

@@ -16,27 +16,19 @@ use object::Object;
 
 /// The verdict of [`Online`] on the events so far. Neither `Violated` nor `Unknown` is ever
 /// withdrawn, but a violation of one object replaces the `Unknown` of another.
-///
-/// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::Standing;
-///
-/// let standing: Standing<()> = Standing::Holds;
-/// assert!(standing.holds());
-/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[must_use]
 pub enum Standing<K> {
     /// The events so far are linearizable.
     Holds,
-    /// They are not linearizable, and no later event can change that.
+    /// The events so far are not linearizable, and no later event can change that.
     Violated {
         /// The violated object.
         key: K,
-        /// The operation whose end left no linearization.
+        /// The operation whose completion ruled out the last linearization.
         operation: OperationId,
-        /// The number of events up to and including that end.
+        /// The number of events up to and including that completion.
         events: u64,
     },
     /// Not decided.
@@ -61,12 +53,13 @@ impl<K> Standing<K> {
 /// A violation is reported at the first event with which the history so far, with its open operations indeterminate, is
 /// not linearizable. [`check_linearizable`](crate::check_linearizable) gives the same verdict for that prefix.
 ///
-/// For each object it keeps the configurations that the events allow (just-in-time linearization, Lowe 2017). So memory
-/// grows with the open operations, not with the length of the history: O(configurations × open operations), where an
-/// indeterminate operation is open for ever. In the worst case the number of configurations is exponential in that of
-/// open updates. Past [`configurations_max`](Online::with_configurations_max) the check of the object is abandoned, and
-/// the verdict is `Unknown`. Blind writes of registers do not multiply configurations, whether they are open or
-/// indeterminate.
+/// For each object, the checker keeps the configurations that the events allow (just-in-time
+/// linearization, Lowe 2017). Memory is therefore O(configurations × open operations), independent
+/// of the length of the history. An indeterminate operation stays open forever. In the worst case,
+/// the number of configurations is exponential in the number of open updates. Past
+/// [`configurations_max`](Online::with_configurations_max), the check of the object is abandoned,
+/// and the verdict is `Unknown`. Blind register writes do not multiply configurations, whether they
+/// are open or indeterminate.
 ///
 /// An operation takes effect before its output is known. So [`Model::step`] without an output must lead to the same
 /// state as with any possible output. For a model without this property (such as some
@@ -82,7 +75,7 @@ impl<K> Standing<K> {
 /// let read = online.invoke(ProcessId(1), RegisterInput::read())?;
 /// // The write has not returned, but may have taken effect.
 /// assert!(online.ok(read, RegisterOutput::Value(1.into()))?.holds());
-/// // It did.
+/// // That read observed the write, so the old value is now stale.
 /// let stale = online.invoke(ProcessId(1), RegisterInput::read())?;
 /// let standing = online.ok(stale, RegisterOutput::Value(Value::Nil))?;
 /// assert_eq!(*standing, Standing::Violated { key: None, operation: stale, events: 5 });
@@ -107,7 +100,7 @@ struct Open<M: Model> {
     key: M::Key,
     call: u64,
     input: M::Input,
-    /// Function and key as in the event.
+    /// The function and key of the invocation event, to match against the completion.
     name: Option<(Function, Option<Value>)>,
 }
 
@@ -162,11 +155,13 @@ impl<M: Model> Online<M> {
                 value: input,
             });
         }
+
         self.events_count = self.events_count.saturating_add(1);
         let id = OperationId(self.operations_count);
         self.operations_count = self.operations_count.saturating_add(1);
         let key = self.model.key(&input);
         let call = self.events_count;
+
         if !matches!(self.standing, Standing::Violated { .. }) {
             let model = &self.model;
             let new = || Some(Object::new(model, &key));
@@ -175,6 +170,7 @@ impl<M: Model> Online<M> {
                 object.invoke(model, call, input.clone());
             }
         }
+
         let open = Open { id, key, call, input, name: None };
         self.open.insert(process, open);
         self.processes.insert(id, process);
@@ -251,16 +247,18 @@ impl<M: Model> Online<M> {
         let Some(object) = slot else {
             return &self.standing;
         };
-        let (now, most) = (self.events_count, self.configurations_max);
-        let is_left = match end {
-            End::Ok(output) => object.ok(&self.model, open.call, &output, now, most),
+
+        let (now, limit) = (self.events_count, self.configurations_max);
+        let is_linearizable = match end {
+            End::Ok(output) => object.ok(&self.model, open.call, &output, now, limit),
             End::Fail => Ok(object.fail(open.call)),
             End::Info => {
                 object.info(open.call);
                 Ok(true)
             }
         };
-        match is_left {
+
+        match is_linearizable {
             Ok(true) => {}
             Ok(false) => {
                 self.standing =
@@ -298,35 +296,43 @@ impl<M: Notation> Online<M> {
     /// ```
     pub fn event(&mut self, event: &Event) -> Result<&Standing<M::Key>, Error> {
         let line = self.events_count.saturating_add(1);
-        let event = &plain(event);
+        let event = &normalize(event);
         let process = event.process;
+
         if event.kind == EventKind::Invoke {
             if let Some(open) = self.open.get(&process) {
                 return Err(Error::ProcessBusy { line, process, opened_line: open.call });
             }
+
             let input = self.model.read_call(event);
-            let input = input.map_err(|expected| refuse(&self.model, line, event, expected))?;
+            let input =
+                input.map_err(|expected| notation_error(&self.model, line, event, expected))?;
             self.invoke(process, input).map_err(|refused| refused.error)?;
             if let Some(open) = self.open.get_mut(&process) {
                 open.name = Some((event.function.clone(), event.key.clone()));
             }
             return Ok(&self.standing);
         }
+
         let Some(open) = self.open.get(&process) else {
             return Err(Error::NeverInvoked { line, process });
         };
         let id = open.id;
-        let fits = open.name.as_ref().is_none_or(|(function, key)| {
+        let matches_call = open.name.as_ref().is_none_or(|(function, key)| {
             *function == event.function && (event.key.is_none() || event.key == *key)
         });
-        if !fits {
+        if !matches_call {
             let opened_line = open.call;
             return Err(Error::PairDiffers { line, opened_line });
         }
+
         let output = match event.kind {
             EventKind::Ok => {
                 let output = self.model.read_ok(&open.input, event);
-                Some(output.map_err(|expected| refuse(&self.model, line, event, expected))?)
+                Some(
+                    output
+                        .map_err(|expected| notation_error(&self.model, line, event, expected))?,
+                )
             }
             EventKind::Fail => self.model.read_fail(&open.input, event),
             EventKind::Info | EventKind::Invoke => return self.info(id),
@@ -338,15 +344,20 @@ impl<M: Notation> Online<M> {
     }
 }
 
-/// An empty key or error counts as absent, as in a history.
-fn plain(event: &Event) -> Event {
+/// Treats a nil key or error as absent, as `History` does.
+fn normalize(event: &Event) -> Event {
     let mut event = event.clone();
     event.key = event.key.filter(|key| *key != Value::Nil);
     event.error = event.error.filter(|error| *error != Value::Nil);
     event
 }
 
-fn refuse(model: &impl Notation, line: u64, event: &Event, expected: &'static str) -> Error {
+fn notation_error(
+    model: &impl Notation,
+    line: u64,
+    event: &Event,
+    expected: &'static str,
+) -> Error {
     Error::Notation {
         line,
         model: model.name(),

@@ -35,12 +35,12 @@ use problem::{Problem, by_process};
 use registers::Registers;
 use search::Search;
 
-/// The bound on the effort for checking one object alone.
+/// Step budget of the preliminary per-object checks.
 const STEPS_PER_OPERATION: u64 = 64;
 const STEPS_MIN: u64 = 20_000;
 
-/// The bound on the general search after the searches for registers have failed. It then seldom
-/// ends, unless the history is short or has few processes.
+/// Step budget of the general search after the register searches have failed. It rarely finishes in
+/// that case, unless the history is short or has few processes.
 const FALLBACK_STEPS_PER_OPERATION: u64 = 16;
 const FALLBACK_STEPS_MIN: u64 = 4_000_000;
 
@@ -114,13 +114,13 @@ pub fn check_sequential<M: Model>(
         Err(reason) => return Judgement::Unknown(reason),
     };
 
-    let mut obstacle = None;
+    let mut unknown_reason = None;
     if let Some(registers) = Registers::new(model, history, &processes) {
         match registers.decide(model, history, limits, keep_going) {
             // The general search needs less memory for a long history of few processes.
             Judgement::Unknown(
                 reason @ (UnknownReason::MemoryBound | UnknownReason::AmbiguousReads),
-            ) => obstacle = Some(reason),
+            ) => unknown_reason = Some(reason),
             judgement => return judgement,
         }
     }
@@ -133,15 +133,16 @@ pub fn check_sequential<M: Model>(
             Err(reason) => return Judgement::Unknown(reason),
         }
     }
+
     let fallback_steps = count.saturating_mul(FALLBACK_STEPS_PER_OPERATION).max(FALLBACK_STEPS_MIN);
-    let steps_max = obstacle.map(|_| fallback_steps);
-    match (by_search(model, history, limits, steps_max, keep_going), obstacle) {
+    let steps_max = unknown_reason.map(|_| fallback_steps);
+    match (by_search(model, history, limits, steps_max, keep_going), unknown_reason) {
         (Judgement::Unknown(UnknownReason::StepBound), Some(reason)) => Judgement::Unknown(reason),
         (judgement, _) => judgement,
     }
 }
 
-/// The general search: of each object alone, and then of all together.
+/// Runs the general search on each object separately, and then on all objects together.
 fn by_search<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -153,6 +154,7 @@ fn by_search<M: Model>(
         Ok(problem) => problem,
         Err(reason) => return Judgement::NotCheckable(reason),
     };
+
     if problem.keys.len() > 1 {
         match by_key(model, history, &problem, limits, keep_going) {
             Ok(Some(anomaly)) => return Judgement::Violated(anomaly.into()),
@@ -160,6 +162,7 @@ fn by_search<M: Model>(
             Err(reason) => return Judgement::Unknown(reason),
         }
     }
+
     let outcome = Search::new(model, &problem, limits, steps_max).run(keep_going);
     match outcome {
         Outcome::Holds(order) => Judgement::Holds(order),
@@ -170,10 +173,11 @@ fn by_search<M: Model>(
     }
 }
 
-/// Finds an order that keeps real time, too, if there is one. Every linearizable history is sequentially consistent,
-/// and linearizability is decided key by key. Each operation gets a point, the last call up to it in the order of its
-/// key. It lies between call and return, so the points of one process ascend, and the points merge the orders of the
-/// keys into one.
+/// Looks for a linearization, which can be checked key by key and implies sequential consistency.
+///
+/// The per-key orders are merged by linearization point. An operation's point is the latest call up
+/// to it in its key's order. That point lies between the operation's call and return, so the merge
+/// preserves program order.
 fn by_real_time<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -182,19 +186,20 @@ fn by_real_time<M: Model>(
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Option<Vec<OperationId>>, UnknownReason> {
     let limits = Limits { shrink_steps_max: 0, ..*limits };
-    let mut questions = 0..steps_max / u64::from(limits.steps_per_question.max(1));
+    let mut polls = 0..steps_max / u64::from(limits.steps_per_question.max(1));
     let mut stop = UnknownReason::StepBound;
     let verdict = check_linearizable(model, history, &limits, &mut || {
         if !keep_going() {
             stop = UnknownReason::Interrupted;
         }
-        stop != UnknownReason::Interrupted && questions.next().is_some()
+        stop != UnknownReason::Interrupted && polls.next().is_some()
     });
     let orders = match verdict {
         Verdict::Holds(linearization) => linearization.orders,
         Verdict::Unknown { reason: UnknownReason::Interrupted, .. } => return Err(stop),
         Verdict::Unknown { .. } | Verdict::Violated(_) => return Ok(None),
     };
+
     let mut points = Vec::new();
     for (_, order) in orders {
         let mut point = 0;
@@ -203,15 +208,17 @@ fn by_real_time<M: Model>(
             points.push((point, id));
         }
     }
+
     // The sort is stable, so operations of one key that share a point stay in their order.
     points.arrange_by_key(|(point, _)| *point);
     let order: Vec<OperationId> = points.into_iter().map(|(_, id)| id).collect();
-    // If events of one process share a position, real time may order less than the process's own order.
+
+    // If events of one process share a position, real-time order may be weaker than program order.
     let is_witness = replay_sequential(model, history, &order).is_ok();
     Ok(is_witness.then_some(order))
 }
 
-/// Finds an object that is not sequentially consistent even alone, if a bounded search shows that.
+/// Runs a bounded search for an object that is not sequentially consistent by itself.
 fn by_key<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -221,6 +228,7 @@ fn by_key<M: Model>(
 ) -> Result<Option<Anomaly>, UnknownReason> {
     let share = history.len() as u64 / problem.keys.len().max(1) as u64;
     let steps_max = share.saturating_mul(STEPS_PER_OPERATION).max(STEPS_MIN);
+
     for part in problem.parts() {
         let mut search = Search::new(model, &part, limits, Some(steps_max));
         match search.run(keep_going) {

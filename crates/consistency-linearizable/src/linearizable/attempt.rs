@@ -1,23 +1,24 @@
-//! One shrinking attempt: a search in which only the results of a few operations are known.
+//! A single attempt to shrink a counterexample: a search that keeps the results of a subset of the
+//! operations (the *core*), and treats all other updates as indeterminate.
 
 use alloc::vec::Vec;
 
 use super::{
     Limits, UnknownReason,
-    partition::{Loose, Partition, Required},
+    partition::{Indeterminate, Partition, Required},
     search::{Outcome, Search},
 };
 use crate::Model;
 
-/// The number of inspected operations that costs as much as one step of the model.
-pub(super) const LOOKS_PER_STEP: u64 = 8;
+/// Scanning this many operations is charged as one model step.
+pub(super) const SCANS_PER_STEP: u64 = 8;
 
-/// The result of testing whether a core is enough.
+/// The result of testing whether a core is a violation by itself.
 pub(crate) struct Attempt {
-    /// `None` when the test took too long.
+    /// `None` if the search reached no verdict.
     pub(crate) is_violated: Option<bool>,
     pub(crate) is_interrupted: bool,
-    /// The cost in steps, including inspected operations.
+    /// The cost in steps, including the charge for scanning.
     pub(crate) steps: u64,
 }
 
@@ -42,7 +43,7 @@ pub(super) struct Shrinker<'a, 'h, M: Model> {
 }
 
 impl<'h, M: Model> Shrinker<'_, 'h, M> {
-    /// Tests whether the history is violated when only `core` is known.
+    /// Tests whether the violation remains when only the results of `core` are kept.
     pub(super) fn attempt(
         &self,
         core: &[usize],
@@ -52,32 +53,34 @@ impl<'h, M: Model> Shrinker<'_, 'h, M> {
         let smaller = self.only(core);
         let mut search = Search::new(self.model, &smaller, self.limits, Some(steps_max));
         let outcome = search.run(keep_going);
-        let looked_at = self.partition.required.len() as u64 / LOOKS_PER_STEP;
-        Attempt::new(&outcome, search.steps().saturating_add(looked_at))
+        let scan_steps = self.partition.required.len() as u64 / SCANS_PER_STEP;
+        Attempt::new(&outcome, search.steps().saturating_add(scan_steps))
     }
 
-    /// The history with the results of `core` (ascending) alone.
+    /// Returns the history with only the results of `core`, which must be sorted.
     pub(super) fn only(&self, core: &[usize]) -> Partition<'h, M> {
         let required: Vec<Required<'h, M>> =
-            core.iter().filter_map(|place| self.partition.required.get(*place).copied()).collect();
+            core.iter().filter_map(|index| self.partition.required.get(*index).copied()).collect();
         let rest = self.rest(core);
         let key = self.partition.key.clone();
         Partition::new(self.model, key, required, rest, self.partition.ties.clone())
     }
 
-    /// All updates outside `core` (ascending), as indeterminate ones. Those called after the whole core had returned
-    /// cannot matter and are left out.
-    pub(super) fn rest(&self, core: &[usize]) -> Vec<Loose<'h, M>> {
+    /// Returns all updates outside the sorted `core`, as indeterminate operations. Updates called
+    /// after the whole core returned cannot affect it, and are omitted.
+    pub(super) fn rest(&self, core: &[usize]) -> Vec<Indeterminate<'h, M>> {
         let required = &self.partition.required;
-        let ends = core.iter().filter_map(|place| required.get(*place));
+        let ends = core.iter().filter_map(|index| required.get(*index));
         let last_end = ends.map(|operation| operation.end).max().unwrap_or(0);
+
         let mut rest = Vec::new();
-        for (place, operation) in required.iter().enumerate() {
-            let is_known = core.binary_search(&place).is_ok();
+        for (index, operation) in required.iter().enumerate() {
+            let is_known = core.binary_search(&index).is_ok();
             if !is_known && !operation.is_pure && operation.call <= last_end {
                 rest.push((operation.call, operation.id, operation.input));
             }
         }
+
         for optional in &self.partition.optional {
             for (call, id) in &optional.members {
                 if *call <= last_end {
@@ -88,7 +91,7 @@ impl<'h, M: Model> Shrinker<'_, 'h, M> {
         rest
     }
 
-    /// The required operations called by `cut`, a prefix of all.
+    /// Returns the indices of the required operations that were called at or before `cut`.
     pub(super) fn called_by(&self, cut: u64) -> Vec<usize> {
         let all = &self.partition.required;
         (0..all.partition_point(|operation| operation.call <= cut)).collect()

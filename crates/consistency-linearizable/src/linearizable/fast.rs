@@ -46,16 +46,16 @@ use crate::{
     Model, Notation, Operation, OperationId, Shape,
     source::{Source as _, Typed},
 };
-use cancellation::Pace;
+use cancellation::Cancellation;
 use columns::{Collector, Columns, Ranks, Row};
 use finding::Finding;
 
 pub(super) use finding::Decision;
 
-/// An upper bound on the size of all tables together, for each operation.
+/// Upper bound on the memory that a fast check uses per operation.
 const BYTES_PER_OPERATION: usize = 96;
 
-/// The decision, where a fast check applies. `None` leaves the object to the search.
+/// Runs the fast check for the model's shape. Returns `None` if the general search must decide.
 pub(super) fn decide<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -71,17 +71,18 @@ pub(super) fn decide<M: Model>(
     if operations.len().saturating_mul(BYTES_PER_OPERATION) > limits.bytes_max {
         return Some(Decision::Unknown(UnknownReason::MemoryBound));
     }
-    let mut pace = Pace::new(keep_going);
+
+    let mut cancel = Cancellation::new(keep_going);
     if matches!(shape, Shape::Set | Shape::Distinct) {
         let decided = if shape == Shape::Set {
-            whole_set::decide(model, history, key, operations, &mut pace)
+            whole_set::decide(model, history, key, operations, &mut cancel)
         } else {
-            distinct::decide(model, history, key, operations, &mut pace)
+            distinct::decide(model, history, key, operations, &mut cancel)
         };
         match decided {
             Ok(None) => {}
             Ok(Some(Decision::Violated(mut violation))) => {
-                in_the_whole(model, history, operations, limits, keep_going, &mut violation);
+                set_longest_order(model, history, operations, limits, keep_going, &mut violation);
                 return Some(Decision::Violated(violation));
             }
             decision => {
@@ -89,7 +90,8 @@ pub(super) fn decide<M: Model>(
             }
         }
     }
-    let (finding, rows) = match find(model, shape, history, key, operations, &mut pace) {
+
+    let (finding, rows) = match find(model, shape, history, key, operations, &mut cancel) {
         Ok(found) => found?,
         Err(reason) => return Some(Decision::Unknown(reason)),
     };
@@ -101,19 +103,21 @@ pub(super) fn decide<M: Model>(
             core.sort_unstable();
             core.dedup();
             drop(rows);
-            let mut violation = convict(model, history, key, &core, limits, keep_going)?;
-            in_the_whole(model, history, operations, limits, keep_going, &mut violation);
+            let mut violation = confirm_violation(model, history, key, &core, limits, keep_going)?;
+            set_longest_order(model, history, operations, limits, keep_going, &mut violation);
             Some(Decision::Violated(Box::new(violation)))
         }
-        Finding::IsForTheSearch => None,
+        Finding::NotApplicable => None,
     }
 }
 
-/// The most operations of an object whose longest order is looked for.
+/// The longest partial linearization is computed only for objects with at most this many
+/// operations.
 const ORDERED_MAX: usize = 100_000;
 
-/// Finds how far an order of all operations goes. The evidence is only a part of them.
-fn in_the_whole<M: Model>(
+/// Recomputes `longest` and `blocked` over all operations of the object, because the counterexample
+/// contains only some of them.
+fn set_longest_order<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     operations: &[OperationId],
@@ -125,13 +129,14 @@ fn in_the_whole<M: Model>(
     if operations.len() > ORDERED_MAX || limits.shrink_steps_max == 0 {
         return;
     }
+
     let partition = Partition::of(model, history, &violation.key, operations);
     let steps_max = (operations.len() as u64).saturating_mul(2);
     let steps_max = steps_max.saturating_add(10_000).min(limits.shrink_steps_max);
     let mut search = Search::new(model, &partition, limits, Some(steps_max));
     let stuck = match search.run(keep_going) {
         Outcome::Violated(stuck) => stuck,
-        _ => search.so_far(),
+        _ => search.longest_so_far(),
     };
     (violation.longest, violation.blocked) = (stuck.longest, stuck.blocked);
 }
@@ -142,11 +147,12 @@ fn find<M: Model>(
     history: &[Operation<M::Input, M::Output>],
     key: &M::Key,
     operations: &[OperationId],
-    pace: &mut Pace<'_>,
+    cancel: &mut Cancellation<'_>,
 ) -> Result<Option<(Finding, Vec<Row>)>, UnknownReason> {
-    let Some(columns) = Columns::collect(model, shape, history, operations, pace)? else {
+    let Some(columns) = Columns::collect(model, shape, history, operations, cancel)? else {
         return Ok(None);
     };
+
     let initial = model.initial(key);
     let sees_initial = |row: &Row| {
         let operation = history.get(row.id as usize);
@@ -155,26 +161,26 @@ fn find<M: Model>(
             model.step(&initial, &it.input, output).is_some()
         })
     };
-    let finding = check(shape, &columns, &sees_initial, pace)?;
+    let finding = check(shape, &columns, &sees_initial, cancel)?;
     Ok(Some((finding, columns.rows)))
 }
 
-/// Checks the columns of an object of this shape. `sees_initial` says whether a read saw the value from before every
-/// event.
+/// Dispatches to the checker for `shape`. `sees_initial` tests whether a read returned the initial
+/// value.
 fn check(
     shape: Shape,
     columns: &Columns,
     sees_initial: &dyn Fn(&Row) -> bool,
-    pace: &mut Pace<'_>,
+    cancel: &mut Cancellation<'_>,
 ) -> Result<Finding, UnknownReason> {
     match shape {
-        Shape::Register => register::check(columns, sees_initial, pace),
-        Shape::Set => set::check(columns, pace),
-        Shape::Queue => queue::check(columns, pace),
-        Shape::Stack => stack::check(columns, pace),
-        Shape::PriorityQueue => priority_queue::check(columns, pace),
-        // Distinct values have a check of their own.
-        _ => Ok(Finding::IsForTheSearch),
+        Shape::Register => register::check(columns, sees_initial, cancel),
+        Shape::Set => set::check(columns, cancel),
+        Shape::Queue => queue::check(columns, cancel),
+        Shape::Stack => stack::check(columns, cancel),
+        Shape::PriorityQueue => priority_queue::check(columns, cancel),
+        // `Shape::Distinct` is handled by `distinct::decide`.
+        _ => Ok(Finding::NotApplicable),
     }
 }
 
@@ -190,22 +196,24 @@ pub fn order_of_events<M: Notation>(
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Option<Vec<OperationId>> {
-    // These two have checks of their own, which compare whole reads.
-    let is_other = matches!(shape, Shape::Set | Shape::Distinct);
+    // These shapes have separate checkers, which compare complete read results.
+    let has_separate_checker = matches!(shape, Shape::Set | Shape::Distinct);
     let bytes = members.len().saturating_mul(BYTES_PER_OPERATION);
-    if is_other || bytes > limits.bytes_max || !keep_going() {
+    if has_separate_checker || bytes > limits.bytes_max || !keep_going() {
         return None;
     }
-    let mut pace = Pace::new(keep_going);
+
+    let mut cancel = Cancellation::new(keep_going);
     let ranks = Ranks::of_events(typed.history.events_count(), members.len())?;
     let mut collector = Collector::new(shape, ranks, members.len());
     for id in members.iter().map(|member| *member as usize) {
-        pace.step().ok()?;
-        if !collector.take(typed.model, id, typed.operation(id)?.as_ref()) {
+        cancel.step().ok()?;
+        if !collector.push(typed.model, id, typed.operation(id)?.as_ref()) {
             return None;
         }
     }
     let columns = collector.finish();
+
     let initial = typed.model.initial(key);
     let sees_initial = |row: &Row| {
         let operation = typed.operation(row.id as usize);
@@ -214,10 +222,11 @@ pub fn order_of_events<M: Notation>(
             typed.model.step(&initial, &it.input, output).is_some()
         })
     };
-    let finding = check(shape, &columns, &sees_initial, &mut pace).ok()?;
+    let finding = check(shape, &columns, &sees_initial, &mut cancel).ok()?;
     let Finding::Order(order) = finding else {
         return None;
     };
+
     let id = |row: u32| Some(OperationId(columns.row(row)?.id as usize));
     let mut ids = Vec::with_capacity(order.len());
     ids.extend(order.into_iter().filter_map(id));
@@ -226,8 +235,9 @@ pub fn order_of_events<M: Notation>(
     (!typed.history.is_sorted_by_time() || ties().allow(&ids)).then_some(ids)
 }
 
-/// The evidence that the search derives from the conflicting operations alone. `None` when the search does not agree.
-fn convict<M: Model>(
+/// Runs the general search on the conflicting operations to build a counterexample. Returns `None`
+/// if the search finds them linearizable.
+fn confirm_violation<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     key: &M::Key,

@@ -9,13 +9,14 @@
 //! forgotten operations are inserted into the order one at a time, and the first without a legal
 //! position is added.
 //!
-//! Invariant: every round adds a forgotten operation, so the loop ends. The result is always a violated core.
+//! Every round adds a forgotten operation, so the loop terminates. A returned core is never
+//! linearizable.
 
 use alloc::vec::Vec;
 
 use super::{
     Limits,
-    attempt::{LOOKS_PER_STEP, Shrinker},
+    attempt::{SCANS_PER_STEP, Shrinker},
     partition::Partition,
     search::{Outcome, Search},
 };
@@ -23,7 +24,7 @@ use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::{Model, OperationId};
 
-/// One round may use this fraction of the remaining steps.
+/// One round may use `1 / ROUND_SHARE` of the remaining steps.
 const ROUND_SHARE: u64 = 4;
 
 /// An operation with its complete result.
@@ -31,7 +32,7 @@ const ROUND_SHARE: u64 = 4;
 struct Item<'h, M: Model> {
     id: OperationId,
     /// Index into the partition's required operations; `None` for an indeterminate one.
-    place: Option<usize>,
+    required_index: Option<usize>,
     call: u64,
     end: u64,
     input: &'h M::Input,
@@ -39,11 +40,11 @@ struct Item<'h, M: Model> {
 }
 
 /// An order, with the states before, between and after its operations.
-struct Line<M: Model> {
+struct Trace<M: Model> {
     /// Indices into the items.
     items: Vec<usize>,
     states: Vec<M::State>,
-    /// The memory of the states.
+    /// The memory used by `states`.
     bytes: usize,
 }
 
@@ -53,46 +54,48 @@ pub(super) struct Grower<'a, 'h, M: Model> {
     limits: &'a Limits,
     /// Sorted by operation id.
     items: Vec<Item<'h, M>>,
-    /// The number of required operations that take part, from the first.
-    reach: usize,
+    /// Only the first `prefix_len` required operations are considered.
+    prefix_len: usize,
     core: Vec<usize>,
     steps_left: u64,
-    /// The most memory for the states of an order.
+    /// The memory limit for the states of a trace.
     order_bytes_max: usize,
 }
 
 impl<'a, 'h, M: Model> Grower<'a, 'h, M> {
-    /// Prepares to find a violated part of the first `reach` required operations, which must be violated. The core
-    /// starts with `blocked`.
+    /// Prepares to find a core among the first `prefix_len` required operations, which must not be
+    /// linearizable. The core starts as `blocked`.
     pub(super) fn new(
         shrinker: &Shrinker<'a, 'h, M>,
-        reach: usize,
+        prefix_len: usize,
         blocked: &[OperationId],
         steps_max: u64,
         order_bytes_max: usize,
     ) -> Self {
         let partition = shrinker.partition;
-        let required = partition.required.iter().take(reach).enumerate();
+        let required = partition.required.iter().take(prefix_len).enumerate();
         let mut items: Vec<Item<'h, M>> = required
-            .map(|(place, operation)| Item {
+            .map(|(required_index, operation)| Item {
                 id: operation.id,
-                place: Some(place),
+                required_index: Some(required_index),
                 call: operation.call,
                 end: operation.end,
                 input: operation.input,
                 output: Some(operation.output),
             })
             .collect();
+
         let mut core: Vec<usize> = items
             .iter()
             .filter(|item| blocked.contains(&item.id))
-            .filter_map(|item| item.place)
+            .filter_map(|item| item.required_index)
             .collect();
         core.sort_unstable();
+
         for optional in &partition.optional {
             items.extend(optional.members.iter().map(|(call, id)| Item {
                 id: *id,
-                place: None,
+                required_index: None,
                 call: *call,
                 end: u64::MAX,
                 input: optional.input,
@@ -100,40 +103,43 @@ impl<'a, 'h, M: Model> Grower<'a, 'h, M> {
             }));
         }
         items.arrange_by_key(|item| item.id);
+
         Self {
             model: shrinker.model,
             partition,
             limits: shrinker.limits,
             items,
-            reach,
+            prefix_len,
             core,
             steps_left: steps_max,
             order_bytes_max,
         }
     }
 
-    /// Returns a violated core, unless the steps do not suffice, and the remaining steps.
+    /// Returns a non-linearizable core, if one is found within the budget, and the remaining steps.
     pub(super) fn grow(
         mut self,
         keep_going: &mut dyn FnMut() -> bool,
     ) -> (Option<Vec<usize>>, u64) {
-        while self.core.len() < self.reach && self.steps_left > 0 {
+        while self.core.len() < self.prefix_len && self.steps_left > 0 {
             let shrinker =
                 Shrinker { model: self.model, partition: self.partition, limits: self.limits };
             let smaller = shrinker.only(&self.core);
-            self.spend((self.items.len() as u64 / LOOKS_PER_STEP).saturating_add(1));
+            self.spend((self.items.len() as u64 / SCANS_PER_STEP).saturating_add(1));
+
             let share = (self.steps_left / ROUND_SHARE).max(1_000);
             let mut search = Search::new(self.model, &smaller, self.limits, Some(share));
             let outcome = search.run(keep_going);
             let steps = search.steps();
             drop(search);
             self.spend(steps);
-            let is_learnt = match outcome {
+
+            let has_grown = match outcome {
                 Outcome::Violated(_) => return (Some(self.core), self.steps_left),
                 Outcome::Holds(order) => self.learn(&order, keep_going),
                 Outcome::Unknown(_) => self.widen(),
             };
-            if !is_learnt || !keep_going() {
+            if !has_grown || !keep_going() {
                 break;
             }
         }
@@ -144,9 +150,9 @@ impl<'a, 'h, M: Model> Grower<'a, 'h, M> {
         self.steps_left = self.steps_left.saturating_sub(steps);
     }
 
-    /// Adds an operation that `order` contradicts. `false` when it found none.
+    /// Adds operations that `order` contradicts to the core. Returns `false` if none is found.
     fn learn(&mut self, order: &[OperationId], keep_going: &mut dyn FnMut() -> bool) -> bool {
-        let mut line = Line {
+        let mut trace = Trace {
             items: order
                 .iter()
                 .filter_map(|id| self.items.binary_search_by_key(id, |item| item.id).ok())
@@ -154,60 +160,65 @@ impl<'a, 'h, M: Model> Grower<'a, 'h, M> {
             states: Vec::new(),
             bytes: 0,
         };
-        let misplaced = self.follow(&mut line);
+        let misplaced = self.follow(&mut trace);
         if !misplaced.is_empty() {
             self.core.extend(misplaced);
             self.core.sort_unstable();
             self.core.dedup();
             return true;
         }
-        let mut in_line: Vec<OperationId> = order.to_vec();
-        in_line.sort_unstable();
+
+        let mut ordered_ids: Vec<OperationId> = order.to_vec();
+        ordered_ids.sort_unstable();
         let mut by_call: Vec<(usize, usize)> = (self.items.iter().enumerate())
-            .filter(|(_, item)| in_line.binary_search(&item.id).is_err())
-            .filter_map(|(index, item)| Some((item.place?, index)))
+            .filter(|(_, item)| ordered_ids.binary_search(&item.id).is_err())
+            .filter_map(|(index, item)| Some((item.required_index?, index)))
             .collect();
         by_call.sort_unstable();
-        for (place, index) in by_call.into_iter().rev() {
-            let is_over = line.bytes > self.order_bytes_max;
-            if is_over || self.steps_left == 0 || !keep_going() {
+
+        for (required_index, index) in by_call.into_iter().rev() {
+            let exceeds_memory = trace.bytes > self.order_bytes_max;
+            if exceeds_memory || self.steps_left == 0 || !keep_going() {
                 return false;
             }
-            if !self.insert(&mut line, index) {
-                let at = self.core.partition_point(|other| *other < place);
-                self.core.insert(at, place);
+            if !self.insert(&mut trace, index) {
+                let at = self.core.partition_point(|other| *other < required_index);
+                self.core.insert(at, required_index);
                 return true;
             }
         }
         false
     }
 
-    /// Records the states of an order, and returns the forgotten operations that it placed impossibly.
-    fn follow(&mut self, line: &mut Line<M>) -> Vec<usize> {
+    /// Records the states of a trace. Returns the forgotten operations whose position contradicts
+    /// their output or their timing.
+    fn follow(&mut self, trace: &mut Trace<M>) -> Vec<usize> {
         let mut misplaced = Vec::new();
         let mut latest_call = 0;
         let mut latest_of_chain: IndexedMap<usize, u64> = IndexedMap::new();
         let mut state = self.model.initial(&self.partition.key);
-        for item in line.items.iter().filter_map(|index| self.items.get(*index)) {
-            let heard = self.model.step(&state, item.input, item.output);
+        for item in trace.items.iter().filter_map(|index| self.items.get(*index)) {
+            let with_output = self.model.step(&state, item.input, item.output);
             let is_overtaken = self.partition.ties.link(item.id).is_some_and(|link| {
                 let latest = latest_of_chain.entry(link.chain).or_default();
                 *latest = link.call.max(*latest);
                 link.call < *latest
             });
-            let is_forgotten = |place: &usize| self.core.binary_search(place).is_err();
-            if let Some(place) = item.place.filter(is_forgotten)
-                && (heard.is_none() || item.end < latest_call || is_overtaken)
+            let is_forgotten =
+                |required_index: &usize| self.core.binary_search(required_index).is_err();
+            if let Some(required_index) = item.required_index.filter(is_forgotten)
+                && (with_output.is_none() || item.end < latest_call || is_overtaken)
             {
-                misplaced.push(place);
+                misplaced.push(required_index);
             }
+
             latest_call = latest_call.max(item.call);
-            let after = heard.or_else(|| self.model.step(&state, item.input, None));
-            line.bytes = line.bytes.saturating_add(self.bytes_of(&state));
-            if line.bytes > self.order_bytes_max {
+            let after = with_output.or_else(|| self.model.step(&state, item.input, None));
+            trace.bytes = trace.bytes.saturating_add(self.bytes_of(&state));
+            if trace.bytes > self.order_bytes_max {
                 break;
             }
-            line.states.push(core::mem::replace(
+            trace.states.push(core::mem::replace(
                 &mut state,
                 match after {
                     Some(after) => after,
@@ -215,49 +226,55 @@ impl<'a, 'h, M: Model> Grower<'a, 'h, M> {
                 },
             ));
         }
-        line.states.push(state);
-        self.spend(line.items.len() as u64);
+
+        trace.states.push(state);
+        self.spend(trace.items.len() as u64);
         misplaced
     }
 
-    /// Inserts an operation into the order, within real time. `false` when it has no legal place.
-    fn insert(&mut self, line: &mut Line<M>, index: usize) -> bool {
+    /// Inserts an operation into the trace, respecting real-time order. Returns `false` if it has
+    /// no legal position.
+    fn insert(&mut self, trace: &mut Trace<M>, index: usize) -> bool {
         let Some(item) = self.items.get(index) else {
             return true;
         };
-        let placed = |place: &usize| self.items.get(*place);
+
+        let item_at = |other_index: &usize| self.items.get(*other_index);
         let precedes = |one: &Item<'h, M>, other: &Item<'h, M>| {
             one.end < other.call || self.partition.ties.precedes(one.id, other.id)
         };
-        let is_before = |place: &usize| {
-            placed(place).is_some_and(|it| it.output.is_some() && precedes(it, item))
+        let is_before = |other_index: &usize| {
+            item_at(other_index).is_some_and(|it| it.output.is_some() && precedes(it, item))
         };
-        let is_behind = |place: &usize| placed(place).is_some_and(|it| precedes(item, it));
-        let all = &line.items;
+        let is_after =
+            |other_index: &usize| item_at(other_index).is_some_and(|it| precedes(item, it));
+        let all = &trace.items;
         let low = all.iter().rposition(is_before).map_or(0, |at| at.saturating_add(1));
-        let high = all.iter().position(is_behind).unwrap_or(all.len());
-        let mut steps = all.len() as u64 / LOOKS_PER_STEP;
+        let high = all.iter().position(is_after).unwrap_or(all.len());
+
+        let mut steps = all.len() as u64 / SCANS_PER_STEP;
         let mut is_inserted = false;
         for at in (low..=high).rev() {
             steps = steps.saturating_add(1);
-            let before = line.states.get(at);
+            let before = trace.states.get(at);
             let after = before.and_then(|it| self.model.step(it, item.input, item.output));
             let Some(after) = after else { continue };
-            if let Some(states) = self.replay(line, at, after, &mut steps) {
+            if let Some(states) = self.replay(trace, at, after, &mut steps) {
                 let until = at.saturating_add(states.len());
-                if until <= line.states.len() {
-                    // The state before stays. The state after it appears twice when nothing changed.
+                if until <= trace.states.len() {
+                    // Keep the preceding state. It appears twice if the operation changes nothing.
                     let from = at.saturating_add(1);
                     let more: usize = states.iter().map(|it| self.bytes_of(it)).sum();
-                    let old = line.states.splice(from..until, states);
+                    let old = trace.states.splice(from..until, states);
                     let less = old.map(|it| self.bytes_of(&it)).sum();
-                    line.bytes = line.bytes.saturating_add(more).saturating_sub(less);
-                    line.items.insert(at, index);
+                    trace.bytes = trace.bytes.saturating_add(more).saturating_sub(less);
+                    trace.items.insert(at, index);
                     is_inserted = true;
                 }
                 break;
             }
         }
+
         self.spend(steps);
         is_inserted
     }
@@ -266,39 +283,42 @@ impl<'a, 'h, M: Model> Grower<'a, 'h, M> {
         size_of::<M::State>().saturating_add(self.model.state_bytes(state))
     }
 
-    /// The states after an operation inserted at `at`, which led to `state`, up to the first that equals the old one.
-    /// `None` when the model does not allow the operations that follow.
+    /// Replays the trace after an operation was inserted at `at` and produced `state`. Returns the
+    /// new states, up to the first that is unchanged, or `None` if the model rejects a later
+    /// operation.
     fn replay(
         &self,
-        line: &Line<M>,
+        trace: &Trace<M>,
         at: usize,
         mut state: M::State,
         steps: &mut u64,
     ) -> Option<Vec<M::State>> {
         let mut states = Vec::new();
-        let mut place = at;
-        while line.states.get(place) != Some(&state) {
+        let mut position = at;
+        while trace.states.get(position) != Some(&state) {
             states.push(state.clone());
-            let Some(next) = line.items.get(place) else {
+            let Some(next) = trace.items.get(position) else {
                 return Some(states);
             };
             let next = self.items.get(*next)?;
             *steps = steps.saturating_add(1);
             state = self.model.step(&state, next.input, next.output)?;
-            place = place.saturating_add(1);
+            position = position.saturating_add(1);
         }
         states.push(state);
         Some(states)
     }
 
-    /// Doubles the core with the latest forgotten operations, because the search took too long.
+    /// Doubles the core by adding the latest forgotten operations. Used when a search exceeds its
+    /// budget.
     fn widen(&mut self) -> bool {
         let more = self.core.len().max(1);
-        let forgotten =
-            (0..self.reach).rev().filter(|place| self.core.binary_search(place).is_err());
-        let learnt: Vec<usize> = forgotten.take(more).collect();
-        self.core.extend(&learnt);
+        let forgotten = (0..self.prefix_len)
+            .rev()
+            .filter(|required_index| self.core.binary_search(required_index).is_err());
+        let added: Vec<usize> = forgotten.take(more).collect();
+        self.core.extend(&added);
         self.core.sort_unstable();
-        !learnt.is_empty()
+        !added.is_empty()
     }
 }

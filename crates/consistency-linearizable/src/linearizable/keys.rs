@@ -14,7 +14,8 @@ use super::{
 use crate::indexed::IndexedMap;
 use crate::{Model, Operation, OperationId, Shape};
 
-/// Bounds the search for an order under a guess at the ties, which may be wrong.
+/// Step budget of a search that relies on a guessed order of tied timestamps. The guess may be
+/// wrong.
 const GUESS_STEPS_PER_OPERATION: u64 = 1_000;
 
 /// The algorithm that decided a key.
@@ -78,11 +79,12 @@ pub struct Checked<K> {
 }
 
 impl<K> Checked<K> {
-    /// Combines the verdicts on the keys, in the order of [`Keys`], into the verdict on the history: the first
-    /// violation, else the first undecided key, else the orders of all keys. It takes no more items than it needs, so
-    /// an iterator that checks lazily stops at the first violation.
+    /// Combines per-key verdicts, given in the order of [`Keys`], into a verdict for the history:
+    /// the first violation, else the first undecided key, else the orders of all keys. The iterator
+    /// is not consumed past the first violation, so lazy checks stop there.
     ///
-    /// Herlihy and Wing 1990, theorem 1: a history is linearizable if and only if its part on each object is.
+    /// By Herlihy and Wing 1990, theorem 1, a history is linearizable if and only if each object's
+    /// subhistory is.
     ///
     /// ```
     /// # use consistency_linearizable as consistency;
@@ -100,6 +102,7 @@ impl<K> Checked<K> {
                 Verdict::Unknown { key, reason } => unknown = unknown.or(Some((key, reason))),
             }
         }
+
         let verdict = match unknown {
             Some((key, reason)) => Verdict::Unknown { key, reason },
             None => Verdict::Holds(Linearization { orders }),
@@ -146,8 +149,8 @@ pub struct Keys<'a, M: Model> {
     is_by_search: bool,
 }
 
-/// Groups the operations of a history by object: keys ascending, operations in their order. O(n log keys). [`Keys`]
-/// shows how to check them in parallel.
+/// Groups the operations of a history by key, in O(n log keys). Keys are sorted, and operations
+/// keep their order. See [`Keys`] for how to check them in parallel.
 ///
 /// Only linearizability may be checked key by key.
 ///
@@ -168,9 +171,9 @@ pub fn split_by_key<'a, M: Model>(
     history: &'a [Operation<M::Input, M::Output>],
 ) -> Keys<'a, M> {
     let mut keys: IndexedMap<M::Key, Vec<OperationId>> = IndexedMap::new();
-    for (place, operation) in history.iter().enumerate() {
+    for (index, operation) in history.iter().enumerate() {
         let operations = keys.entry(model.key(&operation.input)).or_default();
-        operations.push(OperationId(place));
+        operations.push(OperationId(index));
     }
     Keys { model, history, keys: keys.into_iter().collect(), is_by_search: false }
 }
@@ -195,14 +198,15 @@ impl<M: Model> Keys<'_, M> {
         self.keys.is_empty()
     }
 
-    /// The keys ascending, each with its operations.
+    /// The keys in ascending order, each with its operations.
     #[must_use]
     pub fn keys(&self) -> &[(M::Key, Vec<OperationId>)] {
         &self.keys
     }
 
-    /// Decides the key at `index` of [`Keys::keys`]. An index past the last key holds. `limits` and `keep_going` are as
-    /// for [`check_linearizable`](crate::check_linearizable).
+    /// Checks the key at `index` of [`Keys::keys`]. An out-of-range index yields an empty
+    /// linearization. `limits` and `keep_going` are as for
+    /// [`check_linearizable`](crate::check_linearizable).
     pub fn check(
         &self,
         index: usize,
@@ -212,6 +216,7 @@ impl<M: Model> Keys<'_, M> {
         let Some((key, operations)) = self.keys.get(index) else {
             return Checked::combine([]);
         };
+
         let (decision, method) = self.decide(key, operations, None, limits, keep_going);
         let (verdict, methods) = match decision {
             Decision::Holds(order) => {
@@ -229,7 +234,7 @@ impl<M: Model> Keys<'_, M> {
         Checked { verdict, methods }
     }
 
-    /// Tries the algorithms from the cheapest on. `steps_max` bounds the general search.
+    /// Tries the algorithms, cheapest first. `steps_max` bounds the general search.
     fn decide(
         &self,
         key: &M::Key,
@@ -271,8 +276,8 @@ impl<M: Model> Keys<'_, M> {
         (self.search_within(&partition, steps_max, limits, keep_going), Method::Search)
     }
 
-    /// Looks for a linearization in which ties are resolved as the order of the lines suggests.
-    /// With the right guess, a history is about as easy to check as with an exact clock.
+    /// Looks for a linearization that breaks timestamp ties by the order of the input lines. With
+    /// the right guess, a history is about as easy to check as with an exact clock.
     fn guess(
         &self,
         key: &M::Key,
@@ -284,6 +289,7 @@ impl<M: Model> Keys<'_, M> {
         if ties.is_empty() {
             return None;
         }
+
         let copy_bytes = operations.len() * size_of::<Operation<M::Input, M::Output>>();
         let bytes_max = limits.bytes_max.checked_sub(copy_bytes)?;
         let limits = &Limits { bytes_max, shrink_steps_max: 0, ..*limits };
@@ -291,7 +297,7 @@ impl<M: Model> Keys<'_, M> {
         let all: Vec<OperationId> = (0..operations.len()).map(OperationId).collect();
 
         [LineOrder::Returns, LineOrder::Calls].into_iter().find_map(|guess| {
-            // The copy has no ties, so it makes no guesses of its own.
+            // The copy has no ties, so this does not recurse further.
             let history = &ties.separate(self.history, operations, guess)?;
             let copy = Keys { model: self.model, history, keys: Vec::new(), is_by_search: false };
             match copy.decide(key, &all, steps_max, limits, keep_going) {
@@ -316,7 +322,7 @@ impl<M: Model> Keys<'_, M> {
         match search.run(keep_going) {
             Outcome::Holds(order) => Decision::Holds(order),
             Outcome::Violated(stuck) => {
-                let stuck = search.stuck_at_once(stuck, keep_going);
+                let stuck = search.stuck_without_lookahead(stuck, keep_going);
                 Decision::Violated(Box::new(shrink::shrink(
                     self.model, partition, stuck, limits, keep_going,
                 )))
@@ -325,8 +331,8 @@ impl<M: Model> Keys<'_, M> {
         }
     }
 
-    /// Decides all keys, one after the other, up to the first violation. It starts no other key once `keep_going`
-    /// returned `false`.
+    /// Checks the keys in order. Stops at the first violation, or once `keep_going` returns
+    /// `false`.
     pub fn check_all(
         &self,
         limits: &Limits,

@@ -9,25 +9,26 @@ use alloc::vec::Vec;
 use super::partition::Partition;
 use crate::Model;
 
-/// A read: the state that it saw, and its return.
+/// The state that a read observed, and the position of its return.
 #[derive(Clone, Debug)]
-pub(super) struct Shown<S> {
+pub(super) struct Observation<S> {
     pub(super) state: S,
     pub(super) end: u64,
 }
 
 #[derive(Debug)]
-pub(super) struct Ahead<S> {
-    /// The answer of each required operation, where no update that replaces the state can come between.
-    shown: Vec<Option<Shown<S>>>,
-    /// For each required operation the index of the tightest read from it on, up to the next replacing update.
+pub(super) struct Lookahead<S> {
+    /// The observation of each required read, unless a replacing update may intervene.
+    shown: Vec<Option<Observation<S>>>,
+    /// For each required operation, the index of the tightest read between it and the next
+    /// replacing update.
     tightest: Vec<Option<u32>>,
     /// The first call of an indeterminate update that replaces the state.
     pub(super) replaced_from: u64,
 }
 
-impl<S: Clone> Ahead<S> {
-    /// `None` for an object without such updates. O(n).
+impl<S: Clone> Lookahead<S> {
+    /// Builds the tables in O(n). Returns `None` if the object has no append-only updates.
     pub(super) fn new<M: Model<State = S>>(
         model: &M,
         partition: &Partition<'_, M>,
@@ -36,6 +37,7 @@ impl<S: Clone> Ahead<S> {
         if !required.iter().any(|it| it.grows) {
             return None;
         }
+
         let optional = partition.optional.iter();
         let others = optional.filter(|optional| !model.grows(optional.input));
         let calls = others.filter_map(|optional| Some(optional.members.first()?.0));
@@ -46,7 +48,8 @@ impl<S: Clone> Ahead<S> {
         };
         ahead.shown.resize(required.len(), None);
         ahead.tightest.resize(required.len(), None);
-        let mut tightest: Option<(u32, Shown<S>)> = None;
+
+        let mut tightest: Option<(u32, Observation<S>)> = None;
         let mut replaced = u64::MAX;
         for (index, operation) in required.iter().enumerate().rev() {
             if !operation.is_pure && !operation.grows {
@@ -57,7 +60,7 @@ impl<S: Clone> Ahead<S> {
                 && let Some(state) = model.shown(operation.input, operation.output)
             {
                 let end = operation.end;
-                let shown = Shown { state, end };
+                let shown = Observation { state, end };
                 let is_tighter = tightest
                     .as_ref()
                     .is_none_or(|(_, other)| model.is_beginning(&shown.state, &other.state));
@@ -68,6 +71,7 @@ impl<S: Clone> Ahead<S> {
                     *slot = Some(shown);
                 }
             }
+
             if let Some(slot) = ahead.tightest.get_mut(index) {
                 *slot = tightest.as_ref().map(|(index, _)| *index);
             }
@@ -75,13 +79,13 @@ impl<S: Clone> Ahead<S> {
         Some(ahead)
     }
 
-    /// The answer of this required operation.
-    pub(super) fn shown(&self, index: u32) -> Option<&Shown<S>> {
+    /// Returns the observation of the required operation at `index`.
+    pub(super) fn shown(&self, index: u32) -> Option<&Observation<S>> {
         self.shown.get(index as usize)?.as_ref()
     }
 
-    /// The tightest read from this required operation on.
-    pub(super) fn tightest(&self, index: u32) -> Option<&Shown<S>> {
+    /// Returns the tightest read at or after `index`.
+    pub(super) fn tightest(&self, index: u32) -> Option<&Observation<S>> {
         self.shown((*self.tightest.get(index as usize)?)?)
     }
 }

@@ -15,8 +15,11 @@ use alloc::vec::Vec;
 use crate::intern::{Mixer, Slots};
 use core::hash::Hasher;
 
-/// Entries in one arena of words: `[link, state, next, missing count, missing.., class count, (class, taken)..]`.
-/// `link` is the position plus one of an older entry with the same required operations and state; zero ends the list.
+/// The set of visited configurations, stored in one arena of words.
+///
+/// An entry is `[link, state, next, missing count, missing.., class count, (class,
+/// taken)..]`. `link` is one plus the offset of an older entry with the same required operations
+/// and state, or zero at the end of the list.
 #[derive(Debug)]
 pub(crate) struct Memo {
     words: Vec<u32>,
@@ -31,14 +34,40 @@ struct Head {
     entry: u32,
 }
 
-/// The placed operations, borrowed from the search.
+/// A borrowed view of the search's current configuration.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Configuration<'a> {
     pub(crate) state: u32,
     pub(crate) next: u32,
     pub(crate) missing: &'a [u32],
-    /// Classes with at least one taken operation, ascending, with the number taken.
+    /// See [`ClassCounts::as_slice`].
     pub(crate) taken: &'a [(u32, u32)],
+}
+
+/// The number of linearized operations in each class of optional operations.
+#[derive(Debug, Default)]
+pub(crate) struct ClassCounts(Vec<(u32, u32)>);
+
+impl ClassCounts {
+    #[inline]
+    pub(crate) fn set(&mut self, class: u32, count: u32) {
+        match self.0.binary_search_by_key(&class, |entry| entry.0) {
+            Ok(index) if count == 0 => drop(self.0.remove(index)),
+            Ok(index) => self.0[index].1 = count,
+            Err(index) => self.0.insert(index, (class, count)),
+        }
+    }
+
+    #[inline]
+    pub(crate) fn get(&self, class: u32) -> u32 {
+        self.0.binary_search_by_key(&class, |entry| entry.0).map_or(0, |index| self.0[index].1)
+    }
+
+    /// The `(class, count)` pairs with a non-zero count, sorted by class.
+    #[inline]
+    pub(crate) fn as_slice(&self) -> &[(u32, u32)] {
+        &self.0
+    }
 }
 
 impl Memo {
@@ -46,7 +75,7 @@ impl Memo {
         Self { words: Vec::new(), slots: Slots::new(), heads: Vec::new(), entries: 0 }
     }
 
-    /// Remembers the configuration and returns `true` if it is new. Returns `false` when a remembered one covers it.
+    /// Records the configuration and returns `true`, unless a visited one covers it.
     pub(crate) fn visit(&mut self, configuration: Configuration<'_>) -> bool {
         let mut mixer = Mixer::default();
         mixer.add(u64::from(configuration.state) << 32 | u64::from(configuration.next));
@@ -54,10 +83,11 @@ impl Memo {
             mixer.add(u64::from(*index));
         }
         let hash = mixer.finish();
+
         let head = self.slots.find(hash, |head| {
-            self.heads
-                .get(head as usize)
-                .is_some_and(|head| head.hash == hash && self.agrees(head.entry, configuration))
+            self.heads.get(head as usize).is_some_and(|head| {
+                head.hash == hash && self.has_same_key(head.entry, configuration)
+            })
         });
         let Some(head) = head else {
             let number = self.heads.len() as u32;
@@ -69,6 +99,7 @@ impl Memo {
             });
             return true;
         };
+
         let first = self.heads.get(head as usize).map_or(0, |head| head.entry);
         let mut link = first.wrapping_add(1);
         while link != 0 {
@@ -78,6 +109,7 @@ impl Memo {
             }
             link = self.word(entry, 0);
         }
+
         let entry = self.push(first.wrapping_add(1), configuration);
         if let Some(head) = self.heads.get_mut(head as usize) {
             head.entry = entry;
@@ -95,7 +127,7 @@ impl Memo {
         words.saturating_add(heads).saturating_add(self.slots.bytes())
     }
 
-    /// Whether the arena is close to the end of its 32-bit addresses.
+    /// Whether the arena is about to outgrow 32-bit offsets.
     pub(crate) const fn is_full(&self) -> bool {
         self.words.len() > (u32::MAX / 2) as usize
     }
@@ -113,15 +145,16 @@ impl Memo {
         for (class, count) in configuration.taken {
             self.words.extend([*class, *count]);
         }
+
         self.entries = self.entries.saturating_add(1);
         entry
     }
 
-    fn word(&self, entry: u32, place: usize) -> u32 {
-        self.words.get((entry as usize).saturating_add(place)).copied().unwrap_or(0)
+    fn word(&self, entry: u32, offset: usize) -> u32 {
+        self.words.get((entry as usize).saturating_add(offset)).copied().unwrap_or(0)
     }
 
-    fn agrees(&self, entry: u32, configuration: Configuration<'_>) -> bool {
+    fn has_same_key(&self, entry: u32, configuration: Configuration<'_>) -> bool {
         let start = entry as usize;
         let Some([_, state, next, count]) = self.words.get(start..start.saturating_add(4)) else {
             return false;
@@ -143,6 +176,7 @@ impl Memo {
         let Some(pairs) = self.words.get(from..until) else {
             return false;
         };
+
         let mut have = taken.iter();
         pairs.chunks_exact(2).all(|pair| match pair {
             [class, count] => have
@@ -157,22 +191,29 @@ impl Memo {
 mod tests {
     use super::*;
 
-    fn at<'a>(state: u32, missing: &'a [u32], taken: &'a [(u32, u32)]) -> Configuration<'a> {
+    fn configuration_with<'a>(
+        state: u32,
+        missing: &'a [u32],
+        taken: &'a [(u32, u32)],
+    ) -> Configuration<'a> {
         Configuration { state, next: 9, missing, taken }
     }
 
     #[test]
-    fn a_configuration_that_took_fewer_optional_operations_covers_one_that_took_more() {
+    fn fewer_optional_operations_cover_more() {
         let mut memo = Memo::new();
-        assert!(memo.visit(at(0, &[3], &[(1, 1)])));
-        assert!(!memo.visit(at(0, &[3], &[(1, 1)])), "the same again");
-        assert!(!memo.visit(at(0, &[3], &[(0, 2), (1, 1), (7, 1)])), "more");
-        assert!(memo.visit(at(0, &[3], &[(0, 1)])), "not comparable");
-        assert!(memo.visit(at(2, &[3], &[(0, 2)])));
-        assert!(memo.visit(at(2, &[3], &[(0, 1)])), "fewer of one class");
-        assert!(memo.visit(at(0, &[3], &[])), "fewer");
-        assert!(!memo.visit(at(0, &[3], &[(0, 5)])));
-        assert!(memo.visit(at(1, &[3], &[(1, 1)])), "another state");
-        assert!(memo.visit(at(0, &[4], &[(1, 1)])), "another one missing");
+        assert!(memo.visit(configuration_with(0, &[3], &[(1, 1)])));
+        assert!(!memo.visit(configuration_with(0, &[3], &[(1, 1)])), "identical configuration");
+        assert!(
+            !memo.visit(configuration_with(0, &[3], &[(0, 2), (1, 1), (7, 1)])),
+            "more optional operations"
+        );
+        assert!(memo.visit(configuration_with(0, &[3], &[(0, 1)])), "not comparable");
+        assert!(memo.visit(configuration_with(2, &[3], &[(0, 2)])));
+        assert!(memo.visit(configuration_with(2, &[3], &[(0, 1)])), "fewer of one class");
+        assert!(memo.visit(configuration_with(0, &[3], &[])), "no optional operations");
+        assert!(!memo.visit(configuration_with(0, &[3], &[(0, 5)])));
+        assert!(memo.visit(configuration_with(1, &[3], &[(1, 1)])), "different state");
+        assert!(memo.visit(configuration_with(0, &[4], &[(1, 1)])), "different missing operation");
     }
 }

@@ -46,14 +46,14 @@ impl<M: Model> Clone for Required<'_, M> {
 impl<M: Model> Copy for Required<'_, M> {}
 
 impl<'a, M: Model> Partition<'a, M> {
-    /// The operations of one key.
+    /// Collects the operations of one key.
     pub(super) fn of(
         model: &M,
         history: &'a [Operation<M::Input, M::Output>],
         key: &M::Key,
         operations: &[OperationId],
     ) -> Self {
-        let (mut required, mut loose) = (Vec::new(), Vec::new());
+        let (mut required, mut indeterminate) = (Vec::new(), Vec::new());
         for &id in operations {
             let Some(operation) = history.get(id.0) else {
                 continue;
@@ -70,11 +70,12 @@ impl<'a, M: Model> Partition<'a, M> {
                     grows: model.grows(&operation.input),
                 }),
                 Completion::Info { .. } => {
-                    loose.push((operation.call.position, id, &operation.input));
+                    indeterminate.push((operation.call.position, id, &operation.input));
                 }
             }
         }
-        Self::new(model, key.clone(), required, loose, Ties::of::<M>(history, operations))
+
+        Self::new(model, key.clone(), required, indeterminate, Ties::of::<M>(history, operations))
     }
 
     /// The operations on one part of the state ([`Model::part`]).
@@ -99,20 +100,22 @@ impl<'a, M: Model> Partition<'a, M> {
         model: &M,
         key: M::Key,
         mut required: Vec<Required<'a, M>>,
-        mut loose: Vec<Loose<'a, M>>,
+        mut indeterminate: Vec<Indeterminate<'a, M>>,
         ties: Ties,
     ) -> Self {
         required.arrange_by_key(|operation| (operation.call, operation.id));
-        loose.arrange_by_key(|(call, id, _)| (*call, *id));
-        forget_unseen_writes(model, &required, &mut loose);
+        indeterminate.arrange_by_key(|(call, id, _)| (*call, *id));
+        drop_unread_writes(model, &required, &mut indeterminate);
+
         let mut classes: Interner<(&M::Input, Option<OperationId>)> = Interner::new();
         let mut optional: Vec<Optional<'a, M>> = Vec::new();
-        for (call, id, input) in loose {
-            // It has no known output and changes nothing.
+        for (call, id, input) in indeterminate {
+            // An indeterminate read constrains nothing.
             if model.is_pure(input, None) {
                 continue;
             }
-            // One that must follow an operation of its chain cannot be swapped with others.
+
+            // A tied operation must follow its predecessor, so it gets its own class.
             let tied = ties.link(id).map(|_| id);
             let class = classes.intern((input, tied)) as usize;
             match optional.get_mut(class) {
@@ -120,20 +123,22 @@ impl<'a, M: Model> Partition<'a, M> {
                 None => optional.push(Optional { input, members: [(call, id)].into() }),
             }
         }
+
         Self { key, required, optional, ties }
     }
 }
 
-/// Leaves out the indeterminate writes of a register whose value no operation read. A legal order stays legal without
-/// them, because no operation is known to lie between such a write and the next one.
-fn forget_unseen_writes<'a, M: Model>(
+/// Drops the indeterminate register writes whose value was never read. A legal order stays legal
+/// without them, because no operation is known to lie between such a write and the next.
+fn drop_unread_writes<'a, M: Model>(
     model: &M,
     required: &[Required<'a, M>],
-    loose: &mut Vec<Loose<'a, M>>,
+    indeterminate: &mut Vec<Indeterminate<'a, M>>,
 ) {
-    if loose.is_empty() || model.shape() != Some(Shape::Register) {
+    if indeterminate.is_empty() || model.shape() != Some(Shape::Register) {
         return;
     }
+
     let mut seen = BTreeSet::new();
     for operation in required {
         match model.role(operation.input, Some(operation.output)) {
@@ -142,17 +147,18 @@ fn forget_unseen_writes<'a, M: Model>(
             _ => return,
         }
     }
+
     let written = |input: &'a M::Input| match model.role(input, None) {
         Some(Role::Insert(value)) => Ok(Some(value)),
         Some(Role::Nothing) => Ok(None),
         _ => Err(()),
     };
-    if loose.iter().all(|(_, _, input)| written(input).is_ok()) {
-        loose.retain(
+    if indeterminate.iter().all(|(_, _, input)| written(input).is_ok()) {
+        indeterminate.retain(
             |(_, _, input)| matches!(written(input), Ok(Some(value)) if seen.contains(value)),
         );
     }
 }
 
 /// An indeterminate operation before its class is known: call, id, input.
-pub(super) type Loose<'a, M> = (u64, OperationId, &'a <M as Model>::Input);
+pub(super) type Indeterminate<'a, M> = (u64, OperationId, &'a <M as Model>::Input);

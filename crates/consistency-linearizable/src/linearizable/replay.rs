@@ -4,10 +4,12 @@ use super::Linearization;
 use crate::indexed::{IndexedMap, IndexedSet};
 use crate::{Completion, Error, Model, Moment, Operation, OperationId, ProcessId, source::Source};
 
-/// Verifies a linearization against the definition: no operation appears twice, no failed one
-/// appears, every one that returned ok appears, real-time order is respected, and the model allows
-/// every output. An operation also follows one of its process that returned at the timestamp of its
-/// call. O(n log n) and one model step per operation.
+/// Verifies a linearization against the definition: every successful operation appears, none
+/// appears twice, no failed operation appears, real-time order is respected, and the model allows
+/// every output. If a process calls an operation at the timestamp at which its previous one
+/// returned, the two must keep that order.
+///
+/// Takes O(n log n) time and one model step per operation.
 ///
 /// # Errors
 /// The first `Witness..` error of [`Error`] that applies.
@@ -37,7 +39,7 @@ pub fn replay<M: Model>(
     replay_source(model, &history, witness)
 }
 
-/// As [`replay`], for operations that are converted on demand.
+/// Like [`replay`], but converts operations on demand.
 #[doc(hidden)]
 pub fn replay_source<M: Model>(
     model: &M,
@@ -66,11 +68,13 @@ pub fn replay_source<M: Model>(
             if matches!(operation.completion, Completion::Fail { .. }) {
                 return Err(Error::WitnessFailed { operation: id });
             }
+
             if operation.return_position() < latest_call {
                 return Err(Error::WitnessOrder { operation: id });
             }
             latest_call = latest_call.max(operation.call.position);
 
+            // Positions do not capture program order when timestamps are tied.
             if operation.call.time_ns.is_some() {
                 let own = (operation.call, id);
                 let latest = latest_of_process.entry(operation.process).or_insert(own);
@@ -91,11 +95,10 @@ pub fn replay_source<M: Model>(
         }
     }
 
-    for (place, _) in is_placed.iter().enumerate().filter(|(_, it)| !**it) {
-        let operation =
-            history.operation(place).ok_or(Error::WitnessUnverified { index: place })?;
+    for (index, _) in is_placed.iter().enumerate().filter(|(_, it)| !**it) {
+        let operation = history.operation(index).ok_or(Error::WitnessUnverified { index })?;
         if matches!(operation.completion, Completion::Ok { .. }) {
-            let operation = OperationId(place);
+            let operation = OperationId(index);
             return Err(Error::WitnessMisses { operation });
         }
     }

@@ -21,17 +21,17 @@
 //!    ([`super::memo`]).
 //! 6. *Lookahead*: if every update that can precede a read only extends the state, and the state is
 //!    not a prefix of the result of that read, the configuration is pruned ([`super::lookahead`]).
-//! 7. *Stranded value*: with ties, a configuration is pruned if its last update keeps an unplaced
-//!    read or take from its value ([`super::tied`]).
+//! 7. *Stranded value*: with tied timestamps, a configuration is pruned if its last update makes
+//!    the result of an unplaced read or take impossible ([`super::tied`]).
 //!
 //! The search succeeds when all required operations are placed. Optional ones never have to be.
 
 use alloc::vec::Vec;
 
-use super::lookahead::{Ahead, Shown};
+use super::lookahead::{Lookahead, Observation};
 use super::{
     Limits, UnknownReason,
-    memo::{Configuration, Memo},
+    memo::{ClassCounts, Configuration, Memo},
     partition::Partition,
     tied::Tied,
 };
@@ -48,13 +48,14 @@ pub(crate) enum Outcome {
 pub(crate) struct Stuck {
     pub(crate) longest: Vec<OperationId>,
     pub(crate) blocked: Vec<OperationId>,
-    /// No configuration reached had placed everything that returned by this point. So the search never tried an
-    /// operation called later, and no prefix of the history that ends before this point is violated.
+    /// No visited configuration placed all operations that returned by this position. So the search
+    /// never tried an operation called later, and every shorter prefix of the history is
+    /// linearizable.
     pub(crate) horizon: u64,
 }
 
-/// Steps for an explanation without looking ahead.
-const PLAIN_STEPS: u64 = 100_000;
+/// Extra step budget for repeating a search without lookahead, to explain a violation.
+const RERUN_STEPS: u64 = 100_000;
 /// How many of the last placed operations are searched for a value that a push would bury.
 const BURIED_FRAMES_MAX: usize = 64;
 
@@ -77,13 +78,14 @@ struct Frame {
     after: Untried,
 }
 
-/// The remaining choices of one configuration. Required operations are in the search's `choices` from `start` on.
-/// Classes of optional ones are looked up in their turn.
+/// The untried choices of one configuration: the required operations in `choices[start..]`, then
+/// the optional classes starting at `class`.
 #[derive(Clone, Copy, Debug)]
 struct Untried {
     start: usize,
     class: u32,
-    /// The earliest return among unplaced required operations. An operation called after it may not be next.
+    /// The earliest return among unplaced required operations. An operation called later cannot be
+    /// next.
     earliest_end: u64,
 }
 
@@ -99,8 +101,8 @@ pub(super) struct Search<'a, M: Model> {
     next: u32,
     /// Unplaced required operations below `next`, ascending.
     missing: Vec<u32>,
-    /// Classes with at least one placed operation, ascending, with the number placed.
-    taken: Vec<(u32, u32)>,
+    /// The number of placed operations of each optional class.
+    taken: ClassCounts,
     frames: Vec<Frame>,
     /// The choices before the first frame.
     root: Untried,
@@ -109,8 +111,8 @@ pub(super) struct Search<'a, M: Model> {
     /// Required operations that may be next, from the last scan.
     ready: Vec<u32>,
     earliest_end: u64,
-    /// For an object that some updates only extend.
-    ahead: Option<Ahead<M::State>>,
+    /// Present if the object has append-only updates.
+    lookahead: Option<Lookahead<M::State>>,
     tied: Tied,
     best: Best,
 }
@@ -125,8 +127,8 @@ struct Best {
 }
 
 impl Untried {
-    /// The state of a configuration that was abandoned as known, or whose choices are not open yet.
-    const fn nothing(start: usize) -> Self {
+    /// No choices: the configuration was pruned, or has not been expanded yet.
+    const fn empty(start: usize) -> Self {
         Self { start, class: u32::MAX, earliest_end: 0 }
     }
 }
@@ -141,6 +143,7 @@ impl<'a, M: Model> Search<'a, M> {
         let mut states = Interner::new();
         let initial = model.initial(&partition.key);
         let state = states.intern_sized(initial, |state| model.state_bytes(state));
+
         Self {
             model,
             partition,
@@ -152,39 +155,45 @@ impl<'a, M: Model> Search<'a, M> {
             state,
             next: 0,
             missing: Vec::new(),
-            taken: Vec::new(),
+            taken: ClassCounts::default(),
             frames: Vec::new(),
-            root: Untried::nothing(0),
+            root: Untried::empty(0),
             choices: Vec::new(),
             ready: Vec::new(),
             earliest_end: u64::MAX,
-            ahead: Ahead::new(model, partition),
+            lookahead: Lookahead::new(model, partition),
             tied: Tied::new(model, partition),
             best: Best::default(),
         }
     }
 
-    /// Longest valid order that is judged by the next operation alone. A search that looks ahead abandons orders that
-    /// could go on for a while.
-    pub(super) fn stuck_at_once(self, stuck: Stuck, keep_going: &mut dyn FnMut() -> bool) -> Stuck {
-        if self.ahead.is_none() && !self.tied.looks_ahead() {
+    /// Recomputes the longest legal order without lookahead, which prunes orders that could still
+    /// be extended by a few operations.
+    pub(super) fn stuck_without_lookahead(
+        self,
+        stuck: Stuck,
+        keep_going: &mut dyn FnMut() -> bool,
+    ) -> Stuck {
+        if self.lookahead.is_none() && !self.tied.looks_ahead() {
             return stuck;
         }
-        let steps_max = self.steps.saturating_add(PLAIN_STEPS);
+
+        let steps_max = self.steps.saturating_add(RERUN_STEPS);
         let (model, partition, limits) = (self.model, self.partition, self.limits);
         drop(self);
         let mut plain = Self::new(model, partition, limits, Some(steps_max));
-        plain.ahead = None;
+        plain.lookahead = None;
         plain.tied.readers.clear();
         plain.tied.takes.clear();
+
         match plain.run(keep_going) {
             Outcome::Violated(stuck) => stuck,
-            _ => Stuck { horizon: stuck.horizon, ..plain.so_far() },
+            _ => Stuck { horizon: stuck.horizon, ..plain.longest_so_far() },
         }
     }
 
-    /// The longest order of a search that ended undecided.
-    pub(super) fn so_far(&mut self) -> Stuck {
+    /// Returns the longest order found by a search that reached no verdict.
+    pub(super) fn longest_so_far(&mut self) -> Stuck {
         self.save_best();
         core::mem::take(&mut self.best.stuck)
     }
@@ -198,15 +207,17 @@ impl<'a, M: Model> Search<'a, M> {
         if !keep_going() {
             return Outcome::Unknown(UnknownReason::Interrupted);
         }
+
         let mut is_new = true;
         loop {
             if is_new {
-                match self.arrive(keep_going) {
+                match self.expand(keep_going) {
                     Ok(true) => return Outcome::Holds(self.order()),
                     Ok(false) => {}
                     Err(reason) => return Outcome::Unknown(reason),
                 }
             }
+
             let choice = match self.choose(keep_going) {
                 Ok(choice) => choice,
                 Err(reason) => return Outcome::Unknown(reason),
@@ -226,15 +237,15 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// Places all pure operations that fit, then opens the choices of the configuration if it is new. Returns `true`
-    /// when every required operation is placed.
-    fn arrive(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<bool, UnknownReason> {
+    /// Places all legal pure operations, then lists the configuration's choices if it is unvisited.
+    /// Returns `true` once every required operation is placed.
+    fn expand(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<bool, UnknownReason> {
         loop {
             self.scan();
             let mut placed_any = false;
-            let mut place = 0;
-            while let Some(&index) = self.ready.get(place) {
-                place = place.saturating_add(1);
+            let mut cursor = 0;
+            while let Some(&index) = self.ready.get(cursor) {
+                cursor = cursor.saturating_add(1);
                 let is_pure = self
                     .partition
                     .required
@@ -248,6 +259,7 @@ impl<'a, M: Model> Search<'a, M> {
                 break;
             }
         }
+
         let placed = (self.next as usize).saturating_sub(self.missing.len());
         if placed > self.best.placed {
             self.best.placed = placed;
@@ -256,27 +268,30 @@ impl<'a, M: Model> Search<'a, M> {
         if placed == self.partition.required.len() {
             return Ok(true);
         }
+
         let stuck = &mut self.best.stuck;
         stuck.horizon = stuck.horizon.max(self.earliest_end);
         if let Some(end) = self.missed_read().or_else(|| self.stranded_value()) {
-            // It was judged by a read that may be called later.
+            // The read that caused the pruning may have been called after the horizon.
             let stuck = &mut self.best.stuck;
             stuck.horizon = stuck.horizon.max(end);
             return Ok(false);
         }
+
         let is_new = self.memo.visit(Configuration {
             state: self.state,
             next: self.next,
             missing: &self.missing,
-            taken: &self.taken,
+            taken: self.taken.as_slice(),
         });
         if is_new {
             self.check_memory()?;
             let all = &self.partition.required;
             let start = self.choices.len();
-            // The last one pushed is tried first. A pure one that is still unplaced does not fit this state.
-            let fits = |index: &&u32| all.get(**index as usize).is_some_and(|it| !it.is_pure);
-            self.choices.extend(self.ready.iter().rev().filter(fits).copied());
+            // Choices are popped from the end. Any remaining pure operation is illegal in this
+            // state.
+            let is_update = |index: &&u32| all.get(**index as usize).is_some_and(|it| !it.is_pure);
+            self.choices.extend(self.ready.iter().rev().filter(is_update).copied());
             *self.untried() = Untried { start, class: 0, earliest_end: self.earliest_end };
         }
         Ok(false)
@@ -296,30 +311,36 @@ impl<'a, M: Model> Search<'a, M> {
         Ok(())
     }
 
-    /// The return of an unplaced read that the state has gone beyond.
+    /// Finds an unplaced read whose result does not extend the current state, and returns its end
+    /// position.
     fn missed_read(&self) -> Option<u64> {
-        let ahead = self.ahead.as_ref()?;
+        let lookahead = self.lookahead.as_ref()?;
         let state = self.states.get(self.state)?;
+
         let required = &self.partition.required;
-        let mut tightest = ahead.tightest(self.next);
+        let mut tightest = lookahead.tightest(self.next);
         for index in &self.missing {
             let operation = required.get(*index as usize)?;
             if !operation.grows && !operation.is_pure {
-                // It may still replace the state.
+                // This update may still replace the state.
                 return None;
             }
-            let is_gone = |read: &Shown<M::State>| !self.model.is_beginning(state, &read.state);
-            tightest = ahead.shown(*index).filter(|read| is_gone(read)).or(tightest);
+            let is_missed =
+                |read: &Observation<M::State>| !self.model.is_beginning(state, &read.state);
+            tightest = lookahead.shown(*index).filter(|read| is_missed(read)).or(tightest);
         }
-        let read = tightest.filter(|read| read.end < ahead.replaced_from)?;
+
+        let read = tightest.filter(|read| read.end < lookahead.replaced_from)?;
         (!self.model.is_beginning(state, &read.state)).then_some(read.end)
     }
 
-    /// The return of an unplaced read or take that cannot get its value after the last update.
+    /// Finds an unplaced read or take that the last update made impossible, and returns its end
+    /// position.
     fn stranded_value(&self) -> Option<u64> {
         if !self.tied.looks_ahead() {
             return None;
         }
+
         let required = &self.partition.required;
         let is_read = |choice: &Choice| match choice {
             Choice::Required(index) => required[*index as usize].is_pure,
@@ -330,6 +351,7 @@ impl<'a, M: Model> Search<'a, M> {
             Some(Choice::Optional(_)) => return None,
             None => None,
         };
+
         let stranded = match self.tied.readers.get(&update) {
             Some(readers) => *readers.iter().find(|read| !self.is_placed(**read))?,
             None => self.blocked_take(update?)?,
@@ -337,7 +359,8 @@ impl<'a, M: Model> Search<'a, M> {
         Some(required[stranded as usize].end)
     }
 
-    /// An unplaced take whose value lies behind that of the last insert, but must leave before it.
+    /// Finds an unplaced take whose value is blocked by that of `insert`, but must be removed
+    /// first.
     fn blocked_take(&self, insert: u32) -> Option<u32> {
         let Partition { required, ties, .. } = self.partition;
         let own = self.tied.takes.get(&insert)?.map(|take| &required[take as usize]);
@@ -355,6 +378,7 @@ impl<'a, M: Model> Search<'a, M> {
                 Choice::Optional(_) => None,
             });
         }
+
         let end = required[insert as usize].end;
         let unplaced = self.missing.iter().copied().chain(self.next..required.len() as u32);
         unplaced.take_while(|index| required[*index as usize].call <= end).find_map(earlier_take)
@@ -390,6 +414,7 @@ impl<'a, M: Model> Search<'a, M> {
         if self.choices.len() > start {
             return Ok(self.choices.pop().map(Choice::Required));
         }
+
         loop {
             let untried = *self.untried();
             let class = untried.class;
@@ -397,20 +422,14 @@ impl<'a, M: Model> Search<'a, M> {
                 return Ok(None);
             };
             self.untried().class = class.saturating_add(1);
-            let next = optional.members.get(self.taken_of(class) as usize);
+
+            let next = optional.members.get(self.taken.get(class) as usize);
             if next.is_some_and(|(call, _)| *call <= untried.earliest_end)
                 && !self.is_held_back(Choice::Optional(class))
             {
                 return Ok(Some(Choice::Optional(class)));
             }
             self.count_step(keep_going)?;
-        }
-    }
-
-    fn taken_of(&self, class: u32) -> u32 {
-        match self.taken.binary_search_by_key(&class, |taken| taken.0) {
-            Ok(place) => self.taken.get(place).map_or(0, |taken| taken.1),
-            Err(_) => 0,
         }
     }
 
@@ -421,6 +440,7 @@ impl<'a, M: Model> Search<'a, M> {
         let required = &self.partition.required;
         let tail = self.next..required.len() as u32;
         let mut earliest_end = u64::MAX;
+
         for index in self.missing.iter().copied().chain(tail) {
             let Some(operation) = required.get(index as usize) else {
                 break;
@@ -436,7 +456,7 @@ impl<'a, M: Model> Search<'a, M> {
         self.earliest_end = earliest_end;
     }
 
-    /// Places `choice` if the model allows it and no shortcut forbids it.
+    /// Places `choice` unless the model or a pruning rule rejects it.
     fn place(
         &mut self,
         choice: Choice,
@@ -446,15 +466,20 @@ impl<'a, M: Model> Search<'a, M> {
         let Some(after) = self.step(self.state, choice) else {
             return Ok(false);
         };
+
         let known = self.states.len();
         let state = (self.states).intern_sized(after, |state| self.model.state_bytes(state));
         if self.states.len() > known {
             // A state can be new without a new configuration.
             self.check_memory()?;
         }
+
+        // Rule 3: no effect.
         if matches!(choice, Choice::Optional(_)) && state == self.state {
             return Ok(false);
         }
+
+        // Rule 4: no unused update.
         if let Some(Frame { choice: Choice::Optional(_), state_before, .. }) =
             self.frames.last().copied()
         {
@@ -464,6 +489,7 @@ impl<'a, M: Model> Search<'a, M> {
                 return Ok(false);
             }
         }
+
         self.push(choice, state);
         Ok(true)
     }
@@ -488,8 +514,9 @@ impl<'a, M: Model> Search<'a, M> {
             id: OperationId(0),
             state_before: self.state,
             next_before: self.next,
-            after: Untried::nothing(self.choices.len()),
+            after: Untried::empty(self.choices.len()),
         };
+
         match choice {
             Choice::Required(index) => {
                 if let Some(operation) = self.partition.required.get(index as usize) {
@@ -498,19 +525,20 @@ impl<'a, M: Model> Search<'a, M> {
                 if index >= self.next {
                     self.missing.extend(self.next..index);
                     self.next = index.saturating_add(1);
-                } else if let Ok(place) = self.missing.binary_search(&index) {
-                    self.missing.remove(place);
+                } else if let Ok(position) = self.missing.binary_search(&index) {
+                    self.missing.remove(position);
                 }
             }
             Choice::Optional(class) => {
-                let taken = self.taken_of(class);
+                let taken = self.taken.get(class);
                 let optional = self.partition.optional.get(class as usize);
                 if let Some((_, id)) = optional.and_then(|it| it.members.get(taken as usize)) {
                     frame.id = *id;
                 }
-                self.set_taken(class, taken.saturating_add(1));
+                self.taken.set(class, taken.saturating_add(1));
             }
         }
+
         self.state = state;
         self.frames.push(frame);
     }
@@ -520,6 +548,7 @@ impl<'a, M: Model> Search<'a, M> {
         let Some(frame) = self.frames.pop() else {
             return;
         };
+
         self.best.common = self.best.common.min(self.frames.len());
         self.state = frame.state_before;
         match frame.choice {
@@ -529,32 +558,20 @@ impl<'a, M: Model> Search<'a, M> {
                 self.next = frame.next_before;
             }
             Choice::Required(index) => {
-                if let Err(place) = self.missing.binary_search(&index) {
-                    self.missing.insert(place, index);
+                if let Err(position) = self.missing.binary_search(&index) {
+                    self.missing.insert(position, index);
                 }
             }
             Choice::Optional(class) => {
-                let taken = self.taken_of(class);
-                self.set_taken(class, taken.saturating_sub(1));
+                let taken = self.taken.get(class);
+                self.taken.set(class, taken.saturating_sub(1));
             }
-        }
-    }
-
-    fn set_taken(&mut self, class: u32, count: u32) {
-        match self.taken.binary_search_by_key(&class, |taken| taken.0) {
-            Ok(place) if count == 0 => drop(self.taken.remove(place)),
-            Ok(place) => {
-                if let Some(taken) = self.taken.get_mut(place) {
-                    taken.1 = count;
-                }
-            }
-            Err(place) => self.taken.insert(place, (class, count)),
         }
     }
 
     fn count_step(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), UnknownReason> {
         self.steps = self.steps.saturating_add(1);
-        if self.steps_max.is_some_and(|most| self.steps > most) {
+        if self.steps_max.is_some_and(|max| self.steps > max) {
             return Err(UnknownReason::StepBound);
         }
         let every = u64::from(self.limits.steps_per_question.max(1));
@@ -564,12 +581,13 @@ impl<'a, M: Model> Search<'a, M> {
         Ok(())
     }
 
-    /// Copies the current order if it is the longest so far and the search is about to leave it.
+    /// Saves the current order before backtracking, if it is the longest so far.
     fn save_best(&mut self) {
         let placed = (self.next as usize).saturating_sub(self.missing.len());
         if self.best.is_saved || placed < self.best.placed {
             return;
         }
+
         self.best.is_saved = true;
         let stuck = &mut self.best.stuck;
         stuck.longest.truncate(self.best.common);
@@ -577,6 +595,7 @@ impl<'a, M: Model> Search<'a, M> {
         let fresh = self.frames.iter().skip(kept).map(|frame| frame.id);
         stuck.longest.extend(fresh);
         self.best.common = self.frames.len();
+
         self.scan();
         let required = &self.partition.required;
         let blocked = self.ready.iter();

@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 
 use super::{
     Limits, UnknownReason, Violation,
-    attempt::{Attempt, LOOKS_PER_STEP, Shrinker},
+    attempt::{Attempt, SCANS_PER_STEP, Shrinker},
     grow::Grower,
     partition::Partition,
     search::{Outcome, Search, Stuck},
@@ -28,11 +28,11 @@ use super::{
 use crate::Model;
 use crate::order::Arrange;
 
-/// One attempt may use this fraction of the steps left for all attempts.
+/// One attempt may use `1 / ATTEMPT_SHARE` of the remaining steps.
 const ATTEMPT_SHARE: u64 = 8;
-/// The memory of one attempt.
+/// The memory limit of one attempt.
 const ATTEMPT_BYTES_MAX: usize = 64 << 20;
-/// A history of at most this many operations is shrunk by forgetting alone.
+/// Histories of at most this many operations skip the *grow* step.
 const SMALL: usize = 16;
 
 pub(super) fn shrink<M: Model>(
@@ -42,23 +42,25 @@ pub(super) fn shrink<M: Model>(
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Violation<M::Key> {
-    // A change of the order needs as much again.
+    // Reserve half of the memory, because inserting into the order copies its states.
     let order_bytes_max = limits.bytes_max / 2;
     let limits = &Limits { bytes_max: limits.bytes_max.min(ATTEMPT_BYTES_MAX), ..*limits };
     let mut steps_left = limits.shrink_steps_max;
+
     let part = violated_part(model, partition, &stuck, limits, &mut steps_left, keep_going);
-    let (object, its_stuck) = match &part {
+    let (object, object_stuck) = match &part {
         Some((object, stuck)) => (object, stuck),
         None => (partition, &stuck),
     };
+
     let shrinker = Shrinker { model, partition: object, limits };
-    let mut core = shrinker.called_by(its_stuck.horizon);
+    let mut core = shrinker.called_by(object_stuck.horizon);
     if core.len() > SMALL && steps_left > 0 {
         let reserved = steps_left / 2;
         let grower = Grower::new(
             &shrinker,
             core.len(),
-            &its_stuck.blocked,
+            &object_stuck.blocked,
             steps_left.saturating_sub(reserved),
             order_bytes_max,
         );
@@ -66,14 +68,16 @@ pub(super) fn shrink<M: Model>(
         steps_left = reserved.saturating_add(left);
         core = grown.unwrap_or(core);
     }
-    let is_pure = |place: usize| object.required.get(place).is_some_and(|it| it.is_pure);
+
+    let is_pure = |index: usize| object.required.get(index).is_some_and(|it| it.is_pure);
     let is_minimal = forget(&mut core, &is_pure, steps_left, &mut |rest, steps_max| {
         shrinker.attempt(rest, steps_max, keep_going)
     });
+
     let mut forgotten: Vec<_> = shrinker.rest(&core).into_iter().map(|(_, id, _)| id).collect();
     forgotten.sort_unstable();
     let mut operations: Vec<_> =
-        core.iter().filter_map(|place| Some(object.required.get(*place)?.id)).collect();
+        core.iter().filter_map(|index| Some(object.required.get(*index)?.id)).collect();
     operations.sort_unstable();
     Violation {
         key: partition.key.clone(),
@@ -85,7 +89,8 @@ pub(super) fn shrink<M: Model>(
     }
 }
 
-/// The first part of the state that is found to be violated alone. Parts with blocked operations are tried first.
+/// Finds a part of the state whose operations are a violation by themselves. Parts with blocked
+/// operations are tried first.
 fn violated_part<'h, M: Model>(
     model: &M,
     partition: &Partition<'h, M>,
@@ -99,22 +104,25 @@ fn violated_part<'h, M: Model>(
     let mut parts: Vec<(bool, u64)> = called
         .map(|operation| (!stuck.blocked.contains(&operation.id), model.part(operation.input)))
         .collect();
-    parts.arrange_by_key(|(is_late, part)| (*part, *is_late));
+    parts.arrange_by_key(|(is_unblocked, part)| (*part, *is_unblocked));
     parts.dedup_by_key(|(_, part)| *part);
     parts.sort_unstable();
     if parts.len() < 2 {
         return None;
     }
+
     for (_, part) in parts {
         if *steps_left == 0 {
             return None;
         }
+
         let object = partition.part(model, part);
         let share = (*steps_left / ATTEMPT_SHARE).max(1_000).min(*steps_left);
         let mut search = Search::new(model, &object, limits, Some(share));
         let outcome = search.run(keep_going);
-        let looked_at = partition.required.len() as u64 / LOOKS_PER_STEP;
-        *steps_left = steps_left.saturating_sub(search.steps().saturating_add(looked_at));
+        let scan_steps = partition.required.len() as u64 / SCANS_PER_STEP;
+        *steps_left = steps_left.saturating_sub(search.steps().saturating_add(scan_steps));
+
         match outcome {
             Outcome::Violated(stuck) => return Some((object, stuck)),
             Outcome::Unknown(UnknownReason::Interrupted) => return None,
@@ -124,8 +132,9 @@ fn violated_part<'h, M: Model>(
     None
 }
 
-/// Forgets as much of `core` (ascending) as possible, in ever smaller groups, pure operations first. `attempt` tests a
-/// core within a number of steps. Returns whether the core is 1-minimal.
+/// Removes as many operations as possible from the sorted `core`, in groups of decreasing size,
+/// pure operations first. `attempt` tests a candidate within a step budget. Returns whether the
+/// result is 1-minimal.
 pub(crate) fn forget(
     core: &mut Vec<usize>,
     is_pure: &dyn Fn(usize) -> bool,
@@ -133,8 +142,9 @@ pub(crate) fn forget(
     attempt: &mut dyn FnMut(&[usize], u64) -> Attempt,
 ) -> bool {
     let (mut queue, updates): (Vec<usize>, Vec<usize>) =
-        core.iter().copied().partition(|place| is_pure(*place));
+        core.iter().copied().partition(|index| is_pure(*index));
     queue.extend(updates);
+
     let mut group = queue.len().div_ceil(2).max(1);
     let mut is_minimal = true;
     loop {
@@ -143,17 +153,20 @@ pub(crate) fn forget(
             if steps_left == 0 {
                 return false;
             }
+
             // Both halves of the queue are ascending, but a group may span them.
             let mut sorted = tried.to_vec();
             sorted.sort_unstable();
             let rest: Vec<usize> =
-                core.iter().copied().filter(|place| sorted.binary_search(place).is_err()).collect();
+                core.iter().copied().filter(|index| sorted.binary_search(index).is_err()).collect();
+
             let share = (steps_left / ATTEMPT_SHARE).max(1_000).min(steps_left);
             let result = attempt(&rest, share);
             steps_left = steps_left.saturating_sub(result.steps.max(1));
             if result.is_interrupted {
                 return false;
             }
+
             match result.is_violated {
                 Some(true) => *core = rest,
                 Some(false) => kept.extend_from_slice(tried),
@@ -163,6 +176,7 @@ pub(crate) fn forget(
                 }
             }
         }
+
         if group == 1 {
             return is_minimal;
         }

@@ -18,17 +18,19 @@ use crate::{Model, OperationId, Tally};
 use beam::{Beam, Progress};
 use increments::{Bound, Effect, Increments, Item, MAGNITUDE_MAX};
 
-/// How often the beam is widened at one place before it gives up.
-const REPETITIONS_MAX: u32 = 4;
-/// Steps of the general search after the beam is first stuck. If they suffice, the violation has a minimal core.
+/// How many times the beam is widened at the same level before the beam search gives up.
+const RETRIES_MAX: u32 = 4;
+/// Step budget of the general search when the beam is stuck. If it suffices, the violation has a
+/// minimal core.
 const SEARCH_STEPS: u64 = 200_000;
-/// The most entries of a vector, and bounds of an operation. With [`MAGNITUDE_MAX`] it keeps sums of distances in 64 bits.
+/// The maximum number of vector entries, and of bounds per operation. Together with
+/// [`MAGNITUDE_MAX`], it keeps sums of distances within 64 bits.
 const ENTRIES_MAX: usize = 1 << 12;
 
-/// The general search within a number of steps.
+/// Runs the general search with a step budget.
 pub(super) type Fallback<'a, K> = dyn FnMut(u64, &mut dyn FnMut() -> bool) -> Decision<K> + 'a;
 
-/// The decision, if these checks reach one.
+/// Runs the heuristics. Returns `None` if they do not apply or are inconclusive.
 pub(super) fn decide<M: Model>(
     model: &M,
     partition: &Partition<'_, M>,
@@ -36,10 +38,11 @@ pub(super) fn decide<M: Model>(
     keep_going: &mut dyn FnMut() -> bool,
     search: &mut Fallback<'_, M::Key>,
 ) -> Option<Decision<M::Key>> {
-    let increments = ledger_of(model, partition)?;
+    let increments = to_increments(model, partition)?;
     if !keep_going() {
         return Some(Decision::Unknown(UnknownReason::Interrupted));
     }
+
     let mut beam = Beam::new(&increments);
     let mut steps = Some(SEARCH_STEPS.min(limits.shrink_steps_max));
     loop {
@@ -52,30 +55,34 @@ pub(super) fn decide<M: Model>(
             Err(UnknownReason::MemoryBound) => return None,
             Err(reason) => return Some(Decision::Unknown(reason)),
         };
+
         let core = suspects.into_iter().find_map(|suspect| bounds::refute(&increments, suspect));
-        let repetitions = beam.widen();
-        if let Some(steps) = steps.take_if(|_| core.is_some() || repetitions > 2) {
+        let retries = beam.widen();
+        if let Some(steps) = steps.take_if(|_| core.is_some() || retries > 2) {
             match search(steps, keep_going) {
                 Decision::Unknown(reason)
                     if core.is_some() || reason != UnknownReason::Interrupted => {}
                 decision => return Some(decision),
             }
         }
+
         if let Some(core) = core {
             return Some(Decision::Violated(Box::new(violation(model, partition, limits, &core))));
         }
-        if repetitions > REPETITIONS_MAX {
+        if retries > RETRIES_MAX {
             return None;
         }
     }
 }
 
-/// `None` if an operation has no tally, or the numbers are too large. The required items have the partition's indices.
-fn ledger_of<M: Model>(model: &M, partition: &Partition<'_, M>) -> Option<Increments> {
-    let mut room = i128::from(MAGNITUDE_MAX);
+/// Converts the partition, keeping the indices of required operations. Returns `None` if an
+/// operation has no tally, or the numbers are too large.
+fn to_increments<M: Model>(model: &M, partition: &Partition<'_, M>) -> Option<Increments> {
+    let mut magnitude_left = i128::from(MAGNITUDE_MAX);
     let (mut required, mut optional) = (Vec::new(), Vec::new());
     for operation in &partition.required {
-        let effect = effect_of(&model.tally(operation.input, Some(operation.output))?, &mut room)?;
+        let effect =
+            effect_of(&model.tally(operation.input, Some(operation.output))?, &mut magnitude_left)?;
         required.push(Item {
             id: operation.id.0,
             call: operation.call,
@@ -86,19 +93,22 @@ fn ledger_of<M: Model>(model: &M, partition: &Partition<'_, M>) -> Option<Increm
     if required.is_empty() {
         return None;
     }
+
     for class in &partition.optional {
         let tally = model.tally(class.input, None)?;
         for (call, id) in class.members.iter().filter(|_| !tally.changes().is_empty()) {
-            let effect = effect_of(&tally, &mut room)?;
+            let effect = effect_of(&tally, &mut magnitude_left)?;
             optional.push(Item { id: id.0, call: *call, end: u64::MAX, effect });
         }
     }
+
     optional.arrange_by_key(|item| item.call);
     Some(Increments::new(required, optional))
 }
 
-/// Takes the magnitude of its changes from `room`, which must stay positive.
-fn effect_of(tally: &Tally, room: &mut i128) -> Option<Effect> {
+/// Converts a tally, and subtracts the magnitude of its changes from `magnitude_left`. Returns
+/// `None` if a limit is exceeded.
+fn effect_of(tally: &Tally, magnitude_left: &mut i128) -> Option<Effect> {
     let clamp = |value: i128| value.clamp((-MAGNITUDE_MAX).into(), MAGNITUDE_MAX.into()) as i64;
     let bounds = tally.bounds().iter().map(|&(entry, low, high)| Bound {
         entry,
@@ -107,11 +117,12 @@ fn effect_of(tally: &Tally, room: &mut i128) -> Option<Effect> {
     });
     let changes = tally.changes().iter().map(|&(entry, amount)| (entry, clamp(amount)));
     let effect = Effect { bounds: bounds.collect(), changes: changes.collect() };
-    *room -= effect.changes.iter().map(|it| i128::from(it.1.abs())).sum::<i128>();
+
+    *magnitude_left -= effect.changes.iter().map(|it| i128::from(it.1.abs())).sum::<i128>();
     let mut entries =
         effect.bounds.iter().map(|it| it.entry).chain(effect.changes.iter().map(|it| it.0));
     let is_small = effect.bounds.len() <= ENTRIES_MAX && entries.all(|entry| entry < ENTRIES_MAX);
-    (is_small && *room > 0).then_some(effect)
+    (is_small && *magnitude_left > 0).then_some(effect)
 }
 
 fn violation<M: Model>(
@@ -125,6 +136,7 @@ fn violation<M: Model>(
     forgotten.sort_unstable();
     let mut operations: Vec<_> = core.iter().map(|index| partition.required[*index].id).collect();
     operations.sort_unstable();
+
     Violation {
         key: partition.key.clone(),
         operations,

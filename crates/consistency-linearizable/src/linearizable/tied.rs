@@ -1,7 +1,7 @@
-//! The tables of the general search for an object with [ties](super::ties).
+//! Pruning tables that the general search uses for histories with [tied timestamps](super::ties).
 //!
-//! A tick of a coarse clock can hold hundreds of operations that only their chains order, so real
-//! time no longer exposes a wrong choice soon. The fate of the values does:
+//! One tick of a coarse clock can contain hundreds of operations that are ordered only within each
+//! process, so real-time order no longer exposes a wrong choice early. Two rules on values do:
 //!
 //! - a register's value with a single source cannot be overwritten until all its reads are placed;
 //! - a value cannot enter a queue or stack where it blocks another that must be taken before it.
@@ -65,7 +65,7 @@ impl Tied {
         }
     }
 
-    /// Whether a search with these tables abandons orders that the next operation could continue.
+    /// Whether these tables prune orders that could still be extended.
     pub(super) fn looks_ahead(&self) -> bool {
         !self.readers.is_empty() || !self.takes.is_empty()
     }
@@ -131,6 +131,7 @@ fn takes<M: Model>(
             return None;
         }
     }
+
     let is_distinct_insert = |input| matches!(model.role(input, None), Some(Role::Insert(value)) if !inserts.contains_key(&value));
     if !partition.optional.iter().all(|class| is_distinct_insert(class.input)) {
         return None;

@@ -1,12 +1,12 @@
-//! Ties: the program order of a process that positions do not show.
+//! Timestamp ties: program order that event positions do not capture.
 //!
-//! With a coarse clock, a process may complete an operation and call the next at one timestamp. If
-//! several processes do that at once, the positions of these operations overlap, because those of
-//! different processes are concurrent. A *chain* is a run of operations of one process and object
-//! that are tied so. A linearization must keep the order of each chain.
+//! With a coarse clock, a process may complete an operation and call the next at the same
+//! timestamp. If several processes do so at once, the positions of these operations overlap,
+//! because operations of different processes are concurrent. A *chain* is a run of such tied
+//! operations by one process on one object. A linearization must preserve the order of each chain.
 //!
-//! Only the general search knows about chains. The other checkers solve a weaker problem: their
-//! violations stand, but their orders count only if [`Ties::allow`] them.
+//! Only the general search enforces chains. The other checkers solve a relaxed problem: their
+//! violations are valid, but their linearizations must be verified with [`Ties::allow`].
 
 use alloc::{rc::Rc, vec::Vec};
 
@@ -28,8 +28,8 @@ pub(super) struct Link {
     previous: Option<usize>,
 }
 
-/// A guess at the true order of a tick. Positions keep the order of the lines among calls, and
-/// among returns.
+/// A guess at the true order of events within a clock tick. Positions preserve the order of the
+/// input lines among calls, and among returns.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum LineOrder {
     /// Each line was written when its operation returned.
@@ -54,7 +54,7 @@ impl Ties {
         Self::of::<M>(history, &sorted)
     }
 
-    /// As [`Ties::of`], for indices that are sorted by call.
+    /// Like [`Ties::of`], for indices that are already sorted by call.
     pub(super) fn in_call_order<M: Model>(
         history: &impl Source<M>,
         indices: impl Iterator<Item = usize>,
@@ -117,8 +117,8 @@ impl Ties {
         })
     }
 
-    /// A copy of these operations (ascending) with shorter intervals, so that none are tied. Its
-    /// linearizations are also ones of the original, but a violation proves nothing.
+    /// Copies the sorted `operations`, and shortens their intervals so that none are tied. A
+    /// linearization of the copy is valid for the original, but a violation proves nothing.
     pub(super) fn separate<I: Clone, O: Clone>(
         &self,
         history: &[Operation<I, O>],

@@ -2,20 +2,20 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-/// Calls of open operations, each with the number of a state.
+/// Pairs of an open operation's call and a state ID.
 type Done = Vec<(u64, u32)>;
 
 /// One possible effect of the operations so far. An open operation is identified by the event number of its call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Configuration {
     pub(super) state: u32,
-    /// Open operations that have taken effect, ascending, each with the state before it.
+    /// Open operations that have taken effect, sorted, each with the state that preceded it.
     pub(super) done: Done,
     /// Indeterminate operations that have taken effect, ascending.
     pub(super) used: Vec<u64>,
-    /// Former states, ascending, each with the last event at which the object was in it.
+    /// Previous states, sorted, each with the last event at which it was current.
     pub(super) seen: Vec<(u32, u64)>,
-    /// The last event at which a blind write was placed; zero for none.
+    /// The last event at which a blind write was linearized, or zero.
     pub(super) overwritten: u64,
 }
 
@@ -34,12 +34,12 @@ impl Configuration {
     /// Records that the object was in `state` up to event `until`.
     pub(super) fn see(&mut self, state: u32, until: u64) {
         match self.seen.binary_search_by_key(&state, |seen| seen.0) {
-            Ok(place) => {
-                if let Some(seen) = self.seen.get_mut(place) {
+            Ok(index) => {
+                if let Some(seen) = self.seen.get_mut(index) {
                     seen.1 = seen.1.max(until);
                 }
             }
-            Err(place) => self.seen.insert(place, (state, until)),
+            Err(index) => self.seen.insert(index, (state, until)),
         }
     }
 
@@ -51,47 +51,47 @@ impl Configuration {
         self.used.binary_search(&call).is_ok()
     }
 
-    pub(super) fn mark_done(&mut self, call: u64, found: u32) {
-        if let Err(place) = self.done.binary_search_by_key(&call, |it| it.0) {
-            self.done.insert(place, (call, found));
+    pub(super) fn mark_done(&mut self, call: u64, state_before: u32) {
+        if let Err(index) = self.done.binary_search_by_key(&call, |it| it.0) {
+            self.done.insert(index, (call, state_before));
         }
     }
 
     pub(super) fn mark_used(&mut self, call: u64) {
-        if let Err(place) = self.used.binary_search(&call) {
-            self.used.insert(place, call);
+        if let Err(index) = self.used.binary_search(&call) {
+            self.used.insert(index, call);
         }
     }
 
     /// Removes an open operation from `done`. Returns the state before it, if it had taken effect.
     pub(super) fn unmark(&mut self, call: u64) -> Option<u32> {
-        let place = self.done.binary_search_by_key(&call, |it| it.0).ok()?;
-        Some(self.done.remove(place).1)
+        let index = self.done.binary_search_by_key(&call, |it| it.0).ok()?;
+        Some(self.done.remove(index).1)
     }
 
-    /// Whether every continuation of `other` is also one of this configuration. Both must agree in state and open
-    /// operations. This one must have used no further indeterminate operation, and must have been in each former state
-    /// of `other` at least as late.
+    /// Whether this configuration allows every continuation of `other`, given equal `state` and
+    /// `done`. It must have used a subset of the indeterminate operations of `other`, and have been
+    /// in each of its previous states at least as recently.
     fn covers(&self, other: &Self) -> bool {
         self.overwritten >= other.overwritten
             && self.used.iter().all(|call| other.is_used(*call))
             && other.seen.iter().all(|(state, until)| {
                 let own = self.seen.binary_search_by_key(state, |seen| seen.0);
                 *state == self.state
-                    || own.is_ok_and(|place| self.seen.get(place).is_some_and(|it| it.1 >= *until))
+                    || own.is_ok_and(|index| self.seen.get(index).is_some_and(|it| it.1 >= *until))
             })
     }
 }
 
-/// Configurations of which none covers another.
+/// An antichain of configurations: no member covers another.
 #[derive(Debug, Default)]
-pub(super) struct Front {
+pub(super) struct Antichain {
     /// Grouped by state and by the open operations that took effect.
     groups: BTreeMap<(u32, Done), Vec<Configuration>>,
     len: usize,
 }
 
-impl Front {
+impl Antichain {
     /// Adds a configuration unless an existing one covers it, and removes those that it covers. Returns whether it was
     /// added.
     pub(super) fn add(&mut self, configuration: Configuration) -> bool {

@@ -28,18 +28,18 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-use super::configuration::{Configuration, Front};
+use super::configuration::{Antichain, Configuration};
 use crate::{Model, Role, Shape, UnknownReason, intern::Interner};
 
-/// Stands for the previous state of an operation whose output gives no information about it.
-const UNASKED: u32 = u32::MAX;
+/// Placeholder for the previous state of an operation whose output does not depend on it.
+const ANY_STATE: u32 = u32::MAX;
 
 #[derive(Debug)]
 pub(super) struct Object<M: Model> {
     states: Interner<M::State>,
     /// Keyed by the event number of their call.
     open: BTreeMap<u64, Pending<M>>,
-    unheard: Vec<Class<M>>,
+    indeterminate: Vec<Class<M>>,
     configurations: Vec<Configuration>,
 }
 
@@ -47,7 +47,7 @@ pub(super) struct Object<M: Model> {
 struct Pending<M: Model> {
     input: M::Input,
     /// Whether its output gives no information about the previous state.
-    is_silent: bool,
+    has_fixed_output: bool,
     /// Whether it also leads to the same state from every state.
     is_blind: bool,
     /// Whether it changes nothing, for any output.
@@ -71,14 +71,14 @@ struct Target<'a, M: Model> {
     now: u64,
 }
 
-/// A configuration on the path to the target's place.
+/// A configuration reached while searching for the target's linearization point.
 struct Node {
     configuration: Configuration,
-    /// Whether open operations were placed on the path. Then the target must follow directly, because otherwise there
-    /// was no need to place them.
+    /// Whether pending operations were linearized to reach this node. If so, the target must follow
+    /// directly, because they were otherwise unnecessary.
     is_extended: bool,
     /// Whether the last of them is a blind write.
-    is_behind_blind: bool,
+    follows_blind_write: bool,
 }
 
 impl<M: Model> Object<M> {
@@ -89,7 +89,7 @@ impl<M: Model> Object<M> {
         Self {
             states,
             open: BTreeMap::new(),
-            unheard: Vec::new(),
+            indeterminate: Vec::new(),
             configurations: [initial].into(),
         }
     }
@@ -101,13 +101,13 @@ impl<M: Model> Object<M> {
     pub(super) fn invoke(&mut self, model: &M, call: u64, input: M::Input) {
         let shape = model.shape();
         let is_insert = matches!(model.role(&input, None), Some(Role::Insert(_)));
-        // Of the inserts, only an add to a set may report whether the value was there, and only a generator chooses the
-        // value.
-        let is_silent =
+        // Only two kinds of insert have a state-dependent output: a set may report whether the
+        // value was present, and an ID generator chooses the value.
+        let has_fixed_output =
             is_insert && shape.is_some_and(|shape| !matches!(shape, Shape::Set | Shape::Distinct));
         let pending = Pending {
-            is_silent,
-            is_blind: is_silent && shape == Some(Shape::Register),
+            has_fixed_output,
+            is_blind: has_fixed_output && shape == Some(Shape::Register),
             is_pure: model.is_pure(&input, None),
             input,
         };
@@ -119,30 +119,32 @@ impl<M: Model> Object<M> {
         self.open.remove(&call);
         self.configurations.retain(|it| !it.is_done(call));
         let configurations = core::mem::take(&mut self.configurations);
-        self.keep(configurations);
+        self.set_configurations(configurations);
         !self.configurations.is_empty()
     }
 
-    /// Records that the operation stays open for ever.
+    /// Records that the operation is indeterminate, and so stays pending forever.
     pub(super) fn info(&mut self, call: u64) {
         let Some(pending) = self.open.remove(&call).filter(|it| !it.is_pure) else {
             return;
         };
-        let mut classes = self.unheard.iter_mut();
+
+        let mut classes = self.indeterminate.iter_mut();
         match classes.find(|class| class.pending.input == pending.input) {
             Some(class) => {
-                let place = class.calls.partition_point(|other| *other < call);
-                class.calls.insert(place, call);
+                let index = class.calls.partition_point(|other| *other < call);
+                class.calls.insert(index, call);
             }
-            None => self.unheard.push(Class { pending, calls: [call].into() }),
+            None => self.indeterminate.push(Class { pending, calls: [call].into() }),
         }
+
         let mut configurations = core::mem::take(&mut self.configurations);
         for configuration in &mut configurations {
             if configuration.unmark(call).is_some() {
                 configuration.mark_used(call);
             }
         }
-        self.keep(configurations);
+        self.set_configurations(configurations);
     }
 
     /// Records that the operation happened and returned `output`, at event `now`. Returns whether a configuration is
@@ -165,48 +167,53 @@ impl<M: Model> Object<M> {
             output,
             now,
         };
-        let (mut results, mut known, mut nodes) = (Front::default(), Front::default(), Vec::new());
+
+        let (mut results, mut visited, mut nodes) =
+            (Antichain::default(), Antichain::default(), Vec::new());
         for mut configuration in core::mem::take(&mut self.configurations) {
-            if let Some(found) = configuration.unmark(call) {
-                if self.confirms(model, &configuration, found, &target)? {
+            if let Some(state_before) = configuration.unmark(call) {
+                if self.confirms(model, &configuration, state_before, &target)? {
                     results.add(configuration);
                 }
-            } else if known.add(configuration.clone()) {
-                nodes.push(Node { configuration, is_extended: false, is_behind_blind: false });
+            } else if visited.add(configuration.clone()) {
+                nodes.push(Node { configuration, is_extended: false, follows_blind_write: false });
             }
         }
+
         while let Some(node) = nodes.pop() {
-            if known.len().saturating_add(results.len()) > configurations_max {
+            if visited.len().saturating_add(results.len()) > configurations_max {
                 return Err(UnknownReason::MemoryBound);
             }
             self.extend(model, node, &target, &mut results, &mut |node| {
-                if known.add(node.configuration.clone()) {
+                if visited.add(node.configuration.clone()) {
                     nodes.push(node);
                 }
             });
         }
-        self.keep(results.into_all().collect());
+
+        self.set_configurations(results.into_all().collect());
         Ok(!self.configurations.is_empty())
     }
 
-    /// Whether the state in which the operation took effect earlier explains the output.
+    /// Checks the output of an already linearized operation against the state that preceded it.
     fn confirms(
         &self,
         model: &M,
         configuration: &Configuration,
-        found: u32,
+        state_before: u32,
         target: &Target<'_, M>,
     ) -> Result<bool, UnknownReason> {
         let input = &target.pending.input;
-        if target.pending.is_silent {
+        if target.pending.has_fixed_output {
             return Ok(self.is_possible(model, configuration.state, target));
         }
-        let Some(found) = self.states.get(found) else {
+
+        let Some(state_before) = self.states.get(state_before) else {
             return Ok(false);
         };
-        match model.step(found, input, Some(target.output)) {
+        match model.step(state_before, input, Some(target.output)) {
             None => Ok(false),
-            after if after == model.step(found, input, None) => Ok(true),
+            after if after == model.step(state_before, input, None) => Ok(true),
             Some(_) => Err(UnknownReason::OutputDecides),
         }
     }
@@ -217,26 +224,29 @@ impl<M: Model> Object<M> {
         state.and_then(after).is_some()
     }
 
-    /// Whether the target fits `state` and leaves it unchanged.
+    /// Whether the target is legal in `state` and leaves it unchanged.
     fn fits(&self, model: &M, state: &M::State, target: &Target<'_, M>) -> bool {
         let after = model.step(state, &target.pending.input, Some(target.output));
         after.as_ref() == Some(state)
     }
 
-    /// Finds the configurations after the target that are possible from here, and the ones from which to continue.
+    /// Expands `node`. Adds the configurations that linearize the target to `results`, and passes
+    /// those that linearize another operation first to `push`.
     fn extend(
         &mut self,
         model: &M,
         node: Node,
         target: &Target<'_, M>,
-        results: &mut Front,
+        results: &mut Antichain,
         push: &mut dyn FnMut(Node),
     ) {
-        let Node { configuration, is_extended, is_behind_blind } = node;
+        let Node { configuration, is_extended, follows_blind_write } = node;
         let state = configuration.state;
         let Some(before) = self.states.get(state).cloned() else {
             return;
         };
+
+        // Try to explain the target without changing the state.
         let mut is_settled = false;
         if is_extended {
             is_settled = target.is_pure && self.fits(model, &before, target);
@@ -247,47 +257,52 @@ impl<M: Model> Object<M> {
             is_settled = true;
             results.add(result);
         } else {
-            self.by_seeing(model, &configuration, target, results);
+            self.observe_overwritten(model, &configuration, target, results);
         }
         if is_settled && target.is_pure {
             return;
         }
+
+        // Linearize the target now.
         let is_blind = target.pending.is_blind;
-        if !(target.is_pure || is_behind_blind && is_blind) {
+        if !(target.is_pure || follows_blind_write && is_blind) {
             let after = model.step(&before, &target.pending.input, Some(target.output));
             if let Some(after) = after.filter(|after| *after != before || is_extended) {
                 let after = self.states.intern(after);
                 results.add(configuration.moved(after, target.now, is_blind));
             }
         }
+
+        // Linearize another pending operation first.
         let open = self.open.iter().filter_map(|(call, pending)| {
             let is_free = !pending.is_pure && !configuration.is_done(*call);
             is_free.then_some((pending, *call, false))
         });
-        let unheard = self.unheard.iter().filter_map(|class| {
+        let indeterminate = self.indeterminate.iter().filter_map(|class| {
             let mut calls = class.calls.iter().rev();
             let last = calls.find(|call| !configuration.is_used(**call))?;
             Some((&class.pending, *last, true))
         });
-        for (pending, call, is_unheard) in open.chain(unheard) {
-            if is_behind_blind && pending.is_blind {
+        for (pending, call, is_indeterminate) in open.chain(indeterminate) {
+            if follows_blind_write && pending.is_blind {
                 continue;
             }
             let after = model.step(&before, &pending.input, None);
             let Some(after) = after.filter(|after| *after != before) else {
                 continue;
             };
+
             let after = self.states.intern(after);
             let mut next = configuration.moved(after, target.now, pending.is_blind);
-            if is_unheard {
+            if is_indeterminate {
                 next.mark_used(call);
             } else {
-                next.mark_done(call, if pending.is_silent { UNASKED } else { state });
+                next.mark_done(call, if pending.has_fixed_output { ANY_STATE } else { state });
             }
             push(Node {
                 configuration: next,
                 is_extended: true,
-                is_behind_blind: pending.is_blind,
+                follows_blind_write: pending.is_blind,
             });
         }
     }
@@ -312,24 +327,27 @@ impl<M: Model> Object<M> {
         if !target.pending.is_blind {
             return last.map(|_| configuration.clone());
         }
+
         // A blind write that changed nothing still overwrote the previous write.
         let overwritten = configuration.overwritten;
         let until = last.max((target.call <= overwritten).then_some(overwritten))?;
         let state = self.states.get(configuration.state)?;
         let own = model.step(state, &target.pending.input, Some(target.output))?;
+
         let mut result = configuration.clone();
         result.overwritten = overwritten.max(until);
         result.see(self.states.intern(own), until);
         Some(result)
     }
 
-    /// The target may have seen a blind write that was overwritten while both were open.
-    fn by_seeing(
+    /// Adds the configurations in which the target observed a blind write that was overwritten
+    /// while both were pending.
+    fn observe_overwritten(
         &mut self,
         model: &M,
         configuration: &Configuration,
         target: &Target<'_, M>,
-        results: &mut Front,
+        results: &mut Antichain,
     ) {
         let until = configuration.overwritten;
         if target.call > until {
@@ -338,16 +356,18 @@ impl<M: Model> Object<M> {
         let Some(state) = self.states.get(configuration.state).cloned() else {
             return;
         };
+
         let open = self.open.iter().filter_map(|(call, pending)| {
             let is_free = *call <= until && !configuration.is_done(*call);
             is_free.then_some((pending, *call, false))
         });
-        let unheard = self.unheard.iter().filter_map(|class| {
+        let indeterminate = self.indeterminate.iter().filter_map(|class| {
             let mut calls = class.calls.iter().rev();
             let last = calls.find(|call| **call <= until && !configuration.is_used(**call))?;
             Some((&class.pending, *last, true))
         });
-        for (pending, call, is_unheard) in open.chain(unheard) {
+
+        for (pending, call, is_indeterminate) in open.chain(indeterminate) {
             if !pending.is_blind {
                 continue;
             }
@@ -357,73 +377,81 @@ impl<M: Model> Object<M> {
             if !self.fits(model, &seen, target) {
                 continue;
             }
+
             let mut result = configuration.clone();
             result.see(self.states.intern(seen), until);
-            if is_unheard {
+            if is_indeterminate {
                 result.mark_used(call);
             } else {
-                result.mark_done(call, UNASKED);
+                result.mark_done(call, ANY_STATE);
             }
             results.add(result);
         }
     }
 
-    /// Reduces the configurations, and drops data that none of them needs.
-    fn keep(&mut self, configurations: Vec<Configuration>) {
-        let mut front = Front::default();
+    /// Stores the reduced configurations, and drops data that none of them needs.
+    fn set_configurations(&mut self, configurations: Vec<Configuration>) {
+        let mut antichain = Antichain::default();
         for mut configuration in configurations {
             self.reduce(&mut configuration);
-            front.add(configuration);
+            antichain.add(configuration);
         }
-        self.configurations = front.into_all().collect();
-        for class in &mut self.unheard {
+        self.configurations = antichain.into_all().collect();
+
+        // Forget the indeterminate operations that every configuration has linearized.
+        for class in &mut self.indeterminate {
             let all = &self.configurations;
             let is_needed = |call: &u64| !all.iter().all(|it| it.is_used(*call));
             class.calls.retain(is_needed);
         }
-        self.unheard.retain(|class| !class.calls.is_empty());
-        let unheard = &self.unheard;
+        self.indeterminate.retain(|class| !class.calls.is_empty());
+        let indeterminate = &self.indeterminate;
         for configuration in &mut self.configurations {
             configuration.used.retain(|call| {
-                let is_here = |class: &Class<M>| class.calls.binary_search(call).is_ok();
-                unheard.iter().any(is_here)
+                let contains_call = |class: &Class<M>| class.calls.binary_search(call).is_ok();
+                indeterminate.iter().any(contains_call)
             });
         }
-        self.forget_states();
+
+        self.compact_states();
     }
 
-    /// Only the observable order matters, so each event number is replaced by that of the last call up to it.
+    /// Rounds each event number down to the latest call, because only the order relative to calls
+    /// matters.
     fn reduce(&self, configuration: &mut Configuration) {
         let calls = self.open.keys().copied();
         let free: Vec<u64> = calls.filter(|call| !configuration.is_done(*call)).collect();
         let last_by = |until: u64| {
             let count = free.partition_point(|call| *call <= until);
-            count.checked_sub(1).and_then(|place| free.get(place)).copied()
+            count.checked_sub(1).and_then(|index| free.get(index)).copied()
         };
+
         let state = configuration.state;
         configuration.seen.retain_mut(|(seen, until)| {
             *until = last_by(*until).unwrap_or(0);
             *seen != state && *until > 0
         });
+
         let until = configuration.overwritten;
-        let unheard = self.unheard.iter().flat_map(|class| &class.calls);
+        let indeterminate = self.indeterminate.iter().flat_map(|class| &class.calls);
         configuration.overwritten = last_by(until).map_or(0, |last| {
             let unused =
-                unheard.filter(|call| **call <= until && !configuration.used.contains(call));
+                indeterminate.filter(|call| **call <= until && !configuration.used.contains(call));
             unused.copied().max().unwrap_or(0).max(last)
         });
     }
 
     /// Drops unused states once more than half of them are unused.
-    fn forget_states(&mut self) {
-        let named = self.configurations.iter().map(|configuration| {
+    fn compact_states(&mut self) {
+        let referenced = self.configurations.iter().map(|configuration| {
             let more = configuration.done.len().saturating_add(configuration.seen.len());
             more.saturating_add(1)
         });
-        let named = named.fold(64, usize::saturating_add);
-        if self.states.len() <= named.saturating_mul(2) {
+        let referenced = referenced.fold(64, usize::saturating_add);
+        if self.states.len() <= referenced.saturating_mul(2) {
             return;
         }
+
         let old = core::mem::replace(&mut self.states, Interner::new());
         let states = &mut self.states;
         let mut renumber = |number: &mut u32| {
@@ -431,10 +459,11 @@ impl<M: Model> Object<M> {
                 *number = states.intern(state.clone());
             }
         };
+
         for configuration in &mut self.configurations {
             renumber(&mut configuration.state);
-            for (_, found) in &mut configuration.done {
-                renumber(found);
+            for (_, state_before) in &mut configuration.done {
+                renumber(state_before);
             }
             for (seen, _) in &mut configuration.seen {
                 renumber(seen);

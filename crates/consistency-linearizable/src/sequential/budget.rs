@@ -2,15 +2,15 @@
 
 use crate::{Limits, UnknownReason};
 
-/// This many steps here count as one of [`Limits::steps_per_question`].
+/// This many register-search steps count as one step of [`Limits::steps_per_question`].
 const STEPS_PER_MODEL_STEP: u64 = 4;
 
 pub(super) struct Budget<'a> {
     keep_going: &'a mut dyn FnMut() -> bool,
     steps: u64,
     steps_max: u64,
-    steps_per_question: u64,
-    next_question: u64,
+    steps_per_poll: u64,
+    next_poll: u64,
     bytes_left: usize,
     entries_left: usize,
 }
@@ -22,13 +22,13 @@ impl<'a> Budget<'a> {
         keep_going: &'a mut dyn FnMut() -> bool,
     ) -> Self {
         let (bytes_left, entries_left) = (limits.bytes_max, limits.entries_max);
-        let steps_per_question = u64::from(limits.steps_per_question) * STEPS_PER_MODEL_STEP;
+        let steps_per_poll = u64::from(limits.steps_per_question) * STEPS_PER_MODEL_STEP;
         Self {
             keep_going,
             steps: 0,
             steps_max,
-            steps_per_question,
-            next_question: 0,
+            steps_per_poll,
+            next_poll: 0,
             bytes_left,
             entries_left,
         }
@@ -36,8 +36,8 @@ impl<'a> Budget<'a> {
 
     pub(super) fn spend(&mut self, steps: u64) -> Result<(), UnknownReason> {
         self.steps += steps;
-        if self.steps >= self.next_question {
-            self.next_question = self.steps + self.steps_per_question;
+        if self.steps >= self.next_poll {
+            self.next_poll = self.steps + self.steps_per_poll;
             if !(self.keep_going)() {
                 return Err(UnknownReason::Interrupted);
             }
@@ -50,8 +50,8 @@ impl<'a> Budget<'a> {
         Ok(())
     }
 
-    /// Reserves one of [`Limits::entries_max`], of this size.
-    pub(super) fn remember(&mut self, bytes: usize) -> Result<(), UnknownReason> {
+    /// Charges one entry against [`Limits::entries_max`], and `bytes` against the memory limit.
+    pub(super) fn reserve_entry(&mut self, bytes: usize) -> Result<(), UnknownReason> {
         self.entries_left = self.entries_left.checked_sub(1).ok_or(UnknownReason::MemoryBound)?;
         self.reserve(bytes)
     }

@@ -25,21 +25,23 @@ use crate::UnknownReason;
 use crate::indexed::IndexedMap;
 
 const ROUNDS_MAX: usize = 24;
-/// The most writes of a key that the rule looks at for one vertex.
+/// The maximum number of writes that the rule examines per vertex.
 const WRITES_MAX: usize = 128;
-/// A round that derives fewer edges than one for this many vertices is the last.
+/// Derivation stops when a round adds at most one edge per this many vertices.
 const VERTICES_PER_EDGE: usize = 1_024;
-/// The memory of a vertex without its row, and of an edge here and as a nogood of the search.
+/// Memory per vertex, excluding its reachability row, and per edge, including its nogood in the
+/// search.
 const VERTEX_BYTES: usize = 128;
 const EDGE_BYTES: usize = 256;
 
 /// The settings of one attempt.
 pub(super) struct Plan {
-    /// Whether it assumes that a write follows every operation that had returned before its call. Only an order counts then.
+    /// Assume that a write follows every operation that returned before its call. A conflict then
+    /// proves nothing.
     pub(super) is_in_real_time: bool,
-    /// The most vertices in the window.
+    /// The maximum number of vertices in the window.
     pub(super) window: usize,
-    /// The steps of the search for each node.
+    /// The search's step budget per node.
     pub(super) steps_per_node: u64,
 }
 
@@ -51,7 +53,7 @@ pub(super) struct Edge {
     round: usize,
 }
 
-/// A step between two vertices, as one of them lists it.
+/// An entry in a vertex's adjacency list.
 #[derive(Clone, Copy, Debug)]
 struct Step {
     other: u32,
@@ -64,17 +66,19 @@ pub(super) struct Forced<'a> {
     pub(super) edges: Vec<Edge>,
     predecessors: Vec<Vec<Step>>,
     successors: Vec<Vec<u32>>,
-    /// The vertices in the order of the last round, and the index of each there. A cycle leaves some out.
+    /// The topological order of the last round, and each vertex's index in it. Vertices on or after
+    /// a cycle are missing.
     sorted: Vec<u32>,
     indices: Vec<u32>,
-    /// A row of `words` for each index: the bits of the indices that precede it. Its last word is the one with its own bit.
+    /// Reachability bitsets, `words` words per sorted vertex. A row marks the indices that precede
+    /// its vertex, and ends with the word that holds the vertex's own bit.
     rows: Vec<u64>,
     words: usize,
 }
 
 impl<'a> Forced<'a> {
-    /// Applies the rule until it derives little, the edges have a cycle, or the rounds are used up. The window
-    /// takes at most half of the memory that is left.
+    /// Applies the rule until a round derives few edges, a cycle appears, or [`ROUNDS_MAX`] is
+    /// reached. The window uses at most half of the remaining memory.
     pub(super) fn derive(
         graph: &'a Graph,
         plan: &Plan,
@@ -86,6 +90,7 @@ impl<'a> Forced<'a> {
         let words_max = budget.bytes_left() / 2 / (count * size_of::<u64>()).max(1);
         let words = plan.window.min(count).div_ceil(64).min(words_max).max(1);
         budget.reserve(count * words * size_of::<u64>())?;
+
         let mut forced = Self {
             graph,
             edges: Vec::new(),
@@ -97,28 +102,30 @@ impl<'a> Forced<'a> {
             words,
         };
         budget.spend(count as u64)?;
-        forced.link_facts();
+        forced.link_base_edges();
         if plan.is_in_real_time {
             forced.link_real_time();
         }
+
         forced.sort(budget)?;
         for round in 0..ROUNDS_MAX {
             if forced.on_cycle().is_some() {
                 break;
             }
             let known = forced.edges.len();
-            forced.close(budget)?;
+            forced.compute_closure(budget)?;
             forced.apply_rule(round, budget)?;
             forced.sort(budget)?;
             if forced.edges.len() - known <= count / VERTICES_PER_EDGE {
                 break;
             }
         }
+
         forced.rows = Vec::new();
         Ok(forced)
     }
 
-    /// The nodes in an order that keeps all edges, and otherwise has the writes in the order of their returns.
+    /// Returns the nodes in topological order. Unordered writes are sorted by return.
     pub(super) fn order(&self) -> Vec<u32> {
         self.sorted.iter().copied().filter(|it| (*it as usize) < self.graph.nodes.len()).collect()
     }
@@ -131,13 +138,14 @@ impl<'a> Forced<'a> {
             let mut steps = self.predecessors[vertex as usize].iter();
             vertex = steps.find(|it| self.indices[it.other as usize] == NONE)?.other;
         }
+
         let (mut nodes, mut edges) = (Vec::new(), Vec::new());
         let is_usable = |step: &Step| self.indices[step.other as usize] == NONE;
         self.trace(vertex, vertex, &is_usable, &mut nodes, &mut edges);
         Some((nodes, edges))
     }
 
-    /// These nodes, and all from which these edges follow.
+    /// Returns `nodes`, plus all nodes from which `edges` were derived.
     pub(super) fn support(
         &self,
         (mut nodes, mut edges): (Vec<u32>, Vec<u32>),
@@ -159,6 +167,7 @@ impl<'a> Forced<'a> {
                 ))?;
             }
         }
+
         Ok(self.graph.with_readers(nodes))
     }
 
@@ -172,7 +181,7 @@ impl<'a> Forced<'a> {
         self.successors[source as usize].push(target);
     }
 
-    fn link_facts(&mut self) {
+    fn link_base_edges(&mut self) {
         let graph = self.graph;
         for (number, node) in (0..).zip(&graph.nodes) {
             if let Some(previous) = (node.after as usize).checked_sub(1) {
@@ -181,6 +190,7 @@ impl<'a> Forced<'a> {
             if (node.source as usize) < graph.nodes.len() {
                 self.link(node.source, number, NONE);
             }
+
             if node.is_write {
                 self.link(number, self.end(number), NONE);
                 self.link(self.end(graph.initial(node.key)), number, NONE);
@@ -204,6 +214,7 @@ impl<'a> Forced<'a> {
                 self.link(moment - 1, moment, NONE);
             }
         }
+
         for (number, node) in (0..).zip(&graph.nodes).filter(|(_, node)| node.returned > 0) {
             self.link(first + node.returned - 1, number, NONE);
         }
@@ -218,7 +229,8 @@ impl<'a> Forced<'a> {
             .map(|it| it as u32)
     }
 
-    /// Sorts the vertices: each as early as its edges allow, but a write in the turn of its return.
+    /// Sorts the vertices topologically. Writes are delayed, and emitted in the order of their
+    /// returns.
     fn sort(&mut self, budget: &mut Budget<'_>) -> Result<(), UnknownReason> {
         let nodes = &self.graph.nodes;
         let entry = |vertex: u32| {
@@ -230,11 +242,13 @@ impl<'a> Forced<'a> {
             let version = (*vertex as usize).checked_sub(nodes.len());
             version.and_then(|it| nodes.get(it)).is_none_or(|it| it.is_write)
         };
+
         let mut missing: Vec<usize> = self.predecessors.iter().map(Vec::len).collect();
         let first = (0..missing.len() as u32).filter(|it| missing[*it as usize] == 0);
         let mut ready: BinaryHeap<_> = first.filter(is_used).map(entry).collect();
         self.sorted.clear();
         self.indices.fill(NONE);
+
         while let Some(Reverse((_, vertex))) = ready.pop() {
             budget.spend(1)?;
             self.indices[vertex as usize] = self.sorted.len() as u32;
@@ -250,10 +264,11 @@ impl<'a> Forced<'a> {
     }
 
     /// Computes the rows: the transitive closure within the window.
-    fn close(&mut self, budget: &mut Budget<'_>) -> Result<(), UnknownReason> {
+    fn compute_closure(&mut self, budget: &mut Budget<'_>) -> Result<(), UnknownReason> {
         let words = self.words;
         self.rows.clear();
         self.rows.resize(self.sorted.len() * words, 0);
+
         for (index, vertex) in self.sorted.iter().enumerate() {
             budget.spend(1)?;
             let (earlier, rest) = self.rows.split_at_mut(index * words);
@@ -268,7 +283,8 @@ impl<'a> Forced<'a> {
         Ok(())
     }
 
-    /// Whether one vertex precedes another, or is the same. `None` if it is sorted too far before it to know.
+    /// Whether `source` precedes or equals `target`. Returns `None` if `source` is outside the
+    /// window.
     fn precedes(&self, source: u32, target: u32) -> Option<bool> {
         let [source, target] = [source, target].map(|it| self.indices[it as usize] as usize);
         if source > target {
@@ -289,6 +305,7 @@ impl<'a> Forced<'a> {
             let Some(node) = nodes.get(newer as usize).filter(|it| it.is_write) else {
                 continue;
             };
+
             let writes = &mut writes[node.key as usize];
             self.find_latest(writes, vertex, &mut latest);
             budget.spend(1 + latest.len() as u64)?;
@@ -304,8 +321,8 @@ impl<'a> Forced<'a> {
         Ok(())
     }
 
-    /// Finds those of the last sorted writes that precede the vertex and no other such write. The edges from the others
-    /// follow from theirs.
+    /// Finds the recent writes that precede `vertex` and no other such write. Edges from the
+    /// remaining writes follow by transitivity.
     fn find_latest(&self, writes: &[u32], vertex: u32, latest: &mut Vec<u32>) {
         for write in writes.iter().rev().take(WRITES_MAX).copied() {
             match self.precedes(write, vertex) {
@@ -318,8 +335,9 @@ impl<'a> Forced<'a> {
         }
     }
 
-    /// Adds the nodes and the derived edges of a shortest path of usable steps, which must exist. Of a run within one process
-    /// it adds only the two ends. Returns the number of visited vertices.
+    /// Collects the nodes and derived edges of a shortest path of usable steps, which must exist.
+    /// Only the endpoints of a run within one process are included. Returns the number of visited
+    /// vertices.
     fn trace(
         &self,
         source: u32,
@@ -328,7 +346,7 @@ impl<'a> Forced<'a> {
         nodes: &mut Vec<u32>,
         edges: &mut Vec<u32>,
     ) -> u64 {
-        // For each visited vertex its step towards the target.
+        // Search backwards, recording each vertex's next step towards the target.
         let mut onward: IndexedMap<u32, Step> = IndexedMap::new();
         let mut queue = VecDeque::from([target]);
         while let Some(vertex) = queue.pop_front().filter(|_| !onward.contains_key(&source)) {
@@ -339,13 +357,15 @@ impl<'a> Forced<'a> {
                 });
             }
         }
-        debug_assert!(onward.contains_key(&source), "the path exists");
+        debug_assert!(onward.contains_key(&source), "no path from source to target");
+
         let node = |vertex: u32| self.graph.nodes.get(vertex as usize);
         let is_run = |one: u32, other: u32| {
             node(one).zip(node(other)).is_some_and(|(one, other)| {
                 one.process == other.process && one.is_required && one.after < other.after
             })
         };
+
         let (mut previous, mut vertex) = (NONE, source);
         while let Some(step) = onward.get(&vertex) {
             if node(vertex).is_some() && !(is_run(previous, vertex) && is_run(vertex, step.other)) {

@@ -14,16 +14,16 @@ const NODE_BYTES: usize = 256;
 /// The source of the value that an operation read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Source {
-    /// It only writes.
+    /// The operation does not read.
     Nothing,
     Initial,
     /// The value of the access with this index.
     Write(u32),
     /// A value that no operation wrote.
-    Nowhere,
+    Unwritten,
 }
 
-/// An operation that reads, writes, or does both. Accesses are listed process by process, each in its own order.
+/// An operation that reads, writes, or both. Accesses are grouped by process, in program order.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Access {
     pub(super) process: u32,
@@ -45,11 +45,12 @@ pub(super) struct Node {
     pub(super) key: u32,
     /// The version that it read: a node, [`Graph::initial`], or [`NONE`].
     pub(super) source: u32,
-    pub(super) is_from_nowhere: bool,
+    pub(super) reads_unwritten: bool,
     pub(super) is_write: bool,
-    /// Otherwise it is an indeterminate write whose value was read. That precedes nothing of its process.
+    /// `false` for an indeterminate write whose value was read. Later operations of its process
+    /// need not follow such a write.
     pub(super) is_required: bool,
-    /// The first return of it or of one of its readers. It only guides the search.
+    /// The earliest return of this node or its readers. Only used as a search heuristic.
     pub(super) end: u64,
     /// For a write, the number of required nodes that had returned before its call.
     pub(super) returned: u32,
@@ -66,8 +67,9 @@ pub(super) struct Graph {
 }
 
 impl Graph {
-    /// The graph in which the accesses `known` (ascending) are required, and all other writes are indeterminate. Those whose
-    /// value no node reads are left out: a valid order stays valid without them. O(k log k) for k nodes.
+    /// Builds the graph in which the sorted `known` accesses are required, and all other writes are
+    /// indeterminate. Indeterminate writes that no node reads are omitted, because a valid order
+    /// stays valid without them. O(k log k) for k nodes.
     pub(super) fn new(accesses: &[Access], known: &[usize]) -> Self {
         let members = with_sources(accesses, known);
         let mut graph = Self {
@@ -76,6 +78,7 @@ impl Graph {
             by_return: Vec::new(),
             keys_count: 0,
         };
+
         let (mut keys, mut process) = (BTreeMap::new(), None);
         let mut required = known.iter().peekable();
         for (number, member) in (0..).zip(&members) {
@@ -83,6 +86,7 @@ impl Graph {
             if process.replace(access.process) != Some(access.process) {
                 graph.processes.push(Vec::new());
             }
+
             let fresh = keys.len() as u32;
             let key = *keys.entry(access.key).or_insert(fresh);
             let process = graph.processes.len() - 1;
@@ -93,13 +97,13 @@ impl Graph {
                 after: graph.processes[process].len() as u32,
                 key,
                 source: match access.source {
-                    Source::Nothing | Source::Nowhere => NONE,
+                    Source::Nothing | Source::Unwritten => NONE,
                     Source::Initial => members.len() as u32 + key,
                     Source::Write(write) => {
                         members.partition_point(|it| *it < write as usize) as u32
                     }
                 },
-                is_from_nowhere: access.source == Source::Nowhere,
+                reads_unwritten: access.source == Source::Unwritten,
                 is_write: access.is_write,
                 is_required,
                 end: access.end,
@@ -109,16 +113,18 @@ impl Graph {
                 graph.processes[process].push(number);
             }
         }
+
         graph.keys_count = keys.len();
-        graph.note_times(accesses);
+        graph.record_timing(accesses);
         graph
     }
 
-    fn note_times(&mut self, accesses: &[Access]) {
+    fn record_timing(&mut self, accesses: &[Access]) {
         let required = (0..).zip(&self.nodes).filter(|(_, node)| node.is_required);
         let mut returns: Vec<(u64, usize)> =
             required.map(|(number, node)| (node.end, number)).collect();
         returns.sort_unstable();
+
         for number in 0..self.nodes.len() {
             let Node { access, source, is_write, .. } = self.nodes[number];
             let Access { call, end, .. } = accesses[access as usize];
@@ -129,10 +135,12 @@ impl Graph {
                 write.end = write.end.min(end);
             }
         }
+
         self.by_return = returns.into_iter().map(|(_, number)| number as u32).collect();
     }
 
-    /// These nodes, and for each indeterminate one a chain of readers up to a required one: the reason why it took effect.
+    /// Extends `nodes` with the proof that each indeterminate node took effect: a chain of readers
+    /// that ends at a required node.
     pub(super) fn with_readers(&self, mut nodes: Vec<u32>) -> Vec<u32> {
         let mut readers = alloc::vec![NONE; self.nodes.len()];
         for (mut reader, _) in (0..).zip(&self.nodes).filter(|(_, node)| node.is_required) {
@@ -144,12 +152,14 @@ impl Graph {
                 reader = source;
             }
         }
+
         let mut index = 0;
         while let Some(node) = nodes.get(index) {
             let reader = core::mem::replace(&mut readers[*node as usize], NONE);
             nodes.extend((reader != NONE).then_some(reader));
             index += 1;
         }
+
         nodes.sort_unstable();
         nodes.dedup();
         nodes
@@ -165,7 +175,7 @@ impl Graph {
     }
 }
 
-/// These accesses, the writes that they read, and so on; ascending.
+/// Returns the closure of `known` under the reads-from relation, sorted.
 fn with_sources(accesses: &[Access], known: &[usize]) -> Vec<usize> {
     let mut others = BTreeSet::new();
     for mut access in known.iter().copied() {
@@ -176,6 +186,7 @@ fn with_sources(accesses: &[Access], known: &[usize]) -> Vec<usize> {
             access = write as usize;
         }
     }
+
     let mut members: Vec<usize> = known.iter().copied().chain(others).collect();
     members.sort_unstable();
     members

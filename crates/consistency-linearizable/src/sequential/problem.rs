@@ -20,17 +20,18 @@ pub(super) struct Required<'a, M: Model> {
     pub(super) is_last_of_key: bool,
 }
 
-/// Indeterminate updates with equal inputs, of any process. One that is possible now stays possible later. So those
-/// that are possible now are interchangeable, and it is enough to count them.
+/// A class of indeterminate updates with equal inputs, from any process. An enabled update stays
+/// enabled, so the enabled members are interchangeable and only need to be counted.
 #[derive(Debug)]
 pub(super) struct Optional<'a, M: Model> {
     pub(super) input: &'a M::Input,
     pub(super) key: u32,
 }
 
-/// One indeterminate update. It is possible once its process has placed this number of required operations.
+/// An indeterminate update, which is enabled once its process has placed `after` required
+/// operations.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Opening {
+pub(super) struct IndeterminateUpdate {
     pub(super) after: u32,
     pub(super) class: u32,
     pub(super) id: OperationId,
@@ -41,12 +42,12 @@ pub(super) struct Process<'a, M: Model> {
     /// Sorted by call.
     pub(super) required: Vec<Required<'a, M>>,
     /// Sorted by `after`.
-    pub(super) openings: Vec<Opening>,
+    pub(super) indeterminate: Vec<IndeterminateUpdate>,
 }
 
 impl<M: Model> Process<'_, M> {
     const fn new() -> Self {
-        Self { required: Vec::new(), openings: Vec::new() }
+        Self { required: Vec::new(), indeterminate: Vec::new() }
     }
 }
 
@@ -64,12 +65,14 @@ pub(super) struct Key<M: Model> {
     /// The number of processes with a required operation on it.
     pub(super) users: u32,
     /// Whether an indeterminate update may touch it.
-    pub(super) is_open: bool,
+    pub(super) has_indeterminate: bool,
 }
 
 impl<'a, M: Model> Problem<'a, M> {
-    /// Builds the problem for the objects in `scope` (all without one). Operations outside `known` (ascending; all
-    /// without one) are forgotten: a pure one is left out, an update is indeterminate.
+    /// Builds the problem for the key `scope`, or for all keys if it is `None`.
+    ///
+    /// If the sorted list `known` is given, the results of all other operations are forgotten:
+    /// reads are omitted, and updates become indeterminate.
     pub(super) fn new(
         model: &M,
         history: &'a [Operation<M::Input, M::Output>],
@@ -84,6 +87,7 @@ impl<'a, M: Model> Problem<'a, M> {
         };
         let mut key_numbers = BTreeMap::new();
         let mut classes: Interner<&M::Input> = Interner::new();
+
         for operations in by_process(history)? {
             let mut process = Process::new();
             for id in operations {
@@ -98,6 +102,7 @@ impl<'a, M: Model> Problem<'a, M> {
                 if (output.is_none() && is_pure) || scope.is_some_and(|scope| *scope != key) {
                     continue;
                 }
+
                 let key = problem.key(key, &mut key_numbers);
                 if let Some(output) = output {
                     process.required.push(Required {
@@ -111,30 +116,41 @@ impl<'a, M: Model> Problem<'a, M> {
                     });
                     continue;
                 }
+
                 let class = classes.intern(input);
                 if class as usize == problem.optional.len() {
                     problem.optional.push(Optional { input, key });
                 }
                 if let Some(key) = problem.keys.get_mut(key as usize) {
-                    key.is_open = true;
+                    key.has_indeterminate = true;
                 }
-                process.openings.push(Opening { after: process.required.len() as u32, class, id });
+                process.indeterminate.push(IndeterminateUpdate {
+                    after: process.required.len() as u32,
+                    class,
+                    id,
+                });
             }
             problem.add(process);
         }
         Ok(problem)
     }
 
-    /// The problem of each object alone.
+    /// Splits the problem into one subproblem per object.
     pub(super) fn parts(&self) -> Vec<Self> {
         let part = |key: &Key<M>| Self {
-            keys: [Key { key: key.key.clone(), users: 0, is_open: key.is_open }].into(),
+            keys: [Key {
+                key: key.key.clone(),
+                users: 0,
+                has_indeterminate: key.has_indeterminate,
+            }]
+            .into(),
             processes: Vec::new(),
             optional: Vec::new(),
             required_count: 0,
         };
         let mut parts: Vec<Self> = self.keys.iter().map(part).collect();
-        // The key of each class, and its number there.
+
+        // Map each class to its key and its index in that key's subproblem.
         let mut classes = Vec::with_capacity(self.optional.len());
         for Optional { input, key } in &self.optional {
             if let Some(part) = parts.get_mut(*key as usize) {
@@ -142,27 +158,29 @@ impl<'a, M: Model> Problem<'a, M> {
                 part.optional.push(Optional { input, key: 0 });
             }
         }
+
         for process in &self.processes {
-            let mut own: IndexedMap<u32, Process<'a, M>> = IndexedMap::new();
-            let mut openings = process.openings.iter().peekable();
+            let mut by_key: IndexedMap<u32, Process<'a, M>> = IndexedMap::new();
+            let mut indeterminate = process.indeterminate.iter().peekable();
             for after in 0..=process.required.len() as u32 {
-                while let Some(opening) = openings.next_if(|opening| opening.after <= after) {
-                    let Some((key, class)) = classes.get(opening.class as usize).copied() else {
+                while let Some(update) = indeterminate.next_if(|update| update.after <= after) {
+                    let Some((key, class)) = classes.get(update.class as usize).copied() else {
                         continue;
                     };
-                    let process = own.entry(key).or_insert_with(Process::new);
-                    process.openings.push(Opening {
+                    let process = by_key.entry(key).or_insert_with(Process::new);
+                    process.indeterminate.push(IndeterminateUpdate {
                         after: process.required.len() as u32,
                         class,
-                        id: opening.id,
+                        id: update.id,
                     });
                 }
                 if let Some(operation) = process.required.get(after as usize) {
-                    let process = own.entry(operation.key).or_insert_with(Process::new);
+                    let process = by_key.entry(operation.key).or_insert_with(Process::new);
                     process.required.push(Required { key: 0, ..*operation });
                 }
             }
-            for (key, process) in own {
+
+            for (key, process) in by_key {
                 if let Some(part) = parts.get_mut(key as usize) {
                     part.add(process);
                 }
@@ -177,7 +195,7 @@ impl<'a, M: Model> Problem<'a, M> {
         }
         let number = self.keys.len() as u32;
         numbers.insert(key.clone(), number);
-        self.keys.push(Key { key, users: 0, is_open: false });
+        self.keys.push(Key { key, users: 0, has_indeterminate: false });
         number
     }
 
@@ -201,34 +219,37 @@ pub(super) fn by_process<I, O>(
     history: &[Operation<I, O>],
 ) -> Result<Vec<Vec<OperationId>>, NotCheckable> {
     let mut processes: IndexedMap<ProcessId, Vec<OperationId>> = IndexedMap::new();
-    for (place, operation) in history.iter().enumerate() {
+    for (index, operation) in history.iter().enumerate() {
         if !matches!(operation.completion, Completion::Fail { .. }) {
-            let own = processes.entry(operation.process).or_default();
-            own.push(OperationId(place));
+            let ids = processes.entry(operation.process).or_default();
+            ids.push(OperationId(index));
         }
     }
+
     let mut ordered = Vec::with_capacity(processes.len());
-    for (process, mut own) in processes {
+    for (process, mut ids) in processes {
         let call = |id: OperationId| history.get(id.0).map_or(0, |it| it.call.position);
-        own.arrange_by_key(|id| (call(*id), *id));
+        ids.arrange_by_key(|id| (call(*id), *id));
+
         let (mut open_until, mut tick) = (0, None);
-        for id in &own {
+        for id in &ids {
             let Some(operation) = history.get(id.0) else {
                 continue;
             };
-            // Within one tick of the clock the order of the calls is that of the process.
+
+            // Within one clock tick, call order defines program order.
             // `History::operations` extends such a completion in concatenated logs by 1 ns.
             let times = Option::<u64>::zip(tick, operation.call.time_ns);
             let overlap_ns = times.and_then(|(end, call)| end.checked_sub(call));
-            let is_at_once = matches!(overlap_ns, Some(0 | 1));
-            if operation.call.position < open_until && !is_at_once {
+            let is_same_tick = matches!(overlap_ns, Some(0 | 1));
+            if operation.call.position < open_until && !is_same_tick {
                 return Err(NotCheckable::ProcessOverlaps { process, operation: *id });
             }
             if let Completion::Ok { at, .. } = operation.completion {
                 (open_until, tick) = (operation.return_position(), at.time_ns);
             }
         }
-        ordered.push(own);
+        ordered.push(ids);
     }
     Ok(ordered)
 }

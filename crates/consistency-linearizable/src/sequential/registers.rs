@@ -1,4 +1,4 @@
-//! Sequential consistency of registers.
+//! Sequential consistency checker for registers.
 //!
 //! It applies if every operation is a read, a write, a delete, or a compare-and-set that succeeded or is indeterminate.
 //! A read is *ambiguous* if its value has several possible writes. The initial value counts as a write, and a delete
@@ -25,18 +25,19 @@ use crate::{
     linearizable::{Attempt, Outcome, Stuck, forget},
 };
 
-/// The most operations that are accepted: each has up to three vertices, numbered in 32 bits.
+/// The maximum history length. Each operation has up to three vertices, with 32-bit indices.
 const OPERATIONS_MAX: usize = (u32::MAX / 8) as usize;
 
-/// The bound on each attempt with ambiguous reads.
+/// The step budget of each attempt on a history with ambiguous reads.
 const STEPS_PER_ACCESS: u64 = 2_048;
 const STEPS_MIN: u64 = 1 << 23;
 
-/// The general search is left to refute a history of at most this length. Its evidence is always minimal.
+/// Histories up to this length are refuted by the general search, whose counterexamples are
+/// minimal.
 const SHORT_MAX: usize = 64;
 
 pub(super) struct Registers {
-    /// An ambiguous one has [`Source::Nothing`].
+    /// Ambiguous reads have [`Source::Nothing`].
     accesses: Vec<Access>,
     /// The operation of each access, and its values.
     ids: Vec<OperationId>,
@@ -63,11 +64,11 @@ enum Writers {
 }
 
 impl Version {
-    /// The source of a read of it; `None` if that is ambiguous.
+    /// The source of any read of this version, or `None` if it is ambiguous.
     const fn source(self) -> Option<Source> {
         match (self.writers, self.is_initial) {
             (Writers::None, true) => Some(Source::Initial),
-            (Writers::None, false) => Some(Source::Nowhere),
+            (Writers::None, false) => Some(Source::Unwritten),
             (Writers::One(write), false) => Some(Source::Write(write)),
             _ => None,
         }
@@ -84,6 +85,7 @@ impl Registers {
         if model.shape() != Some(Shape::Register) || history.len() > OPERATIONS_MAX {
             return None;
         }
+
         let (mut accesses, mut ids, mut effects) = (Vec::new(), Vec::new(), Vec::new());
         let mut versions: Vec<Version> = Vec::new();
         let mut keys = BTreeMap::new();
@@ -173,8 +175,9 @@ impl Registers {
                 debug_assert_ne!(
                     self.attempt(&core, limits, u64::MAX, &mut || true).is_violated,
                     Some(false),
-                    "the proof suffices"
+                    "conflict core has a valid order"
                 );
+
                 let is_pure = |access: usize| !self.accesses[access].is_write;
                 let is_minimal =
                     forget(&mut core, &is_pure, limits.shrink_steps_max, &mut |rest, steps_max| {
@@ -182,6 +185,7 @@ impl Registers {
                     });
                 // The omitted condition of a compare-and-set might make a smaller core suffice.
                 let is_minimal = is_minimal && self.ambiguous.iter().copied().all(is_pure);
+
                 let mut operations: Vec<_> = core.into_iter().map(|it| self.ids[it]).collect();
                 operations.sort_unstable();
                 Judgement::Violated(shrink::anomaly(model, history, operations, is_minimal).into())
@@ -194,14 +198,14 @@ impl Registers {
         (0..self.effects.len()).filter(|index| self.effects[*index].timeout.is_none()).collect()
     }
 
-    /// Runs the attempts of the module's table.
+    /// Runs the three attempts listed in the module documentation.
     fn solve_ambiguous(
         &self,
         limits: &Limits,
         keep_going: &mut dyn FnMut() -> bool,
     ) -> Result<Solution, UnknownReason> {
         let steps_max = (self.accesses.len() as u64 * STEPS_PER_ACCESS).max(STEPS_MIN);
-        let mut obstacle = UnknownReason::AmbiguousReads;
+        let mut unknown_reason = UnknownReason::AmbiguousReads;
         let mut bounded =
             |attempt: &dyn Fn(&mut Budget<'_>) -> Result<Solution, UnknownReason>| match attempt(
                 &mut Budget::new(limits, steps_max, keep_going),
@@ -209,7 +213,7 @@ impl Registers {
                 Ok(solution) => Ok(Some(solution)),
                 Err(UnknownReason::StepBound) => Ok(None),
                 Err(UnknownReason::MemoryBound) => {
-                    obstacle = UnknownReason::MemoryBound;
+                    unknown_reason = UnknownReason::MemoryBound;
                     Ok(None)
                 }
                 Err(reason) => Err(reason),
@@ -245,10 +249,11 @@ impl Registers {
                 return Ok(conflict);
             }
         }
-        Err(obstacle)
+        Err(unknown_reason)
     }
 
-    /// The accesses, with the last write called before its return as the source of each ambiguous read.
+    /// Returns the accesses, with each ambiguous read assigned to the last matching write called
+    /// before the read returned.
     fn guess_sources(&self) -> Vec<Access> {
         let mut writes = Vec::new();
         for (index, (access, effect)) in (0_u32..).zip(self.accesses.iter().zip(&self.effects)) {
@@ -290,10 +295,10 @@ impl Registers {
     }
 }
 
-/// The result of a search, in accesses.
+/// The result of a search, as access indices.
 enum Solution {
     Order(Vec<u32>),
-    /// These accesses alone have no order, ascending.
+    /// A sorted subset of the accesses that has no valid order.
     Conflict(Vec<usize>),
 }
 

@@ -36,15 +36,16 @@ pub fn replay_sequential<M: Model>(
     history: &[Operation<M::Input, M::Output>],
     order: &[OperationId],
 ) -> Result<(), Error> {
-    // The operations that each process has yet to place, the next one last.
-    let mut to_come: IndexedMap<ProcessId, Vec<(u64, OperationId)>> = IndexedMap::new();
-    for (place, operation) in history.iter().enumerate().rev() {
+    // A stack of each process's unplaced operations, with the next one on top.
+    let mut remaining: IndexedMap<ProcessId, Vec<(u64, OperationId)>> = IndexedMap::new();
+    for (index, operation) in history.iter().enumerate().rev() {
         if let Completion::Ok { .. } = operation.completion {
-            let own = to_come.entry(operation.process).or_default();
-            own.push((operation.call.position, OperationId(place)));
+            let stack = remaining.entry(operation.process).or_default();
+            stack.push((operation.call.position, OperationId(index)));
         }
     }
-    to_come.for_each_mut(|_, own| own.arrange_by(|a, b| b.cmp(a)));
+    remaining.for_each_mut(|_, stack| stack.arrange_by(|a, b| b.cmp(a)));
+
     let mut is_placed: Vec<bool> = history.iter().map(|_| false).collect();
     let mut states: IndexedMap<M::Key, M::State> = IndexedMap::new();
     for &id in order {
@@ -54,17 +55,19 @@ pub fn replay_sequential<M: Model>(
         if core::mem::replace(placed, true) {
             return Err(Error::WitnessRepeats { operation: id });
         }
-        let own = to_come.entry(operation.process).or_default();
+
+        let stack = remaining.entry(operation.process).or_default();
         let is_too_early = match operation.completion {
             Completion::Fail { .. } => return Err(Error::WitnessFailed { operation: id }),
-            Completion::Ok { .. } => own.pop().is_none_or(|(_, next)| next != id),
+            Completion::Ok { .. } => stack.pop().is_none_or(|(_, next)| next != id),
             Completion::Info { .. } => {
-                own.last().is_some_and(|next| *next < (operation.call.position, id))
+                stack.last().is_some_and(|next| *next < (operation.call.position, id))
             }
         };
         if is_too_early {
             return Err(Error::WitnessProcessOrder { operation: id });
         }
+
         let key = model.key(&operation.input);
         let state = match states.remove(&key) {
             Some(state) => state,
@@ -75,7 +78,8 @@ pub fn replay_sequential<M: Model>(
             .ok_or(Error::WitnessIllegal { operation: id })?;
         states.insert(key, after);
     }
-    let missing = to_come.values().filter_map(|own| own.last().map(|(_, id)| *id)).min();
+
+    let missing = remaining.values().filter_map(|stack| stack.last().map(|(_, id)| *id)).min();
     match missing {
         Some(operation) => Err(Error::WitnessMisses { operation }),
         None => Ok(()),

@@ -39,8 +39,8 @@ use super::{
 };
 use crate::UnknownReason;
 
-/// The attempts, in turn. The first is for stores that order their writes in real time and serve stale reads, as etcd and
-/// ZooKeeper do. Many keys need a wide window.
+/// The search settings, tried in order. The first suits stores that order writes in real time but
+/// serve stale reads, such as etcd and ZooKeeper. Histories with many keys need a wide window.
 const PLANS: [Plan; 4] = [
     Plan { is_in_real_time: true, window: 1 << 10, steps_per_node: 128 },
     Plan { is_in_real_time: false, window: 1 << 10, steps_per_node: 32 },
@@ -48,16 +48,16 @@ const PLANS: [Plan; 4] = [
     Plan { is_in_real_time: false, window: 1 << 16, steps_per_node: u64::MAX },
 ];
 
-/// The result of a search, in nodes.
+/// The result of a search, as node indices.
 pub(super) enum Schedule {
     Order(Vec<u32>),
-    /// These nodes alone have no order.
+    /// A subset of the nodes that has no valid order.
     Conflict(Vec<u32>),
 }
 
-/// Finds an order of the graph's nodes, or some nodes that have none.
+/// Finds a valid order of the graph's nodes, or a conflicting subset.
 pub(super) fn schedule(graph: &Graph, budget: &mut Budget<'_>) -> Result<Schedule, UnknownReason> {
-    budget.remember(graph.bytes())?;
+    budget.reserve_entry(graph.bytes())?;
     for plan in &PLANS {
         if let Some(schedule) = budget.scoped(|budget| attempt(graph, plan, budget))? {
             return Ok(schedule);
@@ -66,7 +66,7 @@ pub(super) fn schedule(graph: &Graph, budget: &mut Budget<'_>) -> Result<Schedul
     Err(UnknownReason::StepBound)
 }
 
-/// Derives the forced edges and searches. `None` decides nothing.
+/// Derives the forced edges and runs the search. Returns `None` if the result is inconclusive.
 fn attempt(
     graph: &Graph,
     plan: &Plan,
@@ -83,6 +83,8 @@ fn attempt(
     } else {
         forced.cycle()
     };
+
+    // A conflict that assumes real-time order is not a violation.
     let Some(proof) = proof.filter(|_| !plan.is_in_real_time) else {
         return Ok(None);
     };
@@ -94,14 +96,15 @@ type Proof = (Vec<u32>, Vec<u32>);
 
 #[derive(Clone, Copy, Debug)]
 enum Wait {
-    /// For a node that precedes it in every order: by process, source or real time, or as a reader of the initial value.
+    /// Waits for an unconditional predecessor: by program order, reads-from or real time, or a
+    /// reader of the initial value.
     Node(u32),
     Reader {
         write: u32,
         reader: u32,
     },
     Nogood(u32),
-    /// It read a value that no operation wrote.
+    /// The node read a value that no operation wrote.
     Forever,
 }
 
@@ -143,11 +146,12 @@ struct Scheduler<'a> {
     is_placed: Vec<bool>,
     /// The number of placed nodes of each process.
     fronts: Vec<u32>,
-    /// This many of the first nodes by return are placed.
+    /// The length of the placed prefix of `graph.by_return`.
     returned: u32,
     /// The last placed version of each key.
     versions: Vec<u32>,
-    /// The readers of each version, the unplaced ones first; their number; and the index of each reader.
+    /// The readers of each version (unplaced first), the number of unplaced readers, and each
+    /// reader's index in its list.
     readers: Vec<Vec<u32>>,
     unplaced_readers: Vec<u32>,
     reader_index: Vec<u32>,
@@ -159,7 +163,7 @@ struct Scheduler<'a> {
     forced_count: usize,
     /// For each node the nogoods that have it in `placed`.
     watches: Vec<Vec<u32>>,
-    /// The nodes that the waits of the goal have led to, and the index of each node there.
+    /// The nodes reached by following waits from the goal, and each node's index in that list.
     waiting: Vec<(u32, Wait)>,
     waiting_index: Vec<u32>,
     path: Vec<Frame>,
@@ -183,6 +187,7 @@ impl<'a> Scheduler<'a> {
                 readers.push(number);
             }
         }
+
         let mut scheduler = Self {
             graph,
             plan,
@@ -205,6 +210,7 @@ impl<'a> Scheduler<'a> {
             path: Vec::new(),
             fork: None,
         };
+
         for (older, newer) in edges {
             scheduler.learn(Nogood {
                 placed: vec![newer],
@@ -221,6 +227,7 @@ impl<'a> Scheduler<'a> {
     ) -> Result<Option<Result<Vec<u32>, Proof>>, UnknownReason> {
         let steps_max = self.plan.steps_per_node.saturating_mul(self.goals.len() as u64 + 1);
         let end = budget.steps().saturating_add(steps_max);
+
         while budget.steps() < end {
             budget.spend(1 + core::mem::take(&mut self.steps))?;
             if self.path.is_empty() {
@@ -234,8 +241,9 @@ impl<'a> Scheduler<'a> {
                 if nogood.placed.is_empty() {
                     return Ok(Some(Err(self.proof(nogood))));
                 }
-                budget.remember(nogood.bytes())?;
-                self.leave_path(0);
+
+                budget.reserve_entry(nogood.bytes())?;
+                self.truncate_path(0);
                 while nogood.placed.iter().all(|node| self.is_placed[*node as usize]) {
                     self.undo();
                 }
@@ -250,6 +258,7 @@ impl<'a> Scheduler<'a> {
         let depth = self.path.len() - 1;
         let frame = self.path[depth];
         let awaited = self.awaited(&self.waiting[frame.index].1).get(frame.followed).copied();
+
         match awaited {
             Some(node) => {
                 self.path[depth].followed += 1;
@@ -281,17 +290,19 @@ impl<'a> Scheduler<'a> {
                 self.path.push(Frame { index, followed: 0, low: index });
                 return;
             }
+
             self.place(node);
             let Some(depth) = self.fork.or(self.path.len().checked_sub(1)) else {
                 return;
             };
             node = self.waiting[depth].0;
-            self.leave_path(depth);
+            self.truncate_path(depth);
         }
     }
 
-    /// Cuts the path at or before its fork. Up to there, the depth of a node is its index in `waiting`.
-    fn leave_path(&mut self, depth: usize) {
+    /// Truncates the path to `depth`, which must not be past the fork. Up to the fork, a node's
+    /// depth equals its index in `waiting`.
+    fn truncate_path(&mut self, depth: usize) {
         for (node, _) in self.waiting.drain(depth..) {
             self.waiting_index[node as usize] = NONE;
         }
@@ -305,7 +316,7 @@ impl<'a> Scheduler<'a> {
         if front < node.after {
             return Some(Wait::Node(self.graph.processes[node.process as usize][front as usize]));
         }
-        if node.is_from_nowhere {
+        if node.reads_unwritten {
             return Some(Wait::Forever);
         }
         if self.is_placed.get(node.source as usize) == Some(&false) {
@@ -314,6 +325,7 @@ impl<'a> Scheduler<'a> {
         if !node.is_write {
             return None;
         }
+
         while self.plan.is_in_real_time && self.returned < node.returned {
             let earlier = self.graph.by_return[self.returned as usize];
             if !self.is_placed[earlier as usize] {
@@ -321,6 +333,7 @@ impl<'a> Scheduler<'a> {
             }
             self.returned += 1;
         }
+
         let watches = &self.watches[number as usize];
         self.steps += watches.len() as u64;
         let is_placed = |other: &u32| *other == number || self.is_placed[*other as usize];
@@ -330,6 +343,7 @@ impl<'a> Scheduler<'a> {
             });
         // The wait with the fewest conditions gives the most general nogood.
         let nogood = matching.min_by_key(|(_, it)| (it.placed.len(), it.unplaced.len()));
+
         let write = self.versions[node.key as usize];
         let unplaced = self.unplaced_readers[write as usize] as usize;
         let reader = self.readers[write as usize][..unplaced].iter().find(|it| **it != number);
@@ -341,7 +355,7 @@ impl<'a> Scheduler<'a> {
         }
     }
 
-    /// The nodes of which one must be placed to end the wait.
+    /// The nodes that `wait` is for. Placing any one of them ends it.
     fn awaited<'w>(&'w self, wait: &'w Wait) -> &'w [u32] {
         match wait {
             Wait::Node(node) | Wait::Reader { reader: node, .. } => core::slice::from_ref(node),
@@ -360,11 +374,13 @@ impl<'a> Scheduler<'a> {
             goal_before: self.goal,
             returned_before: self.returned,
         });
+
         if node.is_write {
             *version = number;
         }
         self.is_placed[number as usize] = true;
         self.fronts[node.process as usize] += u32::from(node.is_required);
+
         if let Some(unplaced) = self.unplaced_readers.get_mut(node.source as usize) {
             *unplaced -= 1;
             let readers = &mut self.readers[node.source as usize];
@@ -389,8 +405,8 @@ impl<'a> Scheduler<'a> {
         }
     }
 
-    /// The nogood of the deadlock that begins at this index of `waiting`. A node whose wait has no condition stays out of
-    /// `unplaced`: it is unplaced whenever the others are.
+    /// Derives the nogood of the deadlock `waiting[first..]`. A node with an unconditional wait is
+    /// omitted from `unplaced`, because it is unplaced whenever the others are.
     fn nogood_of(&self, first: usize) -> Nogood {
         let mut nogood = Nogood::default();
         for (node, wait) in &self.waiting[first..] {
@@ -409,6 +425,7 @@ impl<'a> Scheduler<'a> {
                 nogood.unplaced.push(*node);
             }
         }
+
         nogood.placed.sort_unstable();
         nogood.placed.dedup();
         nogood
@@ -421,7 +438,7 @@ impl<'a> Scheduler<'a> {
         self.nogoods.push(nogood);
     }
 
-    /// All that a nogood follows from.
+    /// Collects the nodes and forced edges from which a nogood was derived.
     fn proof(&mut self, last: Nogood) -> Proof {
         let Nogood { mut nodes, mut premises, .. } = last;
         let mut edges = Vec::new();
@@ -436,7 +453,7 @@ impl<'a> Scheduler<'a> {
 }
 
 impl Nogood {
-    /// Its memory and that of its watches, doubled for the spare room of vectors and the allocator's headers.
+    /// The memory of the nogood and its watches, doubled for spare capacity and allocator overhead.
     const fn bytes(&self) -> usize {
         let words =
             2 * self.placed.len() + self.unplaced.len() + self.nodes.len() + self.premises.len();
@@ -450,8 +467,9 @@ mod tests {
     use super::*;
     use crate::{Limits, Rng};
 
-    /// Processes that each write one key and then read others. Few orders of the writes are forced, and many fail.
-    fn random(rng: &mut Rng) -> Vec<Access> {
+    /// Generates processes that each write one key and then read others. Few write orders are
+    /// forced, and many are invalid.
+    fn random_accesses(rng: &mut Rng) -> Vec<Access> {
         let (keys, length) = (2 + rng.below(2), 2 + rng.below(2));
         let processes = keys * (2 + rng.below(2));
         let access = |index: usize| {
@@ -486,7 +504,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deadlock_through_a_nogood_keeps_its_conditions() {
+    fn learned_nogood_inherits_premise_conditions() {
         let write = |(key, process)| Access {
             process,
             key,
@@ -498,19 +516,21 @@ mod tests {
         let graph = Graph::new(&[(0, 0), (1, 1), (2, 1)].map(write), &[0, 1, 2]);
         let mut scheduler = Scheduler::new(&graph, &PLANS[3], vec![0, 1, 2], core::iter::empty());
         scheduler.learn(Nogood { placed: vec![0, 1], unplaced: vec![2], ..Nogood::default() });
+
         let order = scheduler.run(&mut Budget::new(&Limits::default(), 1_000, &mut || true));
         assert!(matches!(order, Ok(Some(Ok(order))) if order == [1, 2, 0]));
     }
 
     #[test]
-    fn the_search_without_forced_edges_agrees_with_the_one_with_them() {
+    fn forced_edges_do_not_change_verdict() {
         let (mut rng, mut keep_going, mut conflicts) = (Rng::new(5), || true, 0);
         let mut budget = Budget::new(&Limits::default(), u64::MAX, &mut keep_going);
         for _ in 0..1_000 {
-            let accesses = random(&mut rng);
+            let accesses = random_accesses(&mut rng);
             let graph = Graph::new(&accesses, &Vec::from_iter(0..accesses.len()));
             let goals = (0..accesses.len() as u32).collect();
             let scheduler = Scheduler::new(&graph, &PLANS[3], goals, core::iter::empty());
+
             match (scheduler.run(&mut budget), schedule(&graph, &mut budget)) {
                 (Ok(Some(Ok(one))), Ok(Schedule::Order(other))) => {
                     assert!(is_valid(&graph, &one) && is_valid(&graph, &other), "{accesses:?}");
@@ -525,6 +545,7 @@ mod tests {
                 _ => panic!("{accesses:?}"),
             }
         }
+
         assert!((100..900).contains(&conflicts), "{conflicts}");
     }
 }

@@ -32,14 +32,14 @@
 use alloc::{collections::VecDeque, vec::Vec};
 
 use super::{
-    problem::{Opening, Problem, Process, Required},
+    problem::{IndeterminateUpdate, Problem, Process, Required},
     tree::Tree,
 };
 use crate::indexed::IndexedMap;
 use crate::{
     Limits, Model, OperationId, UnknownReason,
     intern::Interner,
-    linearizable::{Configuration, Memo, Outcome, Stuck},
+    linearizable::{ClassCounts, Configuration, Memo, Outcome, Stuck},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,7 @@ pub(super) struct Search<'a, 'h, M: Model> {
     steps_max: Option<u64>,
     steps: u64,
     values: Interner<M::State>,
-    /// The number of the state of each key.
+    /// The interned state ID of each key.
     state: Vec<u32>,
     states: Tree,
     states_root: u32,
@@ -79,12 +79,12 @@ pub(super) struct Search<'a, 'h, M: Model> {
     placed_count: usize,
     /// The number of processes with operations left on each key.
     users: Vec<u32>,
-    /// The number of openings passed, for each process.
-    opened: Vec<u32>,
-    /// The number of members of each class that are possible now, including the taken ones.
+    /// The number of enabled indeterminate updates of each process.
+    enabled: Vec<u32>,
+    /// The number of enabled updates of each class, including the placed ones.
     available: Vec<u32>,
-    /// Classes with at least one taken member, ascending, with the number taken.
-    taken: Vec<(u32, u32)>,
+    /// The number of placed updates of each class.
+    taken: ClassCounts,
     memo: Memo,
     frames: Vec<Frame>,
     /// Choices not tried yet. Those of the last frame are at the end, and the next choice is the last.
@@ -102,12 +102,13 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         let (mut states, mut states_root) = Tree::new(problem.keys.len());
         let (frontiers, frontier_root) = Tree::new(problem.processes.len());
         let mut state = Vec::with_capacity(problem.keys.len());
-        for (place, key) in problem.keys.iter().enumerate() {
+        for (index, key) in problem.keys.iter().enumerate() {
             let initial = model.initial(&key.key);
             let number = values.intern_sized(initial, |state| model.state_bytes(state));
             state.push(number);
-            states_root = states.with(states_root, place, number);
+            states_root = states.with(states_root, index, number);
         }
+
         let mut search = Self {
             model,
             problem,
@@ -123,15 +124,16 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
             frontier_root,
             placed_count: 0,
             users: problem.keys.iter().map(|key| key.users).collect(),
-            opened: problem.processes.iter().map(|_| 0).collect(),
+            enabled: problem.processes.iter().map(|_| 0).collect(),
             available: problem.optional.iter().map(|_| 0).collect(),
-            taken: Vec::new(),
+            taken: ClassCounts::default(),
             memo: Memo::new(),
             frames: Vec::new(),
             choices: Vec::new(),
         };
+
         for process in 0..problem.processes.len() {
-            search.open(process);
+            search.enable_updates(process);
         }
         search
     }
@@ -151,9 +153,10 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
     fn explore(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<Outcome, UnknownReason> {
         let mut is_new = true;
         loop {
-            if is_new && self.arrive(keep_going)? {
+            if is_new && self.expand(keep_going)? {
                 return Ok(Outcome::Holds(self.order()));
             }
+
             let start = self.frames.last().map_or(0, |frame| frame.choices_start);
             if self.choices.len() > start
                 && let Some(choice) = self.choices.pop()
@@ -168,13 +171,13 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         }
     }
 
-    /// Places the operations that need no choice, then opens the choices of the configuration if it is new. Returns
-    /// `true` when every required operation is placed.
-    fn arrive(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<bool, UnknownReason> {
+    /// Places the forced operations, then lists the configuration's choices if it is unvisited.
+    /// Returns `true` once every required operation is placed.
+    fn expand(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<bool, UnknownReason> {
         loop {
             let placed_before = self.placed_count;
             for process in 0..self.problem.processes.len() as u32 {
-                while self.needs_no_choice(process) {
+                while self.is_forced(process) {
                     if !self.place(Choice::Process(process), keep_going)? {
                         if self.is_alone(process) {
                             return Ok(false);
@@ -187,18 +190,20 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
                 break;
             }
         }
+
         if self.placed_count == self.problem.required_count {
             return Ok(true);
         }
+
         let is_new = self.memo.visit(Configuration {
             state: self.states_root,
             next: self.frontier_root,
             missing: &[],
-            taken: &self.taken,
+            taken: self.taken.as_slice(),
         });
         if is_new {
             self.check_memory()?;
-            self.open_choices(keep_going)?;
+            self.push_choices(keep_going)?;
         }
         Ok(false)
     }
@@ -213,6 +218,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
             self.frontiers.bytes(),
         ];
         let bytes = parts.into_iter().fold(0, usize::saturating_add);
+
         let is_full = self.memo.is_full() || self.states.is_full() || self.frontiers.is_full();
         if is_full || self.memo.entries() > self.limits.entries_max || bytes > self.limits.bytes_max
         {
@@ -222,7 +228,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
     }
 
     /// Whether the next operation of `process` is pure, or no other process has one left on its object.
-    fn needs_no_choice(&self, process: u32) -> bool {
+    fn is_forced(&self, process: u32) -> bool {
         let next = self.next_of(process);
         next.is_some_and(|(_, is_pure, _)| is_pure) || self.is_alone(process)
     }
@@ -231,8 +237,9 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         let Some((key, ..)) = self.next_of(process) else {
             return false;
         };
-        let is_open = self.problem.keys.get(key as usize);
-        is_open.is_some_and(|key| !key.is_open) && self.users.get(key as usize) == Some(&1)
+        let has_indeterminate = self.problem.keys.get(key as usize);
+        has_indeterminate.is_some_and(|key| !key.has_indeterminate)
+            && self.users.get(key as usize) == Some(&1)
     }
 
     /// Key, purity and call of the next operation of a process.
@@ -243,21 +250,23 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         Some((next.key, next.is_pure, next.call))
     }
 
-    /// Opens the choices: first the next operations of the processes in the order of their calls, then the classes. A
-    /// pure operation that is still unplaced does not fit this state.
-    fn open_choices(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), UnknownReason> {
+    /// Pushes the choices so that processes are tried first, in call order, and classes after them.
+    /// Any remaining pure operation is illegal in this state.
+    fn push_choices(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), UnknownReason> {
         let only = self.last_optional().map(|frame| frame.key);
         let is_allowed = |key: u32| only.is_none_or(|only| only == key);
+
         for class in (0..self.problem.optional.len() as u32).rev() {
             self.count_step(keep_going)?;
             let Some(optional) = self.problem.optional.get(class as usize) else {
                 continue;
             };
             let available = self.available.get(class as usize).copied().unwrap_or(0);
-            if is_allowed(optional.key) && available > self.taken_of(class) {
+            if is_allowed(optional.key) && available > self.taken.get(class) {
                 self.choices.push(Choice::Optional(class));
             }
         }
+
         let mut ready: Vec<(u64, u32)> = (0..self.problem.processes.len() as u32)
             .filter_map(|process| {
                 let (key, is_pure, call) = self.next_of(process)?;
@@ -275,7 +284,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         last.filter(|frame| matches!(frame.choice, Choice::Optional(_)))
     }
 
-    /// Places `choice` if the model allows it and no shortcut forbids it.
+    /// Places `choice` unless the model or a pruning rule rejects it.
     fn place(
         &mut self,
         choice: Choice,
@@ -289,14 +298,19 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         let Some(after) = self.step(before, choice) else {
             return Ok(false);
         };
+
         let known = self.values.len();
         let after = (self.values).intern_sized(after, |state| self.model.state_bytes(state));
         if self.values.len() > known {
             self.check_memory()?;
         }
+
+        // Rule 4: no effect.
         if matches!(choice, Choice::Optional(_)) && after == before {
             return Ok(false);
         }
+
+        // Rule 5: no unused update.
         if let Some(optional) = self.last_optional().filter(|frame| frame.key == key) {
             self.count_step(keep_going)?;
             let without = self.step(optional.state_before, choice);
@@ -304,6 +318,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
                 return Ok(false);
             }
         }
+
         self.push(choice, key, after);
         Ok(true)
     }
@@ -332,8 +347,8 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
     }
 
     fn push(&mut self, choice: Choice, key: u32, after: u32) {
-        let place = key as usize;
-        let before = self.state.get(place).copied().unwrap_or(0);
+        let index = key as usize;
+        let before = self.state.get(index).copied().unwrap_or(0);
         self.frames.push(Frame {
             choice,
             key,
@@ -342,26 +357,28 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
             frontier_before: self.frontier_root,
             choices_start: self.choices.len(),
         });
+
         if after != before {
             self.set_state(key, after);
-            self.states_root = self.states.with(self.states_root, place, after);
+            self.states_root = self.states.with(self.states_root, index, after);
         }
+
         match choice {
             Choice::Optional(class) => {
-                let taken = self.taken_of(class);
-                self.set_taken(class, taken.saturating_add(1));
+                let taken = self.taken.get(class);
+                self.taken.set(class, taken.saturating_add(1));
             }
             Choice::Process(process) => {
-                let place = process as usize;
+                let index = process as usize;
                 self.count_user(process, key, |users| users.saturating_sub(1));
                 let mut now = 0;
-                if let Some(placed) = self.placed.get_mut(place) {
+                if let Some(placed) = self.placed.get_mut(index) {
                     *placed = placed.saturating_add(1);
                     now = *placed;
                 }
-                self.frontier_root = self.frontiers.with(self.frontier_root, place, now);
+                self.frontier_root = self.frontiers.with(self.frontier_root, index, now);
                 self.placed_count = self.placed_count.saturating_add(1);
-                self.open(place);
+                self.enable_updates(index);
             }
         }
     }
@@ -370,14 +387,16 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         let Some(frame) = self.frames.pop() else {
             return;
         };
+
         self.choices.truncate(frame.choices_start);
         self.set_state(frame.key, frame.state_before);
         self.states_root = frame.states_before;
         self.frontier_root = frame.frontier_before;
+
         match frame.choice {
             Choice::Optional(class) => {
-                let taken = self.taken_of(class);
-                self.set_taken(class, taken.saturating_sub(1));
+                let taken = self.taken.get(class);
+                self.taken.set(class, taken.saturating_sub(1));
             }
             Choice::Process(process) => {
                 if let Some(placed) = self.placed.get_mut(process as usize) {
@@ -385,7 +404,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
                 }
                 self.placed_count = self.placed_count.saturating_sub(1);
                 self.count_user(process, frame.key, |users| users.saturating_add(1));
-                self.close(process as usize);
+                self.disable_updates(process as usize);
             }
         }
     }
@@ -396,11 +415,12 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         }
     }
 
-    /// Changes the users of `key` when the next operation of `process` is its last one there.
+    /// Applies `change` to the user count of `key`, if the next operation of `process` is its last
+    /// on that key.
     fn count_user(&mut self, process: u32, key: u32, change: impl Fn(u32) -> u32) {
-        let place = process as usize;
+        let index = process as usize;
         let (Some(process), Some(placed)) =
-            (self.problem.processes.get(place), self.placed.get(place))
+            (self.problem.processes.get(index), self.placed.get(index))
         else {
             return;
         };
@@ -412,65 +432,51 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         }
     }
 
-    /// Makes the indeterminate updates available that the process has reached.
-    fn open(&mut self, process: usize) {
-        let Some(openings) = self.problem.processes.get(process).map(|it| &it.openings) else {
+    /// Enables the indeterminate updates that the process has reached.
+    fn enable_updates(&mut self, process: usize) {
+        let Some(indeterminate) = self.problem.processes.get(process).map(|it| &it.indeterminate)
+        else {
             return;
         };
         let placed = self.placed.get(process).copied().unwrap_or(0);
-        let Some(opened) = self.opened.get_mut(process) else {
+        let Some(enabled) = self.enabled.get_mut(process) else {
             return;
         };
-        while let Some(opening) = openings.get(*opened as usize)
-            && opening.after <= placed
+
+        while let Some(update) = indeterminate.get(*enabled as usize)
+            && update.after <= placed
         {
-            if let Some(available) = self.available.get_mut(opening.class as usize) {
+            if let Some(available) = self.available.get_mut(update.class as usize) {
                 *available = available.saturating_add(1);
             }
-            *opened = opened.saturating_add(1);
+            *enabled = enabled.saturating_add(1);
         }
     }
 
-    fn close(&mut self, process: usize) {
-        let Some(openings) = self.problem.processes.get(process).map(|it| &it.openings) else {
+    fn disable_updates(&mut self, process: usize) {
+        let Some(indeterminate) = self.problem.processes.get(process).map(|it| &it.indeterminate)
+        else {
             return;
         };
         let placed = self.placed.get(process).copied().unwrap_or(0);
-        let Some(opened) = self.opened.get_mut(process) else {
+        let Some(enabled) = self.enabled.get_mut(process) else {
             return;
         };
-        while let Some(opening) = (*opened as usize).checked_sub(1).and_then(|it| openings.get(it))
-            && opening.after > placed
+
+        while let Some(update) =
+            (*enabled as usize).checked_sub(1).and_then(|it| indeterminate.get(it))
+            && update.after > placed
         {
-            if let Some(available) = self.available.get_mut(opening.class as usize) {
+            if let Some(available) = self.available.get_mut(update.class as usize) {
                 *available = available.saturating_sub(1);
             }
-            *opened = opened.saturating_sub(1);
-        }
-    }
-
-    fn taken_of(&self, class: u32) -> u32 {
-        match self.taken.binary_search_by_key(&class, |taken| taken.0) {
-            Ok(place) => self.taken.get(place).map_or(0, |taken| taken.1),
-            Err(_) => 0,
-        }
-    }
-
-    fn set_taken(&mut self, class: u32, count: u32) {
-        match self.taken.binary_search_by_key(&class, |taken| taken.0) {
-            Ok(place) if count == 0 => drop(self.taken.remove(place)),
-            Ok(place) => {
-                if let Some(taken) = self.taken.get_mut(place) {
-                    taken.1 = count;
-                }
-            }
-            Err(place) => self.taken.insert(place, (class, count)),
+            *enabled = enabled.saturating_sub(1);
         }
     }
 
     fn count_step(&mut self, keep_going: &mut dyn FnMut() -> bool) -> Result<(), UnknownReason> {
         self.steps = self.steps.saturating_add(1);
-        if self.steps_max.is_some_and(|most| self.steps > most) {
+        if self.steps_max.is_some_and(|max| self.steps > max) {
             return Err(UnknownReason::StepBound);
         }
         let every = u64::from(self.limits.steps_per_question.max(1));
@@ -480,23 +486,25 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         Ok(())
     }
 
-    /// The operations of the frames. In each class, members are taken in the order in which they became possible.
+    /// Returns the placed operations. Members of a class are used in the order in which they were
+    /// enabled.
     fn order(&self) -> Vec<OperationId> {
         let mut order = Vec::with_capacity(self.frames.len());
         let mut ready: IndexedMap<u32, VecDeque<OperationId>> = IndexedMap::new();
-        let mut places: Vec<Place<'_, '_, M>> = Vec::new();
+        let mut cursors: Vec<Cursor<'_, '_, M>> = Vec::new();
         for process in &self.problem.processes {
-            let mut place = Place::new(process);
-            place.open(&mut ready);
-            places.push(place);
+            let mut cursor = Cursor::new(process);
+            cursor.enable_updates(&mut ready);
+            cursors.push(cursor);
         }
+
         for frame in &self.frames {
             match frame.choice {
                 Choice::Process(process) => {
-                    if let Some(place) = places.get_mut(process as usize) {
-                        order.extend(place.required.next().map(|next| next.id));
-                        place.count = place.count.saturating_add(1);
-                        place.open(&mut ready);
+                    if let Some(cursor) = cursors.get_mut(process as usize) {
+                        order.extend(cursor.required.next().map(|next| next.id));
+                        cursor.count = cursor.count.saturating_add(1);
+                        cursor.enable_updates(&mut ready);
                     }
                 }
                 Choice::Optional(class) => {
@@ -509,27 +517,27 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
     }
 }
 
-/// The progress of a process while the order is written.
-struct Place<'p, 'h, M: Model> {
+/// The progress of one process while the order is reconstructed.
+struct Cursor<'p, 'h, M: Model> {
     required: core::slice::Iter<'p, Required<'h, M>>,
-    openings: core::iter::Peekable<core::slice::Iter<'p, Opening>>,
+    indeterminate: core::iter::Peekable<core::slice::Iter<'p, IndeterminateUpdate>>,
     count: u32,
 }
 
-impl<'p, 'h, M: Model> Place<'p, 'h, M> {
+impl<'p, 'h, M: Model> Cursor<'p, 'h, M> {
     fn new(process: &'p Process<'h, M>) -> Self {
         Self {
             required: process.required.iter(),
-            openings: process.openings.iter().peekable(),
+            indeterminate: process.indeterminate.iter().peekable(),
             count: 0,
         }
     }
 
-    fn open(&mut self, ready: &mut IndexedMap<u32, VecDeque<OperationId>>) {
+    fn enable_updates(&mut self, ready: &mut IndexedMap<u32, VecDeque<OperationId>>) {
         let count = self.count;
-        while let Some(opening) = self.openings.next_if(|opening| opening.after <= count) {
-            let members = ready.entry(opening.class).or_default();
-            members.push_back(opening.id);
+        while let Some(update) = self.indeterminate.next_if(|update| update.after <= count) {
+            let members = ready.entry(update.class).or_default();
+            members.push_back(update.id);
         }
     }
 }

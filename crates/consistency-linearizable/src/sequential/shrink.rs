@@ -24,13 +24,14 @@ pub(super) fn shrink<M: Model>(
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Anomaly {
     let is_known = |operation: &Operation<M::Input, M::Output>| {
-        let is_here = scope.is_none_or(|key| model.key(&operation.input) == *key);
-        is_here && matches!(operation.completion, Completion::Ok { .. })
+        let is_in_scope = scope.is_none_or(|key| model.key(&operation.input) == *key);
+        is_in_scope && matches!(operation.completion, Completion::Ok { .. })
     };
     let mut core: Vec<usize> =
-        (0..history.len()).filter(|place| history.get(*place).is_some_and(is_known)).collect();
-    let is_pure = |place: usize| {
-        history.get(place).is_some_and(|it| model.is_pure(&it.input, it.completion.output()))
+        (0..history.len()).filter(|index| history.get(*index).is_some_and(is_known)).collect();
+
+    let is_pure = |index: usize| {
+        history.get(index).is_some_and(|it| model.is_pure(&it.input, it.completion.output()))
     };
     let is_minimal =
         forget(&mut core, &is_pure, limits.shrink_steps_max, &mut |rest, steps_max| {
@@ -39,13 +40,14 @@ pub(super) fn shrink<M: Model>(
             };
             let mut search = Search::new(model, &problem, limits, Some(steps_max));
             let outcome = search.run(keep_going);
-            let looked_at = history.len() as u64;
-            Attempt::new(&outcome, search.steps().saturating_add(looked_at))
+            let scan_steps = history.len() as u64;
+            Attempt::new(&outcome, search.steps().saturating_add(scan_steps))
         });
+
     anomaly(model, history, core.into_iter().map(OperationId).collect(), is_minimal)
 }
 
-/// The anomaly of this core (ascending).
+/// Builds the anomaly for a sorted core.
 pub(super) fn anomaly<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -55,7 +57,8 @@ pub(super) fn anomaly<M: Model>(
     Anomaly { rule: SEQUENTIAL, edges: edges(model, history, &operations), operations, is_minimal }
 }
 
-/// The contradicting facts: the orders of the processes, and the only possible writer of each value read.
+/// Returns the conflicting constraints: program order, and the only possible writer of each value
+/// read.
 fn edges<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -65,6 +68,7 @@ fn edges<M: Model>(
     let mut latest: IndexedMap<ProcessId, OperationId> = IndexedMap::new();
     let mut by_call: Vec<OperationId> = core.to_vec();
     by_call.arrange_by_key(|id| (history.get(id.0).map(|it| it.call.position), *id));
+
     for id in by_call {
         let Some(operation) = history.get(id.0) else {
             continue;
@@ -73,43 +77,48 @@ fn edges<M: Model>(
             edges.push(Edge { source, target: id, reason: Reason::Session });
         }
     }
+
     edges.extend(reads(model, history, core));
     edges
 }
 
-/// Reads of values that only one operation can have written. Objects with an operation of no [`Role`] are left out.
+/// Returns the reads-from edges of values with a single possible writer. Skips objects that have an
+/// operation without a [`Role`].
 fn reads<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     core: &[OperationId],
 ) -> Vec<Edge> {
     let mut writers: IndexedMap<(M::Key, &Value), Vec<OperationId>> = IndexedMap::new();
-    let mut unclear: IndexedSet<M::Key> = IndexedSet::new();
-    for (place, operation) in history.iter().enumerate() {
+    let mut opaque_keys: IndexedSet<M::Key> = IndexedSet::new();
+    for (index, operation) in history.iter().enumerate() {
         if matches!(operation.completion, Completion::Fail { .. }) {
             continue;
         }
         let key = model.key(&operation.input);
         match model.role(&operation.input, operation.completion.output()) {
             Some(Role::Insert(value)) => {
-                let those = writers.entry((key, value)).or_default();
-                those.push(OperationId(place));
+                let ids = writers.entry((key, value)).or_default();
+                ids.push(OperationId(index));
             }
             Some(_) => {}
-            None => drop(unclear.insert(key)),
+            None => drop(opaque_keys.insert(key)),
         }
     }
+
     let read_from = |target: OperationId| {
         let operation = history.get(target.0)?;
         let (input, output) = (&operation.input, operation.completion.output());
         let Some(Role::Observe(value)) = model.role(input, output) else {
             return None;
         };
+
         let key = model.key(input);
         let initial = model.step(&model.initial(&key), input, output);
-        if initial.is_some() || unclear.contains(&key) {
+        if initial.is_some() || opaque_keys.contains(&key) {
             return None;
         }
+
         let put = (key, value);
         let [source] = writers.get(&put)?.as_slice() else {
             return None;

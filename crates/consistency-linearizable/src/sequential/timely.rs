@@ -1,14 +1,15 @@
 //! Search for a sequentially consistent order in which only reads depart from real time.
 //!
-//! It suits a store with one log of writes and stale reads, and needs no reads-from relation: a read takes the first
-//! write of its value that its process reaches. It is incomplete, so only an order that it finds counts.
+//! This suits a store with a single write log and stale reads. It needs no reads-from relation: a
+//! read is matched with the first write of its value that its process reaches. The search is
+//! incomplete, so failing to find an order proves nothing.
 //!
 //! The state is a prefix of the order. The *horizon* is the first return of a required access that is not placed. A
 //! *move* places a write that was called before the horizon, and then every read that the new state explains. The search
 //! is depth-first over the moves, with these reductions:
 //!
 //! - a move fails if it overwrites a value that an unplaced read needs, and that no later write can supply in time;
-//! - a *safe* move, which cannot take anything from another access, has no alternatives;
+//! - a *safe* move, which cannot block any other access, is made without trying alternatives;
 //! - states that have failed are remembered by their hash. A collision can only lose an order.
 //!
 //! Invariant: the prefix respects program order and explains each of its reads.
@@ -22,39 +23,42 @@ use super::{
 };
 use crate::{UnknownReason, intern::Mixer};
 
-/// The most steps without a new record of the horizon. A wrong move fails soon, because the horizon passes its rivals.
+/// The maximum number of steps without progress of the horizon. A wrong move fails quickly, because
+/// the horizon soon passes the competing writes.
 const STALL_STEPS_MAX: u64 = 1 << 22;
 
-/// The most failed states that are remembered. Old ones lie behind the horizon, so all are then forgotten.
+/// Capacity of the cache of failed states. It is cleared when full, because old entries lie behind
+/// the horizon.
 const FAILED_MAX: usize = 1 << 18;
 
 /// Upper bounds on the memory of an access, and of a failed state.
 const ACCESS_BYTES: usize = 192;
 const FAILED_BYTES: usize = 24;
 
-/// The values of an access. A *version* is the number of a value of a key.
+/// The values that an access reads and writes. A *version* is the ID of a key-value pair.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Effect {
     /// A version, or [`NONE`].
     pub(super) read: u32,
     pub(super) written: u32,
-    /// For an indeterminate write, the position at which its client gave up. Every other access is *required*.
+    /// For an indeterminate write, the position at which it timed out. All other accesses are
+    /// *required*.
     pub(super) timeout: Option<u64>,
 }
 
 /// How long an indeterminate write of a repeated value may take effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Timeouts {
-    /// Until its timeout. Otherwise it can cover up a wrong move, and be missed much later.
+    /// Until its timeout. Otherwise it can mask a wrong move, which then fails only much later.
     Expire,
-    /// For ever.
+    /// Indefinitely.
     Linger,
 }
 
-/// Finds an order of the accesses. `initial` has keys and their initial versions.
+/// Finds a valid order of the accesses. `initial` lists `(key, initial version)` pairs.
 ///
 /// # Errors
-/// [`UnknownReason::StepBound`] if it finds none, and the errors of the budget.
+/// [`UnknownReason::StepBound`] if no order is found, or any error from the budget.
 pub(super) fn search(
     accesses: &[Access],
     effects: &[Effect],
@@ -63,12 +67,12 @@ pub(super) fn search(
     budget: &mut Budget<'_>,
 ) -> Result<Vec<u32>, UnknownReason> {
     let failed_max = accesses.len().saturating_mul(256).min(FAILED_MAX);
-    budget.remember(accesses.len() * ACCESS_BYTES + failed_max * FAILED_BYTES)?;
+    budget.reserve_entry(accesses.len() * ACCESS_BYTES + failed_max * FAILED_BYTES)?;
     let mut state = State::new(accesses, effects, initial, timeouts);
     let mut failed = BTreeSet::new();
     let mut path = vec![state.frame()];
-    let mut record = state.returned;
-    let mut steps_at_record = 0;
+    let mut furthest = state.returned;
+    let mut steps_at_furthest = 0;
 
     while state.returned < state.by_return.len() {
         let Some(frame) = path.last_mut() else {
@@ -93,10 +97,10 @@ pub(super) fn search(
             }
         }
 
-        if state.returned > record {
-            record = state.returned;
-            steps_at_record = budget.steps();
-        } else if budget.steps() - steps_at_record > STALL_STEPS_MAX {
+        if state.returned > furthest {
+            furthest = state.returned;
+            steps_at_furthest = budget.steps();
+        } else if budget.steps() - steps_at_furthest > STALL_STEPS_MAX {
             return Err(UnknownReason::StepBound);
         }
     }
@@ -119,7 +123,7 @@ struct Placed {
     version_before: u32,
 }
 
-/// Accesses by a version or a key, and then by a position.
+/// A set of accesses, grouped by version or key, and sorted by position within each group.
 #[derive(Default)]
 struct Index(BTreeSet<(u32, u64, u32)>);
 
@@ -150,14 +154,14 @@ const OPTIONAL: u32 = 1;
 struct State<'a> {
     accesses: &'a [Access],
     effects: &'a [Effect],
-    /// The required accesses of its process before and after each access, or [`NONE`].
+    /// The previous and next required access in program order, or [`NONE`].
     previous: Vec<u32>,
     next: Vec<u32>,
     /// For each access the last horizon at which it can be placed.
     expiry: Vec<u64>,
     /// For each access whether every order must explain its read.
     must_read: Vec<bool>,
-    /// The required accesses by return, and how many of the first are placed.
+    /// The required accesses sorted by return, and the length of the placed prefix of that list.
     by_return: Vec<u32>,
     returned: usize,
 
@@ -165,14 +169,14 @@ struct State<'a> {
     is_placed: Vec<bool>,
     /// The current version of each key.
     versions: Vec<u32>,
-    /// Of the placed accesses and the current versions.
+    /// The hash of the placed accesses and the current versions.
     hash: u64,
 
     /// The unplaced reads by version and return.
     readers: Index,
     /// The unplaced writes by version and call, and by key and call.
     sources: Index,
-    rivals: Index,
+    writes_by_key: Index,
     /// The pure reads that are next in their process, by version.
     waiting: Index,
     /// By call: the required writes that are next in their process, and the unplaced indeterminate ones.
@@ -205,7 +209,7 @@ impl<'a> State<'a> {
             hash: 0,
             readers: Index::default(),
             sources: Index::default(),
-            rivals: Index::default(),
+            writes_by_key: Index::default(),
             waiting: Index::default(),
             ready: Index::default(),
             steps: 0,
@@ -234,6 +238,7 @@ impl<'a> State<'a> {
             if effect.timeout.is_some() {
                 continue;
             }
+
             match previous {
                 Some(previous) => self.next[previous as usize] = index,
                 None => firsts.push(index),
@@ -241,17 +246,18 @@ impl<'a> State<'a> {
             last = Some((access.process, index));
             self.by_return.push(index);
         }
+
         let accesses = self.accesses;
         self.by_return.sort_unstable_by_key(|index| accesses[*index as usize].end);
         firsts
     }
 
-    /// Enters every access in the indexes, except the indeterminate writes of values that nothing reads.
+    /// Indexes all accesses, except indeterminate writes whose value is never read.
     fn list_accesses(&mut self, timeouts: Timeouts) {
-        /// What the accesses do with one version.
+        /// How one version is used.
         #[derive(Clone, Copy, Default)]
         struct Uses {
-            suppliers: u32,
+            writers: u32,
             is_read: bool,
             is_required: bool,
         }
@@ -260,7 +266,7 @@ impl<'a> State<'a> {
         let mut uses = vec![Uses::default(); 2 * self.effects.len()];
         for version in self.versions.iter().chain(self.effects.iter().map(|it| &it.written)) {
             if let Some(uses) = uses.get_mut(*version as usize) {
-                uses.suppliers += 1;
+                uses.writers += 1;
             }
         }
         for effect in self.effects.iter().filter(|effect| effect.read != NONE) {
@@ -275,8 +281,8 @@ impl<'a> State<'a> {
                 if !uses.is_read {
                     continue;
                 }
-                self.must_read[index] &= uses.is_required && uses.suppliers == 1;
-                if timeouts == Timeouts::Expire && uses.suppliers > 1 {
+                self.must_read[index] &= uses.is_required && uses.writers == 1;
+                if timeouts == Timeouts::Expire && uses.writers > 1 {
                     self.expiry[index] = timeout;
                 }
             }
@@ -305,7 +311,8 @@ impl<'a> State<'a> {
             return None;
         }
         let mut required = self.moves(REQUIRED);
-        let is_safe = |write: &u32| self.spares_readers(*write) && self.spares_writes(*write);
+        let is_safe =
+            |write: &u32| self.is_safe_for_readers(*write) && self.is_safe_for_writes(*write);
         if let Some(write) = required.iter().copied().find(is_safe) {
             frame.is_done = true;
             return Some(write);
@@ -320,7 +327,8 @@ impl<'a> State<'a> {
         }
     }
 
-    /// The writes of this group that can be placed now. Of indeterminate ones with equal values, the first stands for all.
+    /// Returns the writes of `group` that can be placed now. Indeterminate writes are deduplicated
+    /// by value.
     fn moves(&mut self, group: u32) -> Vec<u32> {
         let horizon = self.horizon();
         let mut moves: Vec<u32> = Vec::new();
@@ -329,6 +337,7 @@ impl<'a> State<'a> {
             let index = write as usize;
             let Effect { read, written, .. } = self.effects[index];
             let version = self.versions[self.accesses[index].key as usize];
+
             let is_possible = (read == NONE || read == version)
                 && self.expiry[index] >= horizon
                 && self.is_placed.get(self.previous[index] as usize) != Some(&false);
@@ -344,26 +353,27 @@ impl<'a> State<'a> {
     }
 
     /// Whether this is a blind write over a value that no unplaced access reads.
-    fn spares_readers(&self, write: u32) -> bool {
+    fn is_safe_for_readers(&self, write: u32) -> bool {
         let version = self.versions[self.accesses[write as usize].key as usize];
         self.effects[write as usize].read == NONE && self.readers.first(version).is_none()
     }
 
     /// Whether no order needs another write of the key before this one: its value is not read any more, or no other
     /// write was called in time.
-    fn spares_writes(&self, write: u32) -> bool {
+    fn is_safe_for_writes(&self, write: u32) -> bool {
         let Access { key, end, .. } = self.accesses[write as usize];
-        let mut rivals = self.rivals.until(key, end).rev();
+        let mut writes_by_key = self.writes_by_key.until(key, end).rev();
         self.readers.first(self.effects[write as usize].written).is_none()
-            || !rivals
-                .any(|(_, rival)| rival != write && self.expiry[rival as usize] >= self.horizon())
+            || !writes_by_key
+                .any(|(_, other)| other != write && self.expiry[other as usize] >= self.horizon())
     }
 
-    /// Places a write and the reads that follow from it. Returns `false` if no order can begin so.
+    /// Places a write and the reads that it enables. Returns `false` if the prefix cannot be
+    /// completed.
     fn make_move(&mut self, write: u32, frame: &mut Frame) -> bool {
         let replaced = self.versions[self.accesses[write as usize].key as usize];
         let Effect { written, timeout, .. } = self.effects[write as usize];
-        let spares_readers = self.spares_readers(write);
+        let is_safe_for_readers = self.is_safe_for_readers(write);
         self.place(write);
         if replaced != written && self.is_lost(replaced) {
             return false;
@@ -375,7 +385,7 @@ impl<'a> State<'a> {
         }
         self.advance_horizon();
         frame.is_done |=
-            timeout.is_none() && spares_readers && self.readers.first(written).is_none();
+            timeout.is_none() && is_safe_for_readers && self.readers.first(written).is_none();
         true
     }
 
@@ -440,23 +450,24 @@ impl<'a> State<'a> {
         }
     }
 
-    /// Enters an access in the indexes of unplaced accesses, or removes it.
+    /// Adds an access to the indexes of unplaced accesses, or removes it.
     fn set_unplaced(&mut self, index: u32, is_member: bool) {
         let Access { key, call, end, is_write, .. } = self.accesses[index as usize];
         let Effect { read, written, timeout } = self.effects[index as usize];
+
         if self.must_read[index as usize] {
             self.readers.set(read, end, index, is_member);
         }
         if is_write {
             self.sources.set(written, call, index, is_member);
-            self.rivals.set(key, call, index, is_member);
+            self.writes_by_key.set(key, call, index, is_member);
         }
         if timeout.is_some() {
             self.ready.set(OPTIONAL, call, index, is_member);
         }
     }
 
-    /// Enters a required access as the next of its process, or removes it. [`NONE`] is ignored.
+    /// Marks or unmarks a required access as the next of its process. [`NONE`] is ignored.
     fn set_front(&mut self, index: u32, is_member: bool) {
         match self.accesses.get(index as usize) {
             Some(access) if access.is_write => {
@@ -468,7 +479,7 @@ impl<'a> State<'a> {
     }
 }
 
-/// A hash of two numbers. Hashes are combined by XOR, so it is mixed twice.
+/// Hashes two integers. Mixes twice, because the results are combined by XOR.
 fn digest(high: u32, low: u32) -> u64 {
     let mix = |word: u64| {
         let mut mixer = Mixer::default();

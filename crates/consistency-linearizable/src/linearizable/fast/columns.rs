@@ -1,16 +1,16 @@
-//! Compact table of the operations of one object, and the test whether a log-linear checker
-//! applies.
+//! Compact table of one object's operations, the input of the log-linear checkers. Building it also
+//! determines whether such a checker applies.
 
 use alloc::vec::Vec;
 
-use super::cancellation::Pace;
+use super::cancellation::Cancellation;
 use crate::{
     Completion, Model, Operation, OperationId, OperationOf, Role, Shape, UnknownReason, Value,
     intern::Interner,
 };
 
-/// The rank of an event that never happens: the return of an indeterminate operation, or the take of a value that
-/// stays.
+/// The rank of an event that never happens: the return of an indeterminate operation, or the
+/// removal of a value that is never removed.
 pub(super) const NEVER: u32 = u32::MAX;
 /// Marks the absence of a row or a value.
 pub(super) const NONE: u32 = u32::MAX;
@@ -25,7 +25,7 @@ pub(super) enum Kind {
     Empty,
 }
 
-/// A longer history is left to the search.
+/// Longer histories fall back to the general search.
 const HISTORY_MAX: usize = (u32::MAX / 8) as usize;
 
 /// One operation. Ranks are positions counted densely from 1. Rank 0 is before every event.
@@ -36,7 +36,7 @@ pub(super) struct Row {
     pub(super) call: u32,
     /// [`NEVER`] for an indeterminate operation.
     pub(super) end: u32,
-    /// Number of the value, or [`NONE`].
+    /// The interned ID of the value, or [`NONE`].
     pub(super) value: u32,
     pub(super) kind: Kind,
 }
@@ -45,13 +45,13 @@ pub(super) struct Row {
 pub(super) struct Columns {
     pub(super) rows: Vec<Row>,
     pub(super) values_count: usize,
-    /// For a priority queue alone, whose check compares them.
+    /// Only filled for priority queues, whose checker compares values.
     pub(super) values: Vec<Value>,
     /// The greatest rank of an event.
     pub(super) last: u32,
 }
 
-/// Makes rows of operations, one after the other.
+/// Builds [`Columns`], one operation at a time.
 pub(super) struct Collector {
     shape: Shape,
     ranks: Ranks,
@@ -61,7 +61,7 @@ pub(super) struct Collector {
 }
 
 impl Collector {
-    /// For this number of operations.
+    /// Creates a collector with capacity for `operations` rows.
     pub(super) fn new(shape: Shape, ranks: Ranks, operations: usize) -> Self {
         Self {
             shape,
@@ -72,9 +72,9 @@ impl Collector {
         }
     }
 
-    /// Adds the next operation. False if the fast check does not apply: a value is inserted twice, the operation is outside
-    /// the shape, or the value that it took is unknown.
-    pub(super) fn take<M: Model>(
+    /// Adds the next operation. Returns `false` if the fast check does not apply: a value is
+    /// inserted twice, the shape does not support the operation, or the removed value is unknown.
+    pub(super) fn push<M: Model>(
         &mut self,
         model: &M,
         id: usize,
@@ -91,6 +91,7 @@ impl Collector {
                 None => return false,
             },
         };
+
         let row = Row {
             id: id as u32,
             call: self.ranks.rank(operation.call.position),
@@ -104,11 +105,12 @@ impl Collector {
         self.add(row, value)
     }
 
-    /// Adds this row on this value.
+    /// Interns `value` and appends its row. Returns `false` if the fast check does not apply.
     fn add(&mut self, mut row: Row, value: Option<&Value>) -> bool {
-        if !is_of(self.shape, row.kind, row.end != NEVER) {
+        if !is_supported(self.shape, row.kind, row.end != NEVER) {
             return false;
         }
+
         row.value = value.map_or(NONE, |value| self.values.intern(value.clone()));
         if self.values.len() > self.seen.len() {
             self.seen.push(Seen::default());
@@ -121,16 +123,17 @@ impl Collector {
                 Kind::Discard | Kind::Absent | Kind::Empty => {}
             }
         }
+
         self.rows.push(row);
         true
     }
 
     pub(super) fn finish(self) -> Columns {
         let (mut rows, seen) = (self.rows, self.seen);
-        // An indeterminate insert whose value no operation observed need not have happened, and supports no other
-        // operation.
+        // Drop indeterminate inserts whose value was never observed: no operation depends on them.
         let is_required = |value: u32| seen.get(value as usize).is_some_and(|it| it.is_required);
         rows.retain(|row| row.kind != Kind::Insert || row.end != NEVER || is_required(row.value));
+
         Columns {
             rows,
             values_count: self.values.len(),
@@ -150,20 +153,21 @@ impl Columns {
         shape: Shape,
         history: &[Operation<M::Input, M::Output>],
         operations: &[OperationId],
-        pace: &mut Pace<'_>,
+        cancel: &mut Cancellation<'_>,
     ) -> Result<Option<Self>, UnknownReason> {
-        // The upper bits of the numbers stay free for flags.
+        // The upper bits of indices are reserved for flags.
         if history.len() >= HISTORY_MAX {
             return Ok(None);
         }
         let Some(ranks) = Ranks::of(history, operations) else {
             return Ok(None);
         };
+
         let mut collector = Collector::new(shape, ranks, operations.len());
         for &id in operations {
-            pace.step()?;
+            cancel.step()?;
             let operation = history.get(id.0);
-            if operation.is_some_and(|operation| !collector.take(model, id.0, operation)) {
+            if operation.is_some_and(|operation| !collector.push(model, id.0, operation)) {
                 return Ok(None);
             }
         }
@@ -181,7 +185,7 @@ struct Seen {
     is_required: bool,
 }
 
-/// `None` for a role that no check of single values knows.
+/// Returns `None` for a role that the per-value checkers do not support.
 const fn kind_of(role: Role<'_>) -> Option<(Kind, Option<&Value>)> {
     Some(match role {
         Role::Insert(value) => (Kind::Insert, Some(value)),
@@ -195,7 +199,7 @@ const fn kind_of(role: Role<'_>) -> Option<(Kind, Option<&Value>)> {
 }
 
 /// Whether the check of this shape supports such an operation.
-const fn is_of(shape: Shape, kind: Kind, has_returned: bool) -> bool {
+const fn is_supported(shape: Shape, kind: Kind, has_returned: bool) -> bool {
     match (shape, kind) {
         (_, Kind::Insert) | (Shape::Set, Kind::Discard) => true,
         (Shape::Register, Kind::Observe)
@@ -215,7 +219,8 @@ pub(super) enum Ranks {
 }
 
 impl Ranks {
-    /// For positions below this number of events, of which these operations have a good part.
+    /// Uses the positions `0..events` directly. Returns `None` if the object's operations are too
+    /// sparse among them, or if there are too many events.
     pub(super) fn of_events(events: usize, operations: usize) -> Option<Self> {
         let is_dense = events <= operations.saturating_mul(4);
         let last = u32::try_from(events).ok().filter(|_| is_dense)?;
@@ -233,11 +238,13 @@ impl Ranks {
                 }
             }
         }
+
         let width = most.saturating_sub(least);
         if width <= (operations.len() as u64).saturating_mul(4) {
             let last = u32::try_from(width.saturating_add(1)).ok()?;
             return (last < u32::MAX / 2).then_some(Self::Shifted(least, last));
         }
+
         let mut positions = Vec::with_capacity(operations.len().saturating_mul(2));
         for &id in operations {
             if let Some(operation) = history.get(id.0) {

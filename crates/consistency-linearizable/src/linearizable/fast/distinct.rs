@@ -3,21 +3,22 @@
 
 use alloc::{boxed::Box, vec, vec::Vec};
 
-use super::{cancellation::Pace, finding::Decision};
+use super::{cancellation::Cancellation, finding::Decision};
 use crate::order::Arrange;
 use crate::{Completion, Model, Operation, OperationId, Role, UnknownReason, Value, Violation};
 
-/// The decision; `None` if an operation has another role.
+/// Checks that all generated IDs are unique. Returns `None` if an operation has an unsupported
+/// role.
 pub(super) fn decide<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     key: &M::Key,
     operations: &[OperationId],
-    pace: &mut Pace<'_>,
+    cancel: &mut Cancellation<'_>,
 ) -> Result<Option<Decision<M::Key>>, UnknownReason> {
-    let mut given: Vec<(&Value, OperationId)> = Vec::with_capacity(operations.len());
+    let mut generated: Vec<(&Value, OperationId)> = Vec::with_capacity(operations.len());
     for &id in operations {
-        pace.step()?;
+        cancel.step()?;
         let Some(operation) = history.get(id.0) else {
             continue;
         };
@@ -26,12 +27,13 @@ pub(super) fn decide<M: Model>(
         }
         match model.role(&operation.input, operation.completion.output()) {
             Some(Role::Nothing) => {}
-            Some(Role::Insert(value)) => given.push((value, id)),
+            Some(Role::Insert(value)) => generated.push((value, id)),
             _ => return Ok(None),
         }
     }
-    given.sort_unstable();
-    let mut pairs = given.windows(2).filter_map(|pair| match pair {
+
+    generated.sort_unstable();
+    let mut pairs = generated.windows(2).filter_map(|pair| match pair {
         [(one, first), (other, second)] if one == other => Some((*second, *first)),
         _ => None,
     });
@@ -46,7 +48,8 @@ pub(super) fn decide<M: Model>(
             blocked: Vec::new(),
         }))));
     }
-    let mut order: Vec<OperationId> = given.into_iter().map(|(_, id)| id).collect();
+
+    let mut order: Vec<OperationId> = generated.into_iter().map(|(_, id)| id).collect();
     order.arrange_by_key(|id| history.get(id.0).map(|it| it.call.position));
     Ok(Some(Decision::Holds(order)))
 }

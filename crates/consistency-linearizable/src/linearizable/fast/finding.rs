@@ -11,15 +11,15 @@ pub(in crate::linearizable) enum Decision<K> {
     Unknown(UnknownReason),
 }
 
-/// The result of one of the checks: an order, or the rows that contradict each other, both as row numbers.
+/// A linearization or a set of conflicting operations, both as row indices.
 pub(super) enum Finding {
     Order(Vec<u32>),
     Conflict(Vec<u32>),
-    /// The check does not apply after all.
-    IsForTheSearch,
+    /// The check does not apply, so the general search must decide.
+    NotApplicable,
 }
 
-/// The points of a witness. Sorted by point, phase and `sequence`, they give its order.
+/// Linearization points. Sorting them by point, phase and sequence number gives the linearization.
 pub(super) struct Points {
     /// `point << 2 | phase`, sequence, row.
     points: Vec<(u64, u32, u32)>,
@@ -30,7 +30,7 @@ impl Points {
         Self { points: Vec::with_capacity(rows) }
     }
 
-    /// Gives an operation a point. Phases 0 to 3 order the operations of one point.
+    /// Assigns a linearization point to an operation. `phase` (0 to 3) breaks ties within a point.
     pub(super) fn place(&mut self, point: u32, phase: u64, sequence: u32, row: u32) {
         self.points.push((u64::from(point) << 2 | phase, sequence, row));
     }

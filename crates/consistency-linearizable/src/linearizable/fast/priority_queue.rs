@@ -25,7 +25,7 @@
 use alloc::vec::Vec;
 
 use super::{
-    cancellation::Pace,
+    cancellation::Cancellation,
     columns::{Columns, NONE},
     finding::{Finding, Points},
     spans::{Covered, Span, Spans, chain},
@@ -33,45 +33,51 @@ use super::{
 use crate::order::Arrange;
 use crate::{UnknownReason, Value};
 
-pub(super) fn check(columns: &Columns, pace: &mut Pace<'_>) -> Result<Finding, UnknownReason> {
-    let spans = match Spans::collect(columns, pace)? {
+pub(super) fn check(
+    columns: &Columns,
+    cancel: &mut Cancellation<'_>,
+) -> Result<Finding, UnknownReason> {
+    let spans = match Spans::collect(columns, cancel)? {
         Ok(spans) => spans,
         Err(conflict) => return Ok(conflict),
     };
-    let cuts = match spans.cuts(columns, pace)? {
+    let cuts = match spans.cuts(columns, cancel)? {
         Ok(cuts) => cuts,
         Err(conflict) => return Ok(conflict),
     };
+
     let sorted = greatest_first(columns, &spans.spans);
     let mut covered = Covered::new(columns.last);
     let mut order = Points::with_capacity(columns.rows.len());
-    for (place, &index) in sorted.iter().enumerate() {
-        pace.step()?;
+    for (position, &index) in sorted.iter().enumerate() {
+        cancel.step()?;
         let Some(span) = spans.spans.get(index as usize) else {
             continue;
         };
-        let sequence = (place as u32).wrapping_mul(2);
+
+        let sequence = (position as u32).wrapping_mul(2);
         if span.take == NONE {
             order.place(span.b, 2, sequence, span.put);
         } else {
-            let out = covered.first_open(span.c);
-            if out > span.d {
-                let greater = sorted.iter().take(place);
+            let removed_at = covered.first_open(span.c);
+            if removed_at > span.d {
+                let greater = sorted.iter().take(position);
                 let greater = greater.filter_map(|index| spans.spans.get(*index as usize));
                 let mut chain = chain(greater, span.c, span.d);
                 chain.push(*span);
                 return Ok(Finding::Conflict(chain.iter().flat_map(Span::rows).collect()));
             }
-            if span.b < out {
+            if span.b < removed_at {
                 order.place(span.b, 2, sequence, span.put);
-                order.place(out, 0, sequence, span.take);
+                order.place(removed_at, 0, sequence, span.take);
             } else {
-                order.place(out, 1, sequence, span.put);
-                order.place(out, 1, sequence.wrapping_add(1), span.take);
+                order.place(removed_at, 1, sequence, span.put);
+                order.place(removed_at, 1, sequence.wrapping_add(1), span.take);
             }
         }
         covered.cover(span.b, span.c);
     }
+
     for (cut, row) in cuts {
         order.place(cut, 1, u32::MAX, row);
     }
@@ -84,7 +90,8 @@ fn greatest_first(columns: &Columns, spans: &[Span]) -> Vec<u32> {
         let row = columns.row(span.put)?;
         columns.values.get(row.value as usize)
     };
-    let whole: Option<Vec<(i64, u32)>> = spans
+
+    let integers: Option<Vec<(i64, u32)>> = spans
         .iter()
         .zip(0..)
         .map(|(span, index)| match value_of(span) {
@@ -92,10 +99,11 @@ fn greatest_first(columns: &Columns, spans: &[Span]) -> Vec<u32> {
             _ => None,
         })
         .collect();
-    if let Some(mut whole) = whole {
-        whole.arrange_by(|one, other| other.cmp(one));
-        return whole.into_iter().map(|(_, index)| index).collect();
+    if let Some(mut integers) = integers {
+        integers.arrange_by(|one, other| other.cmp(one));
+        return integers.into_iter().map(|(_, index)| index).collect();
     }
+
     let mut sorted: Vec<(Option<&Value>, u32)> = spans.iter().map(value_of).zip(0..).collect();
     sorted.arrange_by(|one, other| other.cmp(one));
     sorted.into_iter().map(|(_, index)| index).collect()

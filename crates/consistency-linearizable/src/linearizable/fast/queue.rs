@@ -30,65 +30,76 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
-    cancellation::Pace,
+    cancellation::Cancellation,
     columns::{Columns, NONE},
     finding::Finding,
     spans::{Span, Spans},
 };
 use crate::UnknownReason;
 
-pub(super) fn check(columns: &Columns, pace: &mut Pace<'_>) -> Result<Finding, UnknownReason> {
-    let spans = match Spans::collect(columns, pace)? {
+pub(super) fn check(
+    columns: &Columns,
+    cancel: &mut Cancellation<'_>,
+) -> Result<Finding, UnknownReason> {
+    let spans = match Spans::collect(columns, cancel)? {
         Ok(spans) => spans,
         Err(conflict) => return Ok(conflict),
     };
-    let cuts = match spans.cuts(columns, pace)? {
+    let cuts = match spans.cuts(columns, cancel)? {
         Ok(cuts) => cuts,
         Err(conflict) => return Ok(conflict),
     };
-    let order = match order(&spans.spans, pace)? {
+    let order = match order(&spans.spans, cancel)? {
         Ok(order) => order,
         Err(conflict) => return Ok(conflict),
     };
+
     // Sorted by segment and point, then insertions before removals, then by the order of the values.
     let mut placed: Vec<(u64, u32, u32)> = Vec::with_capacity(columns.rows.len());
     let (mut put_at, mut take_at) = (0, 0);
-    for (place, &value) in order.iter().enumerate() {
-        pace.step()?;
+    for (position, &value) in order.iter().enumerate() {
+        cancel.step()?;
         let Some(span) = spans.spans.get(value as usize) else {
             continue;
         };
+
         let segment = cuts.partition_point(|(cut, _)| *cut < span.c) as u64;
-        let place = place as u32;
+        let position = position as u32;
         put_at = span.a.max(put_at);
         take_at = span.c.max(take_at);
-        placed.push((segment << 32 | u64::from(put_at), place, span.put));
+        placed.push((segment << 32 | u64::from(put_at), position, span.put));
         if span.take != NONE {
-            let place = place | 1 << 31;
-            placed.push((segment << 32 | u64::from(take_at), place, span.take));
+            let position = position | 1 << 31;
+            placed.push((segment << 32 | u64::from(take_at), position, span.take));
         }
     }
+
     for (segment, (_, row)) in cuts.iter().enumerate() {
         let last_of_segment = (segment as u64) << 32 | u64::from(u32::MAX);
         placed.push((last_of_segment, u32::MAX, *row));
     }
+
     placed.sort_unstable();
     Ok(Finding::Order(placed.into_iter().map(|(_, _, row)| row).collect()))
 }
 
-/// The values in an order in which they can pass through the queue, or two values that have none.
-fn order(spans: &[Span], pace: &mut Pace<'_>) -> Result<Result<Vec<u32>, Finding>, UnknownReason> {
+/// Orders the values consistently with `<E` and `<D`, or returns two values that form a cycle.
+fn order(
+    spans: &[Span],
+    cancel: &mut Cancellation<'_>,
+) -> Result<Result<Vec<u32>, Finding>, UnknownReason> {
     let mut bounds =
         [Bound::new(spans, |span| (span.a, span.b)), Bound::new(spans, |span| (span.c, span.d))];
     let mut is_taken = vec![false; spans.len()];
     let mut allowed_by = vec![0_u8; spans.len()];
     let mut ready: Vec<u32> = Vec::new();
     let mut order = Vec::with_capacity(spans.len());
+
     while order.len() < spans.len() {
         for bound in &mut bounds {
             bound.raise(&is_taken);
             while let Some(value) = bound.allow() {
-                pace.step()?;
+                cancel.step()?;
                 if let Some(count) = allowed_by.get_mut(value as usize) {
                     *count = count.saturating_add(1);
                     if *count == 2 {
@@ -97,6 +108,7 @@ fn order(spans: &[Span], pace: &mut Pace<'_>) -> Result<Result<Vec<u32>, Finding
                 }
             }
         }
+
         let Some(value) = ready.pop() else {
             let first = bounds.iter().filter_map(|bound| spans.get(bound.first()? as usize));
             return Ok(Err(Finding::Conflict(first.flat_map(Span::rows).collect())));

@@ -22,7 +22,7 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
-    cancellation::Pace,
+    cancellation::Cancellation,
     columns::{Columns, Kind, NONE, Row},
     finding::{Finding, Points},
 };
@@ -39,7 +39,7 @@ struct Cluster {
     last_call: u32,
 }
 
-const NOBODY: Cluster =
+const EMPTY_CLUSTER: Cluster =
     Cluster { write: NONE, first: NONE, first_end: u32::MAX, last: NONE, last_call: 0 };
 
 impl Cluster {
@@ -55,12 +55,14 @@ impl Cluster {
 pub(super) fn check(
     columns: &Columns,
     sees_initial: &dyn Fn(&Row) -> bool,
-    pace: &mut Pace<'_>,
+    cancel: &mut Cancellation<'_>,
 ) -> Result<Finding, UnknownReason> {
-    let clusters = match clusters(columns, sees_initial, pace)? {
+    let clusters = match clusters(columns, sees_initial, cancel)? {
         Ok(clusters) => clusters,
         Err(finding) => return Ok(finding),
     };
+
+    // Condition 1: forward zones do not overlap.
     let mut forward: Vec<(u32, u32, u32)> = Vec::new();
     for (value, cluster) in clusters.iter().enumerate() {
         if cluster.is_forward() {
@@ -79,10 +81,11 @@ pub(super) fn check(
             return Ok(conflict(*one, *other));
         }
     }
-    // The point of each backward cluster.
+
+    // Condition 2: each backward zone has a point outside the forward zones.
     let mut points = vec![0_u32; clusters.len()];
     for ((value, cluster), point) in clusters.iter().enumerate().zip(&mut points) {
-        pace.step()?;
+        cancel.step()?;
         if cluster.is_forward() || cluster.first == NONE {
             continue;
         }
@@ -95,6 +98,7 @@ pub(super) fn check(
             *point = cluster.last_call.max(*end);
         }
     }
+
     Ok(Finding::Order(order(columns, &clusters, &points)))
 }
 
@@ -103,11 +107,11 @@ type Clusters = Result<Vec<Cluster>, Finding>;
 fn clusters(
     columns: &Columns,
     sees_initial: &dyn Fn(&Row) -> bool,
-    pace: &mut Pace<'_>,
+    cancel: &mut Cancellation<'_>,
 ) -> Result<Clusters, UnknownReason> {
-    let mut clusters = vec![NOBODY; columns.values_count];
+    let mut clusters = vec![EMPTY_CLUSTER; columns.values_count];
     for (index, row) in columns.rows.iter().enumerate() {
-        pace.step()?;
+        cancel.step()?;
         let Some(cluster) = clusters.get_mut(row.value as usize) else {
             continue;
         };
@@ -122,16 +126,17 @@ fn clusters(
             (cluster.last, cluster.last_call) = (index, row.call);
         }
     }
+
     for cluster in &mut clusters {
-        pace.step()?;
+        cancel.step()?;
         let read = [cluster.first, cluster.last]
             .into_iter()
             .filter_map(|row| columns.row(row))
             .find(|row| row.kind == Kind::Observe);
         let sees_initial = read.is_some_and(sees_initial);
         match columns.row(cluster.write) {
-            // The value is written twice, the first time before every event.
-            Some(_) if sees_initial => return Ok(Err(Finding::IsForTheSearch)),
+            // The initial value is written again, so values are not distinct.
+            Some(_) if sees_initial => return Ok(Err(Finding::NotApplicable)),
             Some(write) if cluster.first_end < write.call => {
                 return Ok(Err(Finding::Conflict([cluster.write, cluster.first].into())));
             }
@@ -145,8 +150,8 @@ fn clusters(
     Ok(Ok(clusters))
 }
 
-/// The order of the operations at one point: first those of the forward block that ends there, then the backward blocks
-/// one by one, then those of the forward block that begins there.
+/// Builds the linearization. At a shared point, the forward block that ends there comes first, then
+/// each backward block, then the forward block that begins there.
 fn order(columns: &Columns, clusters: &[Cluster], points: &[u32]) -> Vec<u32> {
     let mut order = Points::with_capacity(columns.rows.len());
     for (index, row) in columns.rows.iter().enumerate() {
@@ -154,6 +159,7 @@ fn order(columns: &Columns, clusters: &[Cluster], points: &[u32]) -> Vec<u32> {
         let (Some(cluster), Some(&point)) = (clusters.get(value), points.get(value)) else {
             continue;
         };
+
         let is_read = u32::from(row.kind == Kind::Observe);
         if !cluster.is_forward() {
             let sequence = row.value.wrapping_mul(2).wrapping_add(is_read);

@@ -31,50 +31,59 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
-    cancellation::Pace,
+    cancellation::Cancellation,
     columns::{Columns, Kind, NEVER, NONE, Row},
     finding::{Finding, Points},
 };
 use crate::UnknownReason;
 
+/// The rows and linearization points that determine when one value is in the set.
 #[derive(Clone, Copy)]
-struct Story {
+struct Lifetime {
     add: u32,
     /// The operation that removed the value.
     removal: u32,
     /// The observation with the first return, and the one with the last call.
-    sighted_first: u32,
-    sighted_last: u32,
+    first_observation: u32,
+    last_observation: u32,
     /// The points `a` and `r` of the module's header: the latest insertion, and the earliest removal.
-    comes: u32,
-    goes: u32,
+    added_at: u32,
+    removed_at: u32,
 }
 
-pub(super) fn check(columns: &Columns, pace: &mut Pace<'_>) -> Result<Finding, UnknownReason> {
-    let mut stories = match stories(columns, pace)? {
-        Ok(stories) => stories,
+pub(super) fn check(
+    columns: &Columns,
+    cancel: &mut Cancellation<'_>,
+) -> Result<Finding, UnknownReason> {
+    let mut lifetimes = match lifetimes(columns, cancel)? {
+        Ok(lifetimes) => lifetimes,
         Err(value) => return Ok(conflict(columns, value, NONE)),
     };
-    choose_discards(columns, &mut stories, pace)?;
+    choose_discards(columns, &mut lifetimes, cancel)?;
+
     let mut order = Points::with_capacity(columns.rows.len());
     for (index, row) in columns.rows.iter().enumerate() {
-        pace.step()?;
-        let Some(story) = stories.get(row.value as usize) else {
+        cancel.step()?;
+        let Some(lifetime) = lifetimes.get(row.value as usize) else {
             continue;
         };
+
         let index = index as u32;
         let (point, phase) = match row.kind {
-            Kind::Insert => (story.comes, 1),
-            _ if index == story.removal => (story.goes, 3),
-            Kind::Observe => (row.call.max(story.comes), 2),
+            Kind::Insert => (lifetime.added_at, 1),
+            _ if index == lifetime.removal => (lifetime.removed_at, 3),
+            Kind::Observe => (row.call.max(lifetime.added_at), 2),
             Kind::Discard if row.end == NEVER => continue,
             // The value is absent. Phase 0 precedes an add at this point.
-            _ if row.call <= story.comes => (row.call, 0),
-            _ if row.end >= story.goes && story.goes != NEVER => (row.call.max(story.goes), 3),
+            _ if row.call <= lifetime.added_at => (row.call, 0),
+            _ if row.end >= lifetime.removed_at && lifetime.removed_at != NEVER => {
+                (row.call.max(lifetime.removed_at), 3)
+            }
             _ => return Ok(conflict(columns, row.value, index)),
         };
+
         // After the removal, which has the same phase.
-        let sequence = u32::from(phase == 3 && index != story.removal);
+        let sequence = u32::from(phase == 3 && index != lifetime.removal);
         order.place(point, phase, sequence, index);
     }
     Ok(Finding::Order(order.into_order()))
@@ -83,92 +92,97 @@ pub(super) fn check(columns: &Columns, pace: &mut Pace<'_>) -> Result<Finding, U
 /// For each value without a reported removal, chooses the discard that removed it, if any.
 fn choose_discards(
     columns: &Columns,
-    stories: &mut [Story],
-    pace: &mut Pace<'_>,
+    lifetimes: &mut [Lifetime],
+    cancel: &mut Cancellation<'_>,
 ) -> Result<(), UnknownReason> {
-    let is_told = |row: &Row| row.kind == Kind::Remove;
+    let is_reported = |row: &Row| row.kind == Kind::Remove;
     for (index, row) in columns.rows.iter().enumerate() {
-        pace.step()?;
-        let Some(story) = stories.get_mut(row.value as usize) else {
+        cancel.step()?;
+        let Some(lifetime) = lifetimes.get_mut(row.value as usize) else {
             continue;
         };
-        let is_settled =
-            story.comes == story.goes || columns.row(story.removal).is_some_and(is_told);
-        if row.kind != Kind::Discard || story.add == NONE || is_settled {
+        let is_settled = lifetime.added_at == lifetime.removed_at
+            || columns.row(lifetime.removal).is_some_and(is_reported);
+        if row.kind != Kind::Discard || lifetime.add == NONE || is_settled {
             continue;
         }
-        let sighted = call_of(columns, story.sighted_last);
-        if row.end < story.comes {
-            if row.end >= call_of(columns, story.add).max(sighted) {
-                story.removal = index as u32;
-                (story.comes, story.goes) = (row.end, row.end);
+
+        let observed_at = call_of(columns, lifetime.last_observation);
+        if row.end < lifetime.added_at {
+            if row.end >= call_of(columns, lifetime.add).max(observed_at) {
+                lifetime.removal = index as u32;
+                (lifetime.added_at, lifetime.removed_at) = (row.end, row.end);
             }
             continue;
         }
-        let goes = row.call.max(sighted).max(story.comes);
-        if goes <= row.end && (story.removal == NONE || goes < story.goes) {
-            (story.removal, story.goes) = (index as u32, goes);
+
+        let removed_at = row.call.max(observed_at).max(lifetime.added_at);
+        if removed_at <= row.end && (lifetime.removal == NONE || removed_at < lifetime.removed_at) {
+            (lifetime.removal, lifetime.removed_at) = (index as u32, removed_at);
         }
     }
     Ok(())
 }
 
-type Stories = Result<Vec<Story>, u32>;
+type Lifetimes = Result<Vec<Lifetime>, u32>;
 
-/// The points of each value without its discards, or a value whose observations and reported removals contradict each
-/// other.
-fn stories(columns: &Columns, pace: &mut Pace<'_>) -> Result<Stories, UnknownReason> {
-    let nothing = Story {
+/// Computes the lifetime of each value, ignoring discards. Fails with a value whose observations
+/// and reported removals conflict.
+fn lifetimes(columns: &Columns, cancel: &mut Cancellation<'_>) -> Result<Lifetimes, UnknownReason> {
+    let unset = Lifetime {
         add: NONE,
         removal: NONE,
-        sighted_first: NONE,
-        sighted_last: NONE,
-        comes: NEVER,
-        goes: NEVER,
+        first_observation: NONE,
+        last_observation: NONE,
+        added_at: NEVER,
+        removed_at: NEVER,
     };
-    let mut stories = vec![nothing; columns.values_count];
+    let mut lifetimes = vec![unset; columns.values_count];
     for (index, row) in columns.rows.iter().enumerate() {
-        pace.step()?;
-        let Some(story) = stories.get_mut(row.value as usize) else {
+        cancel.step()?;
+        let Some(lifetime) = lifetimes.get_mut(row.value as usize) else {
             continue;
         };
+
         let index = index as u32;
         match row.kind {
-            Kind::Insert => story.add = index,
-            Kind::Remove if story.removal != NONE => return Ok(Err(row.value)),
-            Kind::Remove => story.removal = index,
+            Kind::Insert => lifetime.add = index,
+            Kind::Remove if lifetime.removal != NONE => return Ok(Err(row.value)),
+            Kind::Remove => lifetime.removal = index,
             Kind::Observe => {
-                if row.end < end_of(columns, story.sighted_first) {
-                    story.sighted_first = index;
+                if row.end < end_of(columns, lifetime.first_observation) {
+                    lifetime.first_observation = index;
                 }
-                if row.call > call_of(columns, story.sighted_last) {
-                    story.sighted_last = index;
+                if row.call > call_of(columns, lifetime.last_observation) {
+                    lifetime.last_observation = index;
                 }
             }
             Kind::Discard | Kind::Absent | Kind::Empty => continue,
         }
-        story.comes = story.comes.min(row.end);
+        lifetime.added_at = lifetime.added_at.min(row.end);
     }
-    for (value, story) in stories.iter_mut().enumerate() {
-        pace.step()?;
-        let Some(add) = columns.row(story.add) else {
-            if story.comes != NEVER {
+
+    for (value, lifetime) in lifetimes.iter_mut().enumerate() {
+        cancel.step()?;
+        let Some(add) = columns.row(lifetime.add) else {
+            if lifetime.added_at != NEVER {
                 return Ok(Err(value as u32));
             }
             continue;
         };
-        if story.comes < add.call {
+        if lifetime.added_at < add.call {
             return Ok(Err(value as u32));
         }
-        if let Some(removal) = columns.row(story.removal) {
-            let sighted = call_of(columns, story.sighted_last);
-            if sighted > removal.end {
+
+        if let Some(removal) = columns.row(lifetime.removal) {
+            let observed_at = call_of(columns, lifetime.last_observation);
+            if observed_at > removal.end {
                 return Ok(Err(value as u32));
             }
-            story.goes = removal.call.max(sighted).max(story.comes);
+            lifetime.removed_at = removal.call.max(observed_at).max(lifetime.added_at);
         }
     }
-    Ok(Ok(stories))
+    Ok(Ok(lifetimes))
 }
 
 /// All updates of the value, the observations that bound its points, and `row`.
@@ -192,6 +206,7 @@ fn conflict(columns: &Columns, value: u32, row: u32) -> Finding {
             Kind::Absent | Kind::Empty => {}
         }
     }
+
     rows.extend([first, last]);
     Finding::Conflict(rows)
 }

@@ -26,7 +26,7 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
-    cancellation::Pace,
+    cancellation::Cancellation,
     columns::{Columns, Kind, NEVER, NONE},
     finding::Finding,
 };
@@ -46,7 +46,7 @@ pub(super) struct Span {
 }
 
 impl Span {
-    pub(super) const fn is_surely_inside(&self) -> bool {
+    pub(super) const fn is_certainly_present(&self) -> bool {
         self.b < self.c
     }
 
@@ -57,23 +57,23 @@ impl Span {
 
 #[derive(Debug)]
 pub(super) struct Spans {
-    /// Indexed by the number of the value. Values whose insert was dropped have no rows.
+    /// One span per inserted value, in order of value ID.
     pub(super) spans: Vec<Span>,
     /// Rows of the takes that found the container empty.
     pub(super) empties: Vec<u32>,
 }
 
 impl Spans {
-    /// The spans, or a value whose own operations contradict each other.
+    /// Builds the spans. Fails if the operations on a single value conflict.
     pub(super) fn collect(
         columns: &Columns,
-        pace: &mut Pace<'_>,
+        cancel: &mut Cancellation<'_>,
     ) -> Result<Result<Self, Finding>, UnknownReason> {
-        let nothing = Span { a: NEVER, b: NEVER, c: NEVER, d: NEVER, put: NONE, take: NONE };
-        let mut spans = vec![nothing; columns.values_count];
+        let unset = Span { a: NEVER, b: NEVER, c: NEVER, d: NEVER, put: NONE, take: NONE };
+        let mut spans = vec![unset; columns.values_count];
         let mut empties = Vec::new();
         for (index, row) in columns.rows.iter().enumerate() {
-            pace.step()?;
+            cancel.step()?;
             let index = index as u32;
             if row.kind == Kind::Empty {
                 empties.push(index);
@@ -86,22 +86,25 @@ impl Spans {
             } else if span.take == NONE {
                 (span.c, span.d, span.take) = (row.call, row.end, index);
             } else {
-                let twice = |put: &u32| columns.row(*put).is_some_and(|it| it.value == row.value);
+                let has_same_value =
+                    |put: &u32| columns.row(*put).is_some_and(|it| it.value == row.value);
                 let put = (0..columns.rows.len() as u32).find(|it| {
-                    twice(it) && columns.row(*it).is_some_and(|it| it.kind == Kind::Insert)
+                    has_same_value(it) && columns.row(*it).is_some_and(|it| it.kind == Kind::Insert)
                 });
                 let rows = [span.take, index].into_iter().chain(put).collect();
                 return Ok(Err(Finding::Conflict(rows)));
             }
         }
+
         for span in &mut spans {
-            pace.step()?;
+            cancel.step()?;
             if span.take != NONE && (span.put == NONE || span.d < span.a) {
                 return Ok(Err(Finding::Conflict(span.rows().collect())));
             }
             span.b = span.b.min(span.d);
             span.c = span.c.max(span.a);
         }
+
         spans.retain(|span| span.put != NONE);
         Ok(Ok(Self { spans, empties }))
     }
@@ -111,19 +114,21 @@ impl Spans {
     pub(super) fn cuts(
         &self,
         columns: &Columns,
-        pace: &mut Pace<'_>,
+        cancel: &mut Cancellation<'_>,
     ) -> Result<Result<Vec<(u32, u32)>, Finding>, UnknownReason> {
         let mut cuts = Vec::with_capacity(self.empties.len());
         if self.empties.is_empty() {
             return Ok(Ok(cuts));
         }
+
         let mut covered = Covered::new(columns.last);
         for span in &self.spans {
-            pace.step()?;
+            cancel.step()?;
             covered.cover(span.b, span.c);
         }
+
         for &index in &self.empties {
-            pace.step()?;
+            cancel.step()?;
             let Some(row) = columns.row(index) else {
                 continue;
             };
@@ -135,13 +140,14 @@ impl Spans {
             }
             cuts.push((cut, index));
         }
+
         cuts.sort_unstable();
         Ok(Ok(cuts))
     }
 }
 
-/// The ranks that no open interval given so far contains, as a forest in which each covered rank points to a later one.
-/// Every rank is covered once, so all calls together take almost linear time.
+/// Union-find structure over ranks, in which each covered rank points to a later one. A rank is
+/// covered at most once, so all calls together take almost linear time.
 pub(super) struct Covered {
     next: Vec<u32>,
 }
@@ -163,7 +169,7 @@ impl Covered {
         }
     }
 
-    /// The first uncovered rank from `rank` on; [`NEVER`] after the last event.
+    /// Returns the first uncovered rank at or after `rank`, or [`NEVER`] past the last event.
     pub(super) fn first_open(&mut self, rank: u32) -> u32 {
         let mut rank = rank;
         loop {
@@ -173,6 +179,7 @@ impl Covered {
             if next == rank {
                 return rank;
             }
+
             // Halve the path for later calls.
             let further = self.next.get(next as usize).copied().unwrap_or(NEVER);
             if let Some(slot) = self.next.get_mut(rank as usize) {
@@ -183,15 +190,15 @@ impl Covered {
     }
 }
 
-/// The shortest chain of these spans such that, at every point of `[from, to]`, one of their values
-/// is certainly present. The spans are in order. If there is no such chain, the longest prefix of
-/// one.
+/// Returns the shortest sorted chain of spans such that one of their values is certainly present at
+/// every point of `[from, to]`. If the spans leave a gap, the chain ends there.
 pub(super) fn chain<'a>(spans: impl Iterator<Item = &'a Span>, from: u32, to: u32) -> Vec<Span> {
     let mut sorted: Vec<Span> = spans
-        .filter(|span| span.is_surely_inside() && span.b < to && span.c > from)
+        .filter(|span| span.is_certainly_present() && span.b < to && span.c > from)
         .copied()
         .collect();
     sorted.arrange_by_key(|span| span.b);
+
     let mut chain = Vec::new();
     let mut best: Option<Span> = None;
     let mut open = from;

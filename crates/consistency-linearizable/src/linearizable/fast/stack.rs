@@ -34,7 +34,7 @@
 use alloc::{vec, vec::Vec};
 
 use super::{
-    cancellation::Pace,
+    cancellation::Cancellation,
     columns::{Columns, NEVER, NONE},
     finding::{Finding, Points},
     spans::{Span, Spans, chain},
@@ -43,23 +43,27 @@ use super::{
 use crate::UnknownReason;
 use crate::order::Arrange;
 
-/// The longest part of a chain that is searched for.
+/// The maximum length of the subchains that are tried when minimizing a counterexample.
 const CORE_VALUES_MAX: usize = 64;
 
-pub(super) fn check(columns: &Columns, pace: &mut Pace<'_>) -> Result<Finding, UnknownReason> {
-    let spans = match Spans::collect(columns, pace)? {
+pub(super) fn check(
+    columns: &Columns,
+    cancel: &mut Cancellation<'_>,
+) -> Result<Finding, UnknownReason> {
+    let spans = match Spans::collect(columns, cancel)? {
         Ok(spans) => spans,
         Err(conflict) => return Ok(conflict),
     };
-    let cuts = match spans.cuts(columns, pace)? {
+    let cuts = match spans.cuts(columns, cancel)? {
         Ok(cuts) => cuts,
         Err(conflict) => return Ok(conflict),
     };
+
     let mut order = Points::with_capacity(columns.rows.len());
-    let mut staying: Vec<Span> = Vec::with_capacity(spans.spans.len());
+    let mut non_transient: Vec<Span> = Vec::with_capacity(spans.spans.len());
     for span in &spans.spans {
-        if span.is_surely_inside() {
-            staying.push(*span);
+        if span.is_certainly_present() {
+            non_transient.push(*span);
         } else {
             order.place(span.c, 1, span.put.wrapping_mul(2), span.put);
             order.place(span.c, 1, span.put.wrapping_mul(2).wrapping_add(1), span.take);
@@ -69,8 +73,9 @@ pub(super) fn check(columns: &Columns, pace: &mut Pace<'_>) -> Result<Finding, U
         order.place(cut, 1, u32::MAX, row);
     }
     drop(spans);
-    staying.arrange_by_key(|span| span.b);
-    match Stretches::new(&staying, pace)?.settle(&mut order, pace)? {
+
+    non_transient.arrange_by_key(|span| span.b);
+    match Stretches::new(&non_transient, cancel)?.settle(&mut order, cancel)? {
         Some(conflict) => Ok(conflict),
         None => Ok(Finding::Order(order.into_order())),
     }
@@ -92,12 +97,12 @@ struct Stretches<'a> {
 }
 
 impl<'a> Stretches<'a> {
-    fn new(spans: &'a [Span], pace: &mut Pace<'_>) -> Result<Self, UnknownReason> {
+    fn new(spans: &'a [Span], cancel: &mut Cancellation<'_>) -> Result<Self, UnknownReason> {
         // Rank, whether it is a `b`, and span.
         let mut endpoints: Vec<(u64, u32)> = Vec::with_capacity(spans.len().saturating_mul(2));
         let mut by_call: Vec<u64> = Vec::with_capacity(spans.len());
         for (span, index) in spans.iter().zip(0_u32..) {
-            pace.step()?;
+            cancel.step()?;
             endpoints.push((u64::from(span.b) << 1 | 1, index));
             if span.c != NEVER {
                 endpoints.push((u64::from(span.c) << 1, index));
@@ -106,6 +111,7 @@ impl<'a> Stretches<'a> {
         }
         endpoints.sort_unstable();
         by_call.sort_unstable();
+
         let end = endpoints.len() as u32;
         let mut gaps = vec![(0, end); spans.len()];
         let mut counts = Vec::with_capacity(endpoints.len());
@@ -125,6 +131,7 @@ impl<'a> Stretches<'a> {
             counts.push(inside);
             ranks.push((key >> 1) as u32);
         }
+
         Ok(Self {
             spans,
             gaps,
@@ -137,51 +144,56 @@ impl<'a> Stretches<'a> {
         })
     }
 
-    /// Places every span, or finds some that cannot be placed.
+    /// Assigns linearization points to all spans, or returns a conflict.
     fn settle(
         mut self,
         order: &mut Points,
-        pace: &mut Pace<'_>,
+        cancel: &mut Cancellation<'_>,
     ) -> Result<Option<Finding>, UnknownReason> {
         // Bottom values that are still present: the end of their stretch (gap and rank), and the take.
         let mut open: Vec<(u32, u32, u32)> = Vec::new();
         let mut sequence = 0_u32;
         let mut first = 0;
-        let mut placed = |point: u32, phase: u64, row: u32| {
+        let mut emit = |point: u32, phase: u64, row: u32| {
             order.place(point, phase, sequence, row);
             sequence = sequence.wrapping_add(1);
         };
+
         while let (Some(least), Some(&(start, _))) = (self.spans.get(first), self.gaps.get(first)) {
-            pace.step()?;
+            cancel.step()?;
             if self.is_settled.get(first).copied().unwrap_or(true) {
                 first = first.saturating_add(1);
                 continue;
             }
+
             let (end, values_end) = self.stretch(first, start);
             let end_rank = self.ranks.get(end as usize).copied().unwrap_or(NEVER);
             while let Some((_, point, take)) = open.pop_if(|(gap, ..)| *gap <= start) {
-                placed(point, 0, take);
+                emit(point, 0, take);
             }
+
             self.admit(least.b);
             let bottom = self.candidates.greatest(first, values_end);
-            let Some((_, place)) = bottom.filter(|(d, _)| *d >= end_rank) else {
+            let Some((_, index)) = bottom.filter(|(d, _)| *d >= end_rank) else {
                 return Ok(Some(self.conflict(first, values_end, least.b, end_rank)));
             };
-            if let Some(span) = self.spans.get(place) {
-                placed(least.b, 2, span.put);
+            if let Some(span) = self.spans.get(index) {
+                emit(least.b, 2, span.put);
                 if span.take != NONE {
                     open.push((end, end_rank, span.take));
                 }
             }
-            self.remove(place);
+            self.remove(index);
         }
+
         while let Some((_, point, take)) = open.pop() {
-            placed(point, 0, take);
+            emit(point, 0, take);
         }
         Ok(None)
     }
 
-    /// The end of the stretch that begins with the gap `first`, and the first span after it.
+    /// For the stretch that begins with span `first` at gap `start`, returns the gap at which it
+    /// ends and the index of the first span after it.
     fn stretch(&self, first: usize, start: u32) -> (u32, usize) {
         let end = match self.covered.first_zero(start as usize) {
             Some(gap) => (gap as u32).min(self.ranks.len() as u32),
@@ -192,26 +204,26 @@ impl<'a> Stretches<'a> {
         (end, first.saturating_add(width))
     }
 
-    /// Makes a candidate of every value whose insert was called by this rank.
+    /// Adds all values whose insert was called at or before `rank` to the candidates.
     fn admit(&mut self, rank: u32) {
         while let Some(&key) = self.by_call.get(self.next_candidate) {
             if key >> 32 > u64::from(rank) {
                 return;
             }
             self.next_candidate = self.next_candidate.saturating_add(1);
-            let place = key as u32 as usize;
-            if let Some(span) = self.spans.get(place) {
-                self.candidates.set(place, span.d);
+            let index = key as u32 as usize;
+            if let Some(span) = self.spans.get(index) {
+                self.candidates.set(index, span.d);
             }
         }
     }
 
-    fn remove(&mut self, place: usize) {
-        self.candidates.clear(place);
-        if let Some(is_settled) = self.is_settled.get_mut(place) {
+    fn remove(&mut self, index: usize) {
+        self.candidates.clear(index);
+        if let Some(is_settled) = self.is_settled.get_mut(index) {
             *is_settled = true;
         }
-        if let Some(&(start, end)) = self.gaps.get(place) {
+        if let Some(&(start, end)) = self.gaps.get(index) {
             self.covered.lower(start as usize, end as usize);
         }
     }

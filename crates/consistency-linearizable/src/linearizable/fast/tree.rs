@@ -3,8 +3,10 @@
 
 use alloc::{vec, vec::Vec};
 
-/// A count for each place. Lowering a whole range and finding the first zero take O(log n). Updates are not pushed
-/// down: `least` of a node is the least count below it, without the `lowered` values of the nodes above.
+/// A count per index, with range decrement and search for the first zero in O(log n).
+///
+/// Updates are not pushed down: a node's `least` is the minimum of its subtree, ignoring the
+/// `lowered` values of its ancestors.
 pub(super) struct Counts {
     /// A power of two, and the index of the first leaf.
     size: usize,
@@ -27,7 +29,7 @@ impl Counts {
         tree
     }
 
-    /// Subtracts one from each place of `start..end`. All of them must be above zero.
+    /// Decrements the counts in `start..end`, which must all be positive.
     pub(super) fn lower(&mut self, start: usize, end: usize) {
         let (mut left, mut right) =
             (start.saturating_add(self.size), end.saturating_add(self.size));
@@ -44,6 +46,7 @@ impl Counts {
             left /= 2;
             right /= 2;
         }
+
         for leaf in [first, last] {
             let mut node = leaf / 2;
             while node > 0 {
@@ -53,11 +56,12 @@ impl Counts {
         }
     }
 
-    /// The first place from `start` on whose count is zero.
+    /// Returns the first index at or after `start` whose count is zero.
     pub(super) fn first_zero(&self, start: usize) -> Option<usize> {
         if start >= self.size {
             return None;
         }
+
         let mut node = start.saturating_add(self.size);
         // The sum of `lowered` over all nodes above this one.
         let mut above = 0_u32;
@@ -66,6 +70,7 @@ impl Counts {
             above = above.saturating_add(self.lowered_of(ancestor));
             ancestor /= 2;
         }
+
         while self.least_of(node) != above {
             // Continue with the next subtree to the right.
             while node & 1 == 1 {
@@ -77,6 +82,7 @@ impl Counts {
             }
             node = node.saturating_add(1);
         }
+
         while node < self.size {
             above = above.saturating_add(self.lowered_of(node));
             node = node.saturating_mul(2);
@@ -114,28 +120,28 @@ impl Counts {
     }
 }
 
-/// The greatest score in a range of places, in O(log n).
+/// Range-maximum queries over optional scores, in O(log n).
 pub(super) struct Greatest {
     size: usize,
-    /// `score << 32 | place + 1`; zero for a place without a score.
+    /// `score << 32 | index + 1`, or zero if the index has no score.
     best: Vec<u64>,
 }
 
 impl Greatest {
-    pub(super) fn new(places: usize) -> Self {
-        let size = places.next_power_of_two().max(2);
+    pub(super) fn new(len: usize) -> Self {
+        let size = len.next_power_of_two().max(2);
         Self { size, best: vec![0; size.saturating_mul(2)] }
     }
 
-    pub(super) fn set(&mut self, place: usize, score: u32) {
-        self.write(place, u64::from(score) << 32 | (place as u64).saturating_add(1));
+    pub(super) fn set(&mut self, index: usize, score: u32) {
+        self.write(index, u64::from(score) << 32 | (index as u64).saturating_add(1));
     }
 
-    pub(super) fn clear(&mut self, place: usize) {
-        self.write(place, 0);
+    pub(super) fn clear(&mut self, index: usize) {
+        self.write(index, 0);
     }
 
-    /// Score and place of the greatest in `start..end`.
+    /// Returns the maximum score in `start..end`, and its index.
     pub(super) fn greatest(&self, start: usize, end: usize) -> Option<(u32, usize)> {
         let (mut left, mut right) =
             (start.saturating_add(self.size), end.saturating_add(self.size));
@@ -152,15 +158,17 @@ impl Greatest {
             left /= 2;
             right /= 2;
         }
-        let place = (best as u32).checked_sub(1)?;
-        Some(((best >> 32) as u32, place as usize))
+
+        let index = (best as u32).checked_sub(1)?;
+        Some(((best >> 32) as u32, index as usize))
     }
 
-    fn write(&mut self, place: usize, word: u64) {
-        let mut node = place.saturating_add(self.size);
+    fn write(&mut self, index: usize, word: u64) {
+        let mut node = index.saturating_add(self.size);
         if let Some(slot) = self.best.get_mut(node) {
             *slot = word;
         }
+
         while node > 1 {
             let best = self.best_of(node).max(self.best_of(node ^ 1));
             node /= 2;
@@ -180,25 +188,26 @@ impl Greatest {
 mod tests {
     use super::*;
 
-    fn numbers() -> impl FnMut(usize) -> usize {
-        let mut word = 3_u64;
+    fn rng() -> impl FnMut(usize) -> usize {
+        let mut state = 3_u64;
         move |bound| {
-            word = word.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            (word >> 33) as usize % bound
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (state >> 33) as usize % bound
         }
     }
 
     #[test]
-    fn the_first_zero_is_the_one_that_counting_finds() {
-        let mut below = numbers();
-        for places in [1, 2, 3, 5, 8, 33, 64] {
-            let mut counts: Vec<u32> = (0..places).map(|_| below(6) as u32).collect();
+    fn first_zero_matches_linear_scan() {
+        let mut random_below = rng();
+        for len in [1, 2, 3, 5, 8, 33, 64] {
+            let mut counts: Vec<u32> = (0..len).map(|_| random_below(6) as u32).collect();
             let mut tree = Counts::new(&counts);
             for _ in 0..400 {
-                let start = below(places);
-                let end = start + below(places - start + 1);
+                let start = random_below(len);
+                let end = start + random_below(len - start + 1);
                 let found = counts[start..].iter().position(|count| *count == 0);
                 assert_eq!(tree.first_zero(start), found.map(|it| it + start));
+
                 if counts[start..end].iter().all(|count| *count > 0) {
                     tree.lower(start, end);
                     counts[start..end].iter_mut().for_each(|count| *count -= 1);
@@ -208,23 +217,24 @@ mod tests {
     }
 
     #[test]
-    fn the_greatest_is_the_one_that_looking_finds() {
-        let mut below = numbers();
-        for places in [1, 2, 5, 16, 33] {
-            let mut scores: Vec<Option<u32>> = vec![None; places];
-            let mut tree = Greatest::new(places);
+    fn range_maximum_matches_linear_scan() {
+        let mut random_below = rng();
+        for len in [1, 2, 5, 16, 33] {
+            let mut scores: Vec<Option<u32>> = vec![None; len];
+            let mut tree = Greatest::new(len);
             for _ in 0..400 {
-                let place = below(places);
-                if below(3) == 0 {
-                    tree.clear(place);
-                    scores[place] = None;
+                let index = random_below(len);
+                if random_below(3) == 0 {
+                    tree.clear(index);
+                    scores[index] = None;
                 } else {
-                    let score = below(10) as u32;
-                    tree.set(place, score);
-                    scores[place] = Some(score);
+                    let score = random_below(10) as u32;
+                    tree.set(index, score);
+                    scores[index] = Some(score);
                 }
-                let start = below(places);
-                let end = start + below(places - start + 1);
+
+                let start = random_below(len);
+                let end = start + random_below(len - start + 1);
                 let expected = (start..end).filter_map(|it| Some((scores[it]?, it))).max();
                 assert_eq!(tree.greatest(start, end), expected);
             }

@@ -12,14 +12,14 @@
 
 use alloc::{boxed::Box, vec, vec::Vec};
 
-use super::{cancellation::Pace, finding::Decision};
+use super::{cancellation::Cancellation, finding::Decision};
 use crate::order::Arrange;
 use crate::{
     Completion, Model, Operation, OperationId, Role, UnknownReason, Value, Violation,
     intern::Interner,
 };
 
-/// An add or a read: its number in the history, call and return.
+/// An add or a read, with the positions of its call and return.
 #[derive(Clone, Copy)]
 struct Item {
     id: OperationId,
@@ -28,43 +28,46 @@ struct Item {
     is_read: bool,
 }
 
-/// A point, and the operation whose call is at it.
+/// A linearization point, and the operation whose call determined it.
 type Point = (u64, Option<Item>);
 
 struct Read {
     item: Item,
-    /// Numbers of the values.
+    /// The interned IDs of the values.
     values: Vec<u32>,
 }
 
-struct Case {
+struct SetHistory {
     /// The add of each value.
     adds: Vec<Option<Item>>,
     /// Sorted by length, so that each read contains those before it.
     reads: Vec<Read>,
-    /// A read that has a value twice.
+    /// A read that contains a duplicate value.
     repeats: Option<OperationId>,
 }
 
-/// The decision; `None` for a set that is not read whole, or has other operations too.
+/// Checks a grow-only set. Returns `None` if the history has no read of all elements, or has
+/// unsupported operations.
 pub(super) fn decide<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     key: &M::Key,
     operations: &[OperationId],
-    pace: &mut Pace<'_>,
+    cancel: &mut Cancellation<'_>,
 ) -> Result<Option<Decision<M::Key>>, UnknownReason> {
-    let Some(case) = collect(model, history, operations, pace)? else {
+    let Some(set) = collect(model, history, operations, cancel)? else {
         return Ok(None);
     };
-    Ok(Some(match case.order(pace)? {
+
+    Ok(Some(match set.order(cancel)? {
         Ok(order) => Decision::Holds(order),
         Err(mut core) => {
             core.sort_unstable();
             core.dedup();
+
             let until = core.iter().filter_map(|id| history.get(id.0));
             let until = until.map(Operation::return_position).max().unwrap_or(0);
-            let adds = case.adds.iter().flatten();
+            let adds = set.adds.iter().flatten();
             let early = adds.filter(|add| add.call <= until && !core.contains(&add.id));
             let mut forgotten: Vec<OperationId> = early.map(|add| add.id).collect();
             forgotten.sort_unstable();
@@ -84,19 +87,20 @@ fn collect<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     operations: &[OperationId],
-    pace: &mut Pace<'_>,
-) -> Result<Option<Case>, UnknownReason> {
+    cancel: &mut Cancellation<'_>,
+) -> Result<Option<SetHistory>, UnknownReason> {
     let mut numbers: Interner<&Value> = Interner::new();
     let mut adds: Vec<Option<Item>> = Vec::new();
     let mut reads = Vec::new();
     for &id in operations {
-        pace.step()?;
+        cancel.step()?;
         let Some(operation) = history.get(id.0) else {
             continue;
         };
         if matches!(operation.completion, Completion::Fail { .. }) {
             continue;
         }
+
         let output = operation.completion.output();
         let role = model.role(&operation.input, output);
         let item = Item {
@@ -116,9 +120,13 @@ fn collect<M: Model>(
                     return Ok(None);
                 }
             }
-            // No set holds a value twice.
+            // A set cannot contain duplicates.
             Some(Role::ObserveAll(values)) if has_repeats(values) => {
-                return Ok(Some(Case { adds: Vec::new(), reads: Vec::new(), repeats: Some(id) }));
+                return Ok(Some(SetHistory {
+                    adds: Vec::new(),
+                    reads: Vec::new(),
+                    repeats: Some(id),
+                }));
             }
             Some(Role::ObserveAll(values)) if !values.is_sorted() => return Ok(None),
             Some(Role::ObserveAll(values)) => {
@@ -128,29 +136,31 @@ fn collect<M: Model>(
             _ => return Ok(None),
         }
     }
+
     adds.resize(numbers.len(), None);
     reads.arrange_by_key(|read| read.values.len());
-    Ok((!reads.is_empty()).then_some(Case { adds, reads, repeats: None }))
+    Ok((!reads.is_empty()).then_some(SetHistory { adds, reads, repeats: None }))
 }
 
-/// Whether a value stands next to itself.
+/// Whether two adjacent values are equal.
 fn has_repeats(values: &[Value]) -> bool {
     values.windows(2).any(|pair| matches!(pair, [one, next] if one == next))
 }
 
-impl Case {
-    /// An order of all operations, or those that contradict each other.
+impl SetHistory {
+    /// Returns a linearization, or the conflicting operations.
     fn order(
         &self,
-        pace: &mut Pace<'_>,
+        cancel: &mut Cancellation<'_>,
     ) -> Result<Result<Vec<OperationId>, Vec<OperationId>>, UnknownReason> {
         if let Some(read) = self.repeats {
             return Ok(Err(vec![read]));
         }
-        // For each value the last read, counted from one, that contained it.
+
+        // For each value, the 1-based index of the last read that contained it.
         let mut seen_by = vec![0_usize; self.adds.len()];
         let mut points: Vec<(u64, usize, OperationId)> = Vec::new();
-        // After all reads so far; and also after all adds.
+        // Lower bounds for the next point: after all reads so far, and after all reads and adds.
         let (mut after_reads, mut after_all): (Point, Point) = ((0, None), (0, None));
         let mut before: Option<&Read> = None;
         for (number, read) in (1..).zip(&self.reads) {
@@ -158,15 +168,17 @@ impl Case {
             if is_longer {
                 after_reads = after_all;
             }
+
             let mut known = 0;
             for value in &read.values {
-                pace.step()?;
+                cancel.step()?;
                 let Some(Some(add)) = self.adds.get(*value as usize) else {
                     return Ok(Err(vec![read.item.id]));
                 };
                 if add.call > read.item.end {
                     return Ok(Err(vec![read.item.id]));
                 }
+
                 let Some(seen) = seen_by.get_mut(*value as usize) else {
                     continue;
                 };
@@ -182,6 +194,7 @@ impl Case {
                 }
                 *seen = number;
             }
+
             if let Some(before) = before.filter(|before| before.values.len() != known) {
                 return Ok(Err(vec![before.item.id, read.item.id]));
             }
@@ -193,9 +206,11 @@ impl Case {
             after_all = point;
             before = Some(read);
         }
+
+        // Adds that no read observed must follow all reads.
         for (add, _) in self.adds.iter().zip(&seen_by).filter(|(_, seen)| **seen == 0) {
-            pace.step()?;
-            // An add with an unknown end need not have happened.
+            cancel.step()?;
+            // An indeterminate add may never have taken effect.
             let Some(add) = add.filter(|add| add.end != u64::MAX) else {
                 continue;
             };
@@ -205,6 +220,7 @@ impl Case {
             }
             points.push((point.0, points.len(), add.id));
         }
+
         points.sort_unstable();
         Ok(Ok(points.into_iter().map(|(_, _, id)| id).collect()))
     }
@@ -214,9 +230,11 @@ fn latest(bound: Point, item: Item) -> Point {
     if item.call > bound.0 { (item.call, Some(item)) } else { bound }
 }
 
-/// The operation that ended too early, and the read that was called after that and must precede it. An add that was called
-/// after that shows the violation by its call alone, which the evidence always has. Two adds are ordered by a read that contains only
-/// the first.
+/// Builds the counterexample for an operation that returned too early: `item`, and the read that
+/// must precede it but was called later.
+///
+/// If the bound came from an add, only that add's call matters, and a counterexample always
+/// includes the calls. Two adds are ordered by `between`, a read that contains only the first.
 fn contradiction(item: Item, (_, cause): Point, between: Option<&Read>) -> Vec<OperationId> {
     let cause = cause.filter(|cause| cause.is_read);
     let other = cause.or(between.map(|read| read.item));

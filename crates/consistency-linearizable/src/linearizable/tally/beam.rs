@@ -1,13 +1,15 @@
-//! Beam search for a linearization of a [`Increments`]. It finds an order or gives up; it never proves
-//! a violation.
+//! Beam search for a linearization of a counter or bank history ([`Increments`]). It finds an order
+//! or gives up; it never proves a violation.
 //!
-//! A depth-first search that takes one wrong update tries all subsets of the open updates before it returns to that choice.
-//! This search keeps the best few prefixes with the same number of updates, a *level*, and extends each by one update. A read
-//! is placed as soon as it is open and fits. A prefix is better if it has placed more reads, is nearer to an unplaced read,
-//! follows real time, and has taken fewer indeterminate updates. When no prefix can be extended, the search
-//! repeats the last levels with a wider beam.
+//! After one wrong choice, a depth-first search tries all subsets of the pending updates before it
+//! revisits that choice. Beam search instead keeps the best few prefixes with the same number of
+//! updates (a *level*), and extends each by one update. A read is placed as soon as it is pending
+//! and matches the state. A prefix is better if it has placed more reads, is closer to the result
+//! of an unplaced read, follows real time, and uses fewer indeterminate updates. When no prefix can
+//! be extended, the search retries the last levels with a wider beam.
 //!
-//! Of open updates with equal effects only the one that returns first is tried: in any order, two of them can be exchanged.
+//! Pending updates with equal effects are interchangeable, so only the one that returns first is
+//! tried.
 
 use alloc::{
     collections::{BTreeSet, VecDeque},
@@ -18,43 +20,49 @@ use alloc::{
 use super::increments::{Ceiling, Increments, Item};
 use crate::{Limits, UnknownReason};
 
-/// The width of the beam, and the factor by which each repetition widens it.
+/// The initial beam width, and the factor by which each retry widens it.
 const WIDTH: usize = 16;
 const WIDENING: usize = 4;
-/// Levels between two saved beams. Each repetition goes back twice as far as the one before.
+/// Levels between two checkpoints. Each retry backtracks twice as far as the previous one.
 const STRIDE: usize = 24;
 const SAVED_MAX: usize = 16;
-/// The most indeterminate updates that a prefix keeps at hand. It drops the oldest.
+/// The maximum number of candidate indeterminate updates per prefix. The oldest is dropped first.
 const SPARE_MAX: usize = 48;
 
-/// The weights of a prefix's cost, found by trial on counters and banks of 30 clients. The gain is for each placed read.
+// The cost weights below were tuned on counter and bank histories with 30 clients.
+
+/// Reward for each placed read.
 const READ_GAIN: i64 = 256;
-/// For each unit of distance to the nearest open read, and to the one that returns first.
+/// Cost per unit of distance to the nearest pending read, and to the read that returns first.
 const NEAREST_COST: i64 = 32;
 const URGENT_COST: i64 = 32;
 const UNITS_MAX: i64 = 64;
-/// For each level by which an update is placed before its rank, and by which an open read is past [`READ_DUE`] before its own.
+/// Cost per level by which an update is placed before its rank.
 const DISORDER_COST: i64 = 8;
+/// Cost per level by which a pending read is overdue. It is due [`READ_DUE`] levels before its
+/// rank.
 const OVERDUE_COST: i64 = 32;
 const READ_DUE: i64 = 4;
-/// For an indeterminate update, and for each level of its age within [`AGES`]. Most take effect at once or never.
+/// Cost of an indeterminate update, and of each level of its age, clamped to [`AGES`]. Most such
+/// updates take effect immediately or never.
 const OPTIONAL_COST: i64 = 32;
 const AGE_COST: i64 = 8;
 const AGES: (i64, i64) = (8, 40);
-/// The same where the vector never falls: an update that is taken too soon is never undone, and shows only much later.
+/// Replaces [`OPTIONAL_COST`] for a grow-only counter, where a premature update is never cancelled
+/// out and is detected only much later.
 const RISING_OPTIONAL_COST: i64 = 2_048;
 
-/// The end of the chain of [`Beam::trail`].
+/// The parent index of the first update in [`Beam::trail`].
 const ROOT: usize = usize::MAX;
 
 #[derive(Clone, Debug)]
 struct Prefix {
     vector: Vec<i64>,
-    /// The unplaced required operations that may be next, by return.
+    /// The unplaced required operations that may be next, sorted by return.
     open: Vec<usize>,
-    /// The unplaced indeterminate updates that may be next, by call.
+    /// The unplaced indeterminate updates that may be next, sorted by call.
     spare: Vec<usize>,
-    /// The first required and the first indeterminate operation that was never open.
+    /// The next operations to be admitted to `open` and to `spare`.
     next: usize,
     next_optional: usize,
     /// The number of placed required updates.
@@ -65,7 +73,7 @@ struct Prefix {
     cost: i64,
     /// Identifies the set of placed operations. A collision only loses a prefix.
     hash: u64,
-    /// Its last update in the trail.
+    /// The index of the prefix's last update in the trail.
     last: usize,
 }
 
@@ -78,8 +86,8 @@ struct Extension {
     update: usize,
 }
 
-/// A level to return to.
-struct Saved {
+/// A saved level, for backtracking.
+struct Checkpoint {
     level: usize,
     prefixes: Vec<Prefix>,
     trail_length: usize,
@@ -100,10 +108,11 @@ pub(super) struct Beam<'a> {
     prefixes: Vec<Prefix>,
     /// The updates of all prefixes, each with the index of the one before it.
     trail: Vec<(usize, usize)>,
-    saved: VecDeque<Saved>,
-    /// The highest level at which it was stuck, and the number of repetitions since it last passed that by a stride.
+    saved: VecDeque<Checkpoint>,
+    /// The highest level at which the search was stuck, and the number of retries since it last got
+    /// a full stride past that level.
     stuck_level: usize,
-    repetitions: u32,
+    retries: u32,
     /// For each class, the number of the last expansion that tried it.
     tried: Vec<u64>,
     expansions: u64,
@@ -114,6 +123,7 @@ impl<'a> Beam<'a> {
         let changes = increments.items.iter().flat_map(|it| &it.effect.changes);
         let updates = increments.items.iter().filter(|it| !it.effect.is_read()).count();
         let magnitude: i64 = changes.map(|it| it.1.abs()).sum();
+
         Self {
             increments,
             unit: (magnitude / updates.max(1) as i64).max(1),
@@ -122,13 +132,13 @@ impl<'a> Beam<'a> {
             trail: Vec::new(),
             saved: VecDeque::new(),
             stuck_level: 0,
-            repetitions: 0,
+            retries: 0,
             tried: vec![0; increments.items.len()],
             expansions: 0,
         }
     }
 
-    /// Continues until it has an order or is stuck.
+    /// Searches until a linearization is found or no prefix can be extended.
     pub(super) fn run(
         &mut self,
         limits: &Limits,
@@ -136,9 +146,10 @@ impl<'a> Beam<'a> {
     ) -> Result<Progress, UnknownReason> {
         let mut extensions = Vec::new();
         loop {
-            if let Some(whole) = self.prefixes.iter().find(|it| it.open.is_empty()) {
-                return Ok(Progress::Order(self.order(whole.last)));
+            if let Some(complete) = self.prefixes.iter().find(|it| it.open.is_empty()) {
+                return Ok(Progress::Order(self.order(complete.last)));
             }
+
             self.save();
             extensions.clear();
             for prefix in 0..self.prefixes.len() {
@@ -147,31 +158,35 @@ impl<'a> Beam<'a> {
                 }
                 self.expand(prefix, &mut extensions);
             }
+
             if self.bytes() + size_of_val(extensions.as_slice()) > limits.bytes_max
                 || self.trail.len() >= limits.entries_max
             {
                 return Err(UnknownReason::MemoryBound);
             }
+
             if extensions.is_empty() {
                 let best = &self.prefixes[0];
-                let soon = (best.next..self.increments.required_count).take(best.open.len());
+                let upcoming = (best.next..self.increments.required_count).take(best.open.len());
                 let suspects = best
                     .open
                     .iter()
                     .copied()
-                    .chain(soon)
+                    .chain(upcoming)
                     .chain(self.increments.limiting(best.next));
                 return Ok(Progress::Stuck(suspects.collect()));
             }
+
             self.select(&mut extensions);
         }
     }
 
-    /// Goes back after it was stuck, and widens the beam. Returns the number of repetitions at this place.
+    /// Backtracks to a checkpoint and widens the beam. Returns the number of retries at this level.
     pub(super) fn widen(&mut self) -> u32 {
         self.stuck_level = self.stuck_level.max(self.level);
-        self.repetitions += 1;
-        let target = self.level.saturating_sub(STRIDE << (self.repetitions - 1));
+        self.retries += 1;
+
+        let target = self.level.saturating_sub(STRIDE << (self.retries - 1));
         while self.saved.len() > 1 && self.saved.back().is_some_and(|it| it.level > target) {
             self.saved.pop_back();
         }
@@ -179,19 +194,19 @@ impl<'a> Beam<'a> {
             (self.level, self.prefixes) = (saved.level, saved.prefixes);
             self.trail.truncate(saved.trail_length);
         }
-        self.repetitions
+        self.retries
     }
 
     fn save(&mut self) {
         if self.level > self.stuck_level + STRIDE {
-            self.repetitions = 0;
+            self.retries = 0;
         }
         if self.level.is_multiple_of(STRIDE) {
             if self.saved.len() == SAVED_MAX {
                 self.saved.pop_front();
             }
             let (level, prefixes) = (self.level, self.prefixes.clone());
-            self.saved.push_back(Saved { level, prefixes, trail_length: self.trail.len() });
+            self.saved.push_back(Checkpoint { level, prefixes, trail_length: self.trail.len() });
         }
     }
 
@@ -203,6 +218,7 @@ impl<'a> Beam<'a> {
         let reads: Vec<usize> = prefix.open.iter().copied().filter(is_read).collect();
         let ceiling = prefix.ceiling(increments);
         let mut vector = prefix.vector.clone();
+
         for update in prefix.open.iter().chain(&prefix.spare).copied() {
             let effect = &increments.items[update].effect;
             let tried =
@@ -210,6 +226,7 @@ impl<'a> Beam<'a> {
             if tried == self.expansions || effect.is_read() || !effect.fits(&prefix.vector) {
                 continue;
             }
+
             vector.copy_from_slice(&prefix.vector);
             effect.changes.iter().for_each(|(entry, change)| vector[*entry] += change);
             let is_optional = update >= increments.required_count;
@@ -218,6 +235,7 @@ impl<'a> Beam<'a> {
             {
                 continue;
             }
+
             let mut cost = prefix.cost + prefix.cost_of(increments, update);
             let mut hash = prefix.hash ^ hash_of(update);
             let (mut nearest, mut urgent) = (None, None);
@@ -234,6 +252,7 @@ impl<'a> Beam<'a> {
                     urgent = urgent.or(Some(distance));
                 }
             }
+
             let weigh = |distance: Option<i64>, weight: i64| {
                 distance.unwrap_or(self.unit).min(self.unit * UNITS_MAX) * weight / self.unit
             };
@@ -242,10 +261,11 @@ impl<'a> Beam<'a> {
         }
     }
 
-    /// Makes the best extensions the next level.
+    /// Builds the next level from the cheapest extensions.
     fn select(&mut self, extensions: &mut [Extension]) {
-        let width = WIDTH * WIDENING.pow(self.repetitions);
+        let width = WIDTH * WIDENING.pow(self.retries);
         extensions.sort_unstable();
+
         let mut seen = BTreeSet::new();
         let mut prefixes = Vec::new();
         for extension in extensions.iter().filter(|it| seen.insert(it.hash)).take(width) {
@@ -255,17 +275,19 @@ impl<'a> Beam<'a> {
             prefix.last = self.trail.len() - 1;
             prefixes.push(prefix);
         }
+
         self.prefixes = prefixes;
         self.level += 1;
     }
 
-    /// The order that ends with this update of the trail, with its reads.
+    /// Reconstructs the order, including reads, that ends at trail index `last`.
     fn order(&self, mut last: usize) -> Vec<usize> {
         let mut updates = Vec::new();
         while let Some((update, before)) = self.trail.get(last) {
             updates.push(*update);
             last = *before;
         }
+
         let mut order = Vec::new();
         let mut prefix = Prefix::empty(self.increments, &mut |item| order.push(item));
         for update in updates.into_iter().rev() {
@@ -301,18 +323,20 @@ impl Prefix {
         prefix
     }
 
-    /// Places an update, and the reads that fit after it.
+    /// Places an update, and then the reads that match the new state.
     fn extend(&mut self, increments: &Increments, update: usize, placed: &mut dyn FnMut(usize)) {
         self.cost += self.cost_of(increments, update);
         self.hash ^= hash_of(update);
         for (entry, change) in &increments.items[update].effect.changes {
             self.vector[*entry] += change;
         }
+
         let is_required = update < increments.required_count;
         self.updates += i64::from(is_required);
         self.optional_sum +=
             if is_required { 0 } else { increments.items[update].effect.change(0) };
         if is_required { &mut self.open } else { &mut self.spare }.retain(|it| *it != update);
+
         placed(update);
         self.place_reads(increments, placed);
     }
@@ -337,7 +361,7 @@ impl Prefix {
         }
     }
 
-    /// Opens the operations that were called before the first return of an unplaced one.
+    /// Admits the operations that were called before the earliest return of an unplaced operation.
     fn admit(&mut self, increments: &Increments) {
         let is_called = |item: &&Item, open: &[usize]| {
             open.first().is_none_or(|first| item.call <= increments.items[*first].end)
@@ -349,6 +373,7 @@ impl Prefix {
             self.open.insert(index, self.next);
             self.next += 1;
         }
+
         while increments.items.get(self.next_optional).is_some_and(|it| is_called(&it, &self.open))
         {
             if self.spare.len() == SPARE_MAX {
@@ -369,7 +394,7 @@ impl Prefix {
         cost + ((-early).clamp(AGES.0, AGES.1) - AGES.0) * AGE_COST
     }
 
-    /// The sums beyond which an unplaced read can never fit.
+    /// Returns the upper bounds past which an unplaced read can no longer be satisfied.
     fn ceiling(&self, increments: &Increments) -> Ceiling {
         let Some(later) = increments.ceilings.get(self.next) else {
             return Ceiling::NONE;
@@ -381,7 +406,7 @@ impl Prefix {
     }
 }
 
-/// A pseudorandom word for an item, of which sets are hashed by exclusive or (Zobrist 1970).
+/// The Zobrist hash of an item (Zobrist 1970). A set is hashed as the XOR of its items' hashes.
 const fn hash_of(item: usize) -> u64 {
     let word = (item as u64 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let word = (word ^ (word >> 32)).wrapping_mul(0xd6e8_feb8_6659_fd93);

@@ -22,27 +22,28 @@ use super::increments::{Bound, Increments, Item};
 /// The number of reads that are tried as the base, latest first.
 const BASES_MAX: usize = 16;
 
-/// Required operations (ascending) whose results contradict this one, itself included, whatever became of the other updates.
-/// O(n) for each bound and base.
+/// Returns sorted required operations, including `suspect`, whose results conflict regardless of
+/// the outcome of the other updates. O(n) per bound and base.
 pub(super) fn refute(increments: &Increments, suspect: usize) -> Option<Vec<usize>> {
     let item = &increments.items[suspect];
     if item.effect.bounds.iter().any(|bound| bound.low > bound.high) {
         return Some([suspect].into());
     }
+
     let is_base = |base: &usize| {
         let base = &increments.items[*base];
         base.effect.is_read() && base.end < item.call
     };
     let bases = (0..suspect).rev().filter(is_base).take(BASES_MAX).map(Some).chain([None]);
     let sides = item.effect.bounds.iter().flat_map(|bound| [(*bound, 1), (*bound, -1)]);
-    let arguments = bases.flat_map(|base| {
-        sides.clone().map(move |(bound, sign)| Argument { increments, suspect, base, bound, sign })
+    let claims = bases.flat_map(|base| {
+        sides.clone().map(move |(bound, sign)| Claim { increments, suspect, base, bound, sign })
     });
-    arguments.filter_map(|argument| argument.core()).min_by_key(Vec::len)
+    claims.filter_map(|claim| claim.core()).min_by_key(Vec::len)
 }
 
 /// The claim that the entry, multiplied by `sign`, cannot rise far enough to meet the bound.
-struct Argument<'a> {
+struct Claim<'a> {
     increments: &'a Increments,
     suspect: usize,
     base: Option<usize>,
@@ -50,8 +51,8 @@ struct Argument<'a> {
     sign: i64,
 }
 
-impl Argument<'_> {
-    /// The operations that the claim needs, if it is true.
+impl Claim<'_> {
+    /// Returns the operations that prove the claim, or `None` if it is false.
     fn core(&self) -> Option<Vec<usize>> {
         let items = &self.increments.items;
         let (suspect, base) = (&items[self.suspect], self.base.map(|base| &items[base]));
@@ -61,7 +62,9 @@ impl Argument<'_> {
             }
             None => 0,
         };
-        // By how much the entry may exceed the bound while all updates are forgotten, and what each known one takes from that.
+
+        // `excess` is how far the entry can exceed the bound if all updates are indeterminate.
+        // `gains` lists how much each update reduces it when its outcome is known.
         let mut excess = start - self.range(&self.bound).0;
         let mut gains = Vec::new();
         let is_before = |one: &Item, other: &Item| one.end < other.call;
@@ -69,6 +72,7 @@ impl Argument<'_> {
             if index == self.suspect || is_before(suspect, update) {
                 continue;
             }
+
             let change = self.sign * update.effect.change(self.bound.entry);
             excess += change.max(0);
             let is_never = base.is_some_and(|base| is_before(update, base));
@@ -81,6 +85,8 @@ impl Argument<'_> {
         if excess >= gains.iter().map(|(gain, _)| gain).sum() {
             return None;
         }
+
+        // Take the largest gains first, to keep the core small.
         gains.sort_unstable();
         let mut core: Vec<usize> = self.base.into_iter().chain([self.suspect]).collect();
         while excess >= 0 {

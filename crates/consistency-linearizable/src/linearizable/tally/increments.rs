@@ -6,7 +6,7 @@ use alloc::{collections::BTreeMap, vec, vec::Vec};
 /// No sum of changes reaches this magnitude. Bounds are clamped to it, so that distances do not overflow.
 pub(super) const MAGNITUDE_MAX: i64 = 1 << 48;
 
-/// An entry of the vector lies in `low..=high`.
+/// The precondition that an entry of the vector lies in `low..=high`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Bound {
     pub(super) entry: usize,
@@ -14,17 +14,17 @@ pub(super) struct Bound {
     pub(super) high: i64,
 }
 
-/// The precondition and the effect of an operation. The vector begins as zeros.
+/// The precondition and effect of an operation. The vector is initially zero.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Effect {
     pub(super) bounds: Vec<Bound>,
-    /// No entry twice, and no change of zero. Empty for a read.
+    /// Non-zero changes, at most one per entry. Empty for a read.
     pub(super) changes: Vec<(usize, i64)>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Item {
-    /// Its index in the history.
+    /// The operation's index in the history.
     pub(super) id: usize,
     pub(super) call: u64,
     /// `u64::MAX` for an indeterminate update.
@@ -34,15 +34,17 @@ pub(super) struct Item {
 
 #[derive(Debug)]
 pub(super) struct Increments {
-    /// The required operations by call, then the indeterminate updates by call.
+    /// The required operations, then the indeterminate updates, each sorted by call.
     pub(super) items: Vec<Item>,
     pub(super) required_count: usize,
     pub(super) entries_count: usize,
-    /// For each item a number that it shares with those of an equal effect.
+    /// The class of each item. Items with equal effects share a class.
     pub(super) classes: Vec<usize>,
-    /// For each item the number of required updates that are expected before it, by the middle of call and return.
+    /// For each item, the number of required updates expected before it, ordered by interval
+    /// midpoint.
     pub(super) ranks: Vec<i64>,
-    /// If the vector is one entry that never falls: for each required operation what those from it on allow.
+    /// For each required operation, the bounds imposed by it and all later ones. Empty unless the
+    /// vector has a single entry that never decreases.
     pub(super) ceilings: Vec<Ceiling>,
 }
 
@@ -50,7 +52,7 @@ pub(super) struct Increments {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ceiling {
     pub(super) entry: i64,
-    /// On the sum of its indeterminate updates.
+    /// Bound on the sum of the prefix's indeterminate updates.
     pub(super) optional: i64,
 }
 
@@ -59,7 +61,7 @@ impl Ceiling {
 }
 
 impl Bound {
-    /// How far the value is outside.
+    /// The distance from `value` to the range, or zero if it is inside.
     pub(super) fn distance(&self, value: i64) -> i64 {
         (self.low - value).max(value - self.high).max(0)
     }
@@ -84,7 +86,7 @@ impl Effect {
 }
 
 impl Increments {
-    /// Both lists are sorted by call.
+    /// Both lists must be sorted by call.
     pub(super) fn new(mut items: Vec<Item>, optional: Vec<Item>) -> Self {
         let required_count = items.len();
         let updates = items.iter().enumerate().filter(|(_, it)| !it.effect.is_read());
@@ -92,23 +94,26 @@ impl Increments {
         by_end.sort_unstable();
         items.extend(optional);
         let ranks = ranks(&items, &by_end);
+
         let mut numbers = BTreeMap::new();
-        let (mut classes, mut entries_count, mut may_fall) = (Vec::new(), 1, false);
+        let (mut classes, mut entries_count, mut may_decrease) = (Vec::new(), 1, false);
         for Item { effect, .. } in &items {
             let fresh = numbers.len();
             classes.push(*numbers.entry(effect).or_insert(fresh));
             let bounded = effect.bounds.iter().map(|it| it.entry);
             let entries = bounded.chain(effect.changes.iter().map(|it| it.0));
             entries_count = entries.fold(entries_count, |count, entry| count.max(entry + 1));
-            may_fall |= effect.changes.iter().any(|it| it.1 < 0);
+            may_decrease |= effect.changes.iter().any(|it| it.1 < 0);
         }
-        let is_rising = entries_count == 1 && !may_fall;
+
+        let is_rising = entries_count == 1 && !may_decrease;
         let ceilings =
             if is_rising { ceilings(&items[..required_count], &by_end) } else { Vec::new() };
         Self { items, required_count, entries_count, classes, ranks, ceilings }
     }
 
-    /// The required operations that set the two ceilings at this one. A wrong one stops a search long before its turn.
+    /// Returns the required operations that determine the two ceilings at `index`. If one has a
+    /// wrong result, it blocks the search long before it is reached.
     pub(super) fn limiting(&self, index: usize) -> impl Iterator<Item = usize> {
         let later = self.ceilings.get(index..).unwrap_or_default();
         let last = later.first().map(|first| {
@@ -128,7 +133,7 @@ impl Increments {
     }
 }
 
-/// An indeterminate update is expected at its call.
+/// Computes [`Increments::ranks`]. An indeterminate update is expected to take effect at its call.
 fn ranks(items: &[Item], by_end: &[(u64, usize)]) -> Vec<i64> {
     let middle = |index: usize| {
         let Item { call, end, .. } = items[index];
@@ -139,12 +144,13 @@ fn ranks(items: &[Item], by_end: &[(u64, usize)]) -> Vec<i64> {
     (0..items.len()).map(|index| middles.partition_point(|it| *it < middle(index)) as i64).collect()
 }
 
-/// `by_end` has the return and the index of each update, ascending.
+/// Computes [`Increments::ceilings`]. `by_end` is the sorted `(return, index)` list of the updates.
 fn ceilings(required: &[Item], by_end: &[(u64, usize)]) -> Vec<Ceiling> {
     let mut ceilings = vec![Ceiling::NONE; required.len() + 1];
     // The sum of the updates that had returned before the call of the operation.
     let mut certain: i64 = required.iter().map(|it| it.effect.change(0)).sum();
     let mut updates = by_end.iter().rev().peekable();
+
     for (index, item) in required.iter().enumerate().rev() {
         while let Some((_, update)) = updates.next_if(|(end, _)| *end >= item.call) {
             certain -= required[*update].effect.change(0);
