@@ -331,7 +331,7 @@ impl Consistency {
     /// itself.
     #[must_use]
     pub fn implies(self, other: Self) -> bool {
-        // A bit for each model, in the order of their declaration. Each one is visited once, though many paths lead to it.
+        // Traverse with bitsets, so that each model is visited once although many paths lead to it.
         let bit = |level: Self| 1_u64 << level as u32;
         let (mut known, mut open) = (bit(self), bit(self));
         while let Some(level) = Self::every().nth(open.trailing_zeros() as usize) {
@@ -355,14 +355,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_path_of_implications_is_followed() {
-        fn by_path(level: Consistency, other: Consistency) -> bool {
-            level == other || level.weaker().iter().any(|it| by_path(*it, other))
+    fn implies_is_transitive_closure_of_weaker() {
+        fn is_reachable(level: Consistency, other: Consistency) -> bool {
+            level == other || level.weaker().iter().any(|it| is_reachable(*it, other))
         }
-        for (place, level) in Consistency::every().enumerate() {
-            assert_eq!(level as usize, place);
+
+        for (index, level) in Consistency::every().enumerate() {
+            assert_eq!(level as usize, index);
             for other in Consistency::every() {
-                assert_eq!(level.implies(other), by_path(level, other), "{level} {other}");
+                assert_eq!(level.implies(other), is_reachable(level, other), "{level} {other}");
             }
         }
     }

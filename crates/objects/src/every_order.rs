@@ -46,20 +46,22 @@ pub fn check_every_order<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
 ) -> Verdict<M::Key> {
-    if let Some(beyond) = history.get(OPERATIONS_MAX) {
-        let key = model.key(&beyond.input);
+    if let Some(first_excess) = history.get(OPERATIONS_MAX) {
+        let key = model.key(&first_excess.input);
         return Verdict::Unknown { key, reason: UnknownReason::TooManyOperations };
     }
+
     let calls = (0..).map(OperationId).zip(history).filter_map(|(id, operation)| {
         let is_ok = matches!(operation.completion, Completion::Ok { .. });
         is_ok.then_some((operation.call.position, id))
     });
     let known = in_order_of_calls(calls.collect());
-    let mut orders = Orders::new(model, history, &known);
-    if orders.find() {
-        Verdict::Holds(by_object(model, history, &orders.order))
+
+    let mut search = Search::new(model, history, &known);
+    if search.find() {
+        Verdict::Holds(by_object(model, history, &search.order))
     } else {
-        Verdict::Violated(Box::new(shrunk(model, history, known)))
+        Verdict::Violated(Box::new(minimal_violation(model, history, known)))
     }
 }
 
@@ -88,7 +90,7 @@ fn by_object<M: Model>(
 }
 
 /// The search for an order.
-struct Orders<'a, M: Model> {
+struct Search<'a, M: Model> {
     model: &'a M,
     candidates: Vec<Candidate<'a, M>>,
     states: BTreeMap<M::Key, M::State>,
@@ -96,23 +98,23 @@ struct Orders<'a, M: Model> {
     /// The order with the most known operations so far, and their number.
     longest: Vec<OperationId>,
     placed_max: usize,
-    /// The known operations that real time allowed after it.
+    /// The known operations that real-time order allowed after `longest`.
     blocked: Vec<OperationId>,
 }
 
-/// An operation that may have a place in the order.
+/// An operation that may appear in the order.
 struct Candidate<'a, M: Model> {
     id: OperationId,
     key: M::Key,
     input: &'a M::Input,
-    /// Absent if the result is not known. Then the operation may have happened, or not.
+    /// `None` if the result is unknown, in which case the operation may be omitted.
     output: Option<&'a M::Output>,
     call: u64,
     end: u64,
 }
 
-impl<'a, M: Model> Orders<'a, M> {
-    /// `known` are the operations whose results count. Those of all others are forgotten.
+impl<'a, M: Model> Search<'a, M> {
+    /// Keeps the results of the `known` operations, and treats all others as indeterminate.
     fn new(
         model: &'a M,
         history: &'a [Operation<M::Input, M::Output>],
@@ -123,10 +125,11 @@ impl<'a, M: Model> Orders<'a, M> {
             let Operation { call, input, completion, .. } = history.get(id.0)?;
             let is_known = known.contains(&id);
             // Without its result, an operation that changes nothing does not matter.
-            let is_idle = !is_known && model.is_pure(input, completion.output());
-            if is_idle || matches!(completion, Completion::Fail { .. }) {
+            let is_irrelevant = !is_known && model.is_pure(input, completion.output());
+            if is_irrelevant || matches!(completion, Completion::Fail { .. }) {
                 return None;
             }
+
             let (output, end) = match completion {
                 Completion::Ok { at, output } if is_known => (Some(output), at.position),
                 _ => (None, u64::MAX),
@@ -134,6 +137,7 @@ impl<'a, M: Model> Orders<'a, M> {
             let (key, call) = (model.key(input), call.position);
             Some(Candidate { id, key, input, output, call, end: end.max(call) })
         };
+
         Self {
             model,
             candidates: known.iter().copied().chain(others).filter_map(candidate).collect(),
@@ -153,26 +157,30 @@ impl<'a, M: Model> Orders<'a, M> {
         let Some(first_end) = open.iter().map(|it| it.end).min() else {
             return true;
         };
+
         let placed = required.count().saturating_sub(open.len());
         if placed > self.placed_max || self.blocked.is_empty() {
             self.placed_max = placed;
             self.blocked = open.iter().filter(|it| it.call <= first_end).map(|it| it.id).collect();
             self.longest.clone_from(&self.order);
         }
-        for place in 0..self.candidates.len() {
-            let Some(next) = self.candidates.get(place) else { continue };
+
+        for index in 0..self.candidates.len() {
+            let Some(next) = self.candidates.get(index) else { continue };
             if next.call > first_end || self.order.contains(&next.id) {
                 continue;
             }
             let before = self.states.get(&next.key).cloned();
             let state = before.clone().unwrap_or_else(|| self.model.initial(&next.key));
             let Some(after) = self.model.step(&state, next.input, next.output) else { continue };
+
             let key = next.key.clone();
             self.order.push(next.id);
             self.states.insert(key.clone(), after);
             if self.find() {
                 return true;
             }
+
             self.order.pop();
             self.states.insert(key, state);
         }
@@ -180,17 +188,19 @@ impl<'a, M: Model> Orders<'a, M> {
     }
 }
 
-/// The evidence against a history that no order explains. `known` are its results, in the order of the calls.
-fn shrunk<M: Model>(
+/// Builds a 1-minimal counterexample for a non-linearizable history. `known` lists its successful
+/// operations in call order.
+fn minimal_violation<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     known: Vec<OperationId>,
 ) -> Violation<M::Key> {
-    let is_violated = |core: &[OperationId]| !Orders::new(model, history, core).find();
-    // The first contradiction: nothing that was called later.
+    let is_violated = |core: &[OperationId]| !Search::new(model, history, core).find();
+    // Start from the shortest prefix that is a violation.
     let end = (1..known.len()).find(|end| known.get(..*end).is_some_and(is_violated));
     let mut core = known.clone();
     core.truncate(end.unwrap_or(known.len()));
+
     for id in core.clone() {
         let rest: Vec<OperationId> = core.iter().copied().filter(|other| *other != id).collect();
         if is_violated(&rest) {
@@ -198,17 +208,19 @@ fn shrunk<M: Model>(
         }
     }
     core.sort_unstable();
-    // Without any result, every order is right: at least one is left.
+    // The core is not empty, because a history without results is linearizable.
     let key = model.key(&history[core[0].0].input);
 
-    let mut whole = Orders::new(model, history, &known);
+    let mut whole = Search::new(model, history, &known);
     whole.candidates.retain(|it| it.key == key);
     whole.find();
-    let mut rest = Orders::new(model, history, &core).candidates;
+
+    let mut rest = Search::new(model, history, &core).candidates;
     let last_end = rest.iter().filter(|it| it.output.is_some()).map(|it| it.end).max().unwrap_or(0);
     rest.retain(|it| it.output.is_none() && it.key == key && it.call <= last_end);
     let mut forgotten: Vec<OperationId> = rest.into_iter().map(|it| it.id).collect();
     forgotten.sort_unstable();
+
     Violation {
         key,
         operations: core,

@@ -1,13 +1,6 @@
 //! Resource limits of a check.
 
 /// Limits on the memory and the work of a check.
-///
-/// ```
-/// use objects::Limits;
-///
-/// let limits = Limits { bytes_max: 64 << 20, ..Limits::default() };
-/// assert!(limits.entries_max > 0);
-/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Limits {
@@ -17,8 +10,8 @@ pub struct Limits {
     /// states with their heap memory ([`Model::state_bytes`](crate::Model::state_bytes)), and the
     /// search stack. The operations themselves are not counted. Default: 1 GiB.
     pub bytes_max: usize,
-    /// Steps of the model between two calls of `keep_going`; the first call precedes the first step. Default: 64. Lower
-    /// it for a model with a slow step.
+    /// The number of model steps between calls to `keep_going`, which is also called before the
+    /// first step. Default: 64. Lower it if the model's steps are slow.
     pub steps_per_question: u32,
     /// The maximum number of steps for shrinking a violation; 0 disables shrinking. Default: 2
     /// million.

@@ -15,7 +15,7 @@ use crate::{Tally, Value};
 /// ```
 /// use objects::Model;
 ///
-/// /// A counter whose increments answer the new count.
+/// /// A counter whose increments return the new count.
 /// #[derive(Debug)]
 /// struct Counter;
 ///
@@ -30,7 +30,7 @@ use crate::{Tally, Value};
 ///     }
 ///     fn step(&self, state: &u64, _: &(), output: Option<&u64>) -> Option<u64> {
 ///         let next = state.checked_add(1)?;
-///         output.is_none_or(|heard| *heard == next).then_some(next)
+///         output.is_none_or(|count| *count == next).then_some(next)
 ///     }
 /// }
 ///
@@ -63,21 +63,21 @@ pub trait Model {
     ) -> Option<Self::State>;
 
     /// Whether this input with this output leaves **every** state unchanged (a read; a compare-and-set that found a
-    /// different value). The search relies on `true`. `false` is always safe, and slower.
+    /// different value). The search relies on `true`. `false` is always safe, but slower.
     fn is_pure(&self, input: &Self::Input, output: Option<&Self::Output>) -> bool {
         let _ = (input, output);
         false
     }
 
-    /// Whether this input only extends the state, as an append to a text does. The search uses it with [`Model::shown`] and
-    /// [`Model::is_beginning`]. `false` is always safe, and slower.
+    /// Whether this input only extends the state, like a string append. The search uses it with
+    /// [`Model::shown`] and [`Model::is_beginning`]. `false` is always safe, but slower.
     fn grows(&self, input: &Self::Input) -> bool {
         let _ = input;
         false
     }
 
-    /// The state, if this output reveals all of it, as that of a read does. Only needed for models
-    /// with inputs that extend the state.
+    /// The state, if this output reveals all of it, as a read does. Only needed for models with
+    /// inputs that extend the state.
     fn shown(&self, input: &Self::Input, output: &Self::Output) -> Option<Self::State> {
         let _ = (input, output);
         None
@@ -126,7 +126,7 @@ pub trait Model {
     }
 
     /// The expected and the new value, if this is a compare-and-set of a [`Shape::Register`] that succeeded or is
-    /// indeterminate. The check of sequential consistency uses it. `None` is always safe, and slower.
+    /// indeterminate. The check of sequential consistency uses it. `None` is always safe, but slower.
     fn swap<'a>(
         &self,
         input: &'a Self::Input,
@@ -136,18 +136,24 @@ pub trait Model {
         None
     }
 
-    /// Whether this is a delete of a [`Shape::Register`]: it writes [`Value::Nil`], and its output shows nothing of the
-    /// state. The check of sequential consistency uses it. `false` is always safe, and slower.
+    /// Whether this is a delete of a [`Shape::Register`]: it writes [`Value::Nil`], and its output
+    /// does not depend on the state. Used by the sequential consistency checker. `false` is always
+    /// safe, but slower.
     fn erases(&self, input: &Self::Input, output: Option<&Self::Output>) -> bool {
         let _ = (input, output);
         false
     }
 
-    /// This operation as bounds on integers and additions to them, for an object such as a counter or a bank. In every
-    /// reachable state, [`Model::step`] must allow the output exactly when the bounds hold, and make exactly these changes.
-    /// Without an output it must do the same where the bounds hold, and change nothing elsewhere. The changes must not depend
-    /// on the output, except that a pure operation has none. The check of linearizability uses it if every operation of an
-    /// object has one. `None` is always safe, and slower.
+    /// Describes this operation as bounds on integers and increments of them, for an object such as
+    /// a counter or a bank.
+    ///
+    /// In every reachable state, [`Model::step`] must allow the output exactly when the bounds
+    /// hold, and make exactly these changes. Without an output, it must make the changes if the
+    /// bounds hold, and otherwise leave the state unchanged. The changes must not depend on the
+    /// output, except that a pure operation has none.
+    ///
+    /// The linearizability checker uses tallies if every operation of an object has one. `None` is
+    /// always safe, but slower.
     fn tally(&self, input: &Self::Input, output: Option<&Self::Output>) -> Option<Tally> {
         let _ = (input, output);
         None

@@ -1,9 +1,10 @@
 //! Nondeterministic specifications, converted to a [`Model`] by tracking the set of possible
 //! states.
 //!
-//! Proof. An order of the operations is allowed when some sequence of choices leads through it. That is the case
-//! exactly when the set of reachable states is never empty (the power set construction, Rabin and Scott 1959). Reads
-//! are no longer pure: a read that fits only some of the states excludes the others.
+//! This is the powerset construction (Rabin and Scott 1959). An order of operations is legal if
+//! some sequence of choices allows it, which is the case exactly when the set of reachable states
+//! is never empty. Reads are no longer pure: a read that matches only some of the states eliminates
+//! the others.
 
 use alloc::vec::Vec;
 use core::{fmt::Debug, hash::Hash};
@@ -18,7 +19,7 @@ use crate::Model;
 /// use objects::{Completion, Moment, Nondeterministic, NondeterministicModel, Operation, ProcessId};
 /// use objects::{RegisterCall, RegisterInput, RegisterOutput, Value, check_every_order};
 ///
-/// /// A register that may lose a write although it answered ok.
+/// /// A register that may lose an acknowledged write.
 /// #[derive(Debug)]
 /// struct Lossy;
 ///
@@ -40,7 +41,7 @@ use crate::Model;
 ///     ) {
 ///         match (&input.call, output) {
 ///             (RegisterCall::Write(value), _) => next.extend([state.clone(), value.clone()]),
-///             (RegisterCall::Read, Some(RegisterOutput::Value(heard))) if heard != state => {}
+///             (RegisterCall::Read, Some(RegisterOutput::Value(value))) if value != state => {}
 ///             _ => next.push(state.clone()),
 ///         }
 ///     }
@@ -87,8 +88,9 @@ pub trait NondeterministicModel {
     );
 }
 
-/// The [`Model`] of a [`NondeterministicModel`]. Its state is the ascending set of the object's possible states. A step
-/// costs the sum of the steps from each of them, and there can be as many as the object has states.
+/// Adapts a [`NondeterministicModel`] to [`Model`]. Its state is the sorted set of the object's
+/// possible states. Each step runs once per member of that set, which may contain every state of
+/// the object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Nondeterministic<M>(
     /// The object.
@@ -124,7 +126,7 @@ impl<M: NondeterministicModel> Model for Nondeterministic<M> {
         (!next.is_empty()).then(|| as_set(next))
     }
 
-    /// Without the heap memory of each possible state.
+    /// Excludes heap memory owned by the individual states.
     fn state_bytes(&self, states: &Vec<M::State>) -> usize {
         states.capacity().saturating_mul(size_of::<M::State>())
     }

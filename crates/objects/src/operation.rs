@@ -24,13 +24,6 @@ impl fmt::Display for ProcessId {
 }
 
 /// An operation's index in its history. Operations are counted from zero, in the order of their calls.
-///
-/// ```
-/// use objects::OperationId;
-///
-/// let names = ["first", "second"];
-/// assert_eq!(names[OperationId(1).0], "second");
-/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct OperationId(pub usize);
@@ -42,17 +35,12 @@ impl fmt::Display for OperationId {
 }
 
 /// The position and the timestamp of an event.
-///
-/// ```
-/// let moment = objects::Moment { position: 4, time_ns: Some(1_000) };
-/// assert!(moment.position > 3);
-/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Moment {
     /// Index of the event among all events of the history. Checkers order events by it.
     pub position: u64,
-    /// Time in nanoseconds, for display.
+    /// Time in nanoseconds, for display and for detecting tied timestamps.
     pub time_ns: Option<u64>,
 }
 
@@ -79,20 +67,21 @@ impl Moment {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Completion<O> {
-    /// It happened between its call and `at`, and returned `output`. A compare-and-set that found a different value is
-    /// an `Ok` too, and its output reports that.
+    /// The operation took effect between its call and `at`, and returned `output`. A
+    /// compare-and-set that found a different value is also `Ok`, with an output that reports the
+    /// mismatch.
     Ok {
         /// The return.
         at: Moment,
         /// The result that the client received.
         output: O,
     },
-    /// It definitely did not happen, and returned no information.
+    /// The operation definitely did not take effect, and returned no information.
     Fail {
         /// The moment at which the client learned this.
         at: Moment,
     },
-    /// It may take effect at any time after its call, or never.
+    /// The operation is indeterminate: it may take effect at any time after its call, or never.
     Info {
         /// The moment at which the client gave up; `None` if the history ended first. It imposes no
         /// order.
@@ -129,7 +118,7 @@ impl<O> Completion<O> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Operation<I, O> {
-    /// The process that called it. Linearizability ignores it.
+    /// The calling process. Linearizability uses it only to order operations with tied timestamps.
     pub process: ProcessId,
     /// The moment of the call.
     pub call: Moment,
@@ -140,8 +129,9 @@ pub struct Operation<I, O> {
 }
 
 impl<I, O> Operation<I, O> {
-    /// The position by which the operation had certainly taken effect: that of its ok, `u64::MAX` for all others. A
-    /// return recorded before its own call counts as simultaneous with the call.
+    /// The position by which the operation had certainly taken effect: that of its return if it
+    /// succeeded, and `u64::MAX` otherwise. A return recorded before its own call counts as
+    /// simultaneous with the call.
     #[must_use]
     pub fn return_position(&self) -> u64 {
         match &self.completion {

@@ -52,7 +52,8 @@ pub enum RegisterCall {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum RegisterOutput {
-    /// The value read; for a compare-and-set, the value that it found in place of the expected one. It changed nothing.
+    /// The value read, or the unexpected value that a compare-and-set found. The register is
+    /// unchanged.
     Value(Value),
     /// The value was written, or swapped.
     Done,
@@ -99,14 +100,14 @@ impl RegisterInput {
 pub struct Register {
     initial: Value,
     /// Initial values that differ from the default, by key.
-    others: BTreeMap<Option<Value>, Value>,
+    initial_by_key: BTreeMap<Option<Value>, Value>,
 }
 
 impl Register {
     /// Registers that hold `initial` before the first write.
     #[must_use]
     pub const fn new(initial: Value) -> Self {
-        Self { initial, others: BTreeMap::new() }
+        Self { initial, initial_by_key: BTreeMap::new() }
     }
 
     /// Overrides the initial values of the registers with these keys.
@@ -115,7 +116,7 @@ impl Register {
         mut self,
         values: impl IntoIterator<Item = (Option<Value>, Value)>,
     ) -> Self {
-        self.others.extend(values);
+        self.initial_by_key.extend(values);
         self
     }
 }
@@ -130,22 +131,22 @@ impl Register {
 /// use objects::{CasRegister, Model, RegisterInput, RegisterOutput, Value};
 ///
 /// let (model, swap) = (CasRegister::new(Value::Nil), RegisterInput::cas(3, 4));
-/// let met = |state: i64, output| model.step(&state.into(), &swap, Some(&output)).is_some();
-/// assert!(met(5, RegisterOutput::Mismatch) && met(5, RegisterOutput::Value(5.into())));
-/// assert!(!met(3, RegisterOutput::Mismatch) && !met(5, RegisterOutput::Value(6.into())));
+/// let allows = |state: i64, output| model.step(&state.into(), &swap, Some(&output)).is_some();
+/// assert!(allows(5, RegisterOutput::Mismatch) && allows(5, RegisterOutput::Value(5.into())));
+/// assert!(!allows(3, RegisterOutput::Mismatch) && !allows(5, RegisterOutput::Value(6.into())));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CasRegister {
     initial: Value,
     /// Initial values that differ from the default, by key.
-    others: BTreeMap<Option<Value>, Value>,
+    initial_by_key: BTreeMap<Option<Value>, Value>,
 }
 
 impl CasRegister {
     /// Registers that hold `initial` before the first write.
     #[must_use]
     pub const fn new(initial: Value) -> Self {
-        Self { initial, others: BTreeMap::new() }
+        Self { initial, initial_by_key: BTreeMap::new() }
     }
 
     /// Overrides the initial values of the registers with these keys.
@@ -154,7 +155,7 @@ impl CasRegister {
         mut self,
         values: impl IntoIterator<Item = (Option<Value>, Value)>,
     ) -> Self {
-        self.others.extend(values);
+        self.initial_by_key.extend(values);
         self
     }
 }
@@ -170,7 +171,7 @@ impl Model for Register {
     }
 
     fn initial(&self, key: &Option<Value>) -> Value {
-        self.others.get(key).unwrap_or(&self.initial).clone()
+        self.initial_by_key.get(key).unwrap_or(&self.initial).clone()
     }
 
     fn step(
@@ -213,7 +214,7 @@ impl Model for CasRegister {
     }
 
     fn initial(&self, key: &Option<Value>) -> Value {
-        self.others.get(key).unwrap_or(&self.initial).clone()
+        self.initial_by_key.get(key).unwrap_or(&self.initial).clone()
     }
 
     fn step(
@@ -275,8 +276,8 @@ fn role<'a>(call: &'a RegisterCall, output: Option<&'a RegisterOutput>) -> Optio
 fn step(state: &Value, call: &RegisterCall, output: Option<&RegisterOutput>) -> Option<Value> {
     match (call, output) {
         (RegisterCall::Read, None) => Some(state.clone()),
-        (RegisterCall::Read, Some(RegisterOutput::Value(heard))) => {
-            (heard == state).then(|| state.clone())
+        (RegisterCall::Read, Some(RegisterOutput::Value(observed))) => {
+            (observed == state).then(|| state.clone())
         }
         (RegisterCall::Write(value), None | Some(RegisterOutput::Done)) => Some(value.clone()),
         (RegisterCall::Cas { expected, new }, None) => {

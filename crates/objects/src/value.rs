@@ -43,7 +43,7 @@ pub enum Value {
     Map(Arc<[(Self, Self)]>),
 }
 
-/// The most fields of a map that is written as a JSON object. The reader accepts as many.
+/// The maximum size of a map that is written as a JSON object. The parser has the same limit.
 const FIELDS_MAX: usize = 64;
 
 impl Value {
@@ -97,8 +97,8 @@ impl Value {
         let Self::Map(entries) = self else {
             return None;
         };
-        let place = entries.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
-        entries.get(place).map(|(_, value)| value)
+        let index = entries.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
+        entries.get(index).map(|(_, value)| value)
     }
 
     /// The equivalent value of another type, such as `"1"` for `1`, and the reverse. Client
@@ -119,7 +119,7 @@ impl Value {
                 text => text.parse().ok().map(Self::Int),
             },
             Self::Int(number) => Some(alloc::format!("{number}").into()),
-            Self::Bool(truth) => Some(alloc::format!("{truth}").into()),
+            Self::Bool(flag) => Some(alloc::format!("{flag}").into()),
             _ => None,
         }
     }
@@ -175,24 +175,24 @@ impl Value {
     /// ```
     #[must_use]
     pub fn heap_bytes(&self) -> usize {
-        const COUNTS: usize = 2 * size_of::<usize>();
-        let inside = match self {
+        const ARC_HEADER_BYTES: usize = 2 * size_of::<usize>();
+        let payload = match self {
             Self::Nil | Self::Bool(_) | Self::Int(_) => return 0,
             Self::Text(text) => text.len(),
             Self::Bytes(bytes) => bytes.len(),
             Self::List(values) => {
-                let deeper: usize = values.iter().map(Self::heap_bytes).sum();
-                deeper.saturating_add(size_of_val::<[Self]>(values))
+                let nested: usize = values.iter().map(Self::heap_bytes).sum();
+                nested.saturating_add(size_of_val::<[Self]>(values))
             }
             Self::Map(entries) => {
                 let both = |(key, value): &(Self, Self)| {
                     key.heap_bytes().saturating_add(value.heap_bytes())
                 };
-                let deeper: usize = entries.iter().map(both).sum();
-                deeper.saturating_add(size_of_val::<[(Self, Self)]>(entries))
+                let nested: usize = entries.iter().map(both).sum();
+                nested.saturating_add(size_of_val::<[(Self, Self)]>(entries))
             }
         };
-        inside.saturating_add(COUNTS)
+        payload.saturating_add(ARC_HEADER_BYTES)
     }
 
     fn bytes(&self) -> Option<&[u8]> {
@@ -244,8 +244,8 @@ impl fmt::Display for Value {
             }
             Self::List(values) => {
                 f.write_str("[")?;
-                for (place, value) in values.iter().enumerate() {
-                    if place > 0 {
+                for (index, value) in values.iter().enumerate() {
+                    if index > 0 {
                         f.write_str(",")?;
                     }
                     write!(f, "{value}")?;
@@ -257,7 +257,8 @@ impl fmt::Display for Value {
     }
 }
 
-/// Of equal keys the last one counts. `collect` would compile a sort of its own for these entries.
+/// Builds a map in which the last duplicate key wins. Avoids `collect`, which would instantiate
+/// another sort routine.
 fn map_of(entries: impl IntoIterator<Item = (Value, Value)>) -> BTreeMap<Value, Value> {
     let mut map = BTreeMap::new();
     map.extend(entries);
@@ -265,23 +266,24 @@ fn map_of(entries: impl IntoIterator<Item = (Value, Value)>) -> BTreeMap<Value, 
 }
 
 fn write_map(f: &mut fmt::Formatter<'_>, entries: &[(Value, Value)]) -> fmt::Result {
-    let is_taken = |name: &str| name == "bytes" || name == "map";
+    let is_reserved = |name: &str| name == "bytes" || name == "map";
     let is_object = entries.len() <= FIELDS_MAX
         && entries.iter().all(|(key, _)| match key {
-            Value::Text(name) => entries.len() > 1 || !is_taken(name),
+            Value::Text(name) => entries.len() > 1 || !is_reserved(name),
             _ => false,
         });
     let [open, begin, between, end, close] =
         if is_object { ["{", "", ":", "", "}"] } else { ["{\"map\":[", "[", ",", "]", "]}"] };
+
     f.write_str(open)?;
-    for (place, (key, value)) in entries.iter().enumerate() {
-        let comma = if place > 0 { "," } else { "" };
+    for (index, (key, value)) in entries.iter().enumerate() {
+        let comma = if index > 0 { "," } else { "" };
         write!(f, "{comma}{begin}{key}{between}{value}{end}")?;
     }
     f.write_str(close)
 }
 
-/// A map from an external source may have any order.
+/// Sorts deserialized entries, which may arrive in any order.
 #[cfg(feature = "serde")]
 fn entries_in_order<'de, D>(deserializer: D) -> Result<Arc<[(Value, Value)]>, D::Error>
 where
@@ -323,14 +325,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn appending_halves_of_a_character_gives_the_text_it_spells() {
+    fn append_rejoins_split_utf8_character() {
         let whole = "é".as_bytes();
         let (head, tail) = (Value::from_bytes(&whole[..1]), Value::from_bytes(&whole[1..]));
         assert_eq!(head.append(&tail), Some(Value::from("é")));
     }
 
     #[test]
-    fn an_absent_value_is_not_the_empty_text() {
+    fn nil_differs_from_empty_string() {
         assert_ne!(Value::Nil, Value::from(""));
         assert_eq!(Value::Nil.append(&Value::from("")), Some(Value::from("")));
     }

@@ -65,7 +65,7 @@ pub struct Linearization<K> {
 ///
 /// `operations` is a small core. To *forget* an operation is to discard its result. A pure operation (a read, a
 /// compare-and-set that found a different value) is dropped. An update becomes indeterminate: it may have happened at
-/// any time after its call, or never. Forgetting only allows more. So when the history is violated with everything but
+/// any time after its call, or never. Forgetting only removes constraints. So when the history is violated with everything but
 /// the core forgotten, the whole history is violated. (Deleting a write instead would make a correct read of its value
 /// look wrong.)
 ///
@@ -111,7 +111,7 @@ pub struct Violation<K> {
     /// The longest legal order found in the whole history of this object. This and `blocked` are
     /// empty if a log-linear checker decided an object with more than 100,000 operations.
     pub longest: Vec<OperationId>,
-    /// The operations of which one had to be next after `longest`. The model allowed none of them.
+    /// The candidates for the next operation after `longest`. The model rejected all of them.
     pub blocked: Vec<OperationId>,
 }
 
@@ -129,7 +129,7 @@ pub enum UnknownReason {
     Interrupted,
     /// [`Limits::entries_max`](crate::Limits::entries_max) or [`Limits::bytes_max`](crate::Limits::bytes_max) was reached.
     MemoryBound,
-    /// The steps allowed for one attempt at shrinking were spent. This is never the reason of a whole check.
+    /// A shrinking attempt exhausted its step budget. A complete check never returns this reason.
     StepBound,
     /// `consistency::Online` only: the next state of the model depends on an output that arrived
     /// after other operations had observed the effect.

@@ -1,4 +1,4 @@
-//! Tests of the brute-force checker. Those of `consistency` and `cap-model` compare it with the
-//! faster checkers.
+//! Tests of the brute-force checker. The `consistency` and `cap-model` crates also compare it with
+//! the faster checkers.
 
 mod every_order;
