@@ -16,8 +16,8 @@ const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 
 /// The parts of an HTML report. The output is deterministic.
 ///
 /// ```
-/// # use diagram as consistency;
-/// use consistency::page::{Page, escaped};
+/// # mod consistency { pub use diagram as report; }
+/// use consistency::report::page::{Page, escaped};
 /// let name = "a < b";
 /// let page = Page {
 ///     title: name,
@@ -48,7 +48,7 @@ impl Page<'_> {
     #[must_use]
     pub fn html(&self) -> String {
         let Self { title, style, body, data, script } = self;
-        let (title, data) = (escaped(title), inert(data));
+        let (title, data) = (escaped(title), escape_for_script(data));
         format!(
             "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
              <meta http-equiv=\"Content-Security-Policy\" content=\"{POLICY}\">\n\
@@ -79,7 +79,7 @@ pub fn escaped(text: &str) -> String {
 }
 
 /// Escapes the characters that could end the script element. In JSON they occur only in strings.
-fn inert(json: &str) -> String {
+fn escape_for_script(json: &str) -> String {
     json.replace('<', "\\u003c")
         .replace('>', "\\u003e")
         .replace('&', "\\u0026")

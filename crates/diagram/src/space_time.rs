@@ -30,9 +30,9 @@ const MOMENTS_MAX: usize = 20_000;
 /// The space-time diagram of one run. Nodes are identified by their index, from 0.
 ///
 /// ```
-/// # mod consistency { pub use diagram::{self as report, *}; }
+/// # mod consistency { pub use diagram as report; }
 /// use consistency::report::Finding;
-/// use consistency::space_time::{Condition, NodeState, SpaceTime};
+/// use consistency::report::space_time::{Condition, NodeState, SpaceTime};
 ///
 /// let mut run = SpaceTime::new("a ping", ["alice", "bob"]);
 /// run.asked(0, 0, "ping bob");
@@ -40,7 +40,7 @@ const MOMENTS_MAX: usize = 20_000;
 /// run.received(2_000_000, (0, 1), sent, "ping");
 /// run.state(2_000_000, 1, NodeState { role: "awake".into(), ..NodeState::default() });
 /// run.condition(3_000_000, 1, Condition::Down, "bob crashes");
-/// run.end(Finding::Holds, "nothing was promised");
+/// run.end(Finding::Holds, "no invariant was violated");
 /// assert!(run.text().contains("2.000 ms  alice -> bob     ping\n"));
 /// assert!(run.text().contains("2.000 ms  bob              is awake\n"));
 /// assert!(run.html().starts_with("<!doctype html>"));
@@ -50,11 +50,11 @@ pub struct SpaceTime {
     title: String,
     about: Vec<String>,
     nodes: Vec<Node>,
-    /// The nodes before the first event of the window.
+    /// The node states before the first event of the window.
     start: Vec<Node>,
     first: Vec<Moment>,
-    /// The nodes before the first event of `last`, once an event between `first` and `last` was
-    /// dropped.
+    /// The node states before the first event of `last`. Set once an event between `first` and
+    /// `last` has been dropped.
     start_of_last: Option<Vec<Node>>,
     last: VecDeque<Moment>,
     moments_max: usize,
@@ -81,13 +81,6 @@ struct Node {
 }
 
 /// A summary of a node's state, with the fields of `transport::Summary`. Any field may be empty.
-///
-/// ```
-/// # use diagram as consistency;
-/// use consistency::space_time::NodeState;
-/// let state = NodeState { role: "the leader".into(), rank: 3, round: "term 4".into(), ..NodeState::default() };
-/// assert!(state.rest.is_empty());
-/// ```
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct NodeState {
     /// The node's current role, such as `the leader`.
@@ -96,18 +89,13 @@ pub struct NodeState {
     pub rank: u8,
     /// The term, ballot or other round of this role. Each round has its own colour.
     pub round: String,
-    /// A text that the trace prints whenever it changes, such as `commits 5`.
+    /// A status that the trace prints whenever it changes, such as `commits 5`.
     pub news: String,
     /// The remaining state, on one short line.
     pub rest: String,
 }
 
 /// Whether a node is running, paused or crashed.
-///
-/// ```
-/// # use diagram as consistency;
-/// assert_eq!(consistency::space_time::Condition::default(), consistency::space_time::Condition::Up);
-/// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Condition {
     /// The node is running.
@@ -124,13 +112,13 @@ pub enum Condition {
 pub struct Point {
     at_ns: u64,
     /// The number of earlier events.
-    place: u64,
+    index: u64,
 }
 
 #[derive(Clone, Debug)]
 struct Moment {
     at_ns: u64,
-    what: What,
+    kind: EventKind,
     text: String,
     /// The node's state after the event, if it changed.
     state: Option<(NodeState, Vec<Row>)>,
@@ -139,7 +127,7 @@ struct Moment {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-enum What {
+enum EventKind {
     Received {
         link: (usize, usize),
         sent: Point,
@@ -149,21 +137,21 @@ enum What {
         sent: Point,
         why: String,
     },
-    UnderWay {
+    InFlight {
         link: (usize, usize),
         sent: Point,
     },
-    Asked {
+    Request {
         node: usize,
     },
-    Told {
+    Response {
         node: usize,
     },
     /// A spontaneous step, such as a timeout.
-    Acts {
+    Action {
         node: usize,
     },
-    News {
+    Status {
         node: usize,
     },
     /// A step that changes only the state.
@@ -180,17 +168,17 @@ enum What {
     Note,
 }
 
-impl What {
+impl EventKind {
     /// The node in whose lane the event is drawn.
     const fn node(&self) -> Option<usize> {
         match self {
-            Self::Received { link, .. } | Self::Lost { link, .. } | Self::UnderWay { link, .. } => {
+            Self::Received { link, .. } | Self::Lost { link, .. } | Self::InFlight { link, .. } => {
                 Some(link.1)
             }
-            Self::Asked { node }
-            | Self::Told { node }
-            | Self::Acts { node }
-            | Self::News { node }
+            Self::Request { node }
+            | Self::Response { node }
+            | Self::Action { node }
+            | Self::Status { node }
             | Self::Step { node }
             | Self::Condition { node, .. } => Some(*node),
             Self::Links { .. } | Self::Note => None,
@@ -252,7 +240,7 @@ impl SpaceTime {
     }
 
     /// Makes the diagram untimed, as for a counterexample trace of a model checker. The time of an
-    /// event is then the number of its step, from 1. An event with the time 0 is a step of its own.
+    /// event is then the number of its step, from 1. An event with the time 0 is a separate step.
     #[must_use]
     pub const fn untimed(mut self) -> Self {
         self.is_timed = false;
@@ -284,8 +272,8 @@ impl SpaceTime {
     /// Sets the state of a node before the first event.
     ///
     /// ```
-    /// # use diagram as consistency;
-    /// use consistency::space_time::{NodeState, SpaceTime};
+    /// # mod consistency { pub use diagram as report; }
+    /// use consistency::report::space_time::{NodeState, SpaceTime};
     /// let mut run = SpaceTime::new("a start", ["n0"]);
     /// run.begin(0, NodeState { role: "a follower".into(), ..NodeState::default() });
     /// assert_eq!(run.last_states().collect::<Vec<_>>(), ["n0 a follower"]);
@@ -306,7 +294,7 @@ impl SpaceTime {
     /// Returns the current point, for a message that is sent now.
     #[must_use]
     pub const fn point(&self, at_ns: u64) -> Point {
-        Point { at_ns, place: self.count }
+        Point { at_ns, index: self.count }
     }
 
     /// Records the delivery of a message. `link` is its sender and its receiver.
@@ -317,7 +305,7 @@ impl SpaceTime {
         sent: Point,
         text: impl Into<String>,
     ) {
-        self.push(at_ns, What::Received { link, sent }, text.into());
+        self.push(at_ns, EventKind::Received { link, sent }, text.into());
     }
 
     /// Records the loss of a message, with the reason.
@@ -330,7 +318,7 @@ impl SpaceTime {
         why: impl Into<String>,
     ) {
         let why = why.into();
-        self.push(at_ns, What::Lost { link, sent, why }, text.into());
+        self.push(at_ns, EventKind::Lost { link, sent, why }, text.into());
     }
 
     /// Records a message that is still in flight when the run ends.
@@ -341,34 +329,35 @@ impl SpaceTime {
         sent: Point,
         text: impl Into<String>,
     ) {
-        self.push(at_ns, What::UnderWay { link, sent }, text.into());
+        self.push(at_ns, EventKind::InFlight { link, sent }, text.into());
     }
 
     /// Records a client request to a node.
     pub fn asked(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
-        self.push(at_ns, What::Asked { node }, text.into());
+        self.push(at_ns, EventKind::Request { node }, text.into());
     }
 
     /// Records a response or notification from a node to its client.
     pub fn told(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
-        self.push(at_ns, What::Told { node }, text.into());
+        self.push(at_ns, EventKind::Response { node }, text.into());
     }
 
     /// Records a spontaneous step of a node, such as a timeout. The text follows the node's name,
     /// as in `wakes`.
     ///
     /// ```
-    /// # use diagram as consistency;
-    /// let mut run = consistency::space_time::SpaceTime::new("a timeout", ["n0"]).untimed();
+    /// # mod consistency { pub use diagram as report; }
+    /// use consistency::report::space_time::SpaceTime;
+    /// let mut run = SpaceTime::new("a timeout", ["n0"]).untimed();
     /// run.acts(1, 0, "wakes");
     /// assert_eq!(run.text(), "  1.  n0         wakes\n");
     /// ```
     pub fn acts(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
-        self.push(at_ns, What::Acts { node }, text.into());
+        self.push(at_ns, EventKind::Action { node }, text.into());
     }
 
     /// Records the state of a node after a step. A change of its role, its round or its
-    /// [`news`](NodeState::news) becomes an event of its own.
+    /// [`news`](NodeState::news) becomes a separate event.
     pub fn state(&mut self, at_ns: u64, node: usize, state: NodeState) {
         self.state_with_rows(at_ns, node, state, Vec::new());
     }
@@ -382,6 +371,7 @@ impl SpaceTime {
         };
         known.rows.clone_from(&rows);
         let before = mem::replace(&mut known.state, state.clone());
+
         let headline = match (state.role.as_str(), state.round.as_str()) {
             ("", _) => String::new(),
             (role, "") => alloc::format!("is {role}"),
@@ -390,22 +380,24 @@ impl SpaceTime {
         let is_new = (&before.role, &before.round) != (&state.role, &state.round);
         let has_news = before.news != state.news && !state.news.is_empty();
         let news = state.news.clone();
+
         match self.cause(at_ns, node) {
             Some(cause) => cause.state = Some((state, rows)),
             None => {
-                let (what, text) = match is_new && !headline.is_empty() {
-                    true => (What::News { node }, headline.clone()),
-                    false => (What::Step { node }, String::new()),
+                let (kind, text) = match is_new && !headline.is_empty() {
+                    true => (EventKind::Status { node }, headline.clone()),
+                    false => (EventKind::Step { node }, String::new()),
                 };
-                let is_told = what != What::Step { node };
-                self.push_with(at_ns, what, text, Some((state, rows)));
-                if is_told {
-                    return self.tell(at_ns, node, has_news, news);
+                let has_pushed_headline = kind != EventKind::Step { node };
+                self.push_with(at_ns, kind, text, Some((state, rows)));
+                if has_pushed_headline {
+                    return self.push_status_if(at_ns, node, has_news, news);
                 }
             }
         }
-        self.tell(at_ns, node, is_new && !headline.is_empty(), headline);
-        self.tell(at_ns, node, has_news, news);
+
+        self.push_status_if(at_ns, node, is_new && !headline.is_empty(), headline);
+        self.push_status_if(at_ns, node, has_news, news);
     }
 
     /// Records that a node crashes, pauses or resumes.
@@ -419,34 +411,35 @@ impl SpaceTime {
         if let Some(known) = self.nodes.get_mut(node) {
             known.condition = condition;
         }
-        self.push(at_ns, What::Condition { node, condition }, text.into());
+        self.push(at_ns, EventKind::Condition { node, condition }, text.into());
     }
 
     /// Records the directed links, each as sender and receiver, that drop all messages from this
     /// event on. All other links work.
     pub fn links(&mut self, at_ns: u64, cut: Vec<(usize, usize)>, text: impl Into<String>) {
-        self.push(at_ns, What::Links { cut }, text.into());
+        self.push(at_ns, EventKind::Links { cut }, text.into());
     }
 
     /// Records an event that belongs to no node.
     pub fn note(&mut self, at_ns: u64, text: impl Into<String>) {
-        self.push(at_ns, What::Note, text.into());
+        self.push(at_ns, EventKind::Note, text.into());
     }
 
     /// Rewrites the texts of all requests and responses, for example to shorten request IDs.
     pub fn reword(&mut self, reword: impl Fn(&str) -> String) {
         for moment in self.first.iter_mut().chain(&mut self.last) {
-            if matches!(moment.what, What::Asked { .. } | What::Told { .. }) {
+            if matches!(moment.kind, EventKind::Request { .. } | EventKind::Response { .. }) {
                 moment.text = reword(&moment.text);
             }
         }
     }
 
-    /// Moves the notifications among the events of [`told`](Self::told), such as `commits 3`, from
-    /// the clients' lane to their node's. The [`outline`](Self::outline) then omits them.
+    /// Moves the [`told`](Self::told) events that are not responses, such as `commits 3`, from the
+    /// client lane to their node's lane. The [`outline`](Self::outline) then omits them.
     ///
     /// ```
-    /// let mut run = diagram::space_time::SpaceTime::new("a write", ["n0"]);
+    /// # mod consistency { pub use diagram as report; }
+    /// let mut run = consistency::report::space_time::SpaceTime::new("a write", ["n0"]);
     /// run.told(1_000, 0, "commits 3");
     /// run.told(2_000, 0, "answers 7");
     /// run.separate_responses(|text| text.starts_with("answers"));
@@ -454,10 +447,10 @@ impl SpaceTime {
     /// ```
     pub fn separate_responses(&mut self, is_response: impl Fn(&str) -> bool) {
         for moment in self.first.iter_mut().chain(&mut self.last) {
-            if let What::Told { node } = moment.what
+            if let EventKind::Response { node } = moment.kind
                 && !is_response(&moment.text)
             {
-                moment.what = What::News { node };
+                moment.kind = EventKind::Status { node };
             }
         }
     }
@@ -489,30 +482,34 @@ impl SpaceTime {
             let (start, after) = (self.start.clone(), after.saturating_add(last));
             return Window { start, moments: self.first.iter().collect(), before, after };
         }
+
         if let Some(start) = &self.start_of_last {
             let before = before.saturating_add(after).saturating_add(first);
             let moments = self.last.iter().collect();
             return Window { start: start.clone(), moments, before, after: 0 };
         }
+
         let mut start = self.start.clone();
         let mut moments: Vec<&Moment> = self.first.iter().chain(&self.last).collect();
         let surplus = moments.len().saturating_sub(self.moments_max);
-        moments.drain(..surplus).for_each(|moment| fold(&mut start, moment));
+        moments.drain(..surplus).for_each(|moment| apply_event(&mut start, moment));
         Window { start, moments, before: before.saturating_add(surplus as u64), after }
     }
 
-    fn tell(&mut self, at_ns: u64, node: usize, is_new: bool, text: String) {
+    fn push_status_if(&mut self, at_ns: u64, node: usize, is_new: bool, text: String) {
         if is_new {
-            self.push(at_ns, What::News { node }, text);
+            self.push(at_ns, EventKind::Status { node }, text);
         }
     }
 
     /// The last event, if it is the input of the step that the node has just taken.
     fn cause(&mut self, at_ns: u64, node: usize) -> Option<&mut Moment> {
         self.newest().filter(|last| {
-            let is_input =
-                matches!(last.what, What::Received { .. } | What::Asked { .. } | What::Acts { .. });
-            is_input && last.at_ns == at_ns && last.what.node() == Some(node)
+            let is_input = matches!(
+                last.kind,
+                EventKind::Received { .. } | EventKind::Request { .. } | EventKind::Action { .. }
+            );
+            is_input && last.at_ns == at_ns && last.kind.node() == Some(node)
         })
     }
 
@@ -523,60 +520,62 @@ impl SpaceTime {
         }
     }
 
-    fn push(&mut self, at_ns: u64, what: What, text: String) {
-        self.push_with(at_ns, what, text, None);
+    fn push(&mut self, at_ns: u64, kind: EventKind, text: String) {
+        self.push_with(at_ns, kind, text, None);
     }
 
     fn push_with(
         &mut self,
         at_ns: u64,
-        what: What,
+        kind: EventKind,
         text: String,
         state: Option<(NodeState, Vec<Row>)>,
     ) {
         self.count = self.count.saturating_add(1);
-        let moment = Moment { at_ns, what, text, state, others: Vec::new() };
+        let moment = Moment { at_ns, kind, text, state, others: Vec::new() };
+
         if at_ns < self.from_ns {
             self.omitted_before = self.omitted_before.saturating_add(1);
-            fold(&mut self.start, &moment);
+            apply_event(&mut self.start, &moment);
         } else if self.first.len() < self.moments_max {
             self.first.push(moment);
         } else {
             self.last.push_back(moment);
             if self.last.len() > self.moments_max {
-                self.leave_out();
+                self.drop_oldest();
             }
         }
     }
 
     /// Drops the oldest event of `last`.
-    fn leave_out(&mut self) {
+    fn drop_oldest(&mut self) {
         let Some(moment) = self.last.pop_front() else {
             return;
         };
         let start = self.start_of_last.get_or_insert_with(|| {
             let mut nodes = self.start.clone();
-            self.first.iter().for_each(|moment| fold(&mut nodes, moment));
+            self.first.iter().for_each(|moment| apply_event(&mut nodes, moment));
             nodes
         });
-        fold(start, &moment);
+        apply_event(start, &moment);
         self.omitted_after = self.omitted_after.saturating_add(1);
     }
 }
 
 /// Applies an event to the state of the nodes.
-fn fold(nodes: &mut [Node], moment: &Moment) {
-    if let What::Links { cut } = &moment.what {
-        for (place, node) in nodes.iter_mut().enumerate() {
-            let others = cut.iter().filter(|link| link.0 == place);
+fn apply_event(nodes: &mut [Node], moment: &Moment) {
+    if let EventKind::Links { cut } = &moment.kind {
+        for (index, node) in nodes.iter_mut().enumerate() {
+            let others = cut.iter().filter(|link| link.0 == index);
             node.cut_from = others.map(|link| link.1).collect();
         }
     }
-    let place = moment.what.node();
-    let Some(node) = place.and_then(|place| nodes.get_mut(place)) else {
+
+    let index = moment.kind.node();
+    let Some(node) = index.and_then(|index| nodes.get_mut(index)) else {
         return;
     };
-    if let What::Condition { condition, .. } = moment.what {
+    if let EventKind::Condition { condition, .. } = moment.kind {
         node.condition = condition;
     }
     if let Some((state, rows)) = &moment.state {

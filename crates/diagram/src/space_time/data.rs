@@ -3,11 +3,11 @@
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
-use super::{Condition, Moment, Node, NodeState, Row, SpaceTime, What, Window};
+use super::{Condition, EventKind, Moment, Node, NodeState, Row, SpaceTime, Window};
 use objects::write_json_text;
 
 impl SpaceTime {
-    /// The input of the script.
+    /// Serializes the data that the report's script renders.
     pub(super) fn json(&self) -> String {
         let mut texts = Texts::default();
         let window = self.window();
@@ -15,6 +15,7 @@ impl SpaceTime {
         let moments: Vec<String> =
             window.moments.iter().map(|it| moment(it, window.before, &mut texts)).collect();
         let names: Vec<String> = self.nodes.iter().map(|node| quoted(&node.name)).collect();
+
         format!(
             "{{{},\n\"cells\":[{}],\n\"rows\":[{}],\n\"isTimed\":{},\"before\":{},\"after\":{},\"names\":[{}],\"start\":[{}],\n\"texts\":[{}],\n\"moments\":[\n{}]}}",
             self.guide_json(&window),
@@ -41,7 +42,9 @@ impl SpaceTime {
             .collect();
         let position = |event| window.position(event).map(|position| format!("{position}"));
         let cut: Vec<String> = guide.cut.iter().copied().filter_map(position).collect();
-        let hidden: Vec<String> = guide.hidden_kinds.iter().map(|kind| quoted(kind)).collect();
+        let hidden: Vec<String> =
+            guide.hidden_kinds.iter().map(|kind_code| quoted(kind_code)).collect();
+
         format!(
             "\"chapters\":[{}],\"opensAt\":{},\"cut\":[{}],\"hidden\":[{}]",
             chapters.join(","),
@@ -55,55 +58,57 @@ impl SpaceTime {
 /// `[time, kind, node, text, state, other, sent at, sent index, reason, alternatives]`. Trailing
 /// fields may be absent.
 fn moment(moment: &Moment, before: u64, texts: &mut Texts) -> String {
-    let Moment { at_ns, what, text, state, others } = moment;
-    let text = texts.place(text);
+    let Moment { at_ns, kind, text, state, others } = moment;
+    let text = texts.intern(text);
     let state =
         state.as_ref().map_or_else(|| "null".into(), |(state, rows)| texts.state(state, rows));
-    let node = what.node().map_or_else(|| "null".into(), |node| format!("{node}"));
-    let mut out = format!("[{at_ns},{},{node},{text},{state}", kind(what));
-    let relative = |place: u64| i128::from(place).saturating_sub(before.into());
-    let more = match what {
-        What::Received { link, sent } | What::UnderWay { link, sent } => {
-            format!(",{},{},{}", link.0, sent.at_ns, relative(sent.place))
+    let node = kind.node().map_or_else(|| "null".into(), |node| format!("{node}"));
+    let mut out = format!("[{at_ns},{},{node},{text},{state}", kind_code(kind));
+
+    let relative = |index: u64| i128::from(index).saturating_sub(before.into());
+    let more = match kind {
+        EventKind::Received { link, sent } | EventKind::InFlight { link, sent } => {
+            format!(",{},{},{}", link.0, sent.at_ns, relative(sent.index))
         }
-        What::Lost { link, sent, why } => {
-            let why = texts.place(why);
-            format!(",{},{},{},{why}", link.0, sent.at_ns, relative(sent.place))
+        EventKind::Lost { link, sent, why } => {
+            let why = texts.intern(why);
+            format!(",{},{},{},{why}", link.0, sent.at_ns, relative(sent.index))
         }
-        What::Condition { condition, .. } => format!(",{}", number_of(*condition)),
-        What::Links { cut } => {
+        EventKind::Condition { condition, .. } => format!(",{}", condition_code(*condition)),
+        EventKind::Links { cut } => {
             let links: Vec<String> = cut.iter().map(|(a, b)| format!("[{a},{b}]")).collect();
             format!(",[{}]", links.join(","))
         }
         _ => String::new(),
     };
     out.push_str(&more);
+
     if !others.is_empty() {
-        let places: Vec<String> =
-            others.iter().map(|text| format!("{}", texts.place(text))).collect();
+        let indices: Vec<String> =
+            others.iter().map(|text| format!("{}", texts.intern(text))).collect();
         // The script reads the alternatives from the last field, whatever the kind of event.
-        let _ = write!(out, ",{{\"others\":[{}]}}", places.join(","));
+        let _ = write!(out, ",{{\"others\":[{}]}}", indices.join(","));
     }
     out.push(']');
     out
 }
 
-const fn kind(what: &What) -> u8 {
-    match what {
-        What::Received { .. } => 0,
-        What::Lost { .. } => 1,
-        What::UnderWay { .. } => 2,
-        What::Asked { .. } => 3,
-        What::Told { .. } => 4,
-        What::Acts { .. } | What::News { .. } => 5,
-        What::Step { .. } => 6,
-        What::Condition { .. } => 7,
-        What::Links { .. } => 8,
-        What::Note => 9,
+const fn kind_code(kind: &EventKind) -> u8 {
+    match kind {
+        EventKind::Received { .. } => 0,
+        EventKind::Lost { .. } => 1,
+        EventKind::InFlight { .. } => 2,
+        EventKind::Request { .. } => 3,
+        EventKind::Response { .. } => 4,
+        EventKind::Action { .. } | EventKind::Status { .. } => 5,
+        EventKind::Step { .. } => 6,
+        EventKind::Condition { .. } => 7,
+        EventKind::Links { .. } => 8,
+        EventKind::Note => 9,
     }
 }
 
-const fn number_of(condition: Condition) -> u8 {
+const fn condition_code(condition: Condition) -> u8 {
     match condition {
         Condition::Up => 0,
         Condition::Paused => 1,
@@ -139,7 +144,7 @@ struct Texts {
 }
 
 impl Texts {
-    fn place(&mut self, text: &str) -> usize {
+    fn intern(&mut self, text: &str) -> usize {
         self.texts.index(quoted(text))
     }
 
@@ -148,11 +153,11 @@ impl Texts {
         let mut cells = Vec::with_capacity(row.cells.len());
         for cell in &row.cells {
             let [text, caption, round] =
-                [&cell.text, &cell.caption, &cell.round].map(|it| self.place(it));
+                [&cell.text, &cell.caption, &cell.round].map(|it| self.intern(it));
             let json = format!("[{text},{caption},{round},{}]", u8::from(cell.is_pending));
             cells.push(format!("{}", self.cells.index(json)));
         }
-        let (label, note) = (self.place(&row.label), self.place(&row.note));
+        let (label, note) = (self.intern(&row.label), self.intern(&row.note));
         let first = row.first_index.map_or_else(|| "null".into(), |index| format!("{index}"));
         self.rows.index(format!("[{label},{note},{first},[{}]]", cells.join(",")))
     }
@@ -160,7 +165,7 @@ impl Texts {
     /// `[role, rank, round, rest, rows…]`.
     fn state(&mut self, state: &NodeState, rows: &[Row]) -> String {
         let NodeState { role, rank, round, rest, .. } = state;
-        let [role, round, rest] = [role, round, rest].map(|text| self.place(text));
+        let [role, round, rest] = [role, round, rest].map(|text| self.intern(text));
         let rows: String = rows.iter().map(|row| format!(",{}", self.row(row))).collect();
         format!("[{role},{rank},{round},{rest}{rows}]")
     }
@@ -168,7 +173,7 @@ impl Texts {
     fn node(&mut self, node: &Node) -> String {
         let cut: Vec<String> = node.cut_from.iter().map(|other| format!("{other}")).collect();
         let state = self.state(&node.state, &node.rows);
-        format!("[{state},{},[{}]]", number_of(node.condition), cut.join(","))
+        format!("[{state},{},[{}]]", condition_code(node.condition), cut.join(","))
     }
 }
 

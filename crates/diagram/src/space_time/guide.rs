@@ -5,7 +5,7 @@
 
 use alloc::{string::String, vec::Vec};
 
-use super::{Moment, Node, NodeState, SpaceTime, What, Window, fold};
+use super::{EventKind, Moment, Node, NodeState, SpaceTime, Window, apply_event};
 
 /// An event of a run, with the state of all nodes after it.
 #[derive(Clone, Copy, Debug)]
@@ -30,14 +30,14 @@ impl<'a> Event<'a> {
     /// Returns the node at which the event happens. For a message, this is the receiver.
     #[must_use]
     pub const fn node(&self) -> Option<usize> {
-        self.moment.what.node()
+        self.moment.kind.node()
     }
 
     /// Returns the sender, if the event is the delivery of a message.
     #[must_use]
     pub const fn sender(&self) -> Option<usize> {
-        match self.moment.what {
-            What::Received { link, .. } => Some(link.0),
+        match self.moment.kind {
+            EventKind::Received { link, .. } => Some(link.0),
             _ => None,
         }
     }
@@ -106,7 +106,8 @@ impl SpaceTime {
     /// is later than that event. O(events).
     ///
     /// ```
-    /// use diagram::space_time::SpaceTime;
+    /// # mod consistency { pub use diagram as report; }
+    /// use consistency::report::space_time::SpaceTime;
     ///
     /// let mut run = SpaceTime::new("a request", ["n0"]);
     /// run.asked(1_000, 0, "get x");
@@ -124,12 +125,12 @@ impl SpaceTime {
     ) -> Option<EventId> {
         let Window { start: mut nodes, moments, before, .. } = self.window();
         (before..).zip(moments).find_map(|(index, moment)| {
-            fold(&mut nodes, moment);
+            apply_event(&mut nodes, moment);
             let is_later = after.is_none_or(|after| index > after.index);
             // A step without text is not drawn, so nothing can point to it.
             let is_found =
                 is_later && !moment.text.is_empty() && condition(&Event { moment, nodes: &nodes });
-            is_found.then(|| EventId { index, node: moment.what.node() })
+            is_found.then(|| EventId { index, node: moment.kind.node() })
         })
     }
 

@@ -33,6 +33,7 @@ impl SpaceTime {
         }
         body.push_str("</div>\n<button type=\"button\" id=\"theme\" hidden></button></header>\n");
         body.push_str(BODY);
+
         let title = format!("{finding}: {}", self.title);
         Page { title: &title, style: STYLE, body: &body, data: &self.json(), script: SCRIPT }.html()
     }

@@ -5,11 +5,14 @@ use alloc::{string::String, vec::Vec};
 /// A row of boxes that shows a part of a node's state.
 ///
 /// ```
-/// use diagram::space_time::{Cell, Row};
+/// # mod consistency { pub use diagram as report; }
+/// use consistency::report::space_time::{Cell, NodeState, Row, SpaceTime};
 ///
 /// let entries = [Cell::new("1").round("term 1"), Cell::new("2").round("term 2").pending(true)];
 /// let log = Row::new("log", entries.into()).indexed_from(1).note("commit index 1");
-/// assert_ne!(log, Row::default());
+/// let mut run = SpaceTime::new("replication", ["n0"]);
+/// run.begin_with_rows(0, NodeState::default(), &[log]);
+/// assert!(run.html().contains("commit index 1"));
 /// ```
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Row {

@@ -7,7 +7,7 @@ use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
 use super::text::wrapped;
-use super::{Moment, Node, Row, SpaceTime, What, Window, fold};
+use super::{EventKind, Moment, Node, Row, SpaceTime, Window, apply_event};
 use crate::page::escaped;
 
 const WIDTH: i64 = 700;
@@ -21,7 +21,7 @@ const LANE: i64 = 70;
 /// The height of a lane's bar, by the rank of its role.
 const BARS: [i64; 4] = [6, 10, 14, 18];
 const CELL: i64 = 30;
-/// The width of ten characters of the ordinary text, of the text of a box, and of its caption.
+/// The width of ten characters of body text, cell text and cell captions, in pixels.
 const TEXT: i64 = 64;
 const CELL_TEXT: i64 = 76;
 const CAPTION: i64 = 54;
@@ -41,8 +41,8 @@ const STYLE: &str = "text{font:11px Verdana,'DejaVu Sans',sans-serif;fill:#1b1f2
 pub struct Excerpt<'a> {
     /// The number of leading chapters to skip. The picture begins after the last one's event.
     pub skipped: usize,
-    /// The chapters, from 0 and ascending, at which the state of the nodes is shown. Three fit.
-    /// The picture ends at the last of them.
+    /// The zero-based, ascending indices of the chapters at which node state is shown. Up to three
+    /// fit. The picture ends at the last of them.
     pub chapters: &'a [usize],
     /// The first words of the messages to omit, in addition to the
     /// [hidden](SpaceTime::hide_messages) ones.
@@ -55,7 +55,8 @@ impl SpaceTime {
     /// does not have.
     ///
     /// ```
-    /// use diagram::space_time::{Excerpt, SpaceTime};
+    /// # mod consistency { pub use diagram as report; }
+    /// use consistency::report::space_time::{Excerpt, SpaceTime};
     ///
     /// let mut run = SpaceTime::new("a ping", ["n0", "n1"]);
     /// run.received(9, (0, 1), run.point(1), "ping");
@@ -74,6 +75,7 @@ impl SpaceTime {
             Some(chapter) => chapters.get(chapter)?.0 + 1,
             None => 0,
         };
+
         let is_shown = |moment: &Moment| {
             let kind = moment.text.split(' ').next().unwrap_or_default();
             !excerpt.omitted.contains(&kind) && !self.guide.hidden_kinds.iter().any(|it| it == kind)
@@ -81,6 +83,7 @@ impl SpaceTime {
         let events = window.moments.iter().copied().enumerate().take(panels.last()?.0 + 1);
         let events: Vec<_> = events.skip(first).filter(|(_, moment)| is_shown(moment)).collect();
         let marks: Vec<usize> = panels.iter().map(|panel| panel.0).collect();
+
         let mut canvas = Canvas::new(&window, &events, &marks);
         let bottom = TOP + LANE * int(self.nodes.len());
         canvas.text((MARGIN, 22), "b", &self.title);
@@ -90,15 +93,18 @@ impl SpaceTime {
             let _ = writeln!(canvas.out, "<path d=\"M{x} 48V{bottom}\" stroke=\"#1d6f5c\"/>");
             canvas.badge((x, 42), number);
         }
+
         let cut: Vec<usize> = self.guide.cut.iter().filter_map(|it| window.position(*it)).collect();
         canvas.cut(&cut);
         canvas.events(&events, &cut);
+
         let column = (RIGHT - MARGIN) / int(panels.len());
         let mut height = bottom;
         for (number, (mark, chapter)) in (1..).zip(panels) {
             let corner = (MARGIN + (number - 1) * column, bottom + 12);
             height = height.max(canvas.panel(corner, column, number, &chapter.title, *mark));
         }
+
         let (height, title) = (height + 8, escaped(&self.title));
         Some(format!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH}\" height=\"{height}\" \
@@ -116,7 +122,7 @@ impl SpaceTime {
 
 type Xy = (i64, i64);
 
-/// A picture in progress.
+/// An SVG image under construction.
 ///
 /// The horizontal axis counts *ticks*: an event has an odd one, and the messages that are sent
 /// after it have the next even one. The ticks at which something is drawn are equally spaced.
@@ -124,7 +130,7 @@ struct Canvas<'a> {
     window: &'a Window<'a>,
     /// Ascending.
     ticks: Vec<i64>,
-    /// In the order of their colours.
+    /// The rounds drawn so far. A round's index selects its colour.
     rounds: Vec<String>,
     /// The start of the baseline and the width of each label.
     labels: Vec<(Xy, i64)>,
@@ -150,10 +156,11 @@ fn width(text: &str, per_ten: i64) -> i64 {
 
 /// The sender of a message, and the tick at which it was sent.
 fn sent(window: &Window<'_>, moment: &Moment) -> Option<(usize, i64)> {
-    let (What::Received { link, sent } | What::Lost { link, sent, .. }) = &moment.what else {
+    let (EventKind::Received { link, sent } | EventKind::Lost { link, sent, .. }) = &moment.kind
+    else {
         return None;
     };
-    Some((link.0, 2 * int(sent.place.saturating_sub(window.before))))
+    Some((link.0, 2 * int(sent.index.saturating_sub(window.before))))
 }
 
 /// The text of a message if it is short, and otherwise its first word.
@@ -168,7 +175,7 @@ impl<'a> Canvas<'a> {
         let mut ticks: Vec<i64> = marks.iter().copied().map(at).collect();
         for (position, moment) in events {
             ticks.extend(sent(window, moment).map(|(_, tick)| tick));
-            if matches!(moment.what, What::Received { .. } | What::Asked { .. }) {
+            if matches!(moment.kind, EventKind::Received { .. } | EventKind::Request { .. }) {
                 ticks.push(at(*position));
             }
         }
@@ -200,10 +207,10 @@ impl<'a> Canvas<'a> {
         }
     }
 
-    fn rect(&mut self, (x, y): Xy, (width, height): Xy, fill: &str, more: &str) {
+    fn rect(&mut self, (x, y): Xy, (width, height): Xy, fill: &str, attributes: &str) {
         let _ = writeln!(
             self.out,
-            "<rect x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" fill=\"{fill}\"{more}/>"
+            "<rect x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" fill=\"{fill}\"{attributes}/>"
         );
     }
 
@@ -212,19 +219,20 @@ impl<'a> Canvas<'a> {
         self.text((x, y + 4), "b m w", &format!("{number}"));
     }
 
-    /// Writes a text at the first of these positions where it overlaps no other label. Returns
-    /// whether there was one.
+    /// Draws a label at the first of `positions` where it overlaps no other. Returns `false` if
+    /// none is free.
     fn label(&mut self, positions: &[Xy], class: &str, text: &str) -> bool {
-        let wide = width(text, TEXT);
+        let width_px = width(text, TEXT);
         let is_free = |&(x, y): &Xy| {
             let overlaps = |&((left, base), other): &(Xy, i64)| {
-                (base - y).abs() < 12 && x < left + other + 5 && left < x + wide + 5
+                (base - y).abs() < 12 && x < left + other + 5 && left < x + width_px + 5
             };
             !self.labels.iter().any(overlaps)
         };
-        let mut inside = positions.iter().map(|(x, y)| ((*x).min(RIGHT - wide).max(LEFT), *y));
+        let mut inside = positions.iter().map(|(x, y)| ((*x).min(RIGHT - width_px).max(LEFT), *y));
         let Some(position) = inside.find(is_free) else { return false };
-        self.labels.push((position, wide));
+
+        self.labels.push((position, width_px));
         self.text(position, class, text);
         true
     }
@@ -232,7 +240,7 @@ impl<'a> Canvas<'a> {
     /// The nodes after the first `count` events of the window.
     fn nodes(&self, count: usize) -> Vec<Node> {
         let mut nodes = self.window.start.clone();
-        self.window.moments.iter().take(count).for_each(|moment| fold(&mut nodes, moment));
+        self.window.moments.iter().take(count).for_each(|moment| apply_event(&mut nodes, moment));
         nodes
     }
 
@@ -243,18 +251,21 @@ impl<'a> Canvas<'a> {
         let mut steps = alloc::vec![(LEFT, nodes.clone())];
         for (position, moment) in self.window.moments.iter().enumerate().take(last + 1).skip(first)
         {
-            fold(&mut nodes, moment);
+            apply_event(&mut nodes, moment);
             let is_early = self.ticks.first().is_some_and(|tick| at(position) < *tick);
             steps.push((if is_early { LEFT } else { self.x(at(position)) }, nodes.clone()));
         }
+
         for (lane, node) in nodes.iter().enumerate() {
             let y = y(lane);
             self.text((MARGIN, y + 4), "b", &node.name);
+
             let is_isolated = |node: &Node| 2 * node.cut_from.len() > nodes.len();
             for (from, to, _) in spans(&steps, lane, is_isolated).into_iter().filter(|it| it.2) {
                 self.rect((from, y - LANE / 2), (to - from, LANE), "#fae5e3", "");
                 self.label(&[(from + 3, y + LANE / 2 - 5)], "r", "partitioned");
             }
+
             let role = |it: &Node| (it.state.role.clone(), it.state.round.clone(), it.state.rank);
             for (from, to, (role, round, rank)) in spans(&steps, lane, role) {
                 let (height, fill) =
@@ -272,7 +283,7 @@ impl<'a> Canvas<'a> {
 
     fn cut(&mut self, cut: &[usize]) {
         let point = |position: &usize| {
-            Some((y(self.window.moments.get(*position)?.what.node()?), self.x(at(*position))))
+            Some((y(self.window.moments.get(*position)?.kind.node()?), self.x(at(*position))))
         };
         let mut points: Vec<Xy> = cut.iter().filter_map(point).collect();
         points.sort_unstable();
@@ -280,6 +291,7 @@ impl<'a> Canvas<'a> {
         else {
             return;
         };
+
         let through: String = points.iter().map(|(y, x)| format!("L{x} {y}")).collect();
         let _ = writeln!(
             self.out,
@@ -295,14 +307,15 @@ impl<'a> Canvas<'a> {
         let window = self.window;
         let cut_at = |node: usize| {
             let is_at =
-                |it: &&usize| window.moments.get(**it).and_then(|it| it.what.node()) == Some(node);
+                |it: &&usize| window.moments.get(**it).and_then(|it| it.kind.node()) == Some(node);
             cut.iter().find(is_at).map(|position| at(*position))
         };
+
         let mut labels = Vec::new();
         for (position, moment) in events {
-            let Some(node) = moment.what.node() else { continue };
+            let Some(node) = moment.kind.node() else { continue };
             let (x2, y2) = (self.x(at(*position)), y(node));
-            if let What::Asked { .. } = moment.what {
+            if let EventKind::Request { .. } = moment.kind {
                 let _ = writeln!(self.out, "<circle cx=\"{x2}\" cy=\"{y2}\" r=\"4\"/>");
                 // A request is labelled with its operation, or else with its ID.
                 let (id, text) = moment.text.split_once(": ").unwrap_or(("", &moment.text));
@@ -310,18 +323,21 @@ impl<'a> Canvas<'a> {
                     self.label(&[(x2 - 8, y2 - 26)], "h", id);
                 }
             }
+
             let Some((sender, tick)) = sent(window, moment) else { continue };
             let (x1, y1) = (self.x(tick), y(sender));
-            if let What::Lost { .. } = moment.what {
+            if let EventKind::Lost { .. } = moment.kind {
                 let (x2, y2) = (x1 + 12, y1 + (y2 - y1).signum() * 24);
                 let _ = writeln!(self.out, "<path d=\"M{x1} {y1}L{x2} {y2}\" class=\"x\"/>");
                 self.text((x2, y2 + 4), "b m r", "×");
                 continue;
             }
+
             let crosses = cut_at(sender).is_some_and(|cut| tick < cut)
                 && cut_at(node).is_some_and(|cut| at(*position) > cut);
             let class = if crosses { "t" } else { "a" };
             let _ = writeln!(self.out, "<path d=\"M{x1} {y1}L{x2} {y2}\" class=\"{class}\"/>");
+
             let text = message_label(&moment.text);
             // Centred on the arrow, between the receiver's lane and the next one.
             let along = |distance: i64| {
@@ -331,18 +347,27 @@ impl<'a> Canvas<'a> {
             };
             labels.push(([along(35), along(23), along(47)], text));
         }
+
         for (positions, text) in labels {
             self.label(&positions, "h q", &text);
         }
     }
 
     /// Draws the state of all nodes after an event, and returns the lower edge.
-    fn panel(&mut self, (x, top): Xy, wide: i64, number: i64, title: &str, position: usize) -> i64 {
+    fn panel(
+        &mut self,
+        (x, top): Xy,
+        width_px: i64,
+        number: i64,
+        title: &str,
+        position: usize,
+    ) -> i64 {
         self.badge((x + 9, top + 11), number);
-        let columns = usize::try_from((wide - 30) * 10 / CELL_TEXT).unwrap_or(1);
+        let columns = usize::try_from((width_px - 30) * 10 / CELL_TEXT).unwrap_or(1);
         for (line, text) in (0..2).zip(wrapped(title, columns)) {
             self.text((x + 24, top + 15 + 15 * line), "b", &text);
         }
+
         let mut y = top + 40;
         for node in self.nodes(position + 1) {
             self.text((x, y + 19), "q", &node.name);
@@ -360,20 +385,22 @@ impl<'a> Canvas<'a> {
             // Spaces and punctuation are narrower than letters.
             let narrow = 5 * int(cell.text.matches([' ', ',', '.', '[', ']']).count()) / 2;
             let text = width(&cell.text, CELL_TEXT) - narrow;
-            let wide = match row.first_index {
+            let width_px = match row.first_index {
                 Some(_) => 40,
                 None => text.max(width(&cell.caption, CAPTION)) + 9,
             };
+
             let fill = if cell.round.is_empty() { "#f3f4f2" } else { self.colour(&cell.round) };
             let class = if cell.is_pending { " class=\"p\"" } else { " class=\"c\"" };
-            self.rect((x, y), (wide, CELL), fill, class);
-            self.text((x + wide / 2, y + 14), "b m", &cell.text);
-            self.text((x + wide / 2, y + 26), "s m", &cell.caption);
-            x += wide + 4;
+            self.rect((x, y), (width_px, CELL), fill, class);
+            self.text((x + width_px / 2, y + 14), "b m", &cell.text);
+            self.text((x + width_px / 2, y + 26), "s m", &cell.caption);
+            x += width_px + 4;
             if row.first_index.is_some() && !cell.is_pending {
                 commit_x = Some(x - 4);
             }
         }
+
         if let Some(x) = commit_x {
             self.rect((x, y - 1), (4, CELL + 2), "#1b1f24", "");
         }

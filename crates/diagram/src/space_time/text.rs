@@ -3,7 +3,7 @@
 use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
-use super::{Moment, SpaceTime, What};
+use super::{EventKind, Moment, SpaceTime};
 
 /// The width at which the text of a chapter is wrapped.
 const COLUMNS: usize = 78;
@@ -18,36 +18,38 @@ impl SpaceTime {
     /// Like [`text`](Self::text), but only with requests, responses, faults and notes.
     #[must_use]
     pub fn outline(&self) -> String {
-        self.text_of(|what| {
+        self.text_of(|kind| {
             matches!(
-                what,
-                What::Asked { .. }
-                    | What::Told { .. }
-                    | What::Condition { .. }
-                    | What::Links { .. }
-                    | What::Note
+                kind,
+                EventKind::Request { .. }
+                    | EventKind::Response { .. }
+                    | EventKind::Condition { .. }
+                    | EventKind::Links { .. }
+                    | EventKind::Note
             )
         })
     }
 
-    fn text_of(&self, is_wanted: impl Fn(&What) -> bool) -> String {
+    fn text_of(&self, is_wanted: impl Fn(&EventKind) -> bool) -> String {
         let longest = self.nodes.iter().map(|node| node.name.chars().count()).max();
         let column = longest.unwrap_or(0).saturating_mul(2).saturating_add(7);
         let window = self.window();
-        let told = window.moments.iter().enumerate();
-        let told = told.filter(|(_, moment)| !moment.text.is_empty() && is_wanted(&moment.what));
+        let shown = window.moments.iter().enumerate();
+        let shown = shown.filter(|(_, moment)| !moment.text.is_empty() && is_wanted(&moment.kind));
+
         let mut chapters = (1..).zip(self.guide.chapters(&window)).peekable();
         let (mut text, mut step) = (String::new(), 0);
-        for (place, (position, moment)) in (1..).zip(told) {
+        for (line_number, (position, moment)) in (1..).zip(shown) {
             while let Some((number, (_, chapter))) = chapters.next_if(|(_, it)| it.0 <= position) {
                 let _ = writeln!(text, "\nChapter {number}: {}", chapter.title);
                 for line in wrapped(&chapter.text, COLUMNS) {
                     let _ = writeln!(text, "  {line}");
                 }
             }
+
             let time = match moment.at_ns {
                 at_ns if self.is_timed => time_text(at_ns),
-                0 => format!("{place:>3}."),
+                0 => format!("{line_number:>3}."),
                 same if same == step => format!("{:4}", ""),
                 next => format!("{next:>3}."),
             };
@@ -72,24 +74,28 @@ impl SpaceTime {
     fn line(&self, moment: &Moment, column: usize) -> String {
         let name = |node: &usize| self.nodes.get(*node).map_or("", |node| node.name.as_str());
         let text = &moment.text;
-        let who = match &moment.what {
-            What::Received { link, .. } => format!("{} -> {}", name(&link.0), name(&link.1)),
-            What::Lost { link, why, .. } => {
-                let who = format!("{} -x {}", name(&link.0), name(&link.1));
-                return format!("{who:<column$}{text} ({why})");
+        let prefix = match &moment.kind {
+            EventKind::Received { link, .. } => format!("{} -> {}", name(&link.0), name(&link.1)),
+            EventKind::Lost { link, why, .. } => {
+                let prefix = format!("{} -x {}", name(&link.0), name(&link.1));
+                return format!("{prefix:<column$}{text} ({why})");
             }
-            What::UnderWay { link, .. } => {
-                let who = format!("{} .. {}", name(&link.0), name(&link.1));
-                return format!("{who:<column$}{text} (under way)");
+            EventKind::InFlight { link, .. } => {
+                let prefix = format!("{} .. {}", name(&link.0), name(&link.1));
+                return format!("{prefix:<column$}{text} (under way)");
             }
-            What::Asked { node } => return format!("{:<column$}is asked {text}", name(node)),
-            What::Told { node }
-            | What::Acts { node }
-            | What::News { node }
-            | What::Step { node } => name(node).into(),
-            What::Condition { .. } | What::Links { .. } | What::Note => return text.clone(),
+            EventKind::Request { node } => {
+                return format!("{:<column$}is asked {text}", name(node));
+            }
+            EventKind::Response { node }
+            | EventKind::Action { node }
+            | EventKind::Status { node }
+            | EventKind::Step { node } => name(node).into(),
+            EventKind::Condition { .. } | EventKind::Links { .. } | EventKind::Note => {
+                return text.clone();
+            }
         };
-        format!("{who:<column$}{text}")
+        format!("{prefix:<column$}{text}")
     }
 }
 
